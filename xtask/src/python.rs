@@ -87,6 +87,8 @@ fn command(program: impl AsRef<std::ffi::OsStr>) -> Command {
     python.env_remove("PYTHONPATH");
     // These settings of the user would make pip refuse to install into our folders.
     python.env("PIP_USER", "0").env("PIP_REQUIRE_VIRTUALENV", "0");
+    // These would make it install somewhere else.
+    python.env_remove("PIP_TARGET").env_remove("PIP_PREFIX").env_remove("PIP_ROOT");
     python
 }
 
@@ -94,6 +96,8 @@ fn command(program: impl AsRef<std::ffi::OsStr>) -> Command {
 pub fn pip_install(venv: &Path) -> Command {
     let mut pip = of(venv);
     pip.args(["-m", "pip", "--quiet", "--disable-pip-version-check", "install", "--no-deps", "--no-compile"]);
+    // pip's configuration files may name another folder. An empty `--prefix` would mean the current folder.
+    pip.arg("--target=");
     // empy has no wheel.
     pip.args(["--only-binary=:all:", "--no-binary=empy"]);
     pip
@@ -122,5 +126,23 @@ mod tests {
         ensure_tools(&home, "")?;
         assert!(!home.join("half").exists());
         ensure(&home, "", fails)
+    }
+
+    #[test]
+    fn the_configuration_of_pip_cannot_choose_another_folder() -> Result<(), Failure> {
+        const MAKE_WHEEL: &str = r"import sys, zipfile
+with zipfile.ZipFile(sys.argv[1], 'w') as wheel:
+    wheel.writestr('tiny.py', '')
+    wheel.writestr('tiny-1.dist-info/METADATA', 'Metadata-Version: 2.1\nName: tiny\nVersion: 1\n')
+    wheel.writestr('tiny-1.dist-info/WHEEL', 'Wheel-Version: 1.0\nRoot-Is-Purelib: true\n')
+    wheel.writestr('tiny-1.dist-info/RECORD', '')";
+        let folder = shoal_test_support::TempDir::on_disk();
+        let (home, wheel) = (folder.join("tools"), folder.join("tiny-1-py3-none-any.whl"));
+        make_venv(&requirements::python()?, &home)?;
+        run::run(of(&home).args(["-c", MAKE_WHEEL]).arg(&wheel))?;
+        let settings = format!("[install]\ntarget = {}\n", folder.join("elsewhere").display());
+        at(&home, std::fs::write(home.join("pip.conf"), settings))?;
+        run::run(pip_install(&home).arg(&wheel))?;
+        run::run(of(&home).args(["-c", "import tiny"]))
     }
 }

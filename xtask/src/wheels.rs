@@ -24,6 +24,12 @@ pub fn find_or_make(distro: Distro) -> Result<PathBuf, Failure> {
     hide_from_colcon()?;
     requirements::ensure("pypi")?;
     python::ensure(&root, pins, || {
+        if !root.join("lib/librmw.so").exists() {
+            return Err(Failure::Advice(format!(
+                "pip has not installed ROS 2 into {}: remove `prefix` and `root` from what `pip config list` shows",
+                root.display()
+            )));
+        }
         run::captured(python::of(&root).args(["-m", "pip", "--disable-pip-version-check", "check"]))?;
         bundled::link_bundled(&root)
     })?;
