@@ -38,10 +38,17 @@ fn set_up(
     make_venv(&python, home)?;
     let list = home.join("pins.txt");
     at(&list, std::fs::write(&list, pins))?;
-    run::run(pip_install(home).arg("-r").arg(&list))?;
+    run::run(pip_install(home).arg("-r").arg(&list)).map_err(with_advice)?;
     cache_modules(home)?;
     finish()?;
     at(home, std::fs::write(packages(home)?.join(STAMP), stamp))
+}
+
+/// Without a network, the last lines of pip claim that a package does not exist.
+fn with_advice(failure: Failure) -> Failure {
+    Failure::Advice(format!(
+        "{failure}\nCheck that this machine reaches PyPI and has free disk space, and run the command again."
+    ))
 }
 
 /// Installs packages that a program of this Python adds to `PYTHONPATH`, and returns their folder.

@@ -143,6 +143,13 @@ mod tests {
     }
 
     #[test]
+    fn pythonhome_is_named_if_python_does_not_start() {
+        let checked = check("python", &["python3"], &[("PYTHONHOME", "/nowhere")]);
+        let message = String::from_utf8_lossy(&checked.stderr);
+        assert!(message.contains("unset PYTHONHOME") && !message.contains("uv python"), "{message}");
+    }
+
+    #[test]
     fn a_python_that_cannot_import_the_sourced_rclpy_stops_the_demo_but_not_a_build() {
         let ros = TempDir::on_disk();
         for package in ["share/rmw", "share/rclpy"] {

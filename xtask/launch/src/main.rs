@@ -26,7 +26,13 @@ fn main() -> Result<()> {
         "test" => "test",
         _ => "xtask",
     };
-    let found = find_cargo("cargo")?;
+    let found = find_cargo("cargo").unwrap_or_else(|error| {
+        eprintln!("xtask: cannot start {CHECK}: {error}");
+        eprintln!(
+            "It has to be executable and have Unix line ends. Clone again with `git clone -c core.autocrlf=false`."
+        );
+        exit(1)
+    });
     if !found.status.success() {
         // The same message also lists what else the task would miss.
         return Err(Command::new(CHECK).arg(way).env_remove("LD_PRELOAD").exec());
