@@ -83,7 +83,7 @@ impl Built {
         self.plan.size == Size::Sample
     }
 
-    /// The seed of the stress tests. Only the gate has a fixed one.
+    /// The seed of the stress tests and of the rclpy cases. Only the gate has a fixed one.
     pub fn seed(&self) -> Option<u64> {
         self.is_sample().then_some(1)
     }

@@ -82,6 +82,10 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     let stages: Vec<&Stage> = STAGES.iter().filter(|stage| choice.includes(stage)).collect();
     needs::announce_and_install(&stages.iter().flat_map(|stage| stage.needs).chain([&needs::PLUGIN]).collect())?;
     let built = Built::set_up(choice.plan())?;
+    if let Some(seed) = built.seed() {
+        // Every suite of tests/ros inherits it. No other thread runs yet.
+        std::env::set_var("SHOAL_TEST_SEED", seed.to_string());
+    }
     let mut counts = jobs::sum_up(build_and_test(&stages, &built, capacity)?, start);
     if choice.strict {
         allowed_skips::enforce(&mut counts);
