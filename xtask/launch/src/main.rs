@@ -5,6 +5,7 @@
 
 use std::env;
 use std::io::{Error, Result};
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::{exit, Command, Output};
@@ -18,7 +19,19 @@ fn find_cargo(way: &str) -> Result<Output> {
     Command::new(CHECK).args(["--print-cargo", way]).env_remove("LD_PRELOAD").output()
 }
 
+/// Cargo does not rebuild the programs of a clone that was moved or copied, although they contain its old path.
+fn refuse_moved_clone() {
+    let built_in = env!("CARGO_MANIFEST_DIR");
+    let identity = |folder: &Path| folder.metadata().ok().map(|found| (found.dev(), found.ino()));
+    let Some(clone) = env::var_os("CARGO_MANIFEST_DIR") else { return };
+    if identity(Path::new(&clone)) != identity(Path::new(built_in)) {
+        eprintln!("xtask: the target folder was built for a clone in {built_in}. Run `cargo clean`, and try again.");
+        exit(1);
+    }
+}
+
 fn main() -> Result<()> {
+    refuse_moved_clone();
     let task = env::args().nth(1).unwrap_or_default();
     let way = match task.as_str() {
         "package" => "deb",
