@@ -77,7 +77,7 @@ NEXT_STEPS = f"""Try next, in the clone:
   eval "$(cargo xtask env {os.environ.get("ROS_DISTRO", "")})"    # selects rmw_shoal, in this shell only
   python3 examples/hello.py          # a talker and a listener
 
-To run your own nodes in this way, source your ROS 2 first.
+If your own nodes need an installed ROS 2, source it before these commands.
 Read docs/start/installing.md to install rmw_shoal on a robot, and then
 docs/start/tutorial.md for zero-copy images, bags and `shoal why`.
 """
