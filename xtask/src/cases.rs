@@ -70,7 +70,9 @@ pub fn interop_jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
 
 /// The cases whose name contains one of the comma-separated words of `only`.
 pub fn chosen(built: &Built, prefix: &Prefix, lib: &Path, only: &str) -> Result<Vec<Job<'static>>, Failure> {
-    matching(on_plugin(prefix, lib, built.shoal()?).long(built.is_long()), |case| is_chosen(&case.name, only))
+    let suite = on_plugin(prefix, lib, built.shoal()?).long(built.is_long());
+    check_words(&suite.cases()?.into_iter().map(|case| case.name).collect::<Vec<_>>(), only)?;
+    matching(suite, |case| is_chosen(&case.name, only))
 }
 
 fn on_plugin(prefix: &Prefix, lib: &Path, shoal: &Path) -> Suite {
@@ -129,6 +131,14 @@ fn neighbour(prefix: &Prefix) -> Vec<OsString> {
 /// Whether a name contains one of the comma-separated words of `only`. An empty `only` selects every name.
 pub fn is_chosen(name: &str, only: &str) -> bool {
     only.is_empty() || only.split(',').any(|word| name.contains(word))
+}
+
+/// Fails if a word of `only` selects none of the names. A renamed test must not drop out of a stage.
+pub fn check_words(names: &[String], only: &str) -> Result<(), Failure> {
+    match only.split(',').find(|word| !names.iter().any(|name| name.contains(word))) {
+        Some(word) => Err(Failure::Advice(format!("no test has '{word}' in its name, so nothing would check it"))),
+        None => Ok(()),
+    }
 }
 
 /// The command that runs one of our Python scripts on the plugin.
@@ -263,6 +273,13 @@ pub fn table(mut list: Command) -> Result<Vec<Case>, Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn each_word_has_to_select_a_test() {
+        let names = ["take".to_owned(), "loaning".to_owned()];
+        assert!(check_words(&names, "").is_ok() && check_words(&names, "take,loan").is_ok());
+        assert!(check_words(&names, "take,loans").is_err_and(|why| why.to_string().contains("'loans'")));
+    }
 
     #[test]
     fn only_an_installed_ros_gets_the_pythonpath_of_the_shell() {

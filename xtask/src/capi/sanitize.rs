@@ -43,11 +43,13 @@ pub fn jobs(prefix: &Prefix, lib: &Path, only: &str) -> Result<Vec<Job<'static>>
     let mut jobs = Vec::new();
     for program in compile::both(prefix, lib)? {
         check_the_checker(&program, prefix, lib)?;
-        for group in chosen(program.groups(prefix, lib)?, only)? {
+        let groups = program.groups(prefix, lib)?;
+        cases::check_words(&groups, only)?;
+        for group in groups.iter().filter(|group| cases::is_chosen(group, only)) {
             let name = format!("{}.{group} (memcheck)", program.language);
             let log = program.folder.join(format!("{}-{group}-memcheck.log", program.language));
             let domain = Domain::new();
-            let command = under_memcheck(&program.command(prefix, lib, &group, SUPPORT, &domain));
+            let command = under_memcheck(&program.command(prefix, lib, group, SUPPORT, &domain));
             jobs.push(Job::new("valgrind", move || {
                 let mut counts = run_one(&name, command, LIMIT, &log)?;
                 counts += domain.judge(&name);
@@ -56,18 +58,6 @@ pub fn jobs(prefix: &Prefix, lib: &Path, only: &str) -> Result<Vec<Job<'static>>
         }
     }
     Ok(jobs)
-}
-
-/// Fails if a word of `only` selects no group. A renamed group must not drop out of the gate.
-fn chosen(mut groups: Vec<String>, only: &str) -> Result<Vec<String>, Failure> {
-    if let Some(word) = only.split(',').find(|word| !groups.iter().any(|group| group.contains(word))) {
-        return Err(Failure::Advice(format!(
-            "no group has '{word}' in its name. The groups are {}",
-            groups.join(", ")
-        )));
-    }
-    groups.retain(|group| cases::is_chosen(group, only));
-    Ok(groups)
 }
 
 /// The command of `cargo xtask asan`, with more options for cargo. Unlike valgrind, the address sanitizer also watches
@@ -119,18 +109,4 @@ fn under_memcheck(command: &Command) -> Command {
         };
     }
     checked
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_word_has_to_select_a_group() -> Result<(), Failure> {
-        let groups = || vec!["take".to_owned(), "loaning".to_owned()];
-        assert_eq!(chosen(groups(), "")?, groups());
-        assert_eq!(chosen(groups(), "take")?, ["take"]);
-        assert!(chosen(groups(), "take,loans").is_err_and(|why| why.to_string().contains("'loans'")));
-        Ok(())
-    }
 }
