@@ -2,12 +2,12 @@
 //! copy is checked. Each count is compared with the number of remaining bytes before memory is allocated for it.
 
 use super::access::{BoolVectorFunctions, StringAccess, StringFunctions};
-use super::bulk;
 use super::error::DecodeError;
 use super::place::{CopyAll, Keep, Placed};
 use super::program::{aligned, padding, Element, FieldId, Op, Program, Run, Sequence};
 use super::resize::{resize_raw_string, resize_sequence, resize_to_overwrite};
 use super::Plan;
+use super::{bulk, bytes};
 
 impl Plan {
     /// Reads a body into a message. Another process may write to the body during the call: each value is copied first,
@@ -29,17 +29,17 @@ impl Plan {
         msg: *mut u8,
     ) -> Result<(), DecodeError> {
         // SAFETY: the caller promises that the body is readable during this call.
-        let decoder = &mut unsafe { Decoder::new(self, body, len) };
+        let input = unsafe { Input::new(self, body, len) };
         // SAFETY: the caller's promise, and each byte order has the program compiled for it.
         let read = unsafe {
             match encapsulation {
-                [0, 1, ..] => walk::<false, _>(&self.native, decoder, msg, &mut CopyAll),
-                [0, 0, ..] => walk::<true, _>(&self.swapped, decoder, msg, &mut CopyAll),
+                [0, 1, ..] => walk::<false, _>(&self.native, input.decoder(), msg, &mut CopyAll),
+                [0, 0, ..] => walk::<true, _>(&self.swapped, input.decoder(), msg, &mut CopyAll),
                 other => return Err(DecodeError::Encapsulation(other)),
             }
         };
         match read {
-            Ok(()) => Ok(()),
+            Ok(_) => Ok(()),
             // SAFETY: the caller's promise.
             Err(failure) if encapsulation[1] == 1 => Err(unsafe { self.native_error(failure, body, len, msg) }),
             Err(failure) => Err(self.decode_error(*failure)),
@@ -64,7 +64,8 @@ impl Plan {
             return self.decode_error(*failure);
         }
         // SAFETY: the caller's promise. Both programs are for this type, and only a swap needs a particular one.
-        let again = unsafe { walk::<false, _>(&self.swapped, &mut Decoder::new(self, body, len), msg, &mut CopyAll) };
+        let again =
+            unsafe { walk::<false, _>(&self.swapped, Input::new(self, body, len).decoder(), msg, &mut CopyAll) };
         self.decode_error(*again.err().unwrap_or(failure))
     }
 
@@ -104,40 +105,56 @@ enum Cause {
     Allocation { len: usize },
 }
 
-pub(super) type Decoded = Result<(), Box<Failure>>;
+/// The position in the body after a step.
+pub(super) type Decoded = Result<usize, Box<Failure>>;
 
-/// The body, and a position in it that never passes the end.
-pub(super) struct Decoder {
+/// The body that is decoded.
+pub(super) struct Input {
     body: *const u8,
     len: usize,
-    at: usize,
     checks_utf16: bool,
 }
 
-impl Decoder {
+impl Input {
     /// # Safety
-    /// `body` is readable for `len` bytes as long as the decoder is used.
-    pub(super) unsafe fn new(plan: &Plan, body: *const u8, len: usize) -> Decoder {
-        Decoder { body, len, at: 0, checks_utf16: plan.checks_utf16 }
+    /// `body` is readable for `len` bytes as long as the input is used.
+    #[inline]
+    pub(super) unsafe fn new(plan: &Plan, body: *const u8, len: usize) -> Input {
+        Input { body, len, checks_utf16: plan.checks_utf16 }
     }
 
+    #[inline]
+    pub(super) fn decoder(&self) -> Decoder<'_> {
+        Decoder { input: self, at: 0 }
+    }
+}
+
+/// A position in a body, which never passes the end. Steps get it by value, so it stays in registers.
+#[derive(Clone, Copy)]
+pub(super) struct Decoder<'a> {
+    input: &'a Input,
+    at: usize,
+}
+
+impl Decoder<'_> {
+    #[inline]
     fn left(&self) -> usize {
-        self.len - self.at
+        self.input.len - self.at
     }
 
     /// Whether a value that is aligned to `align` within the body is also aligned in memory.
     fn is_aligned(&self, align: usize) -> bool {
-        padding(self.body.addr(), align) == 0
+        padding(self.input.body.addr(), align) == 0
     }
 
     /// Skips padding and consumes `len` bytes, which are readable at the returned address.
     #[inline]
     fn take(&mut self, align: usize, len: usize, field: FieldId) -> Result<*const u8, Box<Failure>> {
         let start = aligned(self.at, align);
-        match start.checked_add(len).filter(|end| *end <= self.len) {
+        match start.checked_add(len).filter(|end| *end <= self.input.len) {
             Some(end) => {
                 self.at = end;
-                Ok(self.body.wrapping_add(start))
+                Ok(self.input.body.wrapping_add(start))
             }
             None => {
                 let needed = (start - self.at).saturating_add(len);
@@ -175,23 +192,21 @@ impl Decoder {
 /// `msg` is a valid structure of the program's type. Nobody else uses it during the call.
 pub(super) unsafe fn walk<const SWAP: bool, K: Keep>(
     program: &Program,
-    decoder: &mut Decoder,
+    mut decoder: Decoder,
     msg: *mut u8,
     keep: &mut K,
 ) -> Decoded {
     for op in &program.ops {
         // SAFETY: `Plan::compile` checked that every operation is inside the structure at `msg`, and that the field
         // there is of the kind the operation is for.
-        unsafe {
+        decoder.at = unsafe {
             match op {
                 Op::Run { mem, run, field } => copy::<SWAP>(decoder, *run, msg.add(*mem), *field)?,
                 Op::Bools { mem, count, field } => bools(decoder, *count, msg.add(*mem), *field)?,
                 Op::String { mem, access, field } => string::<SWAP>(decoder, *access, msg.add(*mem), *field)?,
                 Op::WString { mem, access, field } => wstring::<SWAP>(decoder, *access, msg.add(*mem), *field)?,
                 Op::Repeat { mem, count, stride, body } => {
-                    for i in 0..*count {
-                        walk::<SWAP, K>(body, decoder, msg.add(*mem + i * stride), keep)?;
-                    }
+                    structures::<SWAP, K>(body, decoder, msg.add(*mem), *count, *stride, keep)?
                 }
                 Op::Sequence { mem, sequence, field } => {
                     self::sequence::<SWAP, K>(decoder, sequence, msg.add(*mem), *field, keep)?
@@ -200,28 +215,46 @@ pub(super) unsafe fn walk<const SWAP: bool, K: Keep>(
                     bool_vector::<SWAP>(decoder, functions, *bound, msg.add(*mem), *field)?
                 }
             }
-        }
+        };
     }
-    Ok(())
+    Ok(decoder.at)
+}
+
+/// # Safety
+/// As for [`walk`], for `count` structures from `first` on.
+#[inline(never)]
+unsafe fn structures<const SWAP: bool, K: Keep>(
+    program: &Program,
+    mut decoder: Decoder,
+    first: *mut u8,
+    count: usize,
+    stride: usize,
+    keep: &mut K,
+) -> Decoded {
+    for index in 0..count {
+        // SAFETY: the caller's promise.
+        decoder.at = unsafe { walk::<SWAP, K>(program, decoder, first.add(index * stride), keep) }?;
+    }
+    Ok(decoder.at)
 }
 
 /// # Safety
 /// `to` is writable for `run.len` bytes.
-#[inline]
-unsafe fn copy<const SWAP: bool>(decoder: &mut Decoder, run: Run, to: *mut u8, field: FieldId) -> Decoded {
+#[inline(always)]
+unsafe fn copy<const SWAP: bool>(mut decoder: Decoder, run: Run, to: *mut u8, field: FieldId) -> Decoded {
     let from = decoder.take(run.align, run.len, field)?;
     // SAFETY: the caller's promise, and `take` returned `run.len` readable bytes.
     unsafe { copy_values::<SWAP>(from, to, run) };
-    Ok(())
+    Ok(decoder.at)
 }
 
 /// # Safety
 /// `from` is readable and `to` writable for `run.len` bytes.
-#[inline]
+#[inline(always)]
 unsafe fn copy_values<const SWAP: bool>(from: *const u8, to: *mut u8, run: Run) {
     // SAFETY: the caller's promise. They do not overlap, because a body is never part of a message.
     unsafe {
-        bulk::copy(from, to, run.len);
+        bytes::copy(from, to, run.len);
         if SWAP && run.align > 1 {
             for number in std::slice::from_raw_parts_mut(to, run.len).chunks_exact_mut(run.align) {
                 number.reverse();
@@ -232,7 +265,8 @@ unsafe fn copy_values<const SWAP: bool>(from: *const u8, to: *mut u8, run: Run) 
 
 /// # Safety
 /// `to` is writable for `len` bytes, which are booleans.
-unsafe fn bools(decoder: &mut Decoder, len: usize, to: *mut u8, field: FieldId) -> Decoded {
+#[inline(never)]
+unsafe fn bools(mut decoder: Decoder, len: usize, to: *mut u8, field: FieldId) -> Decoded {
     let from = decoder.take(1, len, field)?;
     for i in 0..len {
         // SAFETY: both are valid for `len` bytes. Only 0 and 1 are written to a boolean.
@@ -244,14 +278,14 @@ unsafe fn bools(decoder: &mut Decoder, len: usize, to: *mut u8, field: FieldId) 
             to.add(i).write(value);
         }
     }
-    Ok(())
+    Ok(decoder.at)
 }
 
 /// # Safety
 /// `at` is a valid vector object of the class of these functions.
 #[inline(never)]
 unsafe fn bool_vector<const SWAP: bool>(
-    decoder: &mut Decoder,
+    mut decoder: Decoder,
     functions: &BoolVectorFunctions,
     bound: usize,
     at: *mut u8,
@@ -272,17 +306,13 @@ unsafe fn bool_vector<const SWAP: bool>(
             return Err(Failure::new(field, Cause::Allocation { len }));
         }
     }
-    Ok(())
+    Ok(decoder.at)
 }
 
 /// # Safety
 /// `at` is a valid string object of that kind.
-unsafe fn string<const SWAP: bool>(
-    decoder: &mut Decoder,
-    access: StringAccess,
-    at: *mut u8,
-    field: FieldId,
-) -> Decoded {
+#[inline(never)]
+unsafe fn string<const SWAP: bool>(mut decoder: Decoder, access: StringAccess, at: *mut u8, field: FieldId) -> Decoded {
     let len = decoder.count::<SWAP>(1, usize::MAX, field)?;
     let from = decoder.take(1, len, field)?;
     let len = match len.checked_sub(1) {
@@ -298,23 +328,23 @@ unsafe fn string<const SWAP: bool>(
         if let StringAccess::Functions(StringFunctions { assign: Some(assign), .. }) = access {
             // SAFETY: the caller's promise, and the body has `len` bytes there.
             return unsafe { assign(at.cast(), from, len) }
-                .then_some(())
+                .then_some(decoder.at)
                 .ok_or_else(|| Failure::new(field, Cause::Allocation { len }));
         }
     }
     // SAFETY: `resize` makes room for `len` bytes, and the body has as many.
     unsafe {
         let to = resize_string(at, access, len, 1, field)?;
-        bulk::copy(from, to, len);
+        bytes::copy(from, to, len);
     }
-    Ok(())
+    Ok(decoder.at)
 }
 
 /// # Safety
 /// As for [`string`].
 #[inline(never)]
 unsafe fn wstring<const SWAP: bool>(
-    decoder: &mut Decoder,
+    mut decoder: Decoder,
     access: StringAccess,
     at: *mut u8,
     field: FieldId,
@@ -330,14 +360,14 @@ unsafe fn wstring<const SWAP: bool>(
             let unit = u16::try_from(wide).map_err(|_| Failure::new(field, Cause::Value(wide)))?;
             to.add(i).write_unaligned(unit);
         }
-        if decoder.checks_utf16 {
+        if decoder.input.checks_utf16 {
             let units = (0..len).map(|i| to.add(i).read_unaligned());
             if let Some(error) = char::decode_utf16(units).find_map(Result::err) {
                 return Err(Failure::new(field, Cause::Value(error.unpaired_surrogate().into())));
             }
         }
     }
-    Ok(())
+    Ok(decoder.at)
 }
 
 /// Sets the length of a string in units of `width` bytes, and writes its terminator. Returns where to write the units.
@@ -367,18 +397,18 @@ unsafe fn resize_string(
 /// `at` is a valid sequence object of that kind, with elements of that kind.
 #[inline(always)]
 unsafe fn sequence<const SWAP: bool, K: Keep>(
-    decoder: &mut Decoder,
+    mut decoder: Decoder,
     sequence: &Sequence,
     at: *mut u8,
     field: FieldId,
     keep: &mut K,
 ) -> Decoded {
-    let Sequence { access, bound, element, words } = sequence;
-    let len = decoder.count::<SWAP>(element.min_size(), *bound, field)?;
+    let Sequence { access, bound, element, min_element_size, words } = sequence;
+    let len = decoder.count::<SWAP>(*min_element_size, *bound, field)?;
     if len == 0 {
         // SAFETY: the caller upholds the contract in this function's `# Safety` section.
         unsafe { resize_sequence(at, access, 0) };
-        return Ok(());
+        return Ok(decoder.at);
     }
     let made = |data: Option<*mut u8>| data.ok_or_else(|| Failure::new(field, Cause::Allocation { len }));
     // SAFETY: the caller's promise, and that of `decode_in_place`: the only caller that keeps arrays. After a resize
@@ -394,12 +424,12 @@ unsafe fn sequence<const SWAP: bool, K: Keep>(
                     Some(words) => keep.keep(Placed::new(at, words, from.cast_mut(), len, each.len)),
                     None => copy_values::<SWAP>(from, made(resize_to_overwrite(at, access, len, each.len))?, all),
                 }
-                Ok(())
+                Ok(decoder.at)
             }
             Element::Bools => bools(decoder, len, made(resize_sequence(at, access, len))?, field),
             Element::Program { stride, body } => {
                 let data = made(resize_sequence(at, access, len))?;
-                (0..len).try_for_each(|i| walk::<SWAP, K>(body, decoder, data.add(i * stride), keep))
+                structures::<SWAP, K>(body, decoder, data, len, *stride, keep)
             }
         }
     }

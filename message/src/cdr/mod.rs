@@ -14,6 +14,7 @@ mod access;
 mod body;
 mod buffers;
 mod bulk;
+mod bytes;
 mod compile;
 mod decode;
 mod encode;
