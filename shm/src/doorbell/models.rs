@@ -1,5 +1,6 @@
 //! Models of doorbells: no thread stays asleep when there is work for it.
 
+use super::parking::{Full, Strength};
 use super::{Doorbell, DoorbellId, Doorbells, Parking, DOORBELLS, PARKED};
 use crate::model;
 use crate::sync::{explore, fence, thread, Arc, AtomicU32, Ordering};
@@ -28,7 +29,7 @@ impl Scene {
 
     /// Parks, checks for work, and returns whether the thread sleeps now. It stays parked.
     fn wait_once(&self, fence: impl FnOnce()) -> bool {
-        let parked = self.parking.park_with(self.doorbell(), fence);
+        let parked = self.parking.park_with::<Full>(self.doorbell(), fence);
         let sleeps = self.work.load(Ordering::Relaxed) == 0 && self.falls_asleep(parked.armed());
         std::mem::forget(parked);
         sleeps
@@ -144,6 +145,33 @@ model! {
 fn leave_uncounted(scene: &Scene) {
     let _armed = scene.doorbell().arm();
     scene.doorbell().disarm();
+}
+
+/// A thread whose wait has timed out leaves, while another thread parks.
+fn parking_beside_disarming<S: Strength + 'static>() {
+    let scene = Scene::new();
+    std::mem::forget(scene.parking.park(scene.doorbell()));
+    let leaver = {
+        let scene = scene.clone();
+        thread::spawn(move || scene.parking.leave::<S>(scene.doorbell()))
+    };
+    std::mem::forget(scene.parking.park_with::<S>(scene.doorbell(), seq_cst));
+    leaver.join().unwrap();
+    assert!(scene.doorbell().is_parked(), "{ASLEEP}");
+}
+
+struct NeverWaits;
+impl Strength for NeverWaits {
+    const WAITS: bool = false;
+}
+
+model! {
+    a_thread_that_parks_during_a_disarming_stays_parked {
+        edges: ["park.leave"],
+        claim: "the last thread to leave a doorbell does not clear the PARKED of a thread that comes meanwhile",
+        scenes: [parking_beside_disarming::<Full>],
+        twins: ["the wait for the lock": parking_beside_disarming::<NeverWaits> => ASLEEP],
+    }
 }
 
 /// A ringer has announced its ring and woken the sleepers. While it settles (clears PARKED), a woken thread arms the

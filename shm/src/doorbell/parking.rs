@@ -5,38 +5,84 @@ use super::word::Doorbell;
 use crate::futex::{self, Deadline, WaitEnd};
 use crate::sync::{fence, AtomicU32, Mutex, Ordering};
 
+/// The bit of the count that is set while the last thread to leave clears PARKED.
+const DISARMING: u32 = 1 << 31;
+
 /// Counts the threads of this process that are parked at a doorbell. A process has one `Parking` for each doorbell that
-/// it owns. The lock makes changing the count and changing PARKED one step. Ringers never take the lock.
+/// it owns. Ringers never use it.
+///
+/// # Rules
+/// 1. A thread counts itself before it arms the doorbell. If it finds DISARMING in the count, it first waits for the
+///    lock.
+/// 2. The last thread to leave clears PARKED, unless a ringer does that. It takes the lock, and sets DISARMING by a
+///    compare-and-swap that fails if any thread is counted. It clears PARKED, and then DISARMING.
+///
+/// So PARKED is never cleared after a counted thread has set it, and a thread that was woken takes no lock.
 #[derive(Debug)]
 pub struct Parking {
-    threads: Mutex<u32>,
+    threads: AtomicU32,
+    disarming: Mutex<()>,
 }
+
+/// The steps of the protocol whose order matters. A model runs the protocol with one of them weakened.
+pub(super) trait Strength {
+    // ORDERING(park.leave): Acquire: a thread arms after the last disarming has ended. Pairs with `DISARMED`.
+    const COUNTED: Ordering = Ordering::Acquire;
+    // ORDERING(park.leave): Release: PARKED is cleared before DISARMING is. Pairs with `COUNTED`.
+    const DISARMED: Ordering = Ordering::Release;
+    /// Whether a thread that finds DISARMING waits for the lock.
+    const WAITS: bool = true;
+}
+
+pub(super) struct Full;
+impl Strength for Full {}
 
 impl Parking {
     /// Creates a count with no parked threads.
     pub fn new() -> Parking {
-        Parking { threads: Mutex::new(0) }
+        Parking { threads: AtomicU32::new(0), disarming: Mutex::new(()) }
     }
 
     /// Parks the calling thread by arming the doorbell. The caller must then check for work, and call [`Parked::sleep`]
     /// if there is none.
     #[inline]
     pub fn park<'a>(&'a self, doorbell: Doorbell<'a>) -> Parked<'a> {
-        self.park_with(doorbell, || fence(Ordering::SeqCst))
+        self.park_with::<Full>(doorbell, || fence(Ordering::SeqCst))
     }
 
     #[inline]
-    pub(crate) fn park_with<'a>(&'a self, doorbell: Doorbell<'a>, fence: impl FnOnce()) -> Parked<'a> {
-        let mut threads = self.threads.lock();
-        *threads += 1;
-        let armed = doorbell.arm_with(fence);
-        drop(threads);
-        Parked { parking: self, doorbell, armed }
+    pub(super) fn park_with<'a, S: Strength>(&'a self, doorbell: Doorbell<'a>, fence: impl FnOnce()) -> Parked<'a> {
+        if self.threads.fetch_add(1, S::COUNTED) & DISARMING != 0 && S::WAITS {
+            self.wait_until_disarmed();
+        }
+        Parked { parking: self, doorbell, armed: doorbell.arm_with(fence) }
+    }
+
+    #[cold]
+    fn wait_until_disarmed(&self) {
+        drop(self.disarming.lock());
+    }
+
+    #[inline]
+    pub(super) fn leave<S: Strength>(&self, doorbell: Doorbell<'_>) {
+        // AcqRel: the last thread sees the arming of those that have left. Otherwise PARKED might stay set for nothing.
+        if self.threads.fetch_sub(1, Ordering::AcqRel) == 1 && doorbell.is_armed() {
+            self.disarm::<S>(doorbell);
+        }
+    }
+
+    #[inline(never)]
+    fn disarm<S: Strength>(&self, doorbell: Doorbell<'_>) {
+        let _disarming = self.disarming.lock();
+        if self.threads.compare_exchange(0, DISARMING, Ordering::Acquire, Ordering::Relaxed).is_ok() {
+            doorbell.disarm();
+            self.threads.fetch_sub(DISARMING, S::DISARMED);
+        }
     }
 
     /// How many threads are parked.
     pub fn threads(&self) -> u32 {
-        *self.threads.lock()
+        self.threads.load(Ordering::Relaxed) & !DISARMING
     }
 }
 
@@ -82,10 +128,6 @@ impl Parked<'_> {
 impl Drop for Parked<'_> {
     #[inline]
     fn drop(&mut self) {
-        let mut threads = self.parking.threads.lock();
-        *threads -= 1;
-        if *threads == 0 {
-            self.doorbell.disarm();
-        }
+        self.parking.leave::<Full>(self.doorbell);
     }
 }

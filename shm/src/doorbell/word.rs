@@ -54,6 +54,12 @@ impl<'a> Doorbell<'a> {
         self.0.load(Ordering::Relaxed) & PARKED != 0
     }
 
+    /// Whether PARKED is set, and no ringer is about to clear it.
+    #[inline]
+    pub(super) fn is_armed(&self) -> bool {
+        self.0.load(Ordering::Relaxed) & (PARKED | RUNG) == PARKED
+    }
+
     /// How many rings found a parked thread. The count wraps at 2^30.
     pub fn rings(&self) -> u32 {
         self.0.load(Ordering::Relaxed) / ONE_RING
