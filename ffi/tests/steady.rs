@@ -194,6 +194,15 @@ fn publishing_allocates_nothing_whatever_the_size() {
 }
 
 #[test]
+fn a_warm_up_with_longer_messages_is_enough() {
+    let world = World::new();
+    let mut topic = Topic::new(&world, 2500);
+    topic.both(WARM_UP);
+    topic.sent = Text::new(&"x".repeat(1500));
+    assert_eq!(allocations(|| topic.both(100)), 0);
+}
+
+#[test]
 fn waiting_allocates_nothing_whether_or_not_something_comes() {
     let world = World::new();
     let mut topic = Topic::new(&world, 40);

@@ -7,11 +7,15 @@ use crate::distribution::IS_BEFORE_KILTED;
 use crate::sys;
 use crate::text::from_array;
 
-/// A return code, and the text for the user.
+/// A return code, and the text for the user. It is as small as a pointer, so that results fit into registers. `None`
+/// is a time-out, which must not allocate.
 #[derive(Debug)]
-pub struct Failure {
+pub struct Failure(Option<Box<Details>>);
+
+#[derive(Debug)]
+struct Details {
     code: sys::rmw_ret_t,
-    message: Option<String>,
+    message: String,
     at: &'static Location<'static>,
     late: bool,
 }
@@ -19,7 +23,7 @@ pub struct Failure {
 impl Failure {
     #[track_caller]
     fn new(code: sys::rmw_ret_t, message: String) -> Failure {
-        Failure { code, message: Some(message), at: Location::caller(), late: false }
+        Failure(Some(Box::new(Details { code, message, at: Location::caller(), late: false })))
     }
 
     /// `RMW_RET_ERROR`: a failure that is not caused by the caller's arguments.
@@ -55,9 +59,8 @@ impl Failure {
     }
 
     /// `RMW_RET_TIMEOUT` without a message, because an expired timeout is not an error.
-    #[track_caller]
     pub fn timed_out() -> Failure {
-        Failure { code: sys::RMW_RET_TIMEOUT, message: None, at: Location::caller(), late: false }
+        Failure(None)
     }
 
     /// The failure of a function of rmw or rcutils, with the text that it left in the error state.
@@ -72,37 +75,39 @@ impl Failure {
     /// `RMW_RET_INVALID_ARGUMENT`, and the suites of Humble and Jazzy `RMW_RET_ERROR`. The plugin returns what the suite
     /// expects in the distribution that the plugin was built for.
     pub fn as_the_suite_asks(mut self) -> Failure {
-        if IS_BEFORE_KILTED && self.code == sys::RMW_RET_INVALID_ARGUMENT {
-            self.code = sys::RMW_RET_ERROR;
+        if let Some(details) = &mut self.0 {
+            if IS_BEFORE_KILTED && details.code == sys::RMW_RET_INVALID_ARGUMENT {
+                details.code = sys::RMW_RET_ERROR;
+            }
         }
         self
     }
 
     /// The `RMW_RET_*` code.
     pub fn code(&self) -> sys::rmw_ret_t {
-        self.code
+        self.0.as_ref().map_or(sys::RMW_RET_TIMEOUT, |details| details.code)
     }
 
     /// Whether the call failed because its context was already shut down.
     pub fn is_late(&self) -> bool {
-        self.late
+        self.0.as_ref().is_some_and(|details| details.late)
     }
 
     /// The text for the user, without the name of the function.
     pub fn message(&self) -> Option<&str> {
-        self.message.as_deref()
+        self.0.as_ref().map(|details| &*details.message)
     }
 
     /// Sets the rcutils error state of this thread, and replaces any error that rmw or rcutils have set during the
     /// call.
     pub(super) fn record(&self, function: &str) {
-        let Some(message) = &self.message else { return };
+        let Some(Details { message, at, .. }) = self.0.as_deref() else { return };
         let text = c_string(&format!("{function}: {message}"));
-        let file = c_string(self.at.file());
+        let file = c_string(at.file());
         // SAFETY: both strings end with NUL and outlive the calls, which copy them.
         unsafe {
             sys::rcutils_reset_error();
-            sys::rcutils_set_error_state(text.as_ptr(), file.as_ptr(), self.at.line() as usize);
+            sys::rcutils_set_error_state(text.as_ptr(), file.as_ptr(), at.line() as usize);
         }
     }
 }
@@ -120,7 +125,8 @@ impl From<shoal_rmw::Error> for Failure {
             ErrorKind::Timeout => sys::RMW_RET_TIMEOUT,
             ErrorKind::NodeNameNonExistent => sys::RMW_RET_NODE_NAME_NON_EXISTENT,
         };
-        Failure { late: matches!(e, shoal_rmw::Error::ShutDown), ..Failure::new(code, e.to_string()) }
+        let late = matches!(e, shoal_rmw::Error::ShutDown);
+        Failure(Some(Box::new(Details { code, message: e.to_string(), at: Location::caller(), late })))
     }
 }
 

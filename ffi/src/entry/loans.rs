@@ -89,11 +89,16 @@ fn check_type(publisher: &PublisherData, type_support: In<sys::rosidl_message_ty
     }
 }
 
+#[inline(always)]
 fn check_loanable(message: &MessageType) -> Result<(), Failure> {
-    // `message_info` allocates.
     if message.loanable_size().is_some() {
         return Ok(());
     }
+    explain_unloanable(message)
+}
+
+#[cold]
+fn explain_unloanable(message: &MessageType) -> Result<(), Failure> {
     Ok(shoal_rmw::check_loanable(&endpoints::message_info(message))?)
 }
 

@@ -3,8 +3,8 @@
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Weak};
 
-use parking_lot::{Mutex, MutexGuard};
 use shoal_rmw::{Context, Outcome};
+use try_lock::{Locked, TryLock};
 
 use super::c_struct::{expose, handle, IDENTIFIER};
 use crate::boundary::Failure;
@@ -15,7 +15,7 @@ use crate::sys;
 pub struct WaitSetData {
     /// Locked by the thread that waits; no thread blocks on it. Weak, so that a wait set which outlives its context does
     /// not keep that context's memory.
-    context: Mutex<Weak<Context>>,
+    context: TryLock<Weak<Context>>,
     /// The [code](Outcome::code) of the last wait's outcome.
     last: AtomicU32,
     /// Whether a wait that reports a guard condition returns only after the triggering call has returned.
@@ -32,7 +32,7 @@ impl WaitSetData {
     /// Creates a wait set, and returns its C handle.
     pub fn expose(context: &Arc<Context>) -> *mut sys::rmw_wait_set_t {
         let data = WaitSetData {
-            context: Mutex::new(Arc::downgrade(context)),
+            context: TryLock::new(Arc::downgrade(context)),
             last: AtomicU32::new(Outcome::Ready.code()),
             outlasts_triggers: is_python_thread(),
         };
@@ -61,7 +61,7 @@ impl WaitSetData {
 }
 
 /// A wait set on which this thread waits.
-pub struct Waiting<'a>(MutexGuard<'a, Weak<Context>>);
+pub struct Waiting<'a>(Locked<'a, Weak<Context>>);
 
 impl Waiting<'_> {
     /// The context in which to wait. An executor may keep its wait set after its context has ended. So after a shutdown

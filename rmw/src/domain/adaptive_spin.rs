@@ -57,29 +57,50 @@ const BYTES_PER_NANOSECOND: usize = 2;
 /// a longer copy the sleep hardly matters.
 const POLLED_COPIES: RangeInclusive<usize> = 8 << 10..=128 << 10;
 
-thread_local! {
+/// How many consecutive zero-timeout waits may find nothing before the thread yields.
+const EMPTY_WAITS_BEFORE_YIELD: u32 = 4;
+
+/// What one thread knows of its waits. In a library, each thread-local value would cost a function call.
+struct Waits {
+    budget: Cell<PollBudget>,
     /// What the next poll earns because of the last message that this thread has sent.
-    static COPY_TIME: Cell<Nanos> = const { Cell::new(0) };
-    static BUDGET: Cell<PollBudget> = const { Cell::new(PollBudget::NEW) };
-    static NEVER_POLLS: Cell<bool> = const { Cell::new(false) };
+    copy_time: Cell<Nanos>,
+    /// How many waits in a row have ended at their first check, and found nothing.
+    empty: Cell<u32>,
+    never_polls: Cell<bool>,
+    is_first: Cell<bool>,
+}
+
+thread_local! {
+    static WAITS: Waits = const {
+        Waits {
+            budget: Cell::new(PollBudget::NEW),
+            copy_time: Cell::new(0),
+            empty: Cell::new(0),
+            never_polls: Cell::new(false),
+            is_first: Cell::new(true),
+        }
+    };
 }
 
 /// Notes that this thread sends a copy of `size` bytes.
 #[inline]
 pub(crate) fn note_copy(size: usize) {
     if POLLED_COPIES.contains(&size) {
-        COPY_TIME.set((size / BYTES_PER_NANOSECOND) as Nanos);
+        WAITS.with(|waits| waits.copy_time.set((size / BYTES_PER_NANOSECOND) as Nanos));
     }
 }
 
-fn time_since(start: Deadline) -> Nanos {
-    Deadline::now().nanos().saturating_sub(start.nanos())
+#[inline(always)]
+fn poll_time() -> Nanos {
+    WAITS.with(|waits| waits.budget.get().poll_time())
 }
 
+#[inline(always)]
 fn update_budget(change: impl FnOnce(&mut PollBudget)) {
-    let mut budget = BUDGET.get();
+    let mut budget = WAITS.with(|waits| waits.budget.get());
     change(&mut budget);
-    BUDGET.set(budget);
+    WAITS.with(|waits| waits.budget.set(budget));
 }
 
 /// A wait of this thread whose first check found nothing ready.
@@ -87,12 +108,22 @@ pub(crate) struct SlowWait {
     start: Deadline,
     /// What the thread earns if it finds something without sleeping.
     saving: Nanos,
-    has_slept: bool,
+    poll: Poll,
+}
+
+#[derive(Clone, Copy)]
+enum Poll {
+    NotYet,
+    /// It has seen work shortly after this time. If another thread gets that work, the poll goes on.
+    EndedAfter(Deadline),
+    /// The thread sleeps for the rest of the wait.
+    GivenUp,
 }
 
 impl SlowWait {
+    #[inline(always)]
     pub(crate) fn begin_at(start: Deadline) -> Self {
-        Self { start, saving: SLEEP_COST + COPY_TIME.take(), has_slept: true }
+        Self { start, saving: SLEEP_COST + WAITS.with(|waits| waits.copy_time.take()), poll: Poll::NotYet }
     }
 
     /// Begins a wait for a turn of a lock-step run, or for the end of a turn.
@@ -102,51 +133,60 @@ impl SlowWait {
 
     /// Polls `found` for as long as the thread's budget allows, but not beyond the wait's own `end`. Returns whether
     /// `found` returned true or `end` has come. Otherwise the caller sleeps.
+    #[inline(always)]
     pub(crate) fn poll(&mut self, end: Option<Deadline>, found: impl FnMut() -> bool) -> bool {
-        let poll_time = BUDGET.get().poll_time();
+        let poll_time = poll_time();
         poll_time > 0 && self.poll_for(poll_time, end, found)
     }
 
     #[inline(never)]
     fn poll_for(&mut self, poll_time: Nanos, end: Option<Deadline>, found: impl FnMut() -> bool) -> bool {
-        if !MAY_POLL.load(Ordering::Relaxed) || NEVER_POLLS.get() {
+        if !MAY_POLL.load(Ordering::Relaxed) || WAITS.with(|waits| waits.never_polls.get()) {
             return false;
         }
+        let now = match self.poll {
+            Poll::NotYet => self.start,
+            Poll::EndedAfter(_) => Deadline::now(),
+            Poll::GivenUp => return false,
+        };
+        let limit = Deadline::at(self.start.nanos() + poll_time);
+        if let Some(time) = poll_until(now, end.map_or(limit, |end| end.min(limit)), found) {
+            self.poll = Poll::EndedAfter(time);
+            return true;
+        }
+        self.poll = Poll::GivenUp;
         let now = Deadline::now();
-        let limit = Deadline::at(now.nanos() + poll_time);
-        let is_found = poll_until(end.map_or(limit, |end| end.min(limit)), found);
-        self.has_slept = !is_found;
-        update_budget(|budget| {
-            // A thread that was preempted meanwhile has not used all of that time.
-            budget.pay(time_since(now).min(poll_time));
-            if is_found {
-                budget.earn(self.saving);
-            }
-        });
-        is_found || end.is_some_and(Deadline::passed)
+        // A thread that was preempted meanwhile has not used all of that time.
+        update_budget(|budget| budget.pay(self.time_until(now).min(poll_time)));
+        end.is_some_and(|end| end <= now)
     }
 
+    #[inline(always)]
+    fn time_until(&self, now: Deadline) -> Nanos {
+        now.nanos().saturating_sub(self.start.nanos())
+    }
+
+    #[inline(always)]
     fn end(self, found: bool) {
-        if self.has_slept {
-            update_budget(|budget| budget.note_sleep(found.then(|| time_since(self.start)), self.saving));
+        if let Poll::EndedAfter(time) = self.poll {
+            update_budget(|budget| {
+                budget.pay(self.time_until(time));
+                budget.earn(if found { self.saving } else { 0 });
+            });
+        } else {
+            let waited = found.then(|| self.time_until(Deadline::now()));
+            update_budget(|budget| budget.note_sleep(waited, self.saving));
         }
     }
-}
-
-/// How many consecutive zero-timeout waits may find nothing before the thread yields.
-const EMPTY_WAITS_BEFORE_YIELD: u32 = 4;
-
-thread_local! {
-    static EMPTY_WAITS: Cell<u32> = const { Cell::new(0) };
 }
 
 /// Ends a wait. `found` says whether the wait found something. `pause` is `Some` if the thread polled or slept, and
 /// `None` if the first check ended the wait.
 #[inline(always)]
 pub(crate) fn end_wait(pause: Option<SlowWait>, found: bool) {
-    // Query the scheduling now, so that its system calls happen in the thread's first wait instead of in a later,
-    // time-critical wait.
-    Scheduling::of_thread();
+    if WAITS.with(|waits| waits.is_first.get()) {
+        end_first_wait();
+    }
     match pause {
         Some(pause) => pause.end(found),
         None if gives_way(found) => give_way(),
@@ -154,17 +194,25 @@ pub(crate) fn end_wait(pause: Option<SlowWait>, found: bool) {
     }
 }
 
+/// Queries the scheduling now, so that its system calls do not happen in a later, time-critical wait.
+#[cold]
+fn end_first_wait() {
+    WAITS.with(|waits| waits.is_first.set(false));
+    Scheduling::of_thread();
+}
+
 /// Whether the thread should yield after a wait that ended at its first check.
 fn gives_way(found: bool) -> bool {
-    let empty_waits = if found { 0 } else { EMPTY_WAITS.get().saturating_add(1) };
-    EMPTY_WAITS.set(empty_waits);
-    empty_waits > EMPTY_WAITS_BEFORE_YIELD
+    WAITS.with(|waits| {
+        waits.empty.set(if found { 0 } else { waits.empty.get().saturating_add(1) });
+        waits.empty.get() > EMPTY_WAITS_BEFORE_YIELD
+    })
 }
 
 /// Makes the calling thread sleep without polling from now on, for tests of sleeping threads.
 #[doc(hidden)]
 pub fn sleep_at_once() {
-    NEVER_POLLS.set(true);
+    WAITS.with(|waits| waits.never_polls.set(true));
 }
 
 #[cfg(test)]
@@ -184,7 +232,7 @@ mod tests {
         }
         update_budget(|budget| budget.earn(SLEEP_COST));
         assert!(!SlowWait::begin_at(Deadline::now()).poll(None, || false));
-        assert_eq!(BUDGET.get().poll_time(), 0);
+        assert_eq!(poll_time(), 0);
         assert!(!SlowWait::begin_at(Deadline::now()).poll(None, || unreachable!("the thread has no time to poll")));
     }
 

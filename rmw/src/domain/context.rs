@@ -10,12 +10,13 @@ use parking_lot::{RwLock, RwLockReadGuard};
 use shoal_registry::{ClaimError, JoinOptions, Registration, Registry, SlotId, Unread};
 use shoal_shm::arena::{Arena, Cache};
 use shoal_shm::segment::Space;
-use shoal_shm::sync::{AtomicBool, AtomicU32, Mutex, Ordering};
+use shoal_shm::sync::{AtomicBool, AtomicU32, Mutex, MutexGuard, Ordering};
 use shoal_shm::wait::Revision;
 
 use crate::domain::adaptive_spin;
 use crate::domain::callbacks::Callbacks;
 use crate::domain::closed::{ClosedWriters, WriterMemory};
+use crate::domain::endpoint_lock::{push_weak, EndpointLock, EndpointLocks, Invalidate};
 use crate::domain::eviction::Evictable;
 use crate::domain::lock_step::gate::{Gate, StepState};
 use crate::domain::neighbours::{other_shm, Advertisement};
@@ -74,8 +75,10 @@ pub struct Context {
     /// Set by the first shutdown.
     shut_down: OnceLock<()>,
     left: Once,
-    /// Held for reading by each call in progress. See [`using`](Self::using).
+    /// Held for reading by each call in progress, unless the call holds one of the `endpoint_locks` instead. See
+    /// [`using`](Self::using).
     in_use: RwLock<()>,
+    endpoint_locks: EndpointLocks,
     closed: Arc<ClosedWriters>,
     config: Config,
     /// The user or group and the domain whose journals this context reads and writes.
@@ -145,6 +148,7 @@ impl Context {
             shut_down: OnceLock::new(),
             left: Once::new(),
             in_use: RwLock::new(()),
+            endpoint_locks: EndpointLocks::default(),
             config,
             home,
             publishers: Mutex::new(Vec::new()),
@@ -202,6 +206,7 @@ impl Context {
         // Wait for the calls in progress, so that they end before another process can reuse this context's slots. No
         // new call begins after a shutdown.
         drop(self.in_use.write());
+        self.endpoint_locks.pass();
         // The user may still hold the publishers. Dropping the last reference to a publisher calls `leave` again, so
         // drop these references last, outside `call_once`.
         let mut publishers = Vec::new();
@@ -239,15 +244,11 @@ impl Context {
     }
 
     pub(crate) fn note_publisher(&self, publisher: Weak<dyn ContextPublisher>) {
-        let mut publishers = self.publishers.lock();
-        // Remove dropped publishers only when the list is full, and then double its room. Otherwise creating many
-        // publishers would take quadratic time.
-        if publishers.len() == publishers.capacity() {
-            publishers.retain(|known| known.strong_count() > 0);
-            let alive = publishers.len();
-            publishers.reserve(alive);
-        }
-        publishers.push(publisher);
+        push_weak(&mut self.publishers.lock(), publisher);
+    }
+
+    pub(crate) fn endpoint_locks(&self) -> &EndpointLocks {
+        &self.endpoint_locks
     }
 
     /// Whether the files of the domain were removed, so that nodes which start now do not see this context.
@@ -318,14 +319,29 @@ impl Context {
         Ok(using)
     }
 
+    /// Like [`using`](Self::using), for a call that needs its endpoint's lock anyway. It takes no second lock.
+    #[inline(always)]
+    pub(crate) fn lock_to_run<'a, T: Invalidate>(&self, endpoint: &'a EndpointLock<T>) -> Result<MutexGuard<'a, T>> {
+        self.check()?;
+        let state = endpoint.lock_to_run();
+        if self.is_shut_down() {
+            return Err(Error::ShutDown);
+        }
+        Ok(state)
+    }
+
     /// Whether an entity that is being destroyed must withdraw itself from the graph. After a shutdown it need not:
     /// `leave` withdraws all entities together. This call then runs `leave`, unless another call is using the context.
     pub(crate) fn must_withdraw(&self) -> bool {
         let usable = self.check();
-        if matches!(usable, Err(Error::ShutDown)) && self.in_use.try_write().is_some() {
+        if matches!(usable, Err(Error::ShutDown)) && !self.is_in_use() {
             self.leave();
         }
         usable.is_ok()
+    }
+
+    fn is_in_use(&self) -> bool {
+        self.in_use.is_locked() || self.endpoint_locks.is_any_held()
     }
 
     pub(crate) fn registry(&self) -> &Arc<Registry> {
@@ -424,6 +440,13 @@ impl Context {
     #[inline]
     pub(crate) fn note_take(&self, slot: SlotId) {
         if let Some(gate) = self.gate() {
+            self.note_take_at(gate, slot);
+        }
+    }
+
+    #[cold]
+    fn note_take_at(&self, gate: &Gate, slot: SlotId) {
+        if let Ok(_using) = self.using() {
             gate.note_take(&self.registry, slot);
         }
     }

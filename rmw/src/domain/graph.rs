@@ -119,7 +119,7 @@ pub fn by_node(context: &Context, name: &str, namespace: &str, kind: Kind) -> Re
     let is_named = |node: &&Detail| node.name == name && node.type_name == namespace;
     let slots: Vec<SlotId> = nodes.iter().filter(is_named).map(|node| node.slot).collect();
     if slots.is_empty() {
-        return Err(Error::NodeNameNonExistent { name: name.into(), namespace: namespace.into() });
+        return Err(Error::NodeNameNonExistent(format!("no node '{name}' in namespace '{namespace}'")));
     }
     Ok(collect(entries.into_iter().filter(|entry| entry.node.is_some_and(|node| slots.contains(&node)))))
 }

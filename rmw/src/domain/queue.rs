@@ -53,7 +53,7 @@ pub(crate) fn remove(dir: &DomainDir, context: u64, endpoint: u32) {
 impl From<TableError> for Error {
     fn from(error: TableError) -> Self {
         match error {
-            TableError::Refused(error) => Error::Refused(error),
+            TableError::Refused(error) => error.into(),
             TableError::Damaged { path } => Error::DamagedQueue { path },
         }
     }

@@ -2,6 +2,7 @@
 //! endpoint's callback, so no other thread has to be woken.
 
 use std::cell::RefCell;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
 use shoal_registry::{HotCell, Registry, SlotId, Waker};
@@ -15,10 +16,16 @@ thread_local! {
     static SENT_TO: RefCell<SmallVec<[SlotId; 8]>> = RefCell::default();
 }
 
+/// Whether any thread has ever added to its list. In a library, reading a thread-local value takes a function call.
+static IS_USED: AtomicBool = AtomicBool::new(false);
+
 /// Notes that this thread has sent something to an endpoint of its own context that has a callback. Returns false if
 /// the thread is exiting and so cannot make the call.
 #[inline(never)]
 fn note_sent(to: SlotId) -> bool {
+    if !IS_USED.load(Ordering::Relaxed) {
+        IS_USED.store(true, Ordering::Relaxed);
+    }
     SENT_TO.try_with(|sent| sent.borrow_mut().push(to)).is_ok()
 }
 
@@ -29,7 +36,7 @@ pub(crate) struct CallsBack<'a>(pub(crate) &'a Arc<Context>);
 impl Drop for CallsBack<'_> {
     #[inline]
     fn drop(&mut self) {
-        if SENT_TO.try_with(|sent| !sent.borrow().is_empty()).unwrap_or(false) {
+        if IS_USED.load(Ordering::Relaxed) && SENT_TO.try_with(|sent| !sent.borrow().is_empty()).unwrap_or(false) {
             self.call();
         }
     }

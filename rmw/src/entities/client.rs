@@ -81,9 +81,7 @@ impl Client {
     pub fn send(&self, message: &dyn Outgoing) -> Result<i64> {
         let _calls = CallsBack(self.data_writer.context());
         self.context().note_request(self.slot());
-        let using = self.context().using()?;
         let sequence = self.data_writer.send(message)?;
-        drop(using);
         self.dropped_requests.check(self.registry(), self.slot());
         Ok(i64::try_from(sequence).unwrap_or(i64::MAX))
     }

@@ -71,7 +71,7 @@ pub(crate) fn enter_as(node: &Arc<Node>, endpoint: u32, entry: Entry<'_>) -> Res
     };
     let slot = context.claim(&registration).map_err(|source| match source {
         ClaimError::Left => Error::ShutDown,
-        source => Error::Claim { what: format!("{kind:?} '{name}'").to_lowercase(), source },
+        source => Error::claim(format!("{kind:?} '{name}'").to_lowercase(), source),
     })?;
     let channel = Channel { topic: TopicHash::of(name), match_key: match_key(name, &ty.name, &ty.hash) };
     Ok(Entered { slot, channel, endpoint })

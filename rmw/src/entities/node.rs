@@ -82,8 +82,7 @@ impl Node {
             flags,
         };
         let registry = context.registry();
-        let slot =
-            context.claim(&registration).map_err(|source| Error::Claim { what: format!("node '{name}'"), source })?;
+        let slot = context.claim(&registration).map_err(|source| Error::claim(format!("node '{name}'"), source))?;
         registry.slots().publish(slot);
         let is_passive = flags == FLAG_PASSIVE;
         let flags = if is_passive { 0 } else { flags };

@@ -105,14 +105,8 @@ impl Publisher {
     /// # Errors
     /// As [`publish_loan`](Self::publish_loan).
     pub fn publish_loan_stamped(&self, at: *const u8, stamped: &dyn Fn(Stamp)) -> Result<u64> {
-        self.loanable.size()?;
-        let found = self.data_writer.loan_at(at);
-        let lent = found.as_ref().ok().copied();
-        let sent = self.sent(|| self.data_writer.send_loan(found?, None, stamped));
-        if let (Err(_), Some(lent)) = (&sent, lent) {
-            self.data_writer.return_loan(lent);
-        }
-        sent
+        let size = self.loanable.size()?;
+        self.sent(|| self.data_writer.send_loan(at, size, stamped))
     }
 
     /// Lends memory for a serialized message of at most `size` bytes. The user writes the message there, and then
@@ -132,7 +126,7 @@ impl Publisher {
     /// # Errors
     /// As [`publish`](Self::publish). The user still has the memory if [`has_room`](Self::has_room) returns true.
     pub fn publish_room(&self, room: Lent, body: Range<usize>, stamped: &dyn Fn(Stamp)) -> Result<u64> {
-        self.sent(|| self.data_writer.send_loan(room, Some(body), stamped))
+        self.sent(|| self.data_writer.send_part(room, body, stamped))
     }
 
     /// Lets the user go on reading this memory after [`publish_room`](Self::publish_room), until
@@ -180,22 +174,33 @@ impl Publisher {
     }
 
     /// Calls `send`. Sending also asserts the publisher's liveliness, and starts a new deadline period.
+    #[inline(always)]
     pub(super) fn sent(&self, send: impl FnOnce() -> Result<u64>) -> Result<u64> {
-        self.data_writer.context().registry().file_check().heed_alert();
-        let _calls = CallsBack(self.data_writer.context());
-        let _using = self.data_writer.context().using()?;
-        let revived = self.events.assert_liveliness();
-        match send() {
-            Ok(sequence) => {
-                self.events.published(revived);
-                Ok(sequence)
-            }
-            Err(error) => {
-                if revived {
-                    self.announce_revival();
-                }
-                Err(error)
-            }
+        let context = self.data_writer.context();
+        context.registry().file_check().heed_alert();
+        let _calls = CallsBack(context);
+        let has_events = self.events.depend_on_sends();
+        let revived = has_events && self.assert_before_send();
+        let sent = send();
+        if has_events {
+            self.note_send(sent.is_ok(), revived);
+        }
+        sent
+    }
+
+    /// Returns whether the publisher was not alive until now.
+    #[cold]
+    fn assert_before_send(&self) -> bool {
+        self.data_writer.context().using().is_ok_and(|_using| self.events.assert_liveliness())
+    }
+
+    #[cold]
+    fn note_send(&self, is_sent: bool, revived: bool) {
+        let Ok(_using) = self.data_writer.context().using() else { return };
+        if is_sent {
+            self.events.published(revived);
+        } else if revived {
+            self.announce_revival();
         }
     }
 

@@ -176,7 +176,6 @@ impl Subscription {
     /// # Errors
     /// The error of `sink`, the function that receives the sample. The sample is consumed anyway. A sample that
     /// `sink` cannot deserialize is no error: it counts as lost, and `sink` gets the next one.
-    #[inline]
     pub fn take(&self, sink: Sink<'_>) -> Result<Option<MessageInfo>> {
         Ok(self.data_reader.take(sink)?.map(|taken| self.info(&taken)))
     }

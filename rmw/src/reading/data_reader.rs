@@ -107,11 +107,12 @@ impl DataReader {
         for index in 0..state.queue.sources.len() {
             state.queue.sources.activate_if_behind(index);
         }
-        Ok(Self { setup: setup.clone(), state: Arc::new(EndpointLock::new(state)) })
+        Ok(Self { setup: setup.clone(), state: EndpointLock::new(setup.context.endpoint_locks(), state) })
     }
 
     /// Takes the oldest unread sample, if there is one. If the sink fails, the sample is used up all the same. If it
     /// cannot deserialize the sample, that counts as lost, and the sink gets the next sample.
+    #[inline(always)]
     pub(crate) fn take(&self, sink: Sink<'_>) -> Result<Option<Taken>> {
         self.take_with(&mut |location| match location {
             Location::Source(samples, sources, source, sequence) => samples.read(sources, source, sequence, sink),
@@ -144,12 +145,11 @@ impl DataReader {
 
     #[inline(always)]
     fn take_with(&self, read: &mut impl FnMut(Location<'_>) -> ReadResult) -> Result<Option<Taken>> {
-        let using = self.setup.context.using()?;
         self.setup.context.note_take(self.setup.slot);
-        let taken = self.state.lock_to_run().take(read);
-        drop(using);
+        let mut taken = None;
+        let result = self.setup.context.lock_to_run(&self.state)?.take(read, &mut taken);
         self.log_warnings();
-        taken
+        result.map(|()| taken)
     }
 
     #[inline]
@@ -190,8 +190,7 @@ impl DataReader {
 
     #[inline(never)]
     fn has_data_slow(&self) -> bool {
-        let Ok(_using) = self.setup.context.using() else { return false };
-        self.state.lock_to_run().has_data()
+        self.setup.context.lock_to_run(&self.state).is_ok_and(|mut state| state.has_data())
     }
 
     /// Unmaps the memory of publishers that have gone. The kernel frees a removed file only when nobody maps it.
@@ -249,15 +248,15 @@ impl DataReader {
 
     /// What has become of the samples so far.
     pub(crate) fn fates(&self) -> Fates {
-        *self.state.lock_to_run().queue.sources.fates()
+        *self.state.lock_to_run().queue.sources.ledger.fates()
     }
 
     /// Fills `arrivals` with the samples that have arrived since the last call.
     pub(crate) fn read_arrivals(&self, arrivals: &mut Arrivals) {
         arrivals.clear();
         // After a shutdown nothing arrives.
-        if let Ok(_using) = self.setup.context.using() {
-            self.state.lock_to_run().read_arrivals(arrivals);
+        if let Ok(mut state) = self.setup.context.lock_to_run(&self.state) {
+            state.read_arrivals(arrivals);
         }
     }
 

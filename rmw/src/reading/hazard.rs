@@ -40,6 +40,7 @@ impl<'a> LazyHazard<'a> {
 }
 
 impl Hazard for LazyHazard<'_> {
+    #[inline]
     fn slot(&self) -> Option<&HazardSlot<'_>> {
         self.slot.get_or_init(|| acquire(self.registry)).as_ref()
     }

@@ -1,12 +1,14 @@
 //! The error type of this crate, which the C layer translates.
 
+use shoal_message::cdr::{DecodeError, EncodeError};
 use shoal_registry::{ClaimError, JoinError};
 use shoal_shm::arena::AllocError;
 use shoal_shm::segment::OpenError;
 
 /// Why a call failed.
 ///
-/// `Display` is the text that a user reads: what was wrong, with the value, and what to do about it.
+/// `Display` is the text that a user reads: what was wrong, with the value, and what to do about it. Large details are
+/// boxed, because every publish and take passes a `Result` through several layers.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// An argument cannot be used.
@@ -19,27 +21,27 @@ pub enum Error {
     #[error("no shared memory for {what}: {source}")]
     Alloc {
         /// What the memory was for.
-        what: String,
+        what: Box<str>,
         /// The allocator's error.
-        source: AllocError,
+        source: Box<AllocError>,
     },
     /// The domain could not be joined.
     #[error(transparent)]
-    Join(#[from] JoinError),
+    Join(Box<JoinError>),
     /// An entity could not be entered into the graph.
     #[error("cannot enter {what} into the graph: {source}")]
     Claim {
         /// A description of the entity.
-        what: String,
+        what: Box<str>,
         /// The registry's error.
-        source: ClaimError,
+        source: Box<ClaimError>,
     },
     /// A message cannot be written as CDR.
     #[error("cannot serialize: {0}")]
-    Encode(#[from] shoal_message::cdr::EncodeError),
+    Encode(#[source] Box<EncodeError>),
     /// A received sample is not valid CDR for this type. The sample is consumed anyway.
     #[error("cannot deserialize: {0}")]
-    Decode(#[from] shoal_message::cdr::DecodeError),
+    Decode(#[source] Box<DecodeError>),
     /// The context belongs to the process that forked this one.
     #[error("this context belongs to the parent process; a forked child must create its own context (rmw_init)")]
     Forked,
@@ -68,18 +70,13 @@ pub enum Error {
         "cannot read what another process sent: {0}; it is still unread: raise the limit of open files (RLIMIT_NOFILE, \
          ulimit -n) or of memory, or close files, and take again"
     )]
-    Refused(#[from] OpenError),
+    Refused(#[source] Box<OpenError>),
     /// The context was shut down.
     #[error("the context has been shut down; create a new one (rmw_init)")]
     ShutDown,
     /// The graph has no such node.
-    #[error("no node '{name}' in namespace '{namespace}'")]
-    NodeNameNonExistent {
-        /// Node name asked for.
-        name: String,
-        /// Namespace asked for.
-        namespace: String,
-    },
+    #[error("{0}")]
+    NodeNameNonExistent(String),
     /// The user has finished the publisher, so it can send nothing more.
     #[error(
         "the stream of this publisher was finished (shoal_publisher_finish); create another publisher to send more"
@@ -92,6 +89,18 @@ pub enum Error {
     #[error("{0}")]
     Other(String),
 }
+
+macro_rules! boxed_from {
+    ($($source:ty => $variant:ident),*) => {$(
+        impl From<$source> for Error {
+            #[cold]
+            fn from(source: $source) -> Self {
+                Error::$variant(Box::new(source))
+            }
+        }
+    )*};
+}
+boxed_from!(JoinError => Join, EncodeError => Encode, DecodeError => Decode, OpenError => Refused);
 
 /// What an [`Error`] means to a caller of the RMW API; the C layer maps it to `rmw_ret_t`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,10 +122,20 @@ pub enum ErrorKind {
 impl Error {
     /// Whether shared memory or the registry is full, so that the same call may succeed later.
     pub fn is_out_of_room(&self) -> bool {
-        matches!(
-            self,
-            Error::Alloc { .. } | Error::Claim { source: ClaimError::Full { .. } | ClaimError::NoSpace { .. }, .. }
-        )
+        match self {
+            Error::Alloc { .. } => true,
+            Error::Claim { source, .. } => matches!(**source, ClaimError::Full { .. } | ClaimError::NoSpace { .. }),
+            _ => false,
+        }
+    }
+
+    #[cold]
+    pub(crate) fn alloc(what: impl Into<Box<str>>, source: AllocError) -> Self {
+        Error::Alloc { what: what.into(), source: Box::new(source) }
+    }
+
+    pub(crate) fn claim(what: String, source: ClaimError) -> Self {
+        Error::Claim { what: what.into(), source: Box::new(source) }
     }
 
     /// The class of this error.
@@ -126,7 +145,7 @@ impl Error {
             Error::Unsupported(_) => ErrorKind::Unsupported,
             Error::Alloc { .. } => ErrorKind::BadAlloc,
             Error::Timeout(_) => ErrorKind::Timeout,
-            Error::NodeNameNonExistent { .. } => ErrorKind::NodeNameNonExistent,
+            Error::NodeNameNonExistent(_) => ErrorKind::NodeNameNonExistent,
             Error::Join(_)
             | Error::Claim { .. }
             | Error::Encode(_)

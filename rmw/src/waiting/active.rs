@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use super::anchor::AnchorRef;
+use super::others::OtherContexts;
 use super::waitable::{Item, Waitable};
 use crate::entities::client::Client;
 use crate::entities::events::status::EventKind;
@@ -63,9 +64,16 @@ pub(super) struct ActiveItems {
     pub(super) items: Vec<ActiveItem>,
     /// Whether each item is ready. It has room for all entries.
     pub(super) ready: Vec<bool>,
+    pub(super) others: OtherContexts,
 }
 
 impl ActiveItems {
+    #[inline(never)]
+    pub(super) fn clear(&mut self) {
+        self.items.clear();
+        self.others.clear();
+    }
+
     /// Adds an endpoint. `None` if it has ended, and so is never ready.
     #[inline(never)]
     pub(super) fn add_endpoint(&mut self, position: usize, anchor: AnchorRef, wanted: Wanted) -> Option<Waitable<'_>> {

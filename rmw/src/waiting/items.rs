@@ -4,6 +4,7 @@ use shoal_shm::doorbell::DoorbellId;
 
 use crate::domain::context::Context;
 use crate::waiting::busy_loop::Progress;
+use crate::waiting::others::OtherContexts;
 use crate::waiting::waitable::{Item, Waitable};
 
 /// The items of a wait. A wait asks the *active* items, and the list watches the *skipped* ones.
@@ -18,6 +19,9 @@ pub(super) trait Items {
     fn active(&self) -> &[Self::Item];
     /// The active items, and room for whether each is ready.
     fn with_results(&mut self) -> (&[Self::Item], &mut [bool]);
+    /// The other contexts of the active items, which are known once the wait has prepared to sleep.
+    fn others(&self) -> &OtherContexts;
+    fn with_others(&mut self) -> (&[Self::Item], &mut OtherContexts);
 
     fn skips_guard(&self) -> bool {
         false
@@ -45,6 +49,7 @@ pub(super) trait Items {
 pub(super) struct AllActive<'a> {
     pub(super) items: &'a [Waitable<'a>],
     pub(super) ready: &'a mut [bool],
+    pub(super) others: OtherContexts,
 }
 
 impl<'a> Items for AllActive<'a> {
@@ -60,5 +65,13 @@ impl<'a> Items for AllActive<'a> {
 
     fn with_results(&mut self) -> (&[Waitable<'a>], &mut [bool]) {
         (self.items, self.ready)
+    }
+
+    fn others(&self) -> &OtherContexts {
+        &self.others
+    }
+
+    fn with_others(&mut self) -> (&[Waitable<'a>], &mut OtherContexts) {
+        (self.items, &mut self.others)
     }
 }

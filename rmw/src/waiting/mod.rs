@@ -10,6 +10,7 @@ mod join;
 mod lock_step;
 mod notify;
 pub(crate) mod orphaned;
+mod others;
 pub(crate) mod plan;
 mod sleeper;
 pub(crate) mod wait;

@@ -32,6 +32,7 @@ use super::entries::{Entries, Event, Guard, WaitCounts};
 use super::interrupt_mode::InterruptMode;
 use super::items::Items;
 use super::orphaned::wait_without_context;
+use super::others::OtherContexts;
 use super::wait::wait_for;
 use super::waitable::{Item, Waitable};
 use crate::domain::context::Context;
@@ -311,7 +312,7 @@ impl Drop for PlannedWait<'_> {
     #[inline]
     fn drop(&mut self) {
         if !self.plan.active.items.is_empty() {
-            self.plan.active.items.clear();
+            self.plan.active.clear();
         }
     }
 }
@@ -332,6 +333,16 @@ impl Items for PlannedWait<'_> {
     #[inline]
     fn with_results(&mut self) -> (&[ActiveItem], &mut [bool]) {
         (&self.plan.active.items, &mut self.plan.active.ready)
+    }
+
+    #[inline]
+    fn others(&self) -> &OtherContexts {
+        &self.plan.active.others
+    }
+
+    #[inline]
+    fn with_others(&mut self) -> (&[ActiveItem], &mut OtherContexts) {
+        (&self.plan.active.items, &mut self.plan.active.others)
     }
 
     #[inline]

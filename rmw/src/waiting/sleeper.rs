@@ -3,8 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use shoal_registry::Registry;
-use shoal_shm::doorbell::{DoorbellId, Parked};
+use shoal_shm::doorbell::Parked;
 use shoal_shm::futex::{wait_any, Deadline};
 
 use crate::domain::context::Context;
@@ -30,17 +29,35 @@ pub(super) struct Sleeper<'a> {
     /// triggered after the shutdown. They treat the time-out of an endless wait as an error, so a shutdown alone must
     /// not end the wait.
     is_guarded: bool,
-    /// `None` unless items belong to other contexts.
-    others: Option<Box<OtherContexts>>,
 }
 
-/// The other contexts to which items of a wait belong.
-#[derive(Default)]
-struct OtherContexts {
-    /// Their doorbells can end the wait, too.
-    registries: Vec<Arc<Registry>>,
-    /// Keeps the contexts of guard conditions from ending while the thread is parked there.
-    homes: Vec<Arc<Context>>,
+/// Asks the senders to the active items for wake-ups. Returns whether a user's guard condition is among the items.
+#[inline(never)]
+fn listen(context: &Arc<Context>, items: &mut impl Items) -> bool {
+    let doorbell = items.doorbell();
+    let (items, others) = items.with_others();
+    let mut waits_for_graph = false;
+    let mut is_guarded = false;
+    for item in items.iter().map(Item::waitable) {
+        item.listen(doorbell);
+        if let Some(registry) = item.context_registry() {
+            others.add(registry, context);
+        }
+        let Waitable::Guard(guard) = item else { continue };
+        waits_for_graph |= guard.is_graph();
+        is_guarded |= !guard.is_graph();
+        if let Some(home) = guard.home_beside(context) {
+            others.add(home.registry(), context);
+            others.homes.push(home);
+        }
+    }
+    if waits_for_graph {
+        context.registry().watch_graph();
+        for registry in &others.registries {
+            registry.watch_graph();
+        }
+    }
+    is_guarded
 }
 
 impl<'a> Sleeper<'a> {
@@ -48,52 +65,11 @@ impl<'a> Sleeper<'a> {
     pub(super) fn new(
         mode: InterruptMode,
         context: &'a Arc<Context>,
-        items: &impl Items,
+        items: &mut impl Items,
         at: Option<Deadline>,
     ) -> Self {
-        let is_guarded = items.skips_guard();
-        let mut sleeper = Sleeper { mode, context, at, ends_as_ready: false, is_guarded, others: None };
-        if !items.active().is_empty() {
-            sleeper.listen(items.active(), items.doorbell());
-        }
-        sleeper
-    }
-
-    #[inline(never)]
-    fn listen(&mut self, items: &[impl Item], doorbell: DoorbellId) {
-        let context = self.context;
-        let mut waits_for_graph = false;
-        for item in items.iter().map(Item::waitable) {
-            item.listen(doorbell);
-            if let Some(registry) = item.context_registry() {
-                self.watch(registry);
-            }
-            let Waitable::Guard(guard) = item else { continue };
-            waits_for_graph |= guard.is_graph();
-            self.is_guarded |= !guard.is_graph();
-            if let Some(home) = guard.home_beside(context) {
-                self.watch(home.registry());
-                self.others.get_or_insert_default().homes.push(home);
-            }
-        }
-        if waits_for_graph {
-            context.registry().watch_graph();
-            for registry in self.other_registries() {
-                registry.watch_graph();
-            }
-        }
-    }
-
-    #[inline]
-    fn watch(&mut self, registry: &Arc<Registry>) {
-        let is_it = |known| Arc::ptr_eq(known, registry);
-        if !is_it(self.context.registry()) && !self.other_registries().iter().any(is_it) {
-            self.others.get_or_insert_default().registries.push(registry.clone());
-        }
-    }
-
-    fn other_registries(&self) -> &[Arc<Registry>] {
-        self.others.as_ref().map_or(&[], |others| &others.registries)
+        let has_active_guard = !items.active().is_empty() && listen(context, items);
+        Sleeper { mode, context, at, ends_as_ready: false, is_guarded: has_active_guard || items.skips_guard() }
     }
 
     /// After a shutdown, gives an endless wait a time limit. rclpy's handler of SIGTERM triggers a guard condition
@@ -138,7 +114,7 @@ impl<'a> Sleeper<'a> {
     #[inline(always)]
     pub(super) fn sleep(&self, items: &impl Items) {
         let own = self.context.registry().park_at(items.doorbell());
-        if self.others.is_none() {
+        if items.others().registries.is_empty() {
             if self.may_sleep(items) {
                 own.sleep(if items.active().is_empty() { self.at } else { self.wake_up_time(items.active()) });
             }
@@ -150,16 +126,16 @@ impl<'a> Sleeper<'a> {
     #[cold]
     fn sleep_in_several_contexts(&self, own: Parked<'_>, items: &impl Items) {
         let mut parked = vec![own];
-        parked.extend(self.other_registries().iter().map(|registry| registry.park()));
+        parked.extend(items.others().registries.iter().map(|registry| registry.park()));
         if self.may_sleep(items) {
             let words: Vec<_> = parked.iter().map(Parked::word).collect();
             wait_any(&words, self.wake_up_time(items.active()));
         }
     }
 
-    /// The last check, after the thread has parked. Anything that arrives later wakes the thread.
+    /// Whether a check would find nothing to do. If the thread has parked, anything that arrives later wakes it.
     #[inline(always)]
-    fn may_sleep(&self, items: &impl Items) -> bool {
+    pub(super) fn may_sleep(&self, items: &impl Items) -> bool {
         self.context.registry().is_whole() && self.context.gate().is_none() && !self.must_stay_awake(items)
     }
 

@@ -20,6 +20,7 @@ use crate::waiting::busy_loop;
 use crate::waiting::interrupt_mode::InterruptMode;
 use crate::waiting::items::{AllActive, Items};
 use crate::waiting::lock_step;
+use crate::waiting::others::OtherContexts;
 use crate::waiting::sleeper::Sleeper;
 use crate::waiting::waitable::{collect_ready, Item, Waitable};
 
@@ -60,10 +61,10 @@ pub fn wait_in(
     if ready.len() < items.len() {
         return Err(too_few_results(items.len(), ready.len()));
     }
-    wait_for(mode, context, &mut AllActive { items, ready }, timeout)
+    wait_for(mode, context, &mut AllActive { items, ready, others: OtherContexts::default() }, timeout)
 }
 
-#[inline]
+#[inline(always)]
 pub(super) fn wait_for(
     mode: InterruptMode,
     context: &Arc<Context>,
@@ -77,17 +78,44 @@ pub(super) fn wait_for(
             item.waitable().watch_streams();
         }
     }
-    let mut wait = Wait { mode, context, items, timeout, start: None };
-    // A busy executor finds work at once, and need not prepare to sleep.
-    if let Some(outcome) = wait.check() {
-        lock_step::announce(items.active(), items.doorbell());
-        adaptive_spin::end_wait(None, true);
-        if busy_loop::is_examined() {
-            give_way_if_stuck(context, items);
+    let mut limit = TimeLimit { timeout, end: None };
+    // A busy executor finds work at once. It then reads no clock, and does not prepare to sleep.
+    let mut sleeper = None;
+    let mut pause: Option<SlowWait> = None;
+    let outcome = loop {
+        if let Some(outcome) = check(mode, context, items, &mut limit) {
+            break outcome;
         }
-        return Ok(outcome);
+        let now = Deadline::now();
+        let sleeper = sleeper.get_or_insert_with(|| Sleeper::new(mode, context, items, limit.end(now)));
+        if !context.is_usable() {
+            sleeper.note_end_of_context(now)?;
+        }
+        if sleeper.at.is_some_and(|end| end <= now) {
+            adaptive_spin::end_wait(pause, false);
+            return Ok(if sleeper.ends_as_ready { Outcome::Ready } else { Outcome::TimedOut });
+        }
+        let pause = pause.get_or_insert_with(|| SlowWait::begin_at(now));
+        if !pause.poll(sleeper.at, || !sleeper.may_sleep(items)) {
+            sleeper.sleep(items);
+        }
+    };
+    if pause.is_some() {
+        adaptive_spin::end_wait(pause, outcome != Outcome::Interrupted);
+    } else {
+        end_at_once(context, items);
     }
-    wait.poll_and_sleep()
+    Ok(outcome)
+}
+
+/// Ends a wait whose first check has found something.
+#[inline(never)]
+fn end_at_once(context: &Context, items: &mut impl Items) {
+    lock_step::announce(items.active(), items.doorbell());
+    adaptive_spin::end_wait(None, true);
+    if busy_loop::is_examined() {
+        give_way_if_stuck(context, items);
+    }
 }
 
 #[inline(never)]
@@ -104,86 +132,60 @@ fn too_few_results(items: usize, room: usize) -> Error {
     Error::InvalidArgument(format!("the wait has {items} items, but the array of results has room for {room}"))
 }
 
-/// A wait in progress.
-struct Wait<'w, I> {
-    mode: InterruptMode,
-    context: &'w Arc<Context>,
-    items: &'w mut I,
+/// The time-out of a wait. It counts from the moment at which the wait first needs the time.
+struct TimeLimit {
     timeout: Option<Duration>,
-    /// When the wait first needed the time. A wait that finds work at once reads no clock.
-    start: Option<Deadline>,
+    end: Option<Deadline>,
 }
 
-impl<I: Items> Wait<'_, I> {
-    /// The rest of a wait whose first check has found nothing ready.
-    fn poll_and_sleep(&mut self) -> Result<Outcome> {
-        let mut now = Deadline::now();
-        let start = *self.start.get_or_insert(now);
-        let end = self.timeout.map(|timeout| start.plus(timeout));
-        let mut sleeper = Sleeper::new(self.mode, self.context, self.items, end);
-        let mut pause: Option<SlowWait> = None;
-        loop {
-            if !self.context.is_usable() {
-                sleeper.note_end_of_context(now)?;
-            }
-            if sleeper.at.is_some_and(|end| end <= now) {
-                adaptive_spin::end_wait(pause, false);
-                return Ok(if sleeper.ends_as_ready { Outcome::Ready } else { Outcome::TimedOut });
-            }
-            let mut outcome = None;
-            let is_over = || {
-                outcome = self.check();
-                outcome.is_some()
-            };
-            let has_ended = pause.is_none() && pause.insert(SlowWait::begin_at(now)).poll(sleeper.at, is_over);
-            if !has_ended {
-                sleeper.sleep(self.items);
-            }
-            if let Some(outcome) = outcome.or_else(|| self.check()) {
-                adaptive_spin::end_wait(pause, outcome != Outcome::Interrupted);
-                return Ok(outcome);
-            }
-            now = Deadline::now();
-        }
+impl TimeLimit {
+    #[inline(always)]
+    fn end(&mut self, now: Deadline) -> Option<Deadline> {
+        let timeout = self.timeout?;
+        Some(*self.end.get_or_insert_with(|| now.plus(timeout)))
     }
+}
 
-    /// Reports an interruption, or the items that are ready. During a lock-step run (in which one thread of the domain
-    /// works at a time), this first waits for the thread's turn.
-    #[inline(never)]
-    fn check(&mut self) -> Option<Outcome> {
-        let Wait { mode, context, .. } = *self;
-        context.registry().file_check().heed_alert();
-        if let Some(outcome) = context.gate().and_then(|gate| self.wait_for_turn(gate)) {
-            return Some(outcome);
-        }
-        if mode.is_interrupted() {
-            self.items.with_results().1.fill(false);
-            return Some(Outcome::Interrupted);
-        }
-        let of_skipped = self.items.collect_skipped(context).then_some(Outcome::Ready);
-        if self.items.active().is_empty() {
-            return of_skipped;
-        }
-        self.ask_active_items().or(of_skipped)
+/// Reports an interruption, or the items that are ready. During a lock-step run (in which one thread of the domain
+/// works at a time), this first waits for the thread's turn.
+#[inline(always)]
+fn check(mode: InterruptMode, context: &Context, items: &mut impl Items, limit: &mut TimeLimit) -> Option<Outcome> {
+    context.registry().file_check().heed_alert();
+    if let Some(outcome) = context.gate().and_then(|gate| wait_for_turn(gate, mode, context, items, limit)) {
+        return Some(outcome);
     }
+    if mode.is_interrupted() {
+        items.with_results().1.fill(false);
+        return Some(Outcome::Interrupted);
+    }
+    let of_skipped = items.collect_skipped(context).then_some(Outcome::Ready);
+    if items.active().is_empty() {
+        return of_skipped;
+    }
+    ask_active_items(mode, items).or(of_skipped)
+}
 
-    #[inline(never)]
-    fn ask_active_items(&mut self) -> Option<Outcome> {
-        let (items, ready) = self.items.with_results();
-        if items.iter().any(|item| item.waitable().needs_sweeps()) {
-            sweep(items);
-        }
-        collect_ready(self.mode, items, ready)
+#[inline(never)]
+fn ask_active_items(mode: InterruptMode, items: &mut impl Items) -> Option<Outcome> {
+    let (items, ready) = items.with_results();
+    if items.iter().any(|item| item.waitable().needs_sweeps()) {
+        sweep(items);
     }
+    collect_ready(mode, items, ready)
+}
 
-    #[cold]
-    fn wait_for_turn(&mut self, gate: &Gate) -> Option<Outcome> {
-        let start = *self.start.get_or_insert_with(Deadline::now);
-        let limit = self.timeout.map(|timeout| (timeout, start.plus(timeout)));
-        self.items.activate_all();
-        let (items, ready) = self.items.with_results();
-        lock_step::wait(gate, self.mode, self.context, items, ready, limit)
-    }
+#[cold]
+fn wait_for_turn(
+    gate: &Gate,
+    mode: InterruptMode,
+    context: &Context,
+    items: &mut impl Items,
+    limit: &mut TimeLimit,
+) -> Option<Outcome> {
+    let limit = limit.timeout.zip(limit.end(Deadline::now()));
+    items.activate_all();
+    let (items, ready) = items.with_results();
+    lock_step::wait(gate, mode, context, items, ready, limit)
 }
 
 /// Checks for killed processes in the domains of the items that depend on them.

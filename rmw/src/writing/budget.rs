@@ -47,6 +47,12 @@ impl Budget {
         self.allowance.share()
     }
 
+    /// Whether a data writer with this cache has to [settle](RingMemory::settle) after a send.
+    #[inline(always)]
+    pub(crate) fn is_exceeded_by(&self, cache: &Cache) -> bool {
+        cache.bytes() > self.share().min(KEEP)
+    }
+
     /// How many bytes the data writer may use before it waits for its readers. This is at least the share.
     fn in_flight(&self) -> u64 {
         self.share().max(LEAST_IN_FLIGHT).min(self.allowance.ceiling())
@@ -58,7 +64,7 @@ impl Budget {
 pub(crate) struct RingMemory<'a> {
     pub(crate) context: &'a Context,
     pub(crate) info: &'a WriterInfo,
-    pub(crate) facts: WriterFacts,
+    pub(crate) facts: &'a mut WriterFacts,
     /// In a work queue, all items up to this one are acknowledged.
     pub(crate) acknowledged: u64,
     /// The size of the sample in bytes.
@@ -92,18 +98,9 @@ impl RingMemory<'_> {
         self.allocate(bytes, |writer, cache| writer.reserve_chunk(cache, size))
     }
 
-    /// Retires the samples beyond the window, and makes sure that the ring has a slot for the next one.
-    #[inline(always)]
-    pub(crate) fn make_slot(&mut self, ring: &AtomicU64) -> Result<(), AllocError> {
-        self.retire_surplus();
-        if self.writer.is_full() {
-            self.grow_ring(ring)?;
-        }
-        Ok(())
-    }
-
+    /// Gives a full ring a slot for the next sample.
     #[cold]
-    fn grow_ring(&mut self, ring: &AtomicU64) -> Result<(), AllocError> {
+    pub(crate) fn grow_ring(&mut self, ring: &AtomicU64) -> Result<(), AllocError> {
         self.admit(Writer::growth);
         self.allocate(self.writer.growth(), |writer, cache| writer.make_room(cache, ring))?;
         self.offer_samples();
@@ -163,15 +160,8 @@ impl RingMemory<'_> {
 
     /// After the sample was sent: gives back the memory that the data writer may not or need not keep.
     /// `deepest` is the largest history depth among the readers just before the sample was sent.
-    #[inline(always)]
-    pub(crate) fn settle(&mut self, ring: &AtomicU64, deepest: u32) {
-        if self.cache.bytes() > self.budget.share().min(KEEP) {
-            self.settle_slow(ring, deepest);
-        }
-    }
-
     #[inline(never)]
-    fn settle_slow(&mut self, ring: &AtomicU64, deepest: u32) {
+    pub(crate) fn settle(&mut self, ring: &AtomicU64, deepest: u32) {
         let size = self.size as u64;
         if self.history_can_expire() && self.cache.in_use() > KEEP {
             // No share limits a history, and its publisher may be idle when the lifespan ends.
@@ -301,6 +291,9 @@ impl RingMemory<'_> {
     ) -> Result<T, AllocError> {
         let mut outcome = attempt(self.writer, self.cache);
         let is_full = |outcome: &Result<T, AllocError>| matches!(outcome, Err(AllocError::NoSpace { .. }));
+        if !is_full(&outcome) {
+            return outcome;
+        }
         let mut search = self.context.room_for(size);
         while is_full(&outcome) && search.make_room() {
             self.reclaim();
@@ -376,7 +369,7 @@ impl RingMemory<'_> {
         if let Carries::Items(unacknowledged) = &mut self.facts.carries {
             *unacknowledged = head - self.acknowledged;
         }
-        usize::try_from(retention(&self.facts, &slowest).promised).unwrap_or(usize::MAX)
+        usize::try_from(retention(self.facts, &slowest).promised).unwrap_or(usize::MAX)
     }
 }
 

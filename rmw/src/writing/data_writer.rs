@@ -34,7 +34,7 @@ use crate::writing::early::FirstSamples;
 use crate::writing::key_table::KeyTable;
 use crate::writing::lent::{Lent, PublisherLoans};
 use crate::writing::readers::{Readers, WriterInfo};
-use crate::writing::sample::{no_memory, room, stride_for, Prepared, Sample, Scratch};
+use crate::writing::sample::{grow_for, no_memory, stride_for, Prepared, Sample, Scratch};
 use mode::{Mode, ModeRules};
 
 /// Owns a ring in this context's memory, and a slot in the registry.
@@ -42,7 +42,7 @@ pub(crate) struct DataWriter {
     context: Arc<Context>,
     info: WriterInfo,
     own_slot: KnownSlot,
-    state: EndpointLock<WriterState>,
+    state: Arc<EndpointLock<WriterState>>,
 }
 
 /// What a data writer keeps under its lock.
@@ -56,13 +56,13 @@ struct WriterState {
     early: FirstSamples,
     scratch: Scratch,
     loans: PublisherLoans,
-    /// Replaced through [`set_mode`](Self::set_mode), which also sets `rules`.
+    /// Replaced through [`set_mode`](Self::set_mode), which also sets `rules` and `facts`.
     mode: Mode,
     rules: ModeRules,
     /// The newest samples of each key, if the type has keys.
     keys: Option<Box<KeyTable>>,
-    /// How many samples the data writer keeps for late joiners.
-    history: u32,
+    /// What the rule for keeping samples needs to know, but for the backlog. A work queue's count of items is outdated.
+    facts: WriterFacts,
     /// A bridge keeps the history within a quota, so waiting for readers frees the samples beyond it.
     is_history_limited: bool,
     /// The user has ended the stream, so nothing can be sent any more.
@@ -98,7 +98,9 @@ impl Invalidate for WriterState {
 
 impl WriterState {
     fn set_mode(&mut self, mode: Mode) {
+        debug_assert!(self.facts.carries != Carries::Calls, "only a publisher has modes");
         self.rules = mode.rules();
+        self.facts.carries = mode.carries();
         self.mode = mode;
     }
 
@@ -112,7 +114,6 @@ impl WriterState {
 /// The parts of a [`WriterState`] that a send needs in addition to its [`RingMemory`].
 struct SendState<'a> {
     scratch: &'a mut Scratch,
-    loans: &'a mut PublisherLoans,
     mode: &'a mut Mode,
     keys: Option<&'a mut KeyTable>,
 }
@@ -137,7 +138,7 @@ enum Retire {
 enum Content<'a> {
     /// A message that the send has to serialize.
     Message(&'a dyn Outgoing),
-    /// A short message that is serialized in the scratch buffer already.
+    /// A message that is serialized in the scratch buffer already.
     InScratch(&'a dyn Outgoing),
     /// A chunk on loan, the offset at which the user's message begins in it, and a function that works like
     /// [`Outgoing::stamped`].
@@ -151,6 +152,7 @@ impl DataWriter {
     pub(crate) fn new(context: &Arc<Context>, info: WriterInfo, fixed_size: Option<usize>) -> Self {
         let is_latched = info.readers == Kind::Subscription && info.qos.durability == Durability::TransientLocal;
         let history = if is_latched { kept(info.qos.history, info.qos.depth) } else { 0 };
+        let carries = if info.readers == Kind::Service { Carries::Calls } else { Carries::Messages };
         let state = WriterState {
             plan: SendPlan::default(),
             writer: Writer::new(context.registry().context_index(), stride_for(fixed_size), history.max(1)),
@@ -163,14 +165,19 @@ impl DataWriter {
             mode: Mode::Plain,
             rules: Mode::Plain.rules(),
             keys: None,
-            history,
+            facts: WriterFacts { carries, history, backlog: 0, is_lossless: info.is_lossless(), has_ended: false },
             is_history_limited: false,
             finished: false,
             days: 0,
             asks_progress: false,
             acknowledged: 0,
         };
-        Self { context: context.clone(), own_slot: KnownSlot::new(info.slot), info, state: EndpointLock::new(state) }
+        Self {
+            context: context.clone(),
+            own_slot: KnownSlot::new(info.slot),
+            info,
+            state: EndpointLock::new(context.endpoint_locks(), state),
+        }
     }
 
     pub(crate) fn context(&self) -> &Arc<Context> {
@@ -200,25 +207,33 @@ impl DataWriter {
     }
 
     /// Writes one sample into the ring, and wakes the matched readers. Returns the sample's sequence number, which
-    /// counts from 1. With a journal, that is the sample's number in the journal. The caller is
-    /// [using](Context::using) the context.
+    /// counts from 1. With a journal, that is the sample's number in the journal.
     ///
     /// # Errors
     /// The message cannot be serialized, there is no shared memory for it, or a reliable KEEP_ALL reader is still too
     /// far behind after the wait. Nothing was sent then.
     #[inline(always)]
     pub(crate) fn send(&self, message: &dyn Outgoing) -> Result<u64> {
-        let state = &mut *self.state.lock_to_run();
-        let slot_size = state.writer.inline_capacity();
-        let size = message.write_if_it_fits(room(&mut state.scratch, slot_size))?;
-        if size > slot_size {
-            return self.send_locked(state, size, Content::Message(message));
+        let state = &mut *self.context.lock_to_run(&self.state)?;
+        let size = message.write_if_it_fits(&mut state.scratch)?;
+        if size > state.writer.inline_capacity().min(state.scratch.len()) {
+            return self.send_long(state, size, message);
         }
         if state.plan.has_hooks || !self.is_planned(state) {
             return self.send_locked(state, size, Content::InScratch(message));
         }
         // The compiler specializes `run` for this most frequent case.
         self.run(state, size, Content::InScratch(message), false)
+    }
+
+    /// Sends a message that is longer than a slot, or than the scratch buffer is so far.
+    #[inline(never)]
+    fn send_long(&self, state: &mut WriterState, size: usize, message: &dyn Outgoing) -> Result<u64> {
+        if size <= state.scratch.len() {
+            return self.send_locked(state, size, Content::InScratch(message));
+        }
+        grow_for(&mut state.scratch, size, state.writer.inline_capacity());
+        self.send_locked(state, size, Content::Message(message))
     }
 
     #[inline(always)]
@@ -266,9 +281,9 @@ impl DataWriter {
         let has_chunk = matches!(content, Content::OnLoan(..));
         let more = if has_chunk || size <= state.writer.inline_capacity() { 0 } else { size as u64 };
         // Waiting frees nothing of a history.
-        let frees_memory = state.history == 0 || state.is_history_limited;
+        let frees_memory = state.facts.history == 0 || state.is_history_limited;
         let can_wait = frees_memory && (state.mode.queue().is_some() || state.readers.lossless().next().is_some());
-        let affordable = if can_wait { self.memory(state, size).0.affordable_window(more) } else { None };
+        let affordable = if can_wait { self.memory(state, size).affordable_window(more) } else { None };
         let affordable = affordable.map(u64::from).filter(|affordable| *affordable < window);
         let waited =
             self.back_pressure(state).wait(&mut state.readers, affordable.unwrap_or(window), state.mode.queue());
@@ -295,15 +310,21 @@ impl DataWriter {
         }
     }
 
-    /// Splits the state into the memory for a sample of `size` bytes, and what else a send needs.
+    /// The memory for a sample of `size` bytes.
     #[inline(always)]
-    fn memory<'a>(&'a self, state: &'a mut WriterState, size: usize) -> (RingMemory<'a>, SendState<'a>) {
-        let (facts, acknowledged) = (self.facts(state), state.acknowledged);
-        let WriterState { writer, cache, budget, readers, scratch, loans, mode, keys, .. } = state;
+    fn memory<'a>(&'a self, state: &'a mut WriterState, size: usize) -> RingMemory<'a> {
+        self.split(state, size).0
+    }
+
+    /// Splits the state into its [`memory`](Self::memory), and what else a commit needs.
+    #[inline(always)]
+    fn split<'a>(&'a self, state: &'a mut WriterState, size: usize) -> (RingMemory<'a>, SendState<'a>) {
+        let acknowledged = state.acknowledged;
+        let WriterState { facts, writer, cache, budget, readers, scratch, mode, keys, .. } = state;
         let (context, info) = (&*self.context, &self.info);
         (
             RingMemory { context, info, facts, acknowledged, size, writer, cache, readers, budget },
-            SendState { scratch, loans, mode, keys: keys.as_deref_mut() },
+            SendState { scratch, mode, keys: keys.as_deref_mut() },
         )
     }
 
@@ -313,41 +334,75 @@ impl DataWriter {
         let (registry, info, hot) = (self.context.registry(), &self.info, self.hot());
         let (window, retire) = self.window(state, content);
         let deepest = state.readers.deepest();
-        let (mut memory, SendState { scratch, loans, mode, mut keys }) = self.memory(state, size);
-        memory.writer.set_window(window);
+        state.writer.set_window(window);
         if matches!(retire, Retire::First) {
-            memory.retire_all();
+            self.memory(state, size).retire_all();
         }
-        if let (true, Mode::Queue(queue)) = (has_hooks, &mut *mode) {
-            queue.open_item(memory.writer.head() + 1)?;
+        if let (true, Mode::Queue(queue)) = (has_hooks, &mut state.mode) {
+            queue.open_item(state.writer.head() + 1)?;
         }
-        memory.make_slot(hot.ring()).map_err(|source| no_memory(size, source))?;
-        let sample = prepare(content, size, &mut memory, scratch, loans)?;
+        self.memory(state, size).retire_surplus();
+        if state.writer.is_full() {
+            self.memory(state, size).grow_ring(hot.ring()).map_err(|source| no_memory(size, source))?;
+        }
+        let sample = self.prepare(state, size, content)?;
         if matches!(retire, Retire::AfterWakeUp | Retire::UnlessJoined(_)) {
-            memory.writer.set_window(window.saturating_add(1));
+            state.writer.set_window(window.saturating_add(1));
         }
+        let (mut memory, SendState { scratch, mode, keys }) = self.split(state, size);
         let sequence = if has_hooks {
-            mode.commit_with_keys(keys.as_deref_mut(), sample, &mut memory, scratch, hot)?
+            mode.commit_with_keys(keys, sample, &mut memory, scratch, hot)?
         } else {
             memory.commit(sample, scratch, hot)?
         };
-        registry.note_sent(&self.own_slot, memory.writer.last_meta().sent_at);
-        memory.readers.notify(registry, info, memory.writer.head());
-        memory.offer_samples();
-        if let (true, Some(keys)) = (has_hooks, keys) {
-            keys.offer_newest(memory.cache, info.slot);
+        registry.note_sent(&self.own_slot, state.writer.last_meta().sent_at);
+        state.readers.notify(registry, info, state.writer.head());
+        self.memory(state, size).offer_samples();
+        if let (true, Some(keys)) = (has_hooks, &mut state.keys) {
+            keys.offer_newest(&mut state.cache, info.slot);
         }
         let is_retired_now = match retire {
             Retire::WithCommit | Retire::First => false,
             Retire::AfterWakeUp => true,
-            Retire::UnlessJoined(before) => before.is_some() && before == memory.readers.settled_generation(),
+            Retire::UnlessJoined(before) => before.is_some() && before == state.readers.settled_generation(),
         };
         if is_retired_now {
-            memory.writer.set_window(window);
-            memory.retire_surplus();
+            state.writer.set_window(window);
+            self.memory(state, size).retire_surplus();
         }
-        memory.settle(hot.ring(), deepest);
+        if state.budget.is_exceeded_by(&state.cache) {
+            self.memory(state, size).settle(hot.ring(), deepest);
+        }
         Ok(sequence)
+    }
+
+    /// Brings a message into reserved memory, or ends the loan of the chunk that contains the message.
+    #[inline(always)]
+    fn prepare<'a>(&self, state: &mut WriterState, size: usize, content: Content<'a>) -> Result<Prepared<'a>> {
+        match content {
+            Content::InScratch(message) if size <= state.writer.inline_capacity() => {
+                Ok(Sample::of(message, size).written(state.writer.reserve_slot(size)))
+            }
+            Content::InScratch(message) => {
+                let reserved = self.memory(state, size).reserve_chunk().map_err(|source| no_memory(size, source))?;
+                Sample::of(message, size).copy(reserved, &mut state.cache, &mut state.writer, &state.scratch)
+            }
+            Content::Message(message) => {
+                adaptive_spin::note_copy(size);
+                let reserved = self.memory(state, size).reserve().map_err(|source| no_memory(size, source))?;
+                Sample::of(message, size).prepare(reserved, &mut state.cache, &mut state.writer, &mut state.scratch)
+            }
+            Content::Attached(sample) => {
+                let (mut memory, SendState { scratch, .. }) = self.split(state, size);
+                sample.prepare(&mut memory, scratch)
+            }
+            Content::OnLoan(lent, skip, stamped) => {
+                let mut reserved = state.loans.end(lent).ok_or_else(|| lent.error())?;
+                reserved.begin_at(skip);
+                reserved.shrink(size);
+                Ok(Prepared::on_loan(reserved, stamped))
+            }
+        }
     }
 
     /// How many of the newest samples have to stay in the ring, including the one that is about to be sent. Those are
@@ -370,11 +425,12 @@ impl DataWriter {
     /// Decides which samples stay, before a sample of `size` bytes is sent. An extension for which that depends on the
     /// sample, or on how far a reader has read, gets a plan for this sample only.
     fn plan(&self, state: &mut WriterState, size: usize) {
-        let mut facts = self.facts(state);
-        let WriterState { plan, writer, readers, early, mode, keys, rules, budget, .. } = state;
+        let mut facts = state.facts;
+        let WriterState { plan, writer, readers, early, mode, keys, rules, budget, acknowledged, .. } = state;
         let (context, info) = (&self.context, &self.info);
         let backlog = readers.backlog(context, info, writer.head(), size);
         if let Some(window) = rules.queue_window {
+            facts.carries = Carries::Items(writer.head() - *acknowledged);
             readers.decide_wanted(context, info, &facts, writer, budget.share(), 1);
             *plan = SendPlan { least_window: backlog.max(window as u32), has_hooks: true, ..SendPlan::default() };
             return;
@@ -413,27 +469,6 @@ impl DataWriter {
         let shown = self.hot().qos();
         if shown.has_backlog() != has_backlog || shown.has_first_samples() != has_first_samples {
             self.context.registry().own(self.info.slot).show_kept(has_backlog, has_first_samples);
-        }
-    }
-
-    /// What the rule for keeping samples needs to know of this data writer, but for its backlog.
-    #[inline]
-    fn facts(&self, state: &WriterState) -> WriterFacts {
-        let carries = if state.rules.queue_window.is_some() {
-            Carries::Items(state.writer.head() - state.acknowledged)
-        } else if state.rules.is_on_disk {
-            Carries::Journaled
-        } else if self.info.readers == Kind::Service {
-            Carries::Calls
-        } else {
-            Carries::Messages
-        };
-        WriterFacts {
-            carries,
-            history: state.history,
-            backlog: 0,
-            is_lossless: self.info.is_lossless(),
-            has_ended: false,
         }
     }
 
@@ -479,9 +514,9 @@ impl DataWriter {
     pub(crate) fn limit_history(&self, samples: u32) {
         if self.info.qos.durability == Durability::TransientLocal {
             let state = &mut *self.state.lock();
-            state.history = samples.min(kept(self.info.qos.history, self.info.qos.depth));
+            state.facts.history = samples.min(kept(self.info.qos.history, self.info.qos.depth));
             state.is_history_limited = true;
-            self.context.registry().own(self.info.slot).limit_history(state.history);
+            self.context.registry().own(self.info.slot).limit_history(state.facts.history);
         }
     }
 
@@ -497,41 +532,11 @@ impl DataWriter {
         state.readers.notify(registry, &self.info, state.writer.head());
         Ok(())
     }
-}
 
-/// Serializes a message into reserved memory, or ends the loan of the chunk that contains the message.
-#[inline(always)]
-fn prepare<'a>(
-    content: Content<'a>,
-    size: usize,
-    memory: &mut RingMemory<'_>,
-    scratch: &mut Scratch,
-    loans: &mut PublisherLoans,
-) -> Result<Prepared<'a>> {
-    match content {
-        Content::InScratch(message) => Ok(Sample::of(message, size).written(memory.writer.reserve_slot(size))),
-        Content::Message(message) => {
-            adaptive_spin::note_copy(size);
-            let reserved = memory.reserve().map_err(|source| no_memory(size, source))?;
-            Sample::of(message, size).prepare(reserved, memory.cache, memory.writer, scratch)
-        }
-        Content::Attached(sample) => sample.prepare(memory, scratch),
-        Content::OnLoan(lent, skip, stamped) => {
-            let mut reserved = loans.end(lent).ok_or_else(|| lent.error())?;
-            reserved.begin_at(skip);
-            reserved.shrink(size);
-            Ok(Prepared::on_loan(reserved, stamped))
-        }
-    }
-}
-
-impl Drop for DataWriter {
-    fn drop(&mut self) {
-        if let Ok(_using) = self.context.using() {
-            self.memory(&mut self.state.lock(), 0).0.end_history();
-        }
+    /// Ends all loans, and leaves the state without memory.
+    fn take_memory(&self, state: &mut WriterState) -> WriterMemory {
         let endpoint = Some(self.hot().owner().1);
-        let WriterState { writer, cache, loans, mode, keys, .. } = self.state.get_mut();
+        let WriterState { writer, cache, loans, mode, keys, .. } = state;
         for reserved in loans.end_all() {
             writer.abandon(cache, reserved);
         }
@@ -540,11 +545,24 @@ impl Drop for DataWriter {
             Mode::Journal(_) => (None, endpoint),
             Mode::Plain | Mode::Stream(_) => (None, None),
         };
-        // The context keeps the ring until the readers have read it.
         let (rings, table) = keys.take().map(|keys| keys.into_memory()).unzip();
         let mut writers = vec![std::mem::replace(writer, Writer::new(0, 0, 0))];
         writers.extend(rings.unwrap_or_default());
         let cache = std::mem::replace(cache, self.context.new_cache());
-        self.context.retire_writer(self.info.slot, WriterMemory { cache, writers, table, queue, journal });
+        WriterMemory { cache, writers, table, queue, journal }
+    }
+}
+
+impl Drop for DataWriter {
+    fn drop(&mut self) {
+        if let Ok(_using) = self.context.using() {
+            self.memory(&mut self.state.lock(), 0).end_history();
+        }
+        // In a forked child, the lock may be held for ever.
+        if self.context.check_not_forked().is_ok() {
+            let memory = self.take_memory(&mut self.state.lock());
+            // The context keeps the ring until the readers have read it.
+            self.context.retire_writer(self.info.slot, memory);
+        }
     }
 }

@@ -158,6 +158,7 @@ impl Readers {
 
     /// Marks and wakes all matched readers. Call this after committing sample `head`, and after ending a session or the
     /// whole stream of samples at `head`.
+    #[inline(never)]
     pub(crate) fn notify(&mut self, registry: &Registry, info: &WriterInfo, head: u64) {
         self.refresh_after_commit(registry, info, head);
         self.announce(registry, info.bit());
@@ -465,6 +466,7 @@ impl Readers {
     /// Marks the data writer's class as pending with each reader, and wakes the threads that wait for those readers.
     /// For readers of its own context, the sending thread runs the callbacks itself: see
     /// [`CallsBack`](crate::domain::sender::CallsBack).
+    #[inline(always)]
     fn announce(&self, registry: &Registry, bit: u64) {
         let words = registry.slot_words();
         for reader in &self.list {

@@ -227,7 +227,7 @@ impl Responses {
 }
 
 fn is_full(written: &Result<()>) -> bool {
-    matches!(written, Err(Error::Alloc { source: AllocError::NoSpace { .. }, .. }))
+    matches!(written, Err(Error::Alloc { source, .. }) if matches!(**source, AllocError::NoSpace { .. }))
 }
 
 /// How many bytes a ring uses with one more response of `size` bytes.

@@ -66,11 +66,33 @@ impl<'a> Sample<'a> {
         }
         Ok(self.written(reserved))
     }
+
+    /// Copies the body from `scratch` into a reserved chunk.
+    #[inline(always)]
+    pub(crate) fn copy(
+        &self,
+        mut reserved: Reservation,
+        cache: &mut Cache,
+        writer: &mut Writer,
+        scratch: &Scratch,
+    ) -> Result<Prepared<'a>> {
+        let Some(mut chunk) = reserved.body(cache) else {
+            writer.abandon(cache, reserved);
+            return Err(not_mapped(self.size));
+        };
+        chunk.copy_from_slice(&scratch[..self.size]);
+        Ok(self.written(reserved))
+    }
+}
+
+#[cold]
+pub(crate) fn not_mapped(size: usize) -> Error {
+    Error::Other(format!("the memory for a message of {size} bytes is not mapped"))
 }
 
 #[cold]
 pub(crate) fn no_memory(size: usize, source: AllocError) -> Error {
-    Error::Alloc { what: format!("a sample of {size} bytes"), source }
+    Error::alloc(format!("a sample of {size} bytes"), source)
 }
 
 /// A serialized message that readers cannot see yet.
@@ -89,12 +111,23 @@ enum Stamped<'a> {
     OnLoan(&'a dyn Fn(Stamp)),
 }
 
-/// The buffer in which a short sample is serialized before it goes into its slot. An endpoint that sends nothing has no
-/// buffer.
+/// The buffer in which a short sample is serialized before it goes into its slot or chunk. An endpoint that sends
+/// nothing has no buffer.
 pub(crate) type Scratch = Vec<u8>;
 
+/// Makes room for the next messages of about `size` bytes, if they are short enough for any slot. Copying such a message
+/// from the buffer costs less than measuring it first.
 #[inline]
-pub(crate) fn room(scratch: &mut Scratch, size: usize) -> &mut [u8] {
+pub(crate) fn grow_for(scratch: &mut Scratch, size: usize, slot_size: usize) {
+    if size > slot_size {
+        // A shorter message may follow in a real-time loop, which must not allocate.
+        scratch.reserve_exact(INLINE_MAX - scratch.len());
+    }
+    room(scratch, if size > slot_size && size <= INLINE_MAX { INLINE_MAX } else { slot_size });
+}
+
+#[inline]
+fn room(scratch: &mut Scratch, size: usize) -> &mut [u8] {
     if scratch.len() < size {
         scratch.resize(size, 0);
     }

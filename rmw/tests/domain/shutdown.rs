@@ -69,6 +69,35 @@ fn a_publication_under_way_does_not_write_into_the_slot_of_the_next_publisher() 
     }
 }
 
+#[test]
+fn a_context_leaves_only_after_a_take_under_way_even_if_that_take_destroys_an_entity() {
+    let context = context(domain());
+    let node = node(&context, "n");
+    let subscription = subscription(&node, "/t", depth(1));
+    let publisher = publisher(&node, "/t", depth(1));
+    send(&publisher, vec![1]);
+    let ((reached, is_reached), (has_left, left)) = (channel(), channel());
+    let theirs = context.clone();
+    let taker = std::thread::spawn(move || {
+        let mut publisher = Some(publisher);
+        let mut has_left_early = true;
+        let taken = subscription.take(&mut |_| {
+            reached.send(()).expect("the test listens");
+            while !theirs.is_shut_down() {
+                std::thread::yield_now();
+            }
+            drop(publisher.take());
+            has_left_early = left.recv_timeout(Duration::from_millis(100)).is_ok();
+            Ok(())
+        });
+        (taken.expect("the take began in time").is_some(), has_left_early)
+    });
+    is_reached.recv().expect("the take is under way");
+    context.shutdown().expect("a shutdown works");
+    let _ = has_left.send(());
+    assert_eq!(taker.join().expect("the take ends"), (true, false));
+}
+
 /// rclpy does this: its signal thread shuts down while the main thread still uses the node.
 #[test]
 fn a_shutdown_does_not_wait_for_a_publication_under_way_and_completes_when_an_entity_ends() {

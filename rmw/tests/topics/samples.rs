@@ -321,3 +321,19 @@ fn memory_that_is_kept_for_a_reader_is_free_as_soon_as_it_unsubscribes() {
     }
     assert!(usage(domain) < held + (4 << 20), "another publisher uses the memory again: {} bytes", usage(domain));
 }
+
+/// A slot has room for 208 bytes, and the buffer in which a publisher serializes grows to 1,936.
+#[test]
+fn messages_arrive_whole_in_any_order_of_lengths() {
+    let node = node(&context(domain()), "n");
+    let subscription = subscription(&node, "/t", depth(2));
+    let lengths = [0, 208, 209, 700, 1936, 1937];
+    for (first, second) in lengths.into_iter().flat_map(|first| lengths.map(|second| (first, second))) {
+        let publisher = publisher(&node, "/t", depth(2));
+        for (number, length) in [first, second, first, second].into_iter().enumerate() {
+            let body: Vec<u8> = (0..length).map(|index| (index * 7 + number) as u8).collect();
+            send(&publisher, body.clone());
+            assert_eq!(take_all(&subscription), [body], "message {number} of the lengths {first} and {second}");
+        }
+    }
+}

@@ -101,15 +101,14 @@ impl<'a> HazardTable<'a> {
         self.acquire_beside(KEPT_FOR_READS)
     }
 
-    /// Acquires one hazard word, provided that `others` more words stay free.
+    /// Acquires the first free hazard word, unless it is among the last `others`.
     #[inline]
     fn acquire_beside(&self, others: usize) -> Option<HazardSlot<'_>> {
         let usable = MAX_HAZARDS.min(self.words.len().saturating_sub(1));
         let mut taken = self.taken.load(Ordering::Relaxed);
         loop {
             let index = taken.trailing_ones() as usize;
-            let in_use = taken.count_ones() as usize - 1;
-            if index > MAX_HAZARDS || in_use + others >= usable {
+            if index + others > usable {
                 return None;
             }
             let word = self.words.get(index)?;

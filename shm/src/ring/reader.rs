@@ -127,9 +127,11 @@ impl<'a> SlotLookup<'a> {
         match location {
             Ok(BodyLocation::Chunk(..)) => {}
             Ok(BodyLocation::Inline(len)) => {
-                let count = len.div_ceil(8);
-                for (to, from) in buf.room(count).iter_mut().zip(&self.slot.body[..count]) {
-                    *to = from.load(Ordering::Relaxed);
+                // The body of a slot has an even number of words. The compiler does not unroll a loop of atomic loads.
+                let count = len.div_ceil(16) * 2;
+                for (to, from) in buf.room(count).chunks_exact_mut(2).zip(self.slot.body[..count].chunks_exact(2)) {
+                    to[0] = from[0].load(Ordering::Relaxed);
+                    to[1] = from[1].load(Ordering::Relaxed);
                 }
                 self.validate::<S>()?;
             }

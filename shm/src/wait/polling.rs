@@ -23,6 +23,9 @@ pub enum Scheduling {
     SeveralCpus,
 }
 
+/// How often a poll checks for work between two readings of the clock, which take longer than a check.
+const CHECKS_PER_CLOCK: usize = 4;
+
 thread_local! {
     static KNOWN: Cell<Option<Scheduling>> = const { Cell::new(None) };
 }
@@ -48,20 +51,25 @@ impl Scheduling {
     }
 }
 
-/// Polls until `found` returns true or `end` is reached, if the calling thread may poll. Returns whether `found`
-/// returned true.
-pub fn poll_until(end: Deadline, mut found: impl FnMut() -> bool) -> bool {
+/// Polls from the time `start` until `found` returns true or `end` is reached, if the calling thread may poll. If
+/// `found` returned true, this returns the last time at which it had not, so no clock is read after a success.
+#[inline]
+pub fn poll_until(start: Deadline, end: Deadline, mut found: impl FnMut() -> bool) -> Option<Deadline> {
     if Scheduling::of_thread() != Scheduling::SeveralCpus {
-        return false;
+        return None;
     }
-    while !end.passed() {
-        if found() {
-            return true;
+    let mut now = start;
+    while now < end {
+        for _ in 0..CHECKS_PER_CLOCK {
+            if found() {
+                return Some(now);
+            }
+            std::hint::spin_loop();
         }
-        std::hint::spin_loop();
+        now = Deadline::now();
     }
     Scheduling::ask();
-    false
+    None
 }
 
 /// Lets another thread have the CPU, unless the calling thread is a real-time thread.
@@ -108,7 +116,7 @@ mod tests {
 
     /// Whether the calling thread is allowed to poll.
     fn polls() -> bool {
-        poll_until(Deadline::after(Duration::from_secs(30)), || true)
+        poll_until(Deadline::now(), Deadline::after(Duration::from_secs(30)), || true).is_some()
     }
 
     fn bind_to_one_cpu() -> bool {
@@ -138,7 +146,7 @@ mod tests {
         in_new_thread(&|| assert!(change() && !polls()));
         in_new_thread(&|| {
             assert!(polls() && change());
-            assert!(!poll_until(Deadline::now(), || false));
+            assert_eq!(poll_until(Deadline::now(), Deadline::now(), || false), None);
             assert!(!polls());
         });
         in_new_thread(&|| assert!(polls(), "other threads go on polling"));

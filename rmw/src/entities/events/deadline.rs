@@ -69,6 +69,11 @@ impl OfferedDeadline {
         Self(period(qos).map(|period| Mutex::new(Periods::new(period))))
     }
 
+    #[inline]
+    pub(super) fn is_set(&self) -> bool {
+        self.0.is_some()
+    }
+
     /// Notes that a sample was published. Returns true for the first sample: from then on, waiting threads must also
     /// watch the clock.
     pub(super) fn published(&self) -> bool {

@@ -98,6 +98,12 @@ impl Events {
         Event { context, events: self, callbacks, kind }
     }
 
+    /// Whether the publisher has a lease that a send renews, or a deadline.
+    #[inline]
+    pub(crate) fn depend_on_sends(&self) -> bool {
+        matches!(&self.own, Own::Publisher { assertions, offered } if assertions.are_needed() || offered.is_set())
+    }
+
     /// Asserts that the publisher is alive. Returns true if the publisher was not alive until now. The caller must then
     /// wake the subscriptions that watch its liveliness.
     #[inline]

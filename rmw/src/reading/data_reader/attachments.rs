@@ -37,7 +37,7 @@ pub(super) fn read(
     Ok(match sink(Attachment { publisher: source.gid(), bytes, has_message, newer: &newer }) {
         Ok(is_taken) => is_taken.then_some(Ok(meta)),
         // Newer samples have replaced this one meanwhile, so it is no loss.
-        Err(_) if newer() >= sources.window => None,
+        Err(_) if newer() >= sources.window.size => None,
         Err(error) => Some(Err(error)),
     })
 }

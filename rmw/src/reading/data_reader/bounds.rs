@@ -51,8 +51,8 @@ impl BoundsCheck {
     pub(super) fn set(&mut self, sources: &mut Sources, limits: Limits) {
         self.limits = Some(limits);
         self.fitting.clear();
-        sources.is_bounded = true;
-        sources.overflow = if limits.sheds { Overflow::Shed } else { Overflow::Skip };
+        sources.window.is_bounded = true;
+        sources.window.overflow = if limits.sheds { Overflow::Shed } else { Overflow::Skip };
     }
 
     /// Sets how many of each source's newest samples the reader reads, and asks the publishers to keep as many. That is
@@ -62,10 +62,10 @@ impl BoundsCheck {
         let (slot, samples) = (sources.setup.slot, u32::try_from(window).unwrap_or(u32::MAX));
         match self.limits {
             Some(limits) => sources.registry.own(slot).set_bound(samples, limits.waits),
-            None if window != sources.window => sources.registry.own(slot).set_kept_depth(samples),
+            None if window != sources.window.size => sources.registry.own(slot).set_kept_depth(samples),
             None => {}
         }
-        sources.window = window;
+        sources.window.size = window;
     }
 
     /// Skips samples of a source that is too far ahead, or sheds the reader.
@@ -131,8 +131,8 @@ impl BoundsCheck {
 
 /// Whether the bound on messages has left a sample behind that is still in a filter's queue. A journal has it anyway.
 pub(super) fn has_left_window(sources: &Sources, source: &Source, sequence: u64) -> bool {
-    let is_behind = |head: u64| head.saturating_sub(sources.window) >= sequence;
-    sources.is_bounded && source.journal_id().is_none() && sources.head(source).is_some_and(is_behind)
+    let is_behind = |head: u64| head.saturating_sub(sources.window.size) >= sequence;
+    sources.window.is_bounded && source.journal_id().is_none() && sources.head(source).is_some_and(is_behind)
 }
 
 pub(super) fn shed(sources: &mut Sources, streams: &mut Streams, index: usize) {

@@ -37,11 +37,11 @@ pub(super) fn available(sources: &Sources, samples: &mut Samples) -> u64 {
     let unread =
         sources.iter().filter(|source| source.is_reading() && !sources.reads_by_key(source)).filter_map(|source| {
             let unread = sources.head(source)?.saturating_sub(source.watermark());
-            Some(if sources.reads_whole_journal(source) { unread } else { unread.min(sources.window) })
+            Some(if sources.window.reads_whole_journal(source) { unread } else { unread.min(sources.window.size) })
         });
     let unread = unread.fold(0, u64::saturating_add);
-    by_key.saturating_add(match sources.overflow {
-        Overflow::Skip => unread.min(sources.depth),
+    by_key.saturating_add(match sources.window.overflow {
+        Overflow::Skip => unread.min(sources.window.depth),
         Overflow::ReadJournal | Overflow::Shed => unread,
     })
 }

@@ -33,12 +33,13 @@ pub(super) struct Scan<'a> {
 impl Scan<'_> {
     /// The first scan. It decides how many earlier samples (history) the reader gets of each data writer.
     pub(super) fn join(self) {
-        let Sources { setup, registry, generation, .. } = &*self.sources;
+        let Sources { setup, generation, .. } = &*self.sources;
+        let registry = &self.sources.registry;
         debug_assert!(generation.is_none(), "an earlier scan has taken existing data writers for new ones");
         if let Some(dropped) = registry.own(setup.slot).dropped().filter(|_| setup.tap.since.is_none()) {
             dropped.ignore_closed_by(registry.graph().graph_generation());
         }
-        let history = self.sources.reach();
+        let history = self.sources.window.reach();
         self.full(Some(history));
     }
 

@@ -88,7 +88,7 @@ impl Filtered {
     pub(super) fn keep_up(&mut self, queue: &mut SampleQueue) {
         self.count(queue);
         // Credit and bounds are about what the publishers keep.
-        if queue.credit.is_none() && !queue.sources.is_bounded {
+        if queue.credit.is_none() && !queue.sources.window.is_bounded {
             self.passed.save(&mut queue.sources, &mut queue.samples);
         }
     }
@@ -143,9 +143,9 @@ impl Filtered {
         queue.poll();
         queue.prune();
         self.passed.find_keys(&mut queue.sources, &mut queue.samples);
-        let unread = queue.sources.find_ready();
+        let unread = queue.sources.find_ready().total;
         let is_complete = queue.for_oldest(unread, |_, _| true, |queue, index, _| self.filter_next(queue, index))?;
-        if queue.sources.fates().unfiltered > 0 {
+        if queue.sources.ledger.fates().unfiltered > 0 {
             self.settle_unfiltered(queue);
         }
         Ok(is_complete)
@@ -154,8 +154,8 @@ impl Filtered {
     /// Filters the next sample of a source. Returns false if the queue is full, so that the sample stays with its
     /// publisher.
     fn filter_next(&mut self, queue: &mut SampleQueue, index: usize) -> Result<bool> {
-        let (queued, depth) = (self.passed.len(), queue.sources.depth);
-        let is_on_disk = queue.sources.reads_whole_journal(&queue.sources[index]);
+        let (queued, depth) = (self.passed.len(), queue.sources.window.depth);
+        let is_on_disk = queue.sources.window.reads_whole_journal(&queue.sources[index]);
         if queued > depth.max(KEEP_ALL_DEPTH.into()) || (queued >= depth && is_on_disk) {
             return Ok(false);
         }
@@ -193,9 +193,9 @@ impl Filtered {
         let sources = &mut queue.sources;
         let has_open_gap = (0..sources.len()).filter(|index| sources.end_gap(*index)).count() > 0;
         let is_newer = self.passed.front().is_some_and(|oldest| oldest.sent_at >= self.gap_end);
-        let is_replaced = is_newer && self.passed.len() >= sources.depth && !has_open_gap && !sources.has_keys;
-        let fate = if is_replaced { sources.fate_of_surplus() } else { Fate::Lost(Cause::Unfiltered) };
-        sources.settle_unfiltered(fate);
+        let is_replaced = is_newer && self.passed.len() >= sources.window.depth && !has_open_gap && !sources.has_keys;
+        let fate = if is_replaced { sources.window.fate_of_surplus() } else { Fate::Lost(Cause::Unfiltered) };
+        sources.ledger.settle_unfiltered(fate);
     }
 
     /// The header of a sample in shared memory, and whether the sample passes. `None`: the sample is gone.
@@ -245,10 +245,10 @@ impl Filtered {
     /// Removes the oldest sample that has passed, which its source at `index` no longer has.
     fn remove_unreadable(&mut self, queue: &mut SampleQueue, index: usize, sequence: u64) {
         if queue.sources.head(&queue.sources[index]).is_none() {
-            queue.sources.has_cut_stream.set(true);
+            queue.sources.ledger.has_cut_stream.set(true);
         }
         let is_replaced = bounds::has_left_window(&queue.sources, &queue.sources[index], sequence);
-        let fate = if is_replaced { queue.sources.fate_of_surplus() } else { Fate::Lost(Cause::Gone) };
+        let fate = if is_replaced { queue.sources.window.fate_of_surplus() } else { Fate::Lost(Cause::Gone) };
         self.passed.remove(0, &mut queue.sources, fate);
     }
 }

@@ -5,6 +5,7 @@
 pub(super) struct Hooks(u8);
 
 impl Hooks {
+    pub(super) const NONE: Hooks = Hooks(0);
     /// Before a sample is chosen: lifespans, keys, bounds and bridges skip samples.
     pub(super) const SKIPS: Hooks = Hooks(1);
     /// After a sample was taken: credit, bridges and stream events keep their books.

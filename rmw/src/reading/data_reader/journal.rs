@@ -121,7 +121,11 @@ impl Journals {
     /// For a reader that joins at message `bound`: the number just before the first message to read from disk. `None`:
     /// the reader gets nothing older than what the ring has after `start`.
     fn start_of_history(&mut self, sources: &Sources, source: &Source, start: u64, bound: u64) -> Option<u64> {
-        let too_old = if sources.overflow == Overflow::ReadJournal { 0 } else { bound.saturating_sub(sources.reach()) };
+        let too_old = if sources.window.overflow == Overflow::ReadJournal {
+            0
+        } else {
+            bound.saturating_sub(sources.window.reach())
+        };
         let cursor = self.cursor(source).filter(|_| sources.setup.start != Start::Now && too_old < start)?;
         let first = cursor.first(too_old + 1);
         // Drop the cursor's buffer, because the cursor may have read a message that is written but not published yet.

@@ -15,13 +15,13 @@ use super::sources::{KeyCheck, Source, Sources};
 pub(super) fn skip_replaced(sources: &mut Sources, samples: &mut Samples, index: usize) {
     let source = &sources[index];
     // Comparing each source with all others at each take would need quadratic time.
-    let check = KeyCheck { news: sources.news(), window: sources.reach(), watermark: source.watermark() };
+    let check = KeyCheck { news: sources.news(), window: sources.window.reach(), watermark: source.watermark() };
     if !sources.reads_by_key(source) || source.key_check.get() == Some(check) {
         return;
     }
     let unread = sources.head(source).map_or(0, |head| head.saturating_sub(source.watermark()));
     let is_alone = sources.iter().all(|other| other.id == source.id || !sources.is_behind(other));
-    if unread == 0 || (is_alone && unread <= sources.reach() && source.watermark() >= source.bound) {
+    if unread == 0 || (is_alone && unread <= sources.window.reach() && source.watermark() >= source.bound) {
         return;
     }
     if update_all(sources, samples) {
@@ -29,7 +29,7 @@ pub(super) fn skip_replaced(sources: &mut Sources, samples: &mut Samples, index:
     }
     let Some(own) = samples.key_index(source) else { return };
     let next = wanted(sources, samples, source, own).next().unwrap_or(source.base() + own.complete() + 1);
-    let last = (next - 1).min(sources.key_range(source).end);
+    let last = (next - 1).min(sources.window.key_range(source).end);
     if last > source.watermark() {
         pass_missing(sources, samples, index, last);
     }
@@ -40,7 +40,7 @@ pub(super) fn available(sources: &Sources, samples: &mut Samples) -> u64 {
     update_all(sources, samples);
     let of_source = |source: &Source| {
         let (own, head) = (samples.key_index(source)?, sources.head(source)?);
-        let listed = (source.base() + own.complete()).min(sources.key_range(source).end);
+        let listed = (source.base() + own.complete()).min(sources.window.key_range(source).end);
         let by_key = wanted(sources, samples, source, own).take_while(|sequence| *sequence <= listed).count();
         Some(by_key as u64 + head.saturating_sub(listed.max(source.watermark())))
     };
@@ -56,7 +56,7 @@ pub(super) fn key_of(sources: &Sources, samples: &mut Samples, source: &Source, 
 /// dropped samples among them, and were replaced otherwise.
 pub(super) fn pass_missing(sources: &mut Sources, samples: &mut Samples, index: usize, last: u64) {
     let lost = samples.new_drops(sources, &sources[index], sources[index].watermark(), last);
-    sources.pass_live(index, last - lost, if sources.filters_all { Fate::Unfiltered } else { Fate::Replaced });
+    sources.pass_live(index, last - lost, if sources.window.filters_all { Fate::Unfiltered } else { Fate::Replaced });
     sources.pass(index, last, Fate::Lost(Cause::Gone));
 }
 
@@ -83,7 +83,7 @@ fn wanted<'a>(
             return false;
         }
         own.newer_up_to(*sequence, stored, u64::MAX) + newer_elsewhere(sources, samples, source, stored)
-            < sources.reach()
+            < sources.window.reach()
     };
     let unread = own.after(source.in_ring(source.watermark())).take_while(|(sequence, _)| *sequence <= own.complete());
     unread.filter(is_wanted).map(|(sequence, _)| source.base() + sequence)

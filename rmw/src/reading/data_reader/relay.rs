@@ -244,7 +244,7 @@ impl RelayReader {
         queue.sources.confirm(index, taken, arrived);
         let watermark = queue.sources[index].watermark();
         let taken = queue.sources.count_to(index, watermark);
-        queue.sources.count(taken, Fate::Delivered);
+        queue.sources.ledger.count(taken, Fate::Delivered);
         queue.report_intake();
         queue.prune();
     }

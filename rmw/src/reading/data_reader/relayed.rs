@@ -72,7 +72,7 @@ impl RelayedSeen {
         if self.has(&relayed) {
             return;
         }
-        let replaced = sources.fates().replaced;
+        let replaced = sources.ledger.fates().replaced;
         let last = early.and_then(|_| self.last_of(origin));
         let step = last.map_or(0, |last| u64::from(sequence.wrapping_sub(last)));
         sources.count_early_copy(index, step, replaced - self.replaced);

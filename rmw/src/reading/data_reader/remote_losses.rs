@@ -26,7 +26,7 @@ impl RemoteLosses {
     }
 
     /// How many losses the reader has to count since the last call.
-    pub(super) fn take_new(&mut self, record: Record<'_>, setup: &ReaderSetup) -> u64 {
+    pub(crate) fn take_new(&mut self, record: Record<'_>, setup: &ReaderSetup) -> u64 {
         let live = record.lost_on_the_way().saturating_sub(self.live);
         let history = record.lost_history().saturating_sub(self.history);
         self.live += live;

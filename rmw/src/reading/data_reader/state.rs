@@ -10,7 +10,7 @@ use super::arrivals::Arrivals;
 use super::filter::{self, Filtered};
 use super::hooks::Hooks;
 use super::samples::ReadResult;
-use super::take::{Location, SampleQueue, Taken};
+use super::take::{Location, ReadOne, SampleQueue, Taken};
 use super::work::Work;
 use super::{counting, joining};
 use crate::domain::callbacks::{ArrivalCount, QueueDepth};
@@ -54,32 +54,43 @@ impl ReaderState {
         }
     }
 
+    /// Takes a sample, and describes it in `taken`.
     #[inline(always)]
-    pub(super) fn take(&mut self, read: &mut impl FnMut(Location<'_>) -> ReadResult) -> Result<Option<Taken>> {
-        let taken = match &mut self.delivery {
-            Delivery::Direct => self.queue.take(read),
-            Delivery::Filtered(filtered) => {
-                let taken = filtered.take(&mut self.queue, read);
-                self.settle();
-                taken
-            }
+    pub(super) fn take(
+        &mut self,
+        read: &mut impl FnMut(Location<'_>) -> ReadResult,
+        taken: &mut Option<Taken>,
+    ) -> Result<()> {
+        let result = match self.delivery {
+            Delivery::Direct => self.queue.take(read, taken),
+            Delivery::Filtered(_) => self.take_filtered(read).map(|found| *taken = found),
             Delivery::Work(_) => {
                 return invalid("this subscription shares work: claim items instead of taking messages")
             }
         };
-        if let Ok(Some(taken)) = &taken {
+        if let Some(taken) = taken {
             let sources = &self.queue.sources;
             sources.registry.slot_words().record(&sources.own_slot).took(taken.meta.sent_at);
         }
         // Clear the marks of the classes that have nothing unread now. Their data writers keep the samples until then.
-        self.queue.prune();
-        if matches!(taken, Ok(None)) {
+        if self.queue.sources.active() != 0 {
+            self.queue.prune();
+        }
+        if taken.is_none() {
             // The take may have found only samples that are gone, and no later sample may come.
             self.queue.report_intake();
         }
         if self.queue.sources.hooks == Hooks::UNDECIDED {
             self.refresh();
         }
+        result
+    }
+
+    #[cold]
+    fn take_filtered(&mut self, read: ReadOne<'_>) -> Result<Option<Taken>> {
+        let Delivery::Filtered(filtered) = &mut self.delivery else { return Ok(None) };
+        let taken = filtered.take(&mut self.queue, read);
+        self.settle();
         taken
     }
 
@@ -176,13 +187,13 @@ impl ReaderState {
     pub(super) fn update_window(&mut self) {
         let SampleQueue { sources, bounds, .. } = &mut self.queue;
         let unbounded = match self.delivery {
-            Delivery::Filtered(_) => filter::window(sources.depth),
+            Delivery::Filtered(_) => filter::window(sources.window.depth),
             Delivery::Direct | Delivery::Work(_) => sources.setup.depth_per_writer.max(self.least_depth).into(),
         };
         bounds.set_window(sources, unbounded);
         // Bounds count all samples, and in a lock-step run the window has room for all.
         let has_filter = matches!(self.delivery, Delivery::Filtered(_));
-        sources.set_filters_all(has_filter && !sources.is_bounded && self.least_depth == 1);
+        sources.set_filters_all(has_filter && !sources.window.is_bounded && self.least_depth == 1);
     }
 
     /// Tells network bridges which samples the reader wants. `None`: all samples.
@@ -264,7 +275,7 @@ impl QueueDepth for EndpointLock<ReaderState> {
         let Ok(_using) = setup.context.using() else { return };
         let state = &mut *self.lock();
         state.least_depth = if on { KEEP_ALL_DEPTH } else { 1 };
-        state.queue.sources.depth = setup.depth.max(state.least_depth).into();
+        state.queue.sources.window.depth = setup.depth.max(state.least_depth).into();
         state.update_window();
     }
 }

@@ -127,7 +127,7 @@ impl Streams {
         for source in sources.iter() {
             self.note_end(sources, source);
         }
-        if sources.has_cut_stream.take() {
+        if sources.ledger.has_cut_stream.take() {
             self.worst = Some(Outcome::Broken);
         }
         let Some(outcome) = self.worst.filter(|_| !self.is_full()) else { return };

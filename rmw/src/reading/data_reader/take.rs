@@ -20,11 +20,11 @@ use super::fate::Fate;
 use super::hooks::Hooks;
 use super::relayed::RelayedSeen;
 use super::samples::{ReadResult, Samples};
-use super::sources::{bits, JournalLink, Overflow, SendTime, Source, SourceId, Sources};
+use super::sources::{bits, JournalLink, Overflow, SendTime, Source, SourceId, Sources, Unread};
 use super::streams::Streams;
 use super::{journal, keyed};
 use crate::values::clock::{mono_ns, wall_at};
-use crate::values::error::Result;
+use crate::values::error::{Error, Result};
 use crate::values::message::Incoming;
 use crate::values::relayed::Related;
 
@@ -54,6 +54,15 @@ pub(crate) struct Taken {
     pub(crate) source: SourceId,
     pub(crate) endpoint: u32,
     pub(crate) context_id: u64,
+}
+
+/// The sample that a take has chosen.
+struct Next {
+    /// The index of its source.
+    index: usize,
+    sequence: u64,
+    /// The active classes have nothing else to read or to count. Any later sample comes with a new mark.
+    is_last: bool,
 }
 
 /// The unread samples of one reader.
@@ -101,38 +110,71 @@ impl SampleQueue {
         self.sources.has_lifespan || self.sources.has_keys || self.sources.has_remote || self.bounds.is_set()
     }
 
-    /// Takes the oldest unread sample that `read` still finds.
+    /// Takes the oldest unread sample that `read` still finds, and describes it in `taken`.
     #[inline(always)]
-    pub(super) fn take(&mut self, read: &mut impl FnMut(Location<'_>) -> ReadResult) -> Result<Option<Taken>> {
+    pub(super) fn take(
+        &mut self,
+        read: &mut impl FnMut(Location<'_>) -> ReadResult,
+        taken: &mut Option<Taken>,
+    ) -> Result<()> {
+        if self.try_take(read, taken)? {
+            return Ok(());
+        }
+        self.take_again(read, taken)
+    }
+
+    #[cold]
+    fn take_again(&mut self, mut read: ReadOne<'_>, taken: &mut Option<Taken>) -> Result<()> {
         // The loop is bounded, because a broken data writer may keep raising its newest sequence number without writing
         // a sample.
-        for _ in 0..self.sources.window.saturating_add(EXTRA_TRIES) {
-            self.poll_and_count();
-            let Some((index, sequence)) = self.next() else { return Ok(None) };
-            if self.sources.hooks.has(Hooks::SKIPS) && self.skip_relayed(index) {
-                continue;
-            }
-            // A long read must not make other threads report the sample again and again.
-            self.sources.hide_from_waits(index, sequence);
-            match read(Location::Source(&mut self.samples, &self.sources, &self.sources[index], sequence))? {
-                Some(Ok(meta)) => {
-                    if self.sources.hooks.has(Hooks::REPORTS) {
-                        self.hold_credit(index, sequence);
-                    }
-                    self.sources.pass_hidden(index, sequence, Fate::Delivered);
-                    return Ok(Some(self.describe(index, sequence, meta)));
-                }
-                Some(Err(error)) => {
-                    let fate = Fate::of_refused(&error, &self.sources.setup);
-                    self.sources.pass(index, sequence, fate);
-                    if fate == Fate::Delivered {
-                        return Err(error);
-                    }
-                }
-                None => self.pass_unreadable(index, sequence)?,
+        for _ in 0..self.sources.window.size.saturating_add(EXTRA_TRIES) {
+            if self.try_take(&mut read, taken)? {
+                break;
             }
         }
-        Ok(None)
+        Ok(())
+    }
+
+    /// Returns false if it has only moved past samples that the user cannot get.
+    #[inline(always)]
+    fn try_take(
+        &mut self,
+        read: &mut impl FnMut(Location<'_>) -> ReadResult,
+        taken: &mut Option<Taken>,
+    ) -> Result<bool> {
+        self.poll_and_count();
+        let Some(Next { index, sequence, is_last }) = self.next() else { return Ok(true) };
+        let hooks = self.sources.hooks;
+        if hooks.has(Hooks::SKIPS) && self.skip_relayed(index) {
+            return Ok(false);
+        }
+        // A long read must not make other threads report the sample again and again.
+        self.sources.hide_from_waits(index, sequence);
+        let meta = match read(Location::Source(&mut self.samples, &self.sources, &self.sources[index], sequence))? {
+            Some(Ok(meta)) => meta,
+            Some(Err(error)) => return self.pass_refused(index, sequence, error).map(|()| false),
+            None => return self.pass_unreadable(index, sequence).map(|()| false),
+        };
+        if hooks.has(Hooks::REPORTS) {
+            self.hold_credit(index, sequence);
+        }
+        self.sources.pass_hidden(index, sequence, Fate::Delivered);
+        if is_last && hooks == Hooks::NONE {
+            self.sources.deactivate(self.sources.active());
+        }
+        *taken = Some(self.describe(index, sequence, meta));
+        Ok(true)
+    }
+
+    /// Moves past a sample for which the user's sink has failed. Returns the error, unless the sample counts as lost.
+    #[cold]
+    fn pass_refused(&mut self, index: usize, sequence: u64, error: Error) -> Result<()> {
+        let fate = Fate::of_refused(&error, &self.sources.setup);
+        self.sources.pass(index, sequence, fate);
+        if fate == Fate::Delivered {
+            return Err(error);
+        }
+        Ok(())
     }
 
     /// Notes which classes of data writers have announced samples, which makes those classes *active*, and finds new
@@ -166,17 +208,17 @@ impl SampleQueue {
         Scan { sources, samples, streams, last_full: last_full_scan }
     }
 
-    /// The source and the number of the next sample. First skips the samples that KEEP_LAST does not keep.
+    /// Chooses the next sample. First skips the samples that KEEP_LAST does not keep.
     #[inline(always)]
-    fn next(&mut self) -> Option<(usize, u64)> {
+    fn next(&mut self) -> Option<Next> {
         self.skip_unwanted();
-        let total = self.sources.find_ready();
+        let Unread { total, is_any_gone } = self.sources.find_ready();
         let index = match *self.sources.ready() {
             [] => return None,
             [only] => only,
             _ => self.oldest_within_depth(total)?,
         };
-        Some((index, self.sources[index].watermark() + 1))
+        Some(Next { index, sequence: self.sources[index].watermark() + 1, is_last: total == 1 && !is_any_gone })
     }
 
     /// Of the sources with `total` unread samples, the one whose next sample was sent first. Skips the oldest samples
@@ -184,13 +226,13 @@ impl SampleQueue {
     #[inline(never)]
     fn oldest_within_depth(&mut self, total: u64) -> Option<usize> {
         let by_key = if self.sources.has_keys { self.unread_by_key() } else { 0 };
-        let surplus = total.saturating_sub(by_key).saturating_sub(self.sources.depth);
-        if surplus > 0 && self.sources.skips_beyond_depth() {
+        let surplus = total.saturating_sub(by_key).saturating_sub(self.sources.window.depth);
+        if surplus > 0 && self.sources.window.skips_beyond_depth() {
             let skip = |queue: &mut Self, index: usize, time| {
                 // A sample that cannot be mapped has an unknown age, so it may be one of the newest.
                 if time != SendTime::Unmappable {
                     queue.sources.skip_to(index, queue.sources[index].watermark() + 1);
-                    queue.sources.warn_if_left_out(index);
+                    queue.sources.ledger.warn_if_left_out(&queue.sources, index, queue.sources.window.depth);
                 }
                 Ok(time != SendTime::Unmappable)
             };
@@ -321,8 +363,12 @@ impl SampleQueue {
         }
         let last = self.samples.end_of_gap(&self.sources, source, sequence);
         // A reader with such bounds is shed instead, but a publisher promises only as much history as it still has.
-        let sheds = self.sources.overflow == Overflow::Shed;
-        let fate = if sheds { Fate::Unowed } else { self.sources.fate_of_unreadable(source, sequence) };
+        let sheds = self.sources.window.overflow == Overflow::Shed;
+        let fate = if sheds {
+            Fate::Unowed
+        } else {
+            self.sources.window.fate_of_unreadable(source, self.sources.head(source), sequence)
+        };
         self.sources.pass(index, sequence, fate);
         if last > sequence {
             self.sources.skip_to(index, last);
@@ -355,12 +401,20 @@ impl SampleQueue {
             _ => sequence,
         };
         let (received, &Source { id, endpoint, context_id, .. }) = (wall_at(self.last_received), source);
-        Taken { meta, sequence, received, reception: self.sources.fates().delivered, source: id, endpoint, context_id }
+        Taken {
+            meta,
+            sequence,
+            received,
+            reception: self.sources.ledger.fates().delivered,
+            source: id,
+            endpoint,
+            context_id,
+        }
     }
 
     /// When the newest sample that was taken counts as received, in ns of CLOCK_MONOTONIC.
     pub(super) fn last_received(&self) -> Option<u64> {
-        (self.sources.fates().delivered > 0).then_some(self.last_received)
+        (self.sources.ledger.fates().delivered > 0).then_some(self.last_received)
     }
 
     /// Shows observers of the domain how many samples were taken and missed. A service reports nothing, because its
@@ -368,7 +422,7 @@ impl SampleQueue {
     #[inline(always)]
     pub(super) fn report_intake(&self) {
         if self.sources.setup.is_subscription() {
-            let fates = self.sources.fates();
+            let fates = self.sources.ledger.fates();
             self.sources
                 .own_cell()
                 .tell_intake(Intake { taken: fates.delivered as u32, missed: fates.missed() as u32 });

@@ -237,18 +237,18 @@ impl Work {
             Ok(Some(meta)) => {
                 self.claimed.push(item);
                 self.turn = index + 1;
-                queue.sources.count(1, Fate::Delivered);
+                queue.sources.ledger.count(1, Fate::Delivered);
                 Ok(Some((queue.describe(index, sequence, meta), item)))
             }
             // The item is no message of the type, or is gone. Another consumer could not read it either.
             Err(error @ Error::Decode(_)) => {
                 acknowledge(sources, table, &item);
-                queue.sources.count(1, Fate::of_refused(&error, &queue.sources.setup));
+                queue.sources.ledger.count(1, Fate::of_refused(&error, &queue.sources.setup));
                 Ok(None)
             }
             Ok(None) => {
                 acknowledge(sources, table, &item);
-                queue.sources.count(1, Fate::Lost(Cause::Gone));
+                queue.sources.ledger.count(1, Fate::Lost(Cause::Gone));
                 Ok(None)
             }
             Err(error) => {

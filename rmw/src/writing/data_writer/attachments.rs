@@ -16,13 +16,13 @@ impl DataWriter {
         Ok(Audience {
             generation,
             members: state.readers.members(registry, self.info.bit()),
-            expects_more: state.history > 0 || state.early.expects_recorder() || state.readers.expects_bridge(),
+            expects_more: state.facts.history > 0 || state.early.expects_recorder() || state.readers.expects_bridge(),
             allows_attachments: matches!(state.mode, Mode::Plain) && state.keys.is_none(),
         })
     }
 
     /// Works like [`send`](Self::send).
     pub(crate) fn send_attached(&self, sample: &Attached<'_>) -> Result<u64> {
-        self.send_locked(&mut self.state.lock_to_run(), sample.size()?, Content::Attached(sample))
+        self.send_locked(&mut *self.context.lock_to_run(&self.state)?, sample.size()?, Content::Attached(sample))
     }
 }

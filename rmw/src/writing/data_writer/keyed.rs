@@ -22,7 +22,7 @@ impl DataWriter {
         let context = &*self.context;
         let memory = &mut TableMemory { context, registry, slot, cache: &mut state.cache, hold: &mut |_| false };
         let table = KeyTable::new(fields, state.writer.inline_capacity(), memory)
-            .map_err(|source| Error::Alloc { what: "the table of a publisher's keys".into(), source })?;
+            .map_err(|source| Error::alloc("the table of a publisher's keys", source))?;
         state.keys = Some(Box::new(table));
         // Readers that know the publisher already scan again before they read its first sample.
         registry.own(slot).tell_keys();

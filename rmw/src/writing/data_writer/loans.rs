@@ -12,7 +12,7 @@ use crate::values::loanable::not_on_loan;
 use crate::values::message::Stamp;
 use crate::values::space;
 use crate::writing::lent::Lent;
-use crate::writing::sample::no_memory;
+use crate::writing::sample::{no_memory, not_mapped};
 
 /// A publisher lends this many messages at a time even from the file system's reserve.
 const LOANS_IN_RESERVE: usize = 3;
@@ -20,10 +20,9 @@ const LOANS_IN_RESERVE: usize = 3;
 impl DataWriter {
     /// Lends memory for a body of `size` bytes, which starts on a cache line. The memory is not cleared.
     pub(crate) fn borrow_loan(&self, size: usize) -> Result<Lent> {
-        let _using = self.context.using()?;
-        let state = &mut *self.state.lock_to_run();
+        let state = &mut *self.context.lock_to_run(&self.state)?;
         let (owned, lent) = (state.cache.bytes(), state.loans.len() + state.readers.read_by_user.len());
-        let mut reserved = self.memory(state, size).0.reserve_chunk().map_err(|source| no_memory(size, source))?;
+        let mut reserved = self.memory(state, size).reserve_chunk().map_err(|source| no_memory(size, source))?;
         let WriterState { writer, cache, loans, .. } = state;
         if lent >= LOANS_IN_RESERVE && cache.bytes() > owned && !self.has_reserve() {
             writer.abandon(cache, reserved);
@@ -39,7 +38,7 @@ impl DataWriter {
             Some(at) => Ok(loans.begin(at, reserved)),
             None => {
                 writer.abandon(cache, reserved);
-                Err(Error::Other(format!("the memory for a message of {size} bytes is not mapped")))
+                Err(not_mapped(size))
             }
         }
     }
@@ -62,14 +61,28 @@ impl DataWriter {
         self.state.lock_to_run().loans.find(at).ok_or_else(|| not_on_loan(at, "publisher"))
     }
 
-    /// Sends a message on loan without copying it. The message is the part `body` of the memory, or all of it with
-    /// `None`. `stamped` is called as [`Outgoing::stamped`] is.
+    /// Sends the message on loan at this address without copying it. This ends the loan even when it fails.
+    /// `stamped` is called as [`Outgoing::stamped`] is.
     ///
     /// [`Outgoing::stamped`]: crate::values::message::Outgoing::stamped
-    pub(crate) fn send_loan(&self, lent: Lent, body: Option<Range<usize>>, stamped: &dyn Fn(Stamp)) -> Result<u64> {
-        let state = &mut *self.state.lock_to_run();
+    pub(crate) fn send_loan(&self, at: *const u8, size: usize, stamped: &dyn Fn(Stamp)) -> Result<u64> {
+        let state = &mut *self.context.lock_to_run(&self.state).inspect_err(|_| {
+            if let Ok(lent) = self.loan_at(at) {
+                self.return_loan(lent);
+            }
+        })?;
+        let lent = state.loans.find(at).ok_or_else(|| not_on_loan(at, "publisher"))?;
+        self.send_locked(state, size, Content::OnLoan(lent, 0, stamped)).inspect_err(|_| {
+            if let Some(reserved) = state.loans.end(lent) {
+                state.writer.abandon(&mut state.cache, reserved);
+            }
+        })
+    }
+
+    /// Like [`send_loan`](Self::send_loan), for the part `body` of the memory. The loan may outlast a failure.
+    pub(crate) fn send_part(&self, lent: Lent, body: Range<usize>, stamped: &dyn Fn(Stamp)) -> Result<u64> {
+        let state = &mut *self.context.lock_to_run(&self.state)?;
         let size = state.loans.get(lent).ok_or_else(|| lent.error())?.size();
-        let body = body.unwrap_or(0..size);
         let skip = u16::try_from(body.start).ok().filter(|_| body.end <= size).ok_or_else(|| {
             Error::InvalidArgument(format!(
                 "a message cannot be the bytes {body:?}: it has to begin within the first 64 KiB, and to end within \
@@ -120,7 +133,7 @@ impl DataWriter {
         } else if let (Some(chunk), Ok(_using)) = (kept, using) {
             // The publisher may stay idle from now on, so the chunk is offered at once.
             state.writer.offer_again(chunk);
-            let (mut memory, _) = self.memory(state, 0);
+            let mut memory = self.memory(state, 0);
             memory.reclaim();
             memory.offer_samples();
         }

@@ -49,6 +49,15 @@ impl Mode {
         }
     }
 
+    /// What the ring of a publisher carries when the mode begins.
+    pub(super) fn carries(&self) -> Carries {
+        match self {
+            Mode::Plain | Mode::Stream(_) => Carries::Messages,
+            Mode::Queue(_) => Carries::Items(0),
+            Mode::Journal(_) => Carries::Journaled,
+        }
+    }
+
     /// If threads wait until the stream may send again: the sample whose acknowledgement has to wake them.
     pub(super) fn wake_at(&self) -> Option<u64> {
         let Mode::Stream(flow) = self else { return None };

@@ -101,18 +101,20 @@ impl PassedQueue {
 
     /// Removes the oldest sample with this key, if there are more than the reader's depth.
     fn apply_depth(&mut self, sources: &mut Sources, key: Option<Option<Key>>) {
-        if self.len() <= sources.depth || !sources.skips_beyond_depth() {
+        if self.len() <= sources.window.depth || !sources.window.skips_beyond_depth() {
             return;
         }
         let has_key = |passed: &Passed| passed.key == key;
-        if sources.has_keys && self.samples.iter().filter(|passed| has_key(passed)).count() as u64 <= sources.depth {
+        if sources.has_keys
+            && self.samples.iter().filter(|passed| has_key(passed)).count() as u64 <= sources.window.depth
+        {
             return;
         }
         let position = self.samples.iter().position(has_key).unwrap_or(0);
         let replaced = sources.find(self.samples[position].source);
-        self.remove(position, sources, sources.fate_of_surplus());
+        self.remove(position, sources, sources.window.fate_of_surplus());
         if let Some(index) = replaced {
-            sources.warn_if_left_out(index);
+            sources.ledger.warn_if_left_out(sources, index, sources.window.depth);
         }
     }
 
@@ -130,7 +132,7 @@ impl PassedQueue {
         self.must_save &= self.saved < self.samples.len();
         let first_from = |start| self.samples.range(start..).find(|it| it.source == source).map(|it| it.sequence);
         sources.dequeue(source, first_from(0), first_from(self.saved), fate);
-        debug_assert_eq!(sources.fates().queued, self.len(), "a sample has left the queue without a fate");
+        debug_assert_eq!(sources.ledger.fates().queued, self.len(), "a sample has left the queue without a fate");
     }
 
     /// Removes the samples of one source.
@@ -142,7 +144,7 @@ impl PassedQueue {
 
     /// Copies the samples that are not saved, if they keep a rejected sample in a ring.
     pub(super) fn save(&mut self, sources: &mut Sources, samples: &mut Samples) {
-        let is_full = self.copied_bytes >= MAX_COPIED_BYTES || (self.len() > sources.depth && !sources.has_keys);
+        let is_full = self.copied_bytes >= MAX_COPIED_BYTES || (self.len() > sources.window.depth && !sources.has_keys);
         // The publisher has to keep a sample until its key is known.
         if !self.must_save || is_full || !self.unkeyed.is_empty() {
             return;

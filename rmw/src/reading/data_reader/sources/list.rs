@@ -1,32 +1,52 @@
-//! The sources of a reader, sorted by class.
+//! The sources of a reader, sorted by class, and what the registry says about each.
 
 use std::ops::{Deref, DerefMut, Range};
+use std::sync::Arc;
 
+use shoal_registry::{Found, HotCell, Kind, Registry, SlotState};
+use shoal_shm::ring;
+use shoal_shm::sync::AtomicU64;
+
+use super::classes::ALL_CLASSES;
 use super::source::{Source, SourceId};
+use crate::domain::matching::Channel;
+use crate::reading::data_reader::setup::ReaderSetup;
+use crate::values::clock::mono_ns;
 
 const CLASSES: usize = u64::BITS as usize;
 
+/// What the data writers that a scan has found ask of the reader.
+#[derive(Default)]
+pub(crate) struct ScanResult {
+    pub(super) has_new: bool,
+    pub(crate) needs_acks: bool,
+    pub(crate) has_journal: bool,
+}
+
 /// A list of sources in which those of one class are contiguous. Callers must not change the id of a listed source.
-pub(super) struct SourceList {
+pub(crate) struct SourceList {
+    pub(crate) registry: Arc<Registry>,
+    /// Some source has keys.
+    pub(crate) has_keys: bool,
     sorted: Vec<Source>,
     /// The index at which each class begins, and then the length of the list.
     class_starts: [u32; CLASSES + 1],
 }
 
 impl SourceList {
-    pub(super) fn new() -> Self {
-        Self { sorted: Vec::new(), class_starts: [0; CLASSES + 1] }
+    pub(super) fn new(registry: Arc<Registry>) -> Self {
+        Self { registry, has_keys: false, sorted: Vec::new(), class_starts: [0; CLASSES + 1] }
     }
 
     /// The indices of the sources of the class with this bit.
     #[inline(always)]
-    pub(super) fn class(&self, bit: u64) -> Range<usize> {
+    pub(crate) fn class(&self, bit: u64) -> Range<usize> {
         let class = bit.trailing_zeros() as usize % CLASSES;
         self.class_starts[class] as usize..self.class_starts[class + 1] as usize
     }
 
-    /// The index of a source. It does not find those that were [pushed](Self::push) since the last update.
-    pub(super) fn find(&self, id: SourceId) -> Option<usize> {
+    /// The index of a source. It does not find those that a scan is still adding.
+    pub(crate) fn find(&self, id: SourceId) -> Option<usize> {
         let known = &self.sorted[..self.class_starts[CLASSES] as usize];
         let index = known.binary_search_by_key(&id.order(), |source| source.id.order()).ok()?;
         (known[index].id == id).then_some(index)
@@ -44,9 +64,91 @@ impl SourceList {
         index
     }
 
-    /// Adds a source at the end. The caller then calls [`update`](Self::update).
-    pub(super) fn push(&mut self, source: Source) {
-        self.sorted.push(source);
+    /// The data writer's cell in the registry.
+    #[inline]
+    pub(crate) fn cell(&self, source: &Source) -> Option<&HotCell> {
+        Some(self.registry.slot_words().cell(source.slot.as_ref()?.cell))
+    }
+
+    /// Whether the source is a data writer that has not left the graph.
+    pub(crate) fn is_in_graph(&self, source: &Source) -> bool {
+        let state = source.id.slot().and_then(|slot| self.registry.graph().slot_state(slot));
+        matches!(state, Some(SlotState::Joining | SlotState::Live))
+    }
+
+    /// The source's newest sample. `None`: the registry slot no longer belongs to the data writer.
+    #[inline(always)]
+    pub(crate) fn head(&self, source: &Source) -> Option<u64> {
+        let Some(slot) = &source.slot else { return Some(source.bound) };
+        let words = self.registry.slot_words();
+        let head = ring::newest(words.cell(slot.cell).head());
+        words.is_registered(slot).then(|| source.base() + head)
+    }
+
+    /// Whether the reader reads the source, and the source has samples above the watermark.
+    pub(crate) fn is_behind(&self, source: &Source) -> bool {
+        self.head(source).is_some_and(|head| source.is_behind(head))
+    }
+
+    pub(crate) fn has_unread(&self, source: &Source) -> bool {
+        source.waiting.is_some() || self.is_behind(source)
+    }
+
+    /// The word that locates the key table of a source with keys.
+    pub(crate) fn key_table(&self, source: &Source) -> Option<&AtomicU64> {
+        self.registry.graph().key_table(source.id.slot()?)
+    }
+
+    /// Notes which data writers have keys. A data writer may get them after the reader has found it.
+    pub(super) fn find_keyed(&mut self) {
+        for source in &mut self.sorted {
+            let cell = source.id.slot().and_then(|slot| self.registry.graph().hot(slot.index));
+            source.is_keyed = cell.is_some_and(|cell| cell.qos().is_keyed());
+        }
+        self.has_keys = self.sorted.iter().any(|source| source.is_keyed);
+    }
+
+    /// The first half of a scan: searches the registry for the data writers of some classes. `create` makes the source
+    /// of a new one. The caller then calls [`remove_unfound`](Self::remove_unfound).
+    pub(super) fn find_writers(
+        &mut self,
+        setup: &ReaderSetup,
+        classes: u64,
+        create: impl Fn(&ReaderSetup, &Found<'_>) -> Source,
+    ) -> ScanResult {
+        let mut result = ScanResult::default();
+        let visit = &mut |found: Found<'_>| {
+            // Only a publisher may ask for acknowledgements. A service cannot have a table of acknowledgements: its
+            // registry cell stores the location of its responses in place of that table's location.
+            result.needs_acks |= setup.data_writers == Kind::Publisher && found.hot.qos().asks_progress();
+            result.has_journal |= found.hot.qos().is_journaled();
+            if let Some(index) = self.find(SourceId::Writer(found.slot)) {
+                self.sorted[index].is_found = true;
+            } else {
+                self.sorted.push(create(setup, &found));
+                result.has_new = true;
+            }
+        };
+        let registry = setup.context.registry();
+        let (kinds, Channel { topic, match_key }) = ([setup.data_writers], setup.channel);
+        match classes {
+            ALL_CLASSES => registry.graph().for_each_matching(&kinds, topic, match_key, visit),
+            some => registry.graph().for_each_in_classes(some, &kinds, topic, match_key, visit),
+        }
+        if let Some(dropped) = registry.own(setup.slot).dropped().filter(|_| result.has_new) {
+            dropped.note_found(mono_ns());
+        }
+        result
+    }
+
+    /// The second half of a scan, which [updates](Self::update) the list. Returns whether it has removed a source.
+    pub(super) fn remove_unfound(&mut self, classes: u64, on_gone: impl FnOnce(&[Source], &[Source])) -> bool {
+        let stays = |Source { id, is_found, waiting, .. }: &mut Source| {
+            std::mem::take(is_found) || 1 << id.class() & classes == 0 || id.slot().is_none() || waiting.is_some()
+        };
+        let before = self.sorted.len();
+        self.update(stays, on_gone);
+        self.sorted.len() < before
     }
 
     /// Sorts the new sources in, and removes all for which `stays` is false. `on_gone` gets those, if there are any, and

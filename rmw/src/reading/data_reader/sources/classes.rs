@@ -1,0 +1,62 @@
+//! The *active* classes of a reader: those that may have unread samples. Each has its bit in the reader's `draining`
+//! word, so that its data writers keep their memory. [`shoal_shm::unread`] explains marks and classes.
+
+use shoal_registry::HotCell;
+use shoal_shm::unread;
+
+pub(crate) const ALL_CLASSES: u64 = u64::MAX;
+
+/// The methods get the reader's own cell.
+#[derive(Default)]
+pub(super) struct ActiveClasses {
+    /// One bit for each class.
+    mask: u64,
+    news: u64,
+}
+
+impl ActiveClasses {
+    #[inline(always)]
+    pub(super) fn mask(&self) -> u64 {
+        self.mask
+    }
+
+    /// A count that rises whenever the reader may have learned of new samples.
+    pub(super) fn news(&self) -> u64 {
+        self.news
+    }
+
+    /// Activates the classes that data writers have marked. Returns all classes that the reader has to check.
+    #[inline(always)]
+    pub(super) fn take_marks(&mut self, own: &HotCell) -> u64 {
+        let marked = unread::take_pending(own.pending(), own.draining());
+        self.mask |= marked;
+        self.news += 1;
+        marked
+    }
+
+    /// Activates classes, even if no data writer has marked them.
+    pub(super) fn activate(&mut self, own: &HotCell, classes: u64) {
+        self.mask |= classes;
+        self.news += 1;
+        unread::keep(own.draining(), classes);
+    }
+
+    /// The caller has read these classes up to the heads that it has loaded since it took their marks.
+    #[inline(always)]
+    pub(super) fn deactivate(&mut self, own: &HotCell, classes: u64) {
+        self.mask &= !classes;
+        unread::finish(own.draining(), classes);
+    }
+}
+
+/// The bits that are set in a mask, one at a time.
+pub(crate) fn bits(mut mask: u64) -> impl Iterator<Item = u64> {
+    std::iter::from_fn(move || {
+        if mask == 0 {
+            return None;
+        }
+        let bit = mask & mask.wrapping_neg();
+        mask &= mask - 1;
+        Some(bit)
+    })
+}

@@ -1,0 +1,108 @@
+//! The count of a reader's samples by [`Fate`], including the samples that never reached the reader.
+
+use std::cell::Cell;
+use std::sync::Arc;
+
+use super::classes::bits;
+use super::list::SourceList;
+use super::source::Source;
+use super::window::Window;
+use crate::reading::data_reader::fate::{Cause, Fate, Fates};
+use crate::reading::data_reader::setup::ReaderSetup;
+use crate::reading::warnings::Warning;
+
+pub(crate) struct Ledger {
+    setup: Arc<ReaderSetup>,
+    fates: Fates,
+    /// A data writer was dropped with unread samples, and no event of a stream has said so yet.
+    pub(crate) has_cut_stream: Cell<bool>,
+}
+
+impl Ledger {
+    pub(super) fn new(setup: Arc<ReaderSetup>) -> Self {
+        Self { setup, fates: Fates::default(), has_cut_stream: Cell::new(false) }
+    }
+
+    pub(crate) fn fates(&self) -> &Fates {
+        &self.fates
+    }
+
+    /// Moving a watermark calls this. Call it only for samples that no watermark passes, such as items of work queues.
+    #[inline(always)]
+    pub(crate) fn count(&mut self, count: u64, fate: Fate) {
+        self.fates.add(count, fate, &self.setup);
+    }
+
+    /// Gives a sample that leaves the filter's queue its final fate.
+    pub(super) fn dequeue(&mut self, fate: Fate) {
+        self.fates.queued -= 1;
+        self.count(1, fate);
+    }
+
+    /// Gives all samples with the fate [`Fate::Unfiltered`] their final one.
+    pub(crate) fn settle_unfiltered(&mut self, fate: Fate) {
+        let count = std::mem::take(&mut self.fates.unfiltered);
+        self.count(count, fate);
+    }
+
+    /// Warns if the `depth` has just left a late joiner with nothing of the history of the source at `index`.
+    pub(crate) fn warn_if_left_out(&self, list: &SourceList, index: usize, depth: u64) {
+        let source = &list[index];
+        if self.fates.delivered > 0 || source.start >= source.bound || list.has_unread(source) {
+            return;
+        }
+        let history = |source: &Source| source.bound.min(source.latched.unwrap_or(0).into());
+        let needed = list.iter().filter(|source| source.is_reading()).map(history).sum();
+        if needed > depth {
+            self.setup.warnings.note(Warning::History(needed));
+        }
+    }
+
+    /// Counts the samples of the ended data writers that were dropped since the last call. Any of them may have been
+    /// among the newest, but not more than the depth. Returns whether there were any: it has then searched for keys.
+    #[cold]
+    pub(super) fn count_dropped(&mut self, list: &mut SourceList, window: &Window) -> bool {
+        let count = self.setup.context.registry().own(self.setup.slot).take_dropped(|notice| {
+            let source = list.iter_mut().find(|source| source.id.slot().is_some_and(|slot| notice.is_of(slot)));
+            let Some(source) = source else { return notice.samples_after(0) };
+            let unread = if source.is_reading() { notice.samples_after(source.in_ring(source.watermark)) } else { 0 };
+            source.is_cut_short = unread > 0;
+            unread
+        });
+        if count == 0 {
+            return false;
+        }
+        list.find_keyed();
+        let has_depth = window.fate_of_surplus() == Fate::Replaced && !list.has_keys && !window.filters_all;
+        let lost = if has_depth { count.min(window.depth) } else { count };
+        self.has_cut_stream.set(true);
+        self.count(count - lost, Fate::Replaced);
+        self.count(lost, Fate::Lost(Cause::Ended));
+        true
+    }
+
+    /// Counts the messages that the bridges' data writers in these classes have lost since the last call.
+    #[cold]
+    #[inline(never)]
+    pub(super) fn count_lost_on_the_way(&mut self, list: &mut SourceList, classes: u64) {
+        for bit in bits(classes) {
+            for index in list.class(bit) {
+                let source = &mut list[index];
+                let slot = source.id.slot().filter(|_| source.is_remote && source.is_reading());
+                let Some(record) = slot.and_then(|slot| self.setup.context.registry().graph().record(slot)) else {
+                    continue;
+                };
+                let new = source.remote_losses.take_new(record, &self.setup);
+                self.count(new, Fate::Lost(Cause::OnTheWay));
+            }
+        }
+    }
+
+    /// Counts the messages before an early copy as lost, except the `replaced` ones. The copy's number is `step` above
+    /// that of the last message. A `step` of zero stands for an ordinary message.
+    pub(super) fn count_early_copy(&mut self, source: &mut Source, step: u64, replaced: u64) {
+        let losses = &mut source.remote_losses;
+        losses.ahead = if step == 0 { 0 } else { losses.ahead + step };
+        self.count(step.saturating_sub(1 + replaced), Fate::Lost(Cause::OnTheWay));
+    }
+}

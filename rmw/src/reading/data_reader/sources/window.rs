@@ -1,0 +1,105 @@
+//! Which of a source's unread samples a reader wants, and what becomes of the others.
+
+use std::ops::Range;
+
+use shoal_registry::{History, Kind, KEEP_ALL_DEPTH, SERVICE_DEPTH};
+
+use super::source::Source;
+use crate::domain::matching::is_lossless;
+use crate::reading::data_reader::fate::{Cause, Fate};
+use crate::reading::data_reader::setup::ReaderSetup;
+
+/// What happens to a source's unread samples that are older than the reader's window.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Overflow {
+    Skip,
+    /// The reader reads them from the source's journal, or skips them if there is no journal.
+    ReadJournal,
+    /// The reader skips nothing silently. Its bounds disconnect it from the source instead, and the user is told.
+    Shed,
+}
+
+/// The limits that QoS, bounds and a filter set for the unread samples.
+pub(crate) struct Window {
+    /// How many of each source's newest samples the reader reads.
+    pub(crate) size: u64,
+    /// How many unread samples the reader keeps, of all sources together.
+    pub(crate) depth: u64,
+    pub(crate) overflow: Overflow,
+    /// The reader filters every sample that its data writers have, whatever the size.
+    pub(crate) filters_all: bool,
+    /// The user has limited how far the reader may lag.
+    pub(crate) is_bounded: bool,
+    is_lossless: bool,
+    keeps_all: bool,
+    reads_requests: bool,
+}
+
+impl Window {
+    pub(super) fn new(setup: &ReaderSetup) -> Self {
+        Self {
+            size: setup.depth_per_writer.max(1).into(),
+            depth: setup.depth.max(1).into(),
+            overflow: if is_lossless(&setup.qos) { Overflow::ReadJournal } else { Overflow::Skip },
+            filters_all: false,
+            is_bounded: false,
+            is_lossless: is_lossless(&setup.qos),
+            keeps_all: setup.qos.history == History::KeepAll,
+            reads_requests: setup.data_writers == Kind::Client,
+        }
+    }
+
+    /// How many of a source's newest samples the reader reads or filters.
+    #[inline]
+    pub(crate) fn reach(&self) -> u64 {
+        if self.filters_all {
+            return KEEP_ALL_DEPTH.into();
+        }
+        self.size
+    }
+
+    /// Whether the reader skips the oldest samples when all sources together have more than its depth.
+    pub(crate) fn skips_beyond_depth(&self) -> bool {
+        !self.is_lossless && self.overflow != Overflow::Shed
+    }
+
+    /// Whether the reader reads all samples of the source, however old they are.
+    pub(crate) fn reads_whole_journal(&self, source: &Source) -> bool {
+        self.overflow == Overflow::ReadJournal && source.journal_id().is_some()
+    }
+
+    /// The watermarks of a keyed source at which the reader chooses the next sample by key. A reader that wants every
+    /// sample, or that has bounds, does so only for the history that the data writer's ring no longer has.
+    pub(crate) fn key_range(&self, source: &Source) -> Range<u64> {
+        let start = if source.has_key_history { 0 } else { source.bound };
+        if self.is_bounded || self.size >= KEEP_ALL_DEPTH.into() {
+            return start..source.bound.saturating_sub(source.latched.unwrap_or(0).into());
+        }
+        start..u64::MAX
+    }
+
+    /// The fate of a sample for which there is no room. It is lost with KEEP_ALL, and for a service that has not asked
+    /// for a small depth.
+    pub(crate) fn fate_of_surplus(&self) -> Fate {
+        let keeps_all_requests = self.reads_requests && self.size == u64::from(SERVICE_DEPTH);
+        if self.keeps_all || keeps_all_requests {
+            return Fate::Lost(Cause::Overflow);
+        }
+        Fate::Replaced
+    }
+
+    /// The fate of a sample that could not be read. The sample is lost if it is still within the window.
+    pub(crate) fn fate_of_unreadable(&self, source: &Source, head: Option<u64>, sequence: u64) -> Fate {
+        let is_surplus = head.is_some_and(|head| head.saturating_sub(self.size) >= sequence);
+        // A service that asks for earlier requests has no claim to those that their client no longer has.
+        if self.reads_requests && sequence <= source.bound {
+            Fate::Unowed
+        } else if self.filters_all {
+            Fate::Unfiltered
+        } else if is_surplus {
+            self.fate_of_surplus()
+        } else {
+            Fate::Lost(Cause::Gone)
+        }
+    }
+}
