@@ -226,11 +226,6 @@ impl HotQos {
         self.0 & FIRST_SAMPLES != 0
     }
 
-    /// Whether the publisher has finished its stream.
-    pub fn is_finished(self) -> bool {
-        self.0 & FINISHED != 0
-    }
-
     /// Whether the detail slot contains a finite deadline.
     pub fn has_deadline(self) -> bool {
         self.0 >> 9 & 1 == 1

@@ -27,12 +27,6 @@ impl<'a> Waker<'a> {
         Self(graph).wake(data_writer.owner().0);
     }
 
-    /// The graph in which the peers are.
-    #[inline]
-    pub fn graph(self) -> Graph<'a> {
-        self.0
-    }
-
     /// Wakes every thread that sleeps in a context.
     #[inline]
     pub fn wake(self, context: u16) {

@@ -176,11 +176,6 @@ impl Service {
     pub fn context(&self) -> &Arc<Context> {
         self.data_reader.context()
     }
-
-    /// The service's QoS profile.
-    pub fn qos(&self) -> &Qos {
-        self.data_reader.qos()
-    }
 }
 
 impl Drop for Service {

@@ -359,7 +359,7 @@ impl DataWriter {
         state.readers.notify(registry, info, state.writer.head());
         self.memory(state, size).offer_samples();
         if let (true, Some(keys)) = (has_hooks, &mut state.keys) {
-            keys.offer_newest(&mut state.cache, info.slot);
+            keys.offer_newest(&state.cache, info.slot);
         }
         let is_retired_now = match retire {
             Retire::WithCommit | Retire::First => false,

@@ -474,3 +474,16 @@ fn what_the_depth_had_replaced_before_a_filter_was_set_is_not_lost() {
     reader.set_filter(Some(Multiples::of(2))).expect("it takes");
     assert_eq!((take_all(&reader).concat(), lost(&reader)), (vec![16, 18], 0));
 }
+
+#[test]
+fn samples_that_have_passed_the_filter_do_not_come_twice_after_a_rejoin() {
+    let node = node(&context(domain()), "n");
+    let publisher = publisher(&node, "/t", latched(10));
+    let subscription = filtered(&node, latched(10), &Multiples::of(2));
+    for number in 0..5 {
+        send(&publisher, [number]);
+    }
+    assert!(subscription.has_data());
+    subscription.bounds().rejoin(&publisher.gid()).expect("it matches");
+    assert_eq!(take_all(&subscription), [[0], [2], [4]]);
+}

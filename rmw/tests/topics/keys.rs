@@ -334,3 +334,16 @@ fn a_relay_finds_the_newest_samples_of_each_key() {
         assert_eq!(found, expected);
     }
 }
+
+#[test]
+fn a_publisher_with_keys_and_a_journal_warns_that_late_joiners_may_miss_keys() {
+    shoal_test_support::isolated(|| {
+        logged::listen();
+        let folder = shoal_test_support::TempDir::on_disk();
+        let publisher = keyed_publisher(&node(&context(domain()), "p"), latched(1));
+        let options = shoal_rmw::JournalOptions { folder: folder.join("journal"), ..Default::default() };
+        publisher.stream().make_journal(&options).expect("the folder can be written");
+        let said = logged::said();
+        assert!(said.iter().any(|line| line.contains("/t has keys and a journal")), "{said:?}");
+    });
+}

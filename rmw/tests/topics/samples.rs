@@ -337,3 +337,32 @@ fn messages_arrive_whole_in_any_order_of_lengths() {
         }
     }
 }
+
+/// A message that another thread shortens after it was measured.
+struct Shrinking(usize);
+
+impl Outgoing for Shrinking {
+    fn size(&self) -> Result<usize> {
+        Ok(self.0)
+    }
+
+    fn encapsulation(&self) -> Encapsulation {
+        CDR_LITTLE_ENDIAN
+    }
+
+    fn write(&self, out: &mut [u8]) -> Result<usize> {
+        Ok(out.len() - 1)
+    }
+}
+
+#[test]
+fn a_message_that_changes_while_it_is_serialized_is_not_sent() {
+    let node = node(&context(domain()), "n");
+    let (publisher, subscription) = (publisher(&node, "/t", depth(5)), subscription(&node, "/t", depth(5)));
+    for size in [10, 10, 700, 700, 5000] {
+        let error = publisher.publish(&Shrinking(size)).expect_err("the message is incomplete");
+        assert!(error.to_string().contains("changed while it was serialized"), "{error}");
+    }
+    assert_eq!(send(&publisher, [1]), 1);
+    assert_eq!(take_all(&subscription), [[1]]);
+}
