@@ -126,9 +126,7 @@ impl Compiler<'_> {
                 }
                 let after = Self::after_sequence(&element);
                 let words = words.filter(|_| matches!(field.kind, Kind::Primitive { .. }));
-                let bound = bound.unwrap_or(usize::MAX);
-                let sequence =
-                    Sequence { access: *access, bound, min_element_size: element.min_size(), element, words };
+                let sequence = Sequence { access: *access, bound: bound.unwrap_or(usize::MAX), element, words };
                 let field = self.name(path);
                 self.ops.push(Op::Sequence { mem, sequence, field });
                 self.at = after;

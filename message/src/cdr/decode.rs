@@ -2,12 +2,12 @@
 //! copy is checked. Each count is compared with the number of remaining bytes before memory is allocated for it.
 
 use super::access::{BoolVectorFunctions, StringAccess, StringFunctions};
+use super::bulk;
 use super::error::DecodeError;
 use super::place::{CopyAll, Keep, Placed};
 use super::program::{aligned, padding, Element, FieldId, Op, Program, Run, Sequence};
 use super::resize::{resize_raw_string, resize_sequence, resize_to_overwrite};
 use super::Plan;
-use super::{bulk, bytes};
 
 impl Plan {
     /// Reads a body into a message. Another process may write to the body during the call: each value is copied first,
@@ -29,17 +29,17 @@ impl Plan {
         msg: *mut u8,
     ) -> Result<(), DecodeError> {
         // SAFETY: the caller promises that the body is readable during this call.
-        let input = unsafe { Input::new(self, body, len) };
+        let decoder = &mut unsafe { Decoder::new(self, body, len) };
         // SAFETY: the caller's promise, and each byte order has the program compiled for it.
         let read = unsafe {
             match encapsulation {
-                [0, 1, ..] => walk::<false, _>(&self.native, input.decoder(), msg, &mut CopyAll),
-                [0, 0, ..] => walk::<true, _>(&self.swapped, input.decoder(), msg, &mut CopyAll),
+                [0, 1, ..] => walk::<false, _>(&self.native, decoder, msg, &mut CopyAll),
+                [0, 0, ..] => walk::<true, _>(&self.swapped, decoder, msg, &mut CopyAll),
                 other => return Err(DecodeError::Encapsulation(other)),
             }
         };
         match read {
-            Ok(_) => Ok(()),
+            Ok(()) => Ok(()),
             // SAFETY: the caller's promise.
             Err(failure) if encapsulation[1] == 1 => Err(unsafe { self.native_error(failure, body, len, msg) }),
             Err(failure) => Err(self.decode_error(*failure)),
@@ -64,8 +64,7 @@ impl Plan {
             return self.decode_error(*failure);
         }
         // SAFETY: the caller's promise. Both programs are for this type, and only a swap needs a particular one.
-        let again =
-            unsafe { walk::<false, _>(&self.swapped, Input::new(self, body, len).decoder(), msg, &mut CopyAll) };
+        let again = unsafe { walk::<false, _>(&self.swapped, &mut Decoder::new(self, body, len), msg, &mut CopyAll) };
         self.decode_error(*again.err().unwrap_or(failure))
     }
 
@@ -105,56 +104,40 @@ enum Cause {
     Allocation { len: usize },
 }
 
-/// The position in the body after a step.
-pub(super) type Decoded = Result<usize, Box<Failure>>;
+pub(super) type Decoded = Result<(), Box<Failure>>;
 
-/// The body that is decoded.
-pub(super) struct Input {
+/// The body, and a position in it that never passes the end.
+pub(super) struct Decoder {
     body: *const u8,
     len: usize,
+    at: usize,
     checks_utf16: bool,
 }
 
-impl Input {
+impl Decoder {
     /// # Safety
-    /// `body` is readable for `len` bytes as long as the input is used.
-    #[inline]
-    pub(super) unsafe fn new(plan: &Plan, body: *const u8, len: usize) -> Input {
-        Input { body, len, checks_utf16: plan.checks_utf16 }
+    /// `body` is readable for `len` bytes as long as the decoder is used.
+    pub(super) unsafe fn new(plan: &Plan, body: *const u8, len: usize) -> Decoder {
+        Decoder { body, len, at: 0, checks_utf16: plan.checks_utf16 }
     }
 
-    #[inline]
-    pub(super) fn decoder(&self) -> Decoder<'_> {
-        Decoder { input: self, at: 0 }
-    }
-}
-
-/// A position in a body, which never passes the end. Steps get it by value, so it stays in registers.
-#[derive(Clone, Copy)]
-pub(super) struct Decoder<'a> {
-    input: &'a Input,
-    at: usize,
-}
-
-impl Decoder<'_> {
-    #[inline]
     fn left(&self) -> usize {
-        self.input.len - self.at
+        self.len - self.at
     }
 
     /// Whether a value that is aligned to `align` within the body is also aligned in memory.
     fn is_aligned(&self, align: usize) -> bool {
-        padding(self.input.body.addr(), align) == 0
+        padding(self.body.addr(), align) == 0
     }
 
     /// Skips padding and consumes `len` bytes, which are readable at the returned address.
     #[inline]
     fn take(&mut self, align: usize, len: usize, field: FieldId) -> Result<*const u8, Box<Failure>> {
         let start = aligned(self.at, align);
-        match start.checked_add(len).filter(|end| *end <= self.input.len) {
+        match start.checked_add(len).filter(|end| *end <= self.len) {
             Some(end) => {
                 self.at = end;
-                Ok(self.input.body.wrapping_add(start))
+                Ok(self.body.wrapping_add(start))
             }
             None => {
                 let needed = (start - self.at).saturating_add(len);
@@ -192,21 +175,23 @@ impl Decoder<'_> {
 /// `msg` is a valid structure of the program's type. Nobody else uses it during the call.
 pub(super) unsafe fn walk<const SWAP: bool, K: Keep>(
     program: &Program,
-    mut decoder: Decoder,
+    decoder: &mut Decoder,
     msg: *mut u8,
     keep: &mut K,
 ) -> Decoded {
     for op in &program.ops {
         // SAFETY: `Plan::compile` checked that every operation is inside the structure at `msg`, and that the field
         // there is of the kind the operation is for.
-        decoder.at = unsafe {
+        unsafe {
             match op {
                 Op::Run { mem, run, field } => copy::<SWAP>(decoder, *run, msg.add(*mem), *field)?,
                 Op::Bools { mem, count, field } => bools(decoder, *count, msg.add(*mem), *field)?,
                 Op::String { mem, access, field } => string::<SWAP>(decoder, *access, msg.add(*mem), *field)?,
                 Op::WString { mem, access, field } => wstring::<SWAP>(decoder, *access, msg.add(*mem), *field)?,
                 Op::Repeat { mem, count, stride, body } => {
-                    structures::<SWAP, K>(body, decoder, msg.add(*mem), *count, *stride, keep)?
+                    for i in 0..*count {
+                        walk::<SWAP, K>(body, decoder, msg.add(*mem + i * stride), keep)?;
+                    }
                 }
                 Op::Sequence { mem, sequence, field } => {
                     self::sequence::<SWAP, K>(decoder, sequence, msg.add(*mem), *field, keep)?
@@ -215,46 +200,28 @@ pub(super) unsafe fn walk<const SWAP: bool, K: Keep>(
                     bool_vector::<SWAP>(decoder, functions, *bound, msg.add(*mem), *field)?
                 }
             }
-        };
+        }
     }
-    Ok(decoder.at)
-}
-
-/// # Safety
-/// As for [`walk`], for `count` structures from `first` on.
-#[inline(never)]
-unsafe fn structures<const SWAP: bool, K: Keep>(
-    program: &Program,
-    mut decoder: Decoder,
-    first: *mut u8,
-    count: usize,
-    stride: usize,
-    keep: &mut K,
-) -> Decoded {
-    for index in 0..count {
-        // SAFETY: the caller's promise.
-        decoder.at = unsafe { walk::<SWAP, K>(program, decoder, first.add(index * stride), keep) }?;
-    }
-    Ok(decoder.at)
+    Ok(())
 }
 
 /// # Safety
 /// `to` is writable for `run.len` bytes.
-#[inline(always)]
-unsafe fn copy<const SWAP: bool>(mut decoder: Decoder, run: Run, to: *mut u8, field: FieldId) -> Decoded {
+#[inline]
+unsafe fn copy<const SWAP: bool>(decoder: &mut Decoder, run: Run, to: *mut u8, field: FieldId) -> Decoded {
     let from = decoder.take(run.align, run.len, field)?;
     // SAFETY: the caller's promise, and `take` returned `run.len` readable bytes.
     unsafe { copy_values::<SWAP>(from, to, run) };
-    Ok(decoder.at)
+    Ok(())
 }
 
 /// # Safety
 /// `from` is readable and `to` writable for `run.len` bytes.
-#[inline(always)]
+#[inline]
 unsafe fn copy_values<const SWAP: bool>(from: *const u8, to: *mut u8, run: Run) {
     // SAFETY: the caller's promise. They do not overlap, because a body is never part of a message.
     unsafe {
-        bytes::copy(from, to, run.len);
+        bulk::copy(from, to, run.len);
         if SWAP && run.align > 1 {
             for number in std::slice::from_raw_parts_mut(to, run.len).chunks_exact_mut(run.align) {
                 number.reverse();
@@ -265,8 +232,7 @@ unsafe fn copy_values<const SWAP: bool>(from: *const u8, to: *mut u8, run: Run) 
 
 /// # Safety
 /// `to` is writable for `len` bytes, which are booleans.
-#[inline(never)]
-unsafe fn bools(mut decoder: Decoder, len: usize, to: *mut u8, field: FieldId) -> Decoded {
+unsafe fn bools(decoder: &mut Decoder, len: usize, to: *mut u8, field: FieldId) -> Decoded {
     let from = decoder.take(1, len, field)?;
     for i in 0..len {
         // SAFETY: both are valid for `len` bytes. Only 0 and 1 are written to a boolean.
@@ -278,14 +244,14 @@ unsafe fn bools(mut decoder: Decoder, len: usize, to: *mut u8, field: FieldId) -
             to.add(i).write(value);
         }
     }
-    Ok(decoder.at)
+    Ok(())
 }
 
 /// # Safety
 /// `at` is a valid vector object of the class of these functions.
 #[inline(never)]
 unsafe fn bool_vector<const SWAP: bool>(
-    mut decoder: Decoder,
+    decoder: &mut Decoder,
     functions: &BoolVectorFunctions,
     bound: usize,
     at: *mut u8,
@@ -306,13 +272,17 @@ unsafe fn bool_vector<const SWAP: bool>(
             return Err(Failure::new(field, Cause::Allocation { len }));
         }
     }
-    Ok(decoder.at)
+    Ok(())
 }
 
 /// # Safety
 /// `at` is a valid string object of that kind.
-#[inline(never)]
-unsafe fn string<const SWAP: bool>(mut decoder: Decoder, access: StringAccess, at: *mut u8, field: FieldId) -> Decoded {
+unsafe fn string<const SWAP: bool>(
+    decoder: &mut Decoder,
+    access: StringAccess,
+    at: *mut u8,
+    field: FieldId,
+) -> Decoded {
     let len = decoder.count::<SWAP>(1, usize::MAX, field)?;
     let from = decoder.take(1, len, field)?;
     let len = match len.checked_sub(1) {
@@ -328,23 +298,23 @@ unsafe fn string<const SWAP: bool>(mut decoder: Decoder, access: StringAccess, a
         if let StringAccess::Functions(StringFunctions { assign: Some(assign), .. }) = access {
             // SAFETY: the caller's promise, and the body has `len` bytes there.
             return unsafe { assign(at.cast(), from, len) }
-                .then_some(decoder.at)
+                .then_some(())
                 .ok_or_else(|| Failure::new(field, Cause::Allocation { len }));
         }
     }
     // SAFETY: `resize` makes room for `len` bytes, and the body has as many.
     unsafe {
         let to = resize_string(at, access, len, 1, field)?;
-        bytes::copy(from, to, len);
+        bulk::copy(from, to, len);
     }
-    Ok(decoder.at)
+    Ok(())
 }
 
 /// # Safety
 /// As for [`string`].
 #[inline(never)]
 unsafe fn wstring<const SWAP: bool>(
-    mut decoder: Decoder,
+    decoder: &mut Decoder,
     access: StringAccess,
     at: *mut u8,
     field: FieldId,
@@ -360,14 +330,14 @@ unsafe fn wstring<const SWAP: bool>(
             let unit = u16::try_from(wide).map_err(|_| Failure::new(field, Cause::Value(wide)))?;
             to.add(i).write_unaligned(unit);
         }
-        if decoder.input.checks_utf16 {
+        if decoder.checks_utf16 {
             let units = (0..len).map(|i| to.add(i).read_unaligned());
             if let Some(error) = char::decode_utf16(units).find_map(Result::err) {
                 return Err(Failure::new(field, Cause::Value(error.unpaired_surrogate().into())));
             }
         }
     }
-    Ok(decoder.at)
+    Ok(())
 }
 
 /// Sets the length of a string in units of `width` bytes, and writes its terminator. Returns where to write the units.
@@ -397,18 +367,18 @@ unsafe fn resize_string(
 /// `at` is a valid sequence object of that kind, with elements of that kind.
 #[inline(always)]
 unsafe fn sequence<const SWAP: bool, K: Keep>(
-    mut decoder: Decoder,
+    decoder: &mut Decoder,
     sequence: &Sequence,
     at: *mut u8,
     field: FieldId,
     keep: &mut K,
 ) -> Decoded {
-    let Sequence { access, bound, element, min_element_size, words } = sequence;
-    let len = decoder.count::<SWAP>(*min_element_size, *bound, field)?;
+    let Sequence { access, bound, element, words } = sequence;
+    let len = decoder.count::<SWAP>(element.min_size(), *bound, field)?;
     if len == 0 {
         // SAFETY: the caller upholds the contract in this function's `# Safety` section.
         unsafe { resize_sequence(at, access, 0) };
-        return Ok(decoder.at);
+        return Ok(());
     }
     let made = |data: Option<*mut u8>| data.ok_or_else(|| Failure::new(field, Cause::Allocation { len }));
     // SAFETY: the caller's promise, and that of `decode_in_place`: the only caller that keeps arrays. After a resize
@@ -424,12 +394,12 @@ unsafe fn sequence<const SWAP: bool, K: Keep>(
                     Some(words) => keep.keep(Placed::new(at, words, from.cast_mut(), len, each.len)),
                     None => copy_values::<SWAP>(from, made(resize_to_overwrite(at, access, len, each.len))?, all),
                 }
-                Ok(decoder.at)
+                Ok(())
             }
             Element::Bools => bools(decoder, len, made(resize_sequence(at, access, len))?, field),
             Element::Program { stride, body } => {
                 let data = made(resize_sequence(at, access, len))?;
-                structures::<SWAP, K>(body, decoder, data, len, *stride, keep)
+                (0..len).try_for_each(|i| walk::<SWAP, K>(body, decoder, data.add(i * stride), keep))
             }
         }
     }

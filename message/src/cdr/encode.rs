@@ -4,8 +4,8 @@ use std::ffi::c_void;
 use std::mem::MaybeUninit;
 use std::ops::Range;
 
-use super::access::{BoolVectorFunctions, BufferFunctions, RawSequence, SequenceAccess, Span, StringAccess, REASON};
-use super::bytes;
+use super::access::{BufferFunctions, RawSequence, SequenceAccess, Span, StringAccess, REASON};
+use super::bulk;
 use super::error::EncodeError;
 use super::program::{aligned, Element, FieldId, Op, Program, Run, Sequence};
 use super::Plan;
@@ -24,8 +24,10 @@ impl Plan {
         if let Some(size) = self.fixed_size {
             return Ok(size);
         }
-        // SAFETY: the caller's promise.
-        unsafe { self.encode_into(msg, &mut Counter) }
+        let mut counter = Counter(0);
+        // SAFETY: the caller promises that `msg` is a valid message of the plan's type.
+        unsafe { walk(&self.native, msg, &mut counter) }.map_err(|failure| self.encode_error(*failure))?;
+        Ok(counter.0)
     }
 
     /// Writes the body to the start of `out` and returns its length. Padding is zero. After an error, `out` contains an
@@ -41,8 +43,10 @@ impl Plan {
     /// As for [`Plan::size`].
     #[inline]
     pub unsafe fn encode(&self, msg: *const u8, out: &mut [u8]) -> Result<usize, EncodeError> {
-        // SAFETY: the caller's promise.
-        unsafe { self.encode_into(msg, &mut BodyWriter(out)) }
+        let mut writer = BodyWriter { out, at: 0 };
+        // SAFETY: the caller promises that `msg` is a valid message of the plan's type.
+        unsafe { walk(&self.native, msg, &mut writer) }.map_err(|failure| self.encode_error(*failure))?;
+        Ok(writer.at)
     }
 
     /// Returns the length of the body, like [`Plan::size`]. If the body fits into `out`, the same pass writes it there.
@@ -57,8 +61,10 @@ impl Plan {
         if let Some(size) = self.fixed_size.filter(|size| *size > out.len()) {
             return Ok(size);
         }
-        // SAFETY: the caller's promise.
-        unsafe { self.encode_into(msg, &mut PrefixWriter(out)) }
+        let mut writer = PrefixWriter { out, counter: Counter(0) };
+        // SAFETY: the caller promises that `msg` is a valid message of the plan's type.
+        unsafe { walk(&self.native, msg, &mut writer) }.map_err(|failure| self.encode_error(*failure))?;
+        Ok(writer.counter.0)
     }
 
     /// The length of this message's body, and where in the body the array is whose elements begin at `first` in memory.
@@ -74,10 +80,10 @@ impl Plan {
         msg: *const u8,
         first: *const u8,
     ) -> Result<(usize, Option<Range<usize>>), EncodeError> {
-        let mut finder = Finder { first, found: None };
-        // SAFETY: the caller's promise.
-        let size = unsafe { self.encode_into(msg, &mut finder) }?;
-        Ok((size, finder.found))
+        let mut finder = Finder { counter: Counter(0), first, found: None };
+        // SAFETY: the caller promises that `msg` is a valid message of the plan's type.
+        unsafe { walk(&self.native, msg, &mut finder) }.map_err(|failure| self.encode_error(*failure))?;
+        Ok((finder.counter.0, finder.found))
     }
 
     /// The body that this message would have if its buffers on devices were empty.
@@ -89,19 +95,9 @@ impl Plan {
     /// As for [`Plan::size`].
     pub unsafe fn encode_without_devices(&self, msg: *const u8) -> Result<Vec<u8>, EncodeError> {
         let mut body = WithoutDevices(Vec::new());
-        // SAFETY: the caller's promise.
-        unsafe { self.encode_into(msg, &mut body) }?;
-        Ok(body.0)
-    }
-
-    /// Returns the length of the body.
-    ///
-    /// # Safety
-    /// As for [`Plan::size`].
-    #[inline(always)]
-    unsafe fn encode_into(&self, msg: *const u8, sink: &mut impl Sink) -> Result<usize, EncodeError> {
         // SAFETY: the caller promises that `msg` is a valid message of the plan's type.
-        unsafe { walk(&self.native, msg, sink, 0) }.map_err(|failure| self.encode_error(*failure))
+        unsafe { walk(&self.native, msg, &mut body) }.map_err(|failure| self.encode_error(*failure))?;
+        Ok(body.0)
     }
 
     #[cold]
@@ -142,62 +138,70 @@ enum Cause {
     OnDevice { len: usize, reason: String },
 }
 
-/// The position in the body after a step. Each step gets the position before it as `at`, so it stays in a register.
-type Encoded = Result<usize, Box<Failure>>;
+type Encoded = Result<(), Box<Failure>>;
 
 /// Receives the bytes of a body: writes them to memory, or only counts them.
 trait Sink {
     /// Whether a buffer on a device is encoded as an empty sequence.
     const SKIPS_DEVICES: bool = false;
-    /// Adds padding from `at` to `start`, and then room for `len` bytes. NULL when they are only counted. After a
-    /// success, `start + len` is at most `isize::MAX`.
-    fn room(&mut self, at: usize, start: usize, len: usize) -> Result<*mut u8, Cause>;
-    /// Reports the source address of a part of the body.
+    /// Adds padding up to `align`, counted from the start of the body, and then room for `len` bytes. NULL when they
+    /// are only counted.
+    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause>;
+    /// Reports the source address of the `len` bytes for which `room` was last called.
     #[inline]
-    fn comes_from(&mut self, _from: *const u8, _part: Range<usize>) {}
+    fn comes_from(&mut self, _from: *const u8, _len: usize) {}
 }
 
-struct Counter;
+struct Counter(usize);
 
 impl Sink for Counter {
     #[inline]
-    fn room(&mut self, _at: usize, start: usize, len: usize) -> Result<*mut u8, Cause> {
-        if start.checked_add(len).is_none_or(|end| end > isize::MAX as usize) {
-            return Err(Cause::TooLong { len });
-        }
+    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause> {
+        let end = aligned(self.0, align).checked_add(len).filter(|end| *end <= isize::MAX as usize);
+        let Some(end) = end else { return Err(Cause::TooLong { len }) };
+        self.0 = end;
         Ok(std::ptr::null_mut())
     }
 }
 
 /// A sink that counts bytes, and records the position in the body of the array that starts at `first`.
 struct Finder {
+    counter: Counter,
     first: *const u8,
     found: Option<Range<usize>>,
 }
 
 impl Sink for Finder {
-    fn room(&mut self, at: usize, start: usize, len: usize) -> Result<*mut u8, Cause> {
-        Counter.room(at, start, len)
+    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause> {
+        self.counter.room(align, len)
     }
 
-    fn comes_from(&mut self, from: *const u8, part: Range<usize>) {
-        if from == self.first && !part.is_empty() {
-            self.found = Some(part);
+    fn comes_from(&mut self, from: *const u8, len: usize) {
+        if from == self.first && len > 0 {
+            self.found = Some(self.counter.0 - len..self.counter.0);
         }
     }
 }
 
 /// A sink that writes as long as it has room, and counts all bytes.
-struct PrefixWriter<'a>(&'a mut [MaybeUninit<u8>]);
+struct PrefixWriter<'a> {
+    out: &'a mut [MaybeUninit<u8>],
+    counter: Counter,
+}
 
 impl Sink for PrefixWriter<'_> {
     #[inline(always)]
-    fn room(&mut self, at: usize, start: usize, len: usize) -> Result<*mut u8, Cause> {
-        if start.checked_add(len).is_none_or(|end| end > self.0.len()) {
-            return Counter.room(at, start, len);
+    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause> {
+        let at = self.counter.0;
+        let start = aligned(at, align);
+        let Some(end) = start.checked_add(len).filter(|end| *end <= self.out.len()) else {
+            return self.counter.room(align, len);
+        };
+        if start != at {
+            self.out[at..start].fill(MaybeUninit::new(0));
         }
-        // SAFETY: the slice reaches beyond `start`.
-        Ok(unsafe { pad(self.0.as_mut_ptr().cast(), at, start) })
+        self.counter.0 = end;
+        Ok(self.out[start..end].as_mut_ptr().cast())
     }
 }
 
@@ -206,107 +210,95 @@ struct WithoutDevices(Vec<u8>);
 impl Sink for WithoutDevices {
     const SKIPS_DEVICES: bool = true;
 
-    fn room(&mut self, at: usize, start: usize, len: usize) -> Result<*mut u8, Cause> {
-        self.0.try_reserve(len.saturating_add(start - at)).map_err(|_| Cause::TooLong { len })?;
+    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause> {
+        let start = self.0.len().next_multiple_of(align);
+        self.0.try_reserve(len.saturating_add(align)).map_err(|_| Cause::TooLong { len })?;
         self.0.resize(start + len, 0);
         Ok(self.0[start..].as_mut_ptr())
     }
 }
 
-struct BodyWriter<'a>(&'a mut [u8]);
-
-impl Sink for BodyWriter<'_> {
-    #[inline(always)]
-    fn room(&mut self, at: usize, start: usize, len: usize) -> Result<*mut u8, Cause> {
-        if start.checked_add(len).is_none_or(|end| end > self.0.len()) {
-            return Err(Cause::NoRoom { needed: (start - at).saturating_add(len), left: self.0.len() - at });
-        }
-        // SAFETY: the slice reaches beyond `start`.
-        Ok(unsafe { pad(self.0.as_mut_ptr(), at, start) })
-    }
+struct BodyWriter<'a> {
+    out: &'a mut [u8],
+    at: usize,
 }
 
-/// Writes zeros from `at` to `start`, and returns the address of `start`.
-///
-/// # Safety
-/// `body` is writable for `start` bytes.
-#[inline(always)]
-unsafe fn pad(body: *mut u8, at: usize, start: usize) -> *mut u8 {
-    // SAFETY: the caller's promise. Volatile writes keep the compiler from calling memset for these few bytes.
-    unsafe {
-        for position in at..start {
-            body.add(position).write_volatile(0);
+impl Sink for BodyWriter<'_> {
+    #[inline]
+    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause> {
+        let start = aligned(self.at, align);
+        let Some(end) = start.checked_add(len).filter(|end| *end <= self.out.len()) else {
+            return Err(Cause::NoRoom {
+                needed: (start - self.at).saturating_add(len),
+                left: self.out.len() - self.at,
+            });
+        };
+        if start > self.at {
+            self.out[self.at..start].fill(0);
         }
-        body.add(start)
+        self.at = end;
+        Ok(self.out[start..end].as_mut_ptr())
     }
 }
 
 /// # Safety
 /// `msg` is a valid structure of the program's type. Nobody writes to it during the call.
-unsafe fn walk<S: Sink>(program: &Program, msg: *const u8, sink: &mut S, mut at: usize) -> Encoded {
+unsafe fn walk<S: Sink>(program: &Program, msg: *const u8, sink: &mut S) -> Encoded {
     for op in &program.ops {
         // SAFETY: `Plan::compile` checked that every operation is inside the structure at `msg`, and that the field
         // there is of the kind the operation is for.
-        at = unsafe {
+        unsafe {
             match op {
-                Op::Run { mem, run, field } => copy(msg.add(*mem), *run, *field, sink, at)?,
-                Op::Bools { mem, count, field } => bools(msg.add(*mem), *count, *field, sink, at)?,
-                Op::String { mem, access, field } => string(msg.add(*mem), *access, *field, sink, at)?,
-                Op::WString { mem, access, field } => wstring(msg.add(*mem), *access, *field, sink, at)?,
-                Op::Repeat { mem, count, stride, body } => structures(body, msg.add(*mem), *count, *stride, sink, at)?,
-                Op::Sequence { mem, sequence, field } => self::sequence(msg.add(*mem), sequence, *field, sink, at)?,
+                Op::Run { mem, run, field } => copy(msg.add(*mem), *run, *field, sink)?,
+                Op::Bools { mem, count, field } => bools(msg.add(*mem), *count, *field, sink)?,
+                Op::String { mem, access, field } => string(msg.add(*mem), *access, *field, sink)?,
+                Op::WString { mem, access, field } => wstring(msg.add(*mem), *access, *field, sink)?,
+                Op::Repeat { mem, count, stride, body } => {
+                    for i in 0..*count {
+                        walk(body, msg.add(*mem + i * stride), sink)?;
+                    }
+                }
+                Op::Sequence { mem, sequence, field } => self::sequence(msg.add(*mem), sequence, *field, sink)?,
                 Op::BoolVector { mem, functions, bound, field } => {
-                    bool_vector(msg.add(*mem).cast(), functions, *bound, *field, sink, at)?
+                    let vector = msg.add(*mem).cast::<c_void>();
+                    let len = (functions.len)(vector);
+                    count(len, *bound, *field, sink)?;
+                    let to = room(1, len, *field, sink)?;
+                    if !to.is_null() {
+                        (functions.read)(vector, to, len);
+                    }
                 }
             }
-        };
+        }
     }
-    Ok(at)
+    Ok(())
 }
 
-/// # Safety
-/// As for [`walk`], for `count` structures from `first` on.
-#[inline(never)]
-unsafe fn structures<S: Sink>(
-    program: &Program,
-    first: *const u8,
-    count: usize,
-    stride: usize,
-    sink: &mut S,
-    at: usize,
-) -> Encoded {
-    // SAFETY: the caller's promise.
-    (0..count).try_fold(at, |at, index| unsafe { walk(program, first.add(index * stride), sink, at) })
-}
-
-/// Returns where to write a run, and the position after it.
-#[inline(always)]
-fn room<S: Sink>(run: Run, field: FieldId, sink: &mut S, at: usize) -> Result<(*mut u8, usize), Box<Failure>> {
-    let start = aligned(at, run.align);
-    let to = sink.room(at, start, run.len).map_err(|cause| Failure::new(field, cause))?;
-    Ok((to, start + run.len))
+#[inline]
+fn room<S: Sink>(align: usize, len: usize, field: FieldId, sink: &mut S) -> Result<*mut u8, Box<Failure>> {
+    sink.room(align, len).map_err(|cause| Failure::new(field, cause))
 }
 
 /// # Safety
 /// `from` is readable for `run.len` bytes. Nobody writes to them during the call.
 #[inline(always)]
-unsafe fn copy<S: Sink>(from: *const u8, run: Run, field: FieldId, sink: &mut S, at: usize) -> Encoded {
-    let (to, end) = room(run, field, sink, at)?;
-    sink.comes_from(from, end - run.len..end);
+unsafe fn copy<S: Sink>(from: *const u8, run: Run, field: FieldId, sink: &mut S) -> Encoded {
+    let to = room(run.align, run.len, field, sink)?;
+    sink.comes_from(from, run.len);
     // An array that is already at its position in the body is not copied; see `Plan::encode`.
     if !to.is_null() && to.cast_const() != from {
         // SAFETY: `room` returned `run.len` bytes of the output, which cannot overlap with a message. The caller
         // promises the rest for `from`.
-        unsafe { bytes::copy(from, to, run.len) };
+        unsafe { bulk::copy(from, to, run.len) };
     }
-    Ok(end)
+    Ok(())
 }
 
 /// # Safety
 /// As for [`copy`], with `len` bytes.
 #[inline(never)]
-unsafe fn bools<S: Sink>(from: *const u8, len: usize, field: FieldId, sink: &mut S, at: usize) -> Encoded {
-    let (to, end) = room(Run { len, align: 1 }, field, sink, at)?;
+unsafe fn bools<S: Sink>(from: *const u8, len: usize, field: FieldId, sink: &mut S) -> Encoded {
+    let to = room(1, len, field, sink)?;
     if !to.is_null() {
         for i in 0..len {
             // SAFETY: both have `len` bytes. Read them as bytes, not as booleans: an uninitialised message may contain
@@ -314,66 +306,44 @@ unsafe fn bools<S: Sink>(from: *const u8, len: usize, field: FieldId, sink: &mut
             unsafe { to.add(i).write(u8::from(from.add(i).read() != 0)) };
         }
     }
-    Ok(end)
-}
-
-/// # Safety
-/// `vector` is a valid object of the class of these functions.
-#[inline(never)]
-unsafe fn bool_vector<S: Sink>(
-    vector: *const c_void,
-    functions: &BoolVectorFunctions,
-    bound: usize,
-    field: FieldId,
-    sink: &mut S,
-    at: usize,
-) -> Encoded {
-    // SAFETY: the caller's promise.
-    let len = unsafe { (functions.len)(vector) };
-    let at = count(len, bound, field, sink, at)?;
-    let (to, end) = room(Run { len, align: 1 }, field, sink, at)?;
-    if !to.is_null() {
-        // SAFETY: the caller's promise, and `room` returned `len` bytes.
-        unsafe { (functions.read)(vector, to, len) };
-    }
-    Ok(end)
+    Ok(())
 }
 
 /// Writes a 32-bit little-endian number.
 #[inline(always)]
-fn number<S: Sink>(value: usize, len: usize, field: FieldId, sink: &mut S, at: usize) -> Encoded {
+fn number<S: Sink>(value: usize, len: usize, field: FieldId, sink: &mut S) -> Encoded {
     let value = u32::try_from(value).map_err(|_| Failure::new(field, Cause::TooLong { len }))?;
-    let (to, end) = room(Run { len: 4, align: 4 }, field, sink, at)?;
+    let to = room(4, 4, field, sink)?;
     if !to.is_null() {
         // SAFETY: `room` returned 4 bytes.
         unsafe { std::ptr::copy_nonoverlapping(value.to_le_bytes().as_ptr(), to, 4) };
     }
-    Ok(end)
+    Ok(())
 }
 
 /// Checks and writes the count of a sequence.
 #[inline(always)]
-fn count<S: Sink>(len: usize, bound: usize, field: FieldId, sink: &mut S, at: usize) -> Encoded {
+fn count<S: Sink>(len: usize, bound: usize, field: FieldId, sink: &mut S) -> Encoded {
     if len > bound {
         return Err(Failure::new(field, Cause::OverBound { len, bound }));
     }
-    number(len, len, field, sink, at)
+    number(len, len, field, sink)
 }
 
 /// The characters of a string object. The address is NULL only when there are none.
 ///
 /// # Safety
-/// `object` is a string object of the kind that `access` is for.
+/// `at` is a string object of the kind that `access` is for.
 #[inline]
-unsafe fn view(object: *const u8, access: StringAccess, field: FieldId) -> Result<Span, Box<Failure>> {
+unsafe fn view(at: *const u8, access: StringAccess, field: FieldId) -> Result<Span, Box<Failure>> {
     let span = match access {
         // SAFETY: the caller promises that an object with this layout is here.
         StringAccess::Struct => unsafe {
-            let raw = object.cast::<RawSequence>();
+            let raw = at.cast::<RawSequence>();
             Span { data: (*raw).data, len: (*raw).size }
         },
         // SAFETY: the caller promises that the object belongs to the class of these functions.
-        StringAccess::Functions(functions) => unsafe { (functions.view)(object.cast()) },
+        StringAccess::Functions(functions) => unsafe { (functions.view)(at.cast()) },
     };
     if span.data.is_null() && span.len > 0 {
         return Err(Failure::new(field, Cause::NullData { size: span.len }));
@@ -386,27 +356,26 @@ unsafe fn view(object: *const u8, access: StringAccess, field: FieldId) -> Resul
 ///
 /// # Safety
 /// As for [`view`].
-#[inline(never)]
-unsafe fn string<S: Sink>(object: *const u8, access: StringAccess, field: FieldId, sink: &mut S, at: usize) -> Encoded {
+unsafe fn string<S: Sink>(at: *const u8, access: StringAccess, field: FieldId, sink: &mut S) -> Encoded {
     // SAFETY: the caller upholds the contract in this function's `# Safety` section.
-    let span = unsafe { view(object, access, field)? };
-    let at = number(span.len.saturating_add(1), span.len, field, sink, at)?;
-    let (to, end) = room(Run { len: span.len + 1, align: 1 }, field, sink, at)?;
+    let span = unsafe { view(at, access, field)? };
+    number(span.len.saturating_add(1), span.len, field, sink)?;
+    let to = room(1, span.len + 1, field, sink)?;
     if to.is_null() {
-        return Ok(end);
+        return Ok(());
     }
     // SAFETY: `room` returned len + 1 bytes, and the string has `len`. Its address may be NULL only if `len` is 0, and
     // then nothing is read.
     let written = unsafe {
         if span.len > 0 {
-            bytes::copy(span.data.cast::<u8>(), to, span.len);
+            bulk::copy(span.data.cast::<u8>(), to, span.len);
         }
         to.add(span.len).write(0);
         std::slice::from_raw_parts(to, span.len)
     };
     match memchr(written) {
         Some(at) => Err(Failure::new(field, Cause::NulInString { at })),
-        None => Ok(end),
+        None => Ok(()),
     }
 }
 
@@ -421,18 +390,12 @@ fn memchr(bytes: &[u8]) -> Option<usize> {
 /// # Safety
 /// As for [`view`].
 #[inline(never)]
-unsafe fn wstring<S: Sink>(
-    object: *const u8,
-    access: StringAccess,
-    field: FieldId,
-    sink: &mut S,
-    at: usize,
-) -> Encoded {
+unsafe fn wstring<S: Sink>(at: *const u8, access: StringAccess, field: FieldId, sink: &mut S) -> Encoded {
     // SAFETY: the caller upholds the contract in this function's `# Safety` section.
-    let span = unsafe { view(object, access, field)? };
-    let at = number(span.len, span.len, field, sink, at)?;
+    let span = unsafe { view(at, access, field)? };
+    number(span.len, span.len, field, sink)?;
     let bytes = span.len.checked_mul(4).ok_or_else(|| Failure::new(field, Cause::TooLong { len: span.len }))?;
-    let (to, end) = room(Run { len: bytes, align: 4 }, field, sink, at)?;
+    let to = room(4, bytes, field, sink)?;
     if !to.is_null() {
         for i in 0..span.len {
             // SAFETY: the string has `len` units, and `room` returned 4 bytes for each.
@@ -442,33 +405,27 @@ unsafe fn wstring<S: Sink>(
             }
         }
     }
-    Ok(end)
+    Ok(())
 }
 
 /// # Safety
-/// `object` is a sequence object of the kind that `sequence` describes.
+/// `at` is a sequence object of the kind that `sequence` describes.
 #[inline(always)]
-unsafe fn sequence<S: Sink>(
-    object: *const u8,
-    sequence: &Sequence,
-    field: FieldId,
-    sink: &mut S,
-    at: usize,
-) -> Encoded {
+unsafe fn sequence<S: Sink>(at: *const u8, sequence: &Sequence, field: FieldId, sink: &mut S) -> Encoded {
     let Sequence { access, bound, element, .. } = sequence;
     // SAFETY: the caller upholds the contract in this function's `# Safety` section.
-    let (data, len) = unsafe { access.elements(object) };
+    let (data, len) = unsafe { access.elements(at) };
     if S::SKIPS_DEVICES && data.is_null() && matches!(access, SequenceAccess::Buffer(_)) {
-        return count(0, *bound, field, sink, at);
+        return count(0, *bound, field, sink);
     }
-    let at = count(len, *bound, field, sink, at)?;
+    count(len, *bound, field, sink)?;
     if len == 0 {
-        return Ok(at);
+        return Ok(());
     }
     if data.is_null() {
         return match access {
             // SAFETY: the caller upholds the contract in this function's `# Safety` section.
-            SequenceAccess::Buffer(functions) => unsafe { fetch(object, functions, len, field, sink, at) },
+            SequenceAccess::Buffer(functions) => unsafe { fetch(at, functions, len, field, sink) },
             _ => Err(Failure::new(field, Cause::NullData { size: len })),
         };
     }
@@ -476,9 +433,9 @@ unsafe fn sequence<S: Sink>(
     // SAFETY: there are `len` elements at `data`, each as large as `element` says.
     unsafe {
         match element {
-            Element::Run(run) => copy(data, Run { len: bytes(run.len)?, align: run.align }, field, sink, at),
-            Element::Bools => bools(data, len, field, sink, at),
-            Element::Program { stride, body } => structures(body, data, len, *stride, sink, at),
+            Element::Run(run) => copy(data, Run { len: bytes(run.len)?, align: run.align }, field, sink),
+            Element::Bools => bools(data, len, field, sink),
+            Element::Program { stride, body } => (0..len).try_for_each(|i| walk(body, data.add(i * stride), sink)),
         }
     }
 }
@@ -486,21 +443,20 @@ unsafe fn sequence<S: Sink>(
 /// Copies bytes from the memory of a device.
 ///
 /// # Safety
-/// `object` is a sequence object of the class of these functions.
+/// `at` is a sequence object of the class of these functions.
 #[cold]
 unsafe fn fetch<S: Sink>(
-    object: *const u8,
+    at: *const u8,
     functions: &BufferFunctions,
     len: usize,
     field: FieldId,
     sink: &mut S,
-    at: usize,
 ) -> Encoded {
-    let (to, end) = room(Run { len, align: 1 }, field, sink, at)?;
+    let to = room(1, len, field, sink)?;
     let mut reason = [0; REASON];
     // SAFETY: the caller's promise; there is room for `len` bytes and for a reason.
-    if to.is_null() || unsafe { (functions.fetch)(object.cast(), to, len, reason.as_mut_ptr()) } {
-        return Ok(end);
+    if to.is_null() || unsafe { (functions.fetch)(at.cast(), to, len, reason.as_mut_ptr()) } {
+        return Ok(());
     }
     let text = reason.iter().map(|c| c.to_ne_bytes()[0]).take_while(|byte| *byte != 0).collect::<Vec<u8>>();
     let reason = String::from_utf8_lossy(&text).into_owned();

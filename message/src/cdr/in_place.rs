@@ -1,6 +1,6 @@
 //! Zero-copy decoding: decodes a body, but leaves its long arrays of numbers in the body.
 
-use super::decode::{walk, Input};
+use super::decode::{walk, Decoder};
 use super::error::DecodeError;
 use super::place::{Keep, Placed};
 use super::Plan;
@@ -53,9 +53,9 @@ impl Plan {
         }
         let mut long = LongArrays { least: least.max(1), placed: Vec::new() };
         // SAFETY: the caller's promise, and this program is for the native byte order.
-        let read = unsafe { walk::<false, _>(&self.native, Input::new(self, body, len).decoder(), msg, &mut long) };
+        let read = unsafe { walk::<false, _>(&self.native, &mut Decoder::new(self, body, len), msg, &mut long) };
         match read {
-            Ok(_) => Ok(long.placed),
+            Ok(()) => Ok(long.placed),
             Err(failure) => {
                 for placed in &long.placed {
                     // SAFETY: the message still exists, and the caller promises that nobody else uses it.

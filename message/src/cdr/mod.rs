@@ -14,7 +14,6 @@ mod access;
 mod body;
 mod buffers;
 mod bulk;
-mod bytes;
 mod compile;
 mod decode;
 mod encode;

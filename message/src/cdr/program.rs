@@ -65,8 +65,6 @@ pub(super) struct Sequence {
     pub access: SequenceAccess,
     pub bound: usize,
     pub element: Element,
-    /// The [`min_size`](Element::min_size) of `element`.
-    pub min_element_size: usize,
     /// Set if the elements are numbers that may be in memory that is not the container's.
     pub words: Option<Words>,
 }

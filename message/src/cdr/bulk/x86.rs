@@ -26,24 +26,11 @@ const ALIAS: usize = 4096;
 /// `from` is readable and `to` writable for `len` bytes, and they do not overlap.
 #[inline]
 pub(crate) unsafe fn copy(from: *const u8, to: *mut u8, len: usize) {
-    // SAFETY: the caller upholds the contract in this function's `# Safety` section.
-    unsafe {
-        if len < MIN_SLOW_BYTES {
-            std::ptr::copy_nonoverlapping(from, to, len);
-        } else {
-            copy_long(from, to, len);
-        }
-    }
-}
-
-/// # Safety
-/// As for [`copy`].
-#[inline(never)]
-unsafe fn copy_long(from: *const u8, to: *mut u8, len: usize) {
     let ahead = to.addr().wrapping_sub(from.addr()) % ALIAS;
+    let suffers = matches!(len, MIN_SLOW_BYTES..=MAX_CACHED_BYTES) && matches!(ahead, 1..STEP);
     // SAFETY: the caller upholds the contract in this function's `# Safety` section.
     unsafe {
-        if len <= MAX_CACHED_BYTES && matches!(ahead, 1..STEP) {
+        if suffers {
             copy_backwards(from, to, len);
         } else {
             std::ptr::copy_nonoverlapping(from, to, len);
