@@ -46,26 +46,34 @@ pub(crate) fn others(words: &[AtomicU64]) -> impl Iterator<Item = u16> + '_ {
 /// Like [`members`], with the fence that a caller needs after it has found that the registry slots of their endpoints
 /// are freed.
 pub(crate) fn marked(words: &[AtomicU64]) -> impl Iterator<Item = u16> + '_ {
-    marked_below(words, || usize::MAX)
+    marked_below([words], || usize::MAX)
 }
 
-/// Like [`marked`], but reads only the words of the contexts below the index `high()`. Calls `high` after the fence.
-pub(crate) fn marked_below(words: &[AtomicU64], high: impl FnOnce() -> usize) -> impl Iterator<Item = u16> + '_ {
-    marked_with(words, high, || fence(Ordering::Acquire))
+/// Like [`marked`], for the contexts whose bit is set in any of the `bitmaps`. Reads only the words of the contexts below
+/// the index `high()`, which it calls after the fence.
+#[inline]
+pub(crate) fn marked_below<const N: usize>(
+    bitmaps: [&[AtomicU64]; N],
+    high: impl FnOnce() -> usize,
+) -> impl Iterator<Item = u16> + '_ {
+    marked_with(bitmaps, high, || fence(Ordering::Acquire))
 }
 
-fn marked_with(
-    words: &[AtomicU64],
+#[inline]
+fn marked_with<const N: usize>(
+    bitmaps: [&[AtomicU64]; N],
     high: impl FnOnce() -> usize,
     fence: impl FnOnce(),
 ) -> impl Iterator<Item = u16> + '_ {
     // ORDERING(registry.leavers): Acquire: the caller has scanned the directory with relaxed loads before. If it found
     // a slot gone, it now finds the context's bit. Pairs with `set`.
     fence();
-    members(words.get(..high().div_ceil(64)).unwrap_or(words))
+    let count = bitmaps.iter().fold(high().div_ceil(64), |count, words| count.min(words.len()));
+    (0..count).flat_map(move |i| bits(bitmaps.iter().fold(0, |all, words| all | words[i].load(Ordering::Relaxed)), i))
 }
 
 /// The contexts of the bits that are set in word `i` of a bitmap.
+#[inline]
 pub(crate) fn bits(mut word: u64, i: usize) -> impl Iterator<Item = u16> {
     std::iter::from_fn(move || {
         let bit = (word != 0).then(|| word.trailing_zeros())?;
@@ -97,7 +105,7 @@ mod models {
         let (cell, leavers) = &*scene;
         let of_topic = (cell.load(Ordering::Relaxed) ^ word(SlotState::Free).0) & HASH_FIELD == 0;
         if !of_topic || !seqlock::load(cell).is_readable() {
-            assert_eq!(marked_with(leavers, || 10, fence).collect::<Vec<_>>(), [9], "a reader that left is nowhere");
+            assert_eq!(marked_with([leavers], || 10, fence).collect::<Vec<_>>(), [9], "a reader that left is nowhere");
         }
         leaver.join().expect("the leaver");
     }
@@ -113,7 +121,7 @@ mod models {
             let (cell, keepers) = &*second;
             let of_topic = (cell.load(Ordering::Relaxed) ^ word(SlotState::Free).0) & HASH_FIELD == 0;
             let is_gone = !of_topic || !seqlock::load(cell).is_readable();
-            !is_gone || marked_with(keepers, || 10, fence).eq([9])
+            !is_gone || marked_with([keepers], || 10, fence).eq([9])
         });
         let (cell, keepers) = &*scene;
         keep(keepers, 9);

@@ -24,6 +24,7 @@ impl<'a> HazardScan<'a> {
 
     /// Whether a reader of context `ctx` announces the chunk. Before this call, the caller marks the ring slot that
     /// names the chunk as no longer readable, and then executes a `fence(SeqCst)`.
+    #[inline]
     pub fn hazard_held(self, ctx: u16, chunk: u64) -> bool {
         self.graph.map.context(usize::from(ctx)).is_some_and(|entry| hazard::scan(entry.hazards(), chunk))
     }
@@ -35,12 +36,12 @@ impl<'a> HazardScan<'a> {
 
     /// Whether the chunk is announced by a context that has left, or by a context that keeps payloads after their
     /// reader was destroyed.
+    #[inline]
     pub fn hazard_held_by_leaver(self, chunk: u64) -> bool {
         let header = self.graph.map.header();
         // Contexts from `contexts_high` upwards were never used, so they have no hazards.
-        let holds =
-            |marks| bitmap::marked_below(marks, || header.contexts_high()).any(|ctx| self.hazard_held(ctx, chunk));
-        holds(header.leavers()) || holds(header.keepers())
+        let mut marked = bitmap::marked_below([header.leavers(), header.keepers()], || header.contexts_high());
+        marked.any(|ctx| self.hazard_held(ctx, chunk))
     }
 
     /// Marks a context as leaving: from now on writers read its hazards although it has no endpoints. Call this before

@@ -86,6 +86,7 @@ impl RingMemory<'_> {
     }
 
     /// Reserves a chunk, whatever the size.
+    #[inline(always)]
     pub(crate) fn reserve_chunk(&mut self) -> Result<Reservation, AllocError> {
         let size = self.size;
         self.reclaim();
@@ -153,7 +154,7 @@ impl RingMemory<'_> {
     }
 
     /// Retires all samples. The caller has checked that no reader needs them.
-    #[inline(never)]
+    #[inline(always)]
     pub(crate) fn retire_all(&mut self) {
         self.writer.retire_all(self.cache, &mut |chunk| self.readers.hold(self.context.registry(), self.info, chunk));
     }
@@ -229,16 +230,21 @@ impl RingMemory<'_> {
     }
 
     /// Drops the oldest samples that are not promised, until the data writer stays within its share with `more` bytes.
-    #[inline]
+    #[inline(always)]
     fn admit(&mut self, more: impl Fn(&Writer) -> u64) {
         if !self.budget.allowance.covers(self.cache.in_use() + more(self.writer)) || self.has_news_of_a_shortage() {
-            self.update_share(more(self.writer));
-            // The newest sample stays while the next one is written, or a slow reader might never find any sample.
-            while self.cache.in_use() + more(self.writer) > self.budget.share()
-                && (self.writer.kept_bytes() > 0 || self.writer.growth() > 0)
-                && self.drop_oldest(1)
-            {}
+            self.shrink_to_share(more);
         }
+    }
+
+    #[inline(never)]
+    fn shrink_to_share(&mut self, more: impl Fn(&Writer) -> u64) {
+        self.update_share(more(self.writer));
+        // The newest sample stays while the next one is written, or a slow reader might never find any sample.
+        while self.cache.in_use() + more(self.writer) > self.budget.share()
+            && (self.writer.kept_bytes() > 0 || self.writer.growth() > 0)
+            && self.drop_oldest(1)
+        {}
     }
 
     #[inline]
@@ -272,6 +278,7 @@ impl RingMemory<'_> {
 
     /// Asks readers to copy instead of holding samples, while the held samples and the history together would exceed
     /// the share.
+    #[inline(always)]
     fn protect_from_holders(&mut self, size: u64) {
         let history = if self.has_history() { self.facts.history } else { 1 };
         let staying = u64::from(history).min(self.writer.kept() as u64 + 1);
@@ -283,17 +290,26 @@ impl RingMemory<'_> {
 
     /// Calls `attempt`, which allocates `size` bytes. If the file system is full, frees memory and calls `attempt`
     /// again.
-    #[inline]
+    #[inline(always)]
     fn allocate<T>(
         &mut self,
         size: u64,
         attempt: impl Fn(&mut Writer, &mut Cache) -> Result<T, AllocError>,
     ) -> Result<T, AllocError> {
-        let mut outcome = attempt(self.writer, self.cache);
-        let is_full = |outcome: &Result<T, AllocError>| matches!(outcome, Err(AllocError::NoSpace { .. }));
-        if !is_full(&outcome) {
-            return outcome;
+        match attempt(self.writer, self.cache) {
+            full @ Err(AllocError::NoSpace { .. }) => self.allocate_in_shortage(size, full, attempt),
+            outcome => outcome,
         }
+    }
+
+    #[cold]
+    fn allocate_in_shortage<T>(
+        &mut self,
+        size: u64,
+        mut outcome: Result<T, AllocError>,
+        attempt: impl Fn(&mut Writer, &mut Cache) -> Result<T, AllocError>,
+    ) -> Result<T, AllocError> {
+        let is_full = |outcome: &Result<T, AllocError>| matches!(outcome, Err(AllocError::NoSpace { .. }));
         let mut search = self.context.room_for(size);
         while is_full(&outcome) && search.make_room() {
             self.reclaim();
@@ -316,6 +332,7 @@ impl RingMemory<'_> {
     }
 
     /// Frees the chunks that readers no longer hold.
+    #[inline(always)]
     pub(crate) fn reclaim(&mut self) {
         self.writer.reclaim(self.cache, &mut |chunk| self.readers.hold(self.context.registry(), self.info, chunk));
     }

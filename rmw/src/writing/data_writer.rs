@@ -216,24 +216,20 @@ impl DataWriter {
     pub(crate) fn send(&self, message: &dyn Outgoing) -> Result<u64> {
         let state = &mut *self.context.lock_to_run(&self.state)?;
         let size = message.write_if_it_fits(&mut state.scratch)?;
-        if size > state.writer.inline_capacity().min(state.scratch.len()) {
-            return self.send_long(state, size, message);
+        if size > state.scratch.len() {
+            grow_for(&mut state.scratch, size, state.writer.inline_capacity());
+            return self.send_locked(state, size, Content::Message(message));
         }
-        if state.plan.has_hooks || !self.is_planned(state) {
-            return self.send_locked(state, size, Content::InScratch(message));
-        }
-        // The compiler specializes `run` for this most frequent case.
-        self.run(state, size, Content::InScratch(message), false)
+        self.send_inlined(state, size, Content::InScratch(message))
     }
 
-    /// Sends a message that is longer than a slot, or than the scratch buffer is so far.
-    #[inline(never)]
-    fn send_long(&self, state: &mut WriterState, size: usize, message: &dyn Outgoing) -> Result<u64> {
-        if size <= state.scratch.len() {
-            return self.send_locked(state, size, Content::InScratch(message));
+    /// Works like [`send_locked`](Self::send_locked), but lets the compiler specialize `run` for the caller's content.
+    #[inline(always)]
+    fn send_inlined(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<u64> {
+        if state.plan.has_hooks || !self.is_planned(state) {
+            return self.send_locked(state, size, content);
         }
-        grow_for(&mut state.scratch, size, state.writer.inline_capacity());
-        self.send_locked(state, size, Content::Message(message))
+        self.run(state, size, content, false)
     }
 
     #[inline(always)]

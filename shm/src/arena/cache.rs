@@ -112,7 +112,7 @@ impl Cache {
     }
 
     /// Takes a block back, and keeps it as a spare.
-    #[inline]
+    #[inline(always)]
     pub fn free(&mut self, block: Block) {
         self.in_use -= block.len;
         self.spares.put(block);

@@ -110,6 +110,10 @@ impl Spares {
     /// The index of the first stack whose blocks have `len` bytes or more.
     #[inline]
     fn first_with(&self, len: u64) -> usize {
+        // Most endpoints have blocks of one length.
+        if self.stacks.first().is_none_or(|first| first.len >= len) {
+            return 0;
+        }
         self.stacks.partition_point(|stack| stack.len < len)
     }
 }

@@ -165,12 +165,26 @@ impl Strength for NeverWaits {
     const WAITS: bool = false;
 }
 
+struct RelaxedCount;
+impl Strength for RelaxedCount {
+    const COUNTED: Ordering = Ordering::Relaxed;
+}
+
+struct RelaxedEnd;
+impl Strength for RelaxedEnd {
+    const DISARMED: Ordering = Ordering::Relaxed;
+}
+
 model! {
     a_thread_that_parks_during_a_disarming_stays_parked {
         edges: ["park.leave"],
         claim: "the last thread to leave a doorbell does not clear the PARKED of a thread that comes meanwhile",
         scenes: [parking_beside_disarming::<Full>],
-        twins: ["the wait for the lock": parking_beside_disarming::<NeverWaits> => ASLEEP],
+        twins: [
+            "the wait for the lock": parking_beside_disarming::<NeverWaits> => ASLEEP,
+            "the Acquire of the count": parking_beside_disarming::<RelaxedCount> => ASLEEP,
+            "the Release after the disarming": parking_beside_disarming::<RelaxedEnd> => ASLEEP
+        ],
     }
 }
 

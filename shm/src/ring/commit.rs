@@ -27,6 +27,7 @@ impl<S: Strength> Writer<S> {
     }
 
     /// Like [`reserve`](Writer::reserve), but always with a chunk, so that the caller can write the body in place.
+    #[inline(always)]
     pub fn reserve_chunk(&mut self, arena: &mut impl BlockAllocator, size: usize) -> Result<Reservation, AllocError> {
         let Ok(short) = u32::try_from(size) else {
             return Err(too_large(size, u64::from(u32::MAX)));

@@ -63,7 +63,7 @@ impl BlockAllocator for Cache {
         Cache::alloc(self, len)
     }
 
-    #[inline]
+    #[inline(always)]
     fn free(&mut self, block: Block) {
         Cache::free(self, block);
     }

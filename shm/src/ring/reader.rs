@@ -363,7 +363,7 @@ fn locate<'a, S: Strength>(
 }
 
 /// Like [`read`], but the sample stays readable as long as the loan lives. An inline body is copied.
-#[inline]
+#[inline(always)]
 pub fn read_loan<'a>(
     segs: &(impl Segments + ?Sized),
     desc: &AtomicU64,

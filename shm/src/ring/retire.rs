@@ -18,12 +18,14 @@ impl<S: Strength> Writer<S> {
     }
 
     /// Whether the last sample has a chunk and is still kept.
+    #[inline]
     pub fn last_is_chunk(&self) -> bool {
         self.chunks.back().is_some_and(|(seq, _)| *seq == self.head)
     }
 
     /// Retires all samples, even the last one. The caller knows that no reader needs them: every reader has read them
     /// all, and a reader that joins later starts after the head.
+    #[inline(always)]
     pub fn retire_all(&mut self, arena: &mut impl BlockAllocator, hazard_held: &mut dyn FnMut(u64) -> bool) {
         while self.kept > 0 {
             self.retire_oldest(arena, hazard_held);
@@ -54,9 +56,7 @@ impl<S: Strength> Writer<S> {
         let Some((_, block)) = self.chunks.pop_front() else { return };
         self.kept_bytes -= block.len;
         S::retired();
-        if !self.limbo.is_empty() {
-            self.reclaim(arena, hazard_held);
-        }
+        self.reclaim(arena, hazard_held);
         self.free_or_keep(arena, block, hazard_held);
     }
 
@@ -79,6 +79,7 @@ impl<S: Strength> Writer<S> {
     }
 
     /// Frees the chunks in limbo that no hazard names any more.
+    #[inline(always)]
     pub fn reclaim(&mut self, arena: &mut impl BlockAllocator, hazard_held: &mut dyn FnMut(u64) -> bool) {
         let mut next = 0;
         while let Some(&block) = self.limbo.get(next) {

@@ -72,7 +72,7 @@ impl DataWriter {
             }
         })?;
         let lent = state.loans.find(at).ok_or_else(|| not_on_loan(at, "publisher"))?;
-        self.send_locked(state, size, Content::OnLoan(lent, 0, stamped)).inspect_err(|_| {
+        self.send_inlined(state, size, Content::OnLoan(lent, 0, stamped)).inspect_err(|_| {
             if let Some(reserved) = state.loans.end(lent) {
                 state.writer.abandon(&mut state.cache, reserved);
             }
