@@ -322,9 +322,6 @@ impl Storm<'_> {
         let mut verdict = judge(local, &self.endings, self.scarce, &droppable);
         verdict.faults.append(&mut self.faults);
         verdict.faults.extend(second_host::judge(bridged, &droppable));
-        if let Some(title) = verdict.apply_expected_failures(include_str!("../../.ci/expected-failures.txt")) {
-            println!("expected failure: {title}");
-        }
         Ok(verdict)
     }
 

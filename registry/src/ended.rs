@@ -20,7 +20,7 @@ const SLOTS_PER_CONTEXT: usize = 4;
 /// How much may stay.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Budget {
-    pub(crate) contexts: usize,
+    contexts: usize,
     slots: usize,
     /// The bytes of large files, once they are reached. So the last process that stays may exceed them.
     bytes: u64,
@@ -37,8 +37,20 @@ impl Budget {
         Self { contexts, slots: contexts * SLOTS_PER_CONTEXT, bytes: total / 4 }
     }
 
+    /// The data writers to drop, so that the others are within the budget and have at most `max_kept` ended contexts.
+    pub(crate) fn choose(self, ended: Vec<Ended>, max_kept: usize) -> Vec<Excess> {
+        let excess = Self { contexts: self.contexts.min(max_kept), ..self }.excess(ended.clone());
+        if excess.is_empty() {
+            return Vec::new();
+        }
+        let twice = Self { contexts: (2 * self.contexts).min(max_kept), slots: 2 * self.slots, bytes: self.bytes };
+        let urgent: HashSet<u32> = twice.excess(ended).iter().map(|writer| writer.slot.index).collect();
+        let describe = |Ended { slot, context, .. }| Excess { slot, context, must_go: urgent.contains(&slot.index) };
+        excess.into_iter().map(describe).collect()
+    }
+
     /// The data writers that exceed the budget.
-    pub(crate) fn excess(self, mut ended: Vec<Ended>) -> Vec<Ended> {
+    fn excess(self, mut ended: Vec<Ended>) -> Vec<Ended> {
         ended.sort_unstable_by_key(|writer| (writer.channel, Reverse(writer.closed_at)));
         let of_each_topic = ended.chunk_by(|one, next| one.channel == next.channel);
         let mut ranked: Vec<(usize, &Ended)> = of_each_topic.flat_map(|writers| writers.iter().enumerate()).collect();
@@ -75,6 +87,14 @@ impl Budget {
         }
         too_large
     }
+}
+
+/// A closed data writer beyond the budget.
+pub(crate) struct Excess {
+    pub(crate) slot: SlotId,
+    pub(crate) context: u16,
+    /// It exceeds even twice the budget, so it goes although a reader could only count an upper bound of its losses.
+    pub(crate) must_go: bool,
 }
 
 /// A closed data writer.

@@ -1,6 +1,7 @@
 //! Whether a data writer that was deleted, or whose process died, must keep its samples for readers that are behind.
 
 use crate::capability::Capability;
+use crate::ended::Excess;
 use crate::ending::has_ended;
 use crate::graph::{Found, Graph};
 use crate::hash::TopicHash;
@@ -9,7 +10,7 @@ use crate::layout::{Dropped, HotCell, SlotState, Word};
 use crate::newcomers::Recorders;
 use crate::qos::qos_compatible;
 use crate::retention::{retention, Carries, ReaderFacts, WriterFacts};
-use crate::search::Search;
+use crate::search::{Search, Times};
 use crate::waker::Waker;
 use shoal_shm::sync::{fence, AtomicU64, Ordering};
 use shoal_shm::{crash_point, ring, unread};
@@ -57,11 +58,16 @@ impl<'a> Lingering<'a> {
         let carries = if word.kind() == Some(Kind::Publisher) { Carries::Messages } else { Carries::Calls };
         let writer = WriterFacts { carries, history: 0, backlog: 0, is_lossless: false, has_ended: true };
         // A newer publisher replaces nothing if it has other keys.
-        let newer = LazyCell::new(|| if hot.qos().is_keyed() { 0 } else { self.search.successors(index, word, hot) });
+        let count_newer =
+            |times| if hot.qos().is_keyed() { 0 } else { self.search.successors(index, word, hot, times) };
+        let with_same_times = LazyCell::new(|| count_newer(Times::Same));
+        let with_any_times = LazyCell::new(|| count_newer(Times::Any));
         self.for_each_behind(index, word, &mut |reader| {
             let facts = ReaderFacts::of(reader.hot.qos(), u64::MAX);
             let endings = if facts.reads_streams && has_ended(word, hot) { ENDINGS_KEPT } else { 0 };
-            if retention(&writer, &facts).wanted.max(endings) > *newer as u64 {
+            let has_times = reader.hot.qos().has_deadline() || reader.hot.qos().has_lease();
+            let newer = if has_times { *with_same_times } else { *with_any_times };
+            if retention(&writer, &facts).wanted.max(endings) > newer as u64 {
                 f(reader);
             }
         });
@@ -108,11 +114,13 @@ impl<'a> Lingering<'a> {
         self.graph.map.dropped(reader.slot.index).filter(|_| capabilities.has(Capability::Dropped))
     }
 
-    /// Whether all readers that want a closed data writer would count its samples as lost.
-    pub(crate) fn may_drop(&self, index: u32) -> bool {
+    /// Whether all readers that want a closed data writer would count its samples as lost: exactly, unless it has to go.
+    pub(crate) fn may_drop(&self, writer: &Excess) -> bool {
+        let index = writer.slot.index;
         let Some(word) = self.graph.word(index) else { return false };
+        let counts = |words: Dropped<'_>| writer.must_go || words.can_count(self.graph.creation_time(index));
         let mut may_drop = true;
-        self.for_each_wanting(index, word, &mut |reader| may_drop &= self.dropped_for(reader).is_some());
+        self.for_each_wanting(index, word, &mut |reader| may_drop &= self.dropped_for(reader).is_some_and(counts));
         may_drop
     }
 

@@ -20,7 +20,7 @@
 //! and repeat the steps only for those with a slot that is no longer wanted, or that exceeds the budget (see `ended`).
 
 use crate::bitmap;
-use crate::ended::{Budget, Ended};
+use crate::ended::{Budget, Ended, Excess};
 use crate::files::ContextFiles;
 use crate::graph::Graph;
 use crate::hazards::HazardScan;
@@ -102,14 +102,11 @@ impl<'a> Reaper<'a> {
             |slot: SlotId| self.graph.word(slot.index).is_some_and(|it| !lingering.is_unwanted(slot.index, it));
         let (wanted, unwanted): (Vec<_>, Vec<_>) = ended.into_iter().partition(|writer| is_wanted(writer.slot));
         let mut staying: HashSet<usize> = wanted.iter().map(|writer| writer.context.into()).collect();
-        let mut budget = Budget::of_domain(&self.registry.dir);
-        budget.contexts = budget.contexts.min(max_kept);
-        let mut excess = budget.excess(wanted);
-        excess.retain(|writer| lingering.may_drop(writer.slot.index));
-        for writer in unwanted.iter().chain(&excess) {
-            staying.remove(&writer.context.into());
+        let mut excess = Budget::of_domain(&self.registry.dir).choose(wanted, max_kept);
+        excess.retain(|writer| lingering.may_drop(writer));
+        for context in unwanted.iter().map(|writer| writer.context).chain(excess.iter().map(|writer| writer.context)) {
+            staying.remove(&context.into());
         }
-        let excess: Vec<SlotId> = excess.iter().map(|writer| writer.slot).collect();
         for (index, bytes) in reaped {
             if !staying.contains(&index) || (unread == Unread::Evict && bytes > SMALL_FILES) {
                 self.reap(index, unread, &excess);
@@ -143,7 +140,7 @@ impl<'a> Reaper<'a> {
     }
 
     /// Reaps one context that is marked DEAD (steps 2 to 4). Its slots among `excess` are dropped.
-    fn reap(&self, index: usize, unread: Unread, excess: &[SlotId]) {
+    fn reap(&self, index: usize, unread: Unread, excess: &[Excess]) {
         let Ok(Some(_held)) = LivenessLock::try_take(&self.registry.dir, &self.registry.lock, index) else { return };
         let Some(entry) = self.graph.map.context(index) else { return };
         let word = entry.word();
@@ -171,7 +168,7 @@ impl<'a> Reaper<'a> {
     }
 
     /// Frees or closes the slots of a dead context (step 3). Returns the indices of the slots that stay closed.
-    fn reap_slots(&self, ctx: usize, entry: &ContextEntry<'_>, excess: &[SlotId]) -> Vec<u32> {
+    fn reap_slots(&self, ctx: usize, entry: &ContextEntry<'_>, excess: &[Excess]) -> Vec<u32> {
         let id = entry.id();
         let end = if HazardScan::of(self.graph).leavers().any(|leaver| usize::from(leaver) == ctx) {
             End::Left
@@ -195,7 +192,9 @@ impl<'a> Reaper<'a> {
         }
         let lingering = Lingering::of(self.graph, slots.len());
         for (index, word) in &mut slots {
-            let is_excess = excess.contains(&SlotId { index: *index, incarnation: word.incarnation() });
+            let slot = SlotId { index: *index, incarnation: word.incarnation() };
+            // The data writers that were dropped before this one have left less room for notices.
+            let is_excess = excess.iter().any(|writer| writer.slot == slot && lingering.may_drop(writer));
             *word = self.reap_slot(&lingering, *index, *word, end, is_excess);
         }
         let stays = |word: Word| word.state() == Some(SlotState::Closed);

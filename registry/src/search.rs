@@ -37,12 +37,19 @@ struct Rank {
     closed_at: u64,
 }
 
+/// Which deadlines and leases the data writers of a group have. They matter only to a reader that requests one.
+#[derive(Clone, Copy, Hash)]
+pub(crate) enum Times {
+    Same,
+    Any,
+}
+
 /// A snapshot of the directory, as two lists that are sorted by topic and kind.
 #[derive(Default)]
 struct Index {
     /// The slots of live contexts.
     slots: Vec<(Key, u32)>,
-    /// The CLOSED slots.
+    /// The CLOSED slots, each once for each kind of [`Times`].
     closed: Vec<(Key, Rank)>,
     /// The classes of the publishers that recorders had not subscribed to before the lists were made.
     newcomers: u64,
@@ -85,8 +92,10 @@ impl<'a> Search<'a> {
             let Some(kind) = word.kind() else { continue };
             let Some(hot) = self.graph.map.hot(slot) else { continue };
             if word.state() == Some(SlotState::Closed) {
-                let rank = self.rank(SlotId { index: slot, incarnation: word.incarnation() }, kind, hot);
-                index.closed.push((key(word.topic(), kind), rank));
+                let slot = SlotId { index: slot, incarnation: word.incarnation() };
+                for times in [Times::Same, Times::Any] {
+                    index.closed.push((key(word.topic(), kind), self.rank(slot, kind, hot, times)));
+                }
             } else if self.graph.is_live_entry(hot.owner().0, hot.ctx_id()) {
                 index.slots.push((key(word.topic(), kind), slot));
             }
@@ -134,17 +143,17 @@ impl<'a> Search<'a> {
     }
 
     /// How many closed data writers of the same topic and [group](Rank::group) have newer samples than this one.
-    pub(crate) fn successors(&self, slot: u32, word: Word, hot: &HotCell) -> usize {
+    pub(crate) fn successors(&self, slot: u32, word: Word, hot: &HotCell, times: Times) -> usize {
         let Some(kind) = word.kind().filter(|_| word.state() == Some(SlotState::Closed)) else { return 0 };
         let topic = word.topic();
-        let mine = self.rank(SlotId { index: slot, incarnation: word.incarnation() }, kind, hot);
+        let mine = self.rank(SlotId { index: slot, incarnation: word.incarnation() }, kind, hot, times);
         let last = Rank { last_sent: u64::MAX, closed_at: u64::MAX, ..mine };
         match &self.index {
             None => {
                 let mut later = 0;
                 self.graph.for_each_matching(&[kind], topic, hot.match_key(), &mut |f| {
                     if f.state == SlotState::Closed {
-                        let other = self.rank(f.slot, kind, f.hot);
+                        let other = self.rank(f.slot, kind, f.hot, times);
                         later += usize::from(mine < other && other <= last);
                     }
                 });
@@ -157,17 +166,21 @@ impl<'a> Search<'a> {
         }
     }
 
-    fn rank(&self, slot: SlotId, kind: Kind, hot: &HotCell) -> Rank {
+    fn rank(&self, slot: SlotId, kind: Kind, hot: &HotCell, times: Times) -> Rank {
         let closed_at = self.graph.closing_order(slot.index);
+        let mut group = DefaultHasher::new();
+        (hot.match_key(), times).hash(&mut group);
         if kind != Kind::Publisher {
-            return Rank { group: hot.match_key(), last_sent: 0, closed_at };
+            return Rank { group: group.finish(), last_sent: 0, closed_at };
         }
         // An older release leaves the time of the slot's previous owner, which is before the slot was filled again.
         let last_sent = self.graph.map.last_sent(slot.index).map(load_sent);
         let last_sent = last_sent.filter(|time| *time >= self.graph.creation_time(slot.index));
-        let offered = self.graph.profile(slot, hot).map(|qos| Qos { depth: 0, ..qos });
-        let mut group = DefaultHasher::new();
-        (hot.match_key(), offered, hot.qos().is_keyed(), hot.has_samples(), last_sent.is_some()).hash(&mut group);
+        let offered = self.graph.profile(slot, hot).map(|qos| match times {
+            Times::Same => Qos { depth: 0, ..qos },
+            Times::Any => Qos { depth: 0, deadline: 0, lifespan: 0, lease: 0, ..qos },
+        });
+        (offered, hot.qos().is_keyed(), hot.has_samples(), last_sent.is_some()).hash(&mut group);
         Rank { group: group.finish(), last_sent: last_sent.unwrap_or(0), closed_at }
     }
 }

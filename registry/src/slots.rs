@@ -220,15 +220,16 @@ impl<'a> Slots<'a> {
         if closed.len() <= MIN_CONTEXTS {
             return false;
         }
-        let mut excess = Budget::of_domain(&self.registry.dir).excess(Ended::all(self.graph));
-        excess.retain(|Ended { slot, .. }| self.registry.owns(slot.index) && closed.contains(slot));
+        let mut excess = Budget::of_domain(&self.registry.dir).choose(Ended::all(self.graph), usize::MAX);
+        excess.retain(|writer| self.registry.owns(writer.slot.index) && closed.contains(&writer.slot));
         let lingering = Lingering::of(self.graph, excess.len());
-        excess.retain(|writer| lingering.may_drop(writer.slot.index));
-        for writer in &excess {
+        let mut has_dropped = false;
+        for writer in excess.iter().filter(|writer| lingering.may_drop(writer)) {
             lingering.report_dropped(writer.slot.index);
             self.withdraw(writer.slot);
+            has_dropped = true;
         }
-        !excess.is_empty()
+        has_dropped
     }
 
     /// Withdraws every slot of this context, or closes it while a reader still wants its samples. Returns how many

@@ -9,8 +9,7 @@
 //! Only a sample that was sent while the test made memory short may be missing. Each reader has to count exactly the
 //! samples that it has missed. The exception is a container that was paused while more processes ended than their budget
 //! allows, and has logged that. Its readers may miss samples of ended processes. Their count may also include samples
-//! that they were free to miss. A count that includes taken samples is a fault, unless [`OVERCOUNT`] is an expected
-//! failure.
+//! that they were free to miss. A count that includes taken samples is a fault.
 
 pub mod crossing;
 pub mod droppable;
@@ -23,7 +22,6 @@ use crate::note::{without_cut_record, Event, Record, Span};
 use droppable::Droppable;
 use pair::{ReceiverLog, SenderLog};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
-use std::ops::RangeInclusive;
 
 /// When and how the processes of a container ended.
 #[derive(Copy, Clone, Debug)]
@@ -66,8 +64,6 @@ pub struct Verdict {
     pub refused: usize,
     /// How many samples the readers have missed and counted.
     pub dropped: u64,
-    /// The wrong counts that [`OVERCOUNT`] explains.
-    overcounts: Vec<String>,
     /// The containers that have logged [`BEYOND_BUDGET`].
     beyond_budget: BTreeSet<&'static str>,
 }
@@ -102,28 +98,13 @@ pub fn judge(
     verdict
 }
 
-/// What services and clients log at their first loss. A warning excuses nothing: the records and the counters decide.
-const WARNINGS: [&str; 4] =
-    ["drops its oldest requests", "drops its oldest responses", "has lost requests", "has lost responses"];
+/// What endpoints log when memory is short. A warning excuses nothing: the records and the counters decide.
+const WARNINGS: [&str; 3] = ["drops its oldest requests", "drops its oldest responses", "shared memory was short"];
 
-/// What a subscription logs when ended publishers were dropped before it had read them.
-const BEYOND_BUDGET: &str = "has lost messages of publishers that have ended";
-
-/// The title of a fault in `.ci/expected-failures.txt`.
-const OVERCOUNT: &str = "taken messages of ended publishers count as lost";
-
-/// [`OVERCOUNT`] explains only what a reader has taken from the dropped writers beyond this many.
-const NOTICES: usize = 27;
+/// What a reader logs when ended writers were dropped before it had read them.
+const BEYOND_BUDGET: &str = "because too many of their senders had ended";
 
 impl Verdict {
-    /// Returns the title of an expected failure that has occurred. If `list` lacks that title, adds to the faults.
-    pub fn apply_expected_failures(&mut self, list: &str) -> Option<&'static str> {
-        if !list.lines().any(|line| line == format!("[{OVERCOUNT}]")) {
-            self.faults.append(&mut self.overcounts);
-        }
-        (!self.overcounts.is_empty()).then_some(OVERCOUNT)
-    }
-
     pub fn fault(&mut self, what: String) {
         self.faults.push(what);
     }
@@ -217,9 +198,7 @@ impl Verdict {
         let got = life.got.get(topic).unwrap_or(&nothing);
         let is_beyond_budget = self.beyond_budget.contains(life.container);
         let mut dropped = 0;
-        // Of the writers that may have been dropped: how many samples the reader has taken of each, and how many
-        // samples the records neither require nor rule out.
-        let mut taken = Vec::new();
+        // How many samples of the writers that may have been dropped the records neither require nor rule out.
         let mut undecided = 0;
         for id in writers.iter().chain(got.keys()).collect::<BTreeSet<_>>() {
             let arrivals = got.get(id).map_or(&[][..], Vec::as_slice);
@@ -232,7 +211,6 @@ impl Verdict {
                     let may_drop = |number| droppable.has(&flow, number) || (is_beyond_budget && has_ended_first);
                     let outcome = reader.judge(&sender, arrivals, may_drop);
                     if let (Ok(missed), true) = (&outcome, is_beyond_budget && has_ended_first) {
-                        taken.push(arrivals.len() as u64);
                         undecided += sender.perhaps_before(u64::MAX) - arrivals.len() as u64 - missed;
                     }
                     outcome
@@ -251,23 +229,10 @@ impl Verdict {
             }
         }
         let lost = life.lost.get(topic).copied().unwrap_or(0);
-        self.check_count(&format!("{} on {topic}", life.name()), lost, dropped..=dropped + undecided, taken);
+        if !(dropped..=dropped + undecided).contains(&lost) {
+            self.fault(format!("{} on {topic} has missed {dropped}, but counted {lost} as lost", life.name()));
+        }
         self.dropped += dropped;
-    }
-
-    /// Checks a reader's count of lost samples. `taken` has what it took from each writer that may have been dropped.
-    fn check_count(&mut self, reader: &str, lost: u64, missed: RangeInclusive<u64>, mut taken: Vec<u64>) {
-        if missed.contains(&lost) {
-            return;
-        }
-        let what = format!("{reader} has missed {}, but counted {lost} as lost", missed.start());
-        taken.sort_unstable();
-        let max_surplus: u64 = taken.iter().skip(NOTICES).sum();
-        if lost.checked_sub(*missed.end()).is_some_and(|surplus| surplus <= max_surplus) {
-            self.overcounts.push(what);
-        } else {
-            self.fault(what);
-        }
     }
 }
 

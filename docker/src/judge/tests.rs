@@ -3,7 +3,6 @@
 use super::crossing::Crossing;
 use super::droppable::Droppable;
 use super::pair::{ReceiverLog, SenderLog};
-use super::{Verdict, NOTICES, OVERCOUNT};
 use crate::containers::CONTAINERS;
 use crate::note::{without_cut_record, Event, Record, Span};
 
@@ -119,7 +118,7 @@ fn only_what_was_sent_in_the_shortage_may_be_missing_and_the_count_is_exact() {
             let droppable = Droppable::sent_during(third_and_fourth, records.lines());
             let case = format!("{numbers:?} and {lost} lost on {topic}");
             assert_eq!(Crossing::allowing(&records, &droppable).faults.is_empty(), is_right, "{case}");
-            records += "[WARN] the server of /load has lost requests";
+            records += "[WARN] the server of /load has lost requests, because shared memory was short";
             let faults = super::judge(&[(&CONTAINERS[0], records)], &[], third_and_fourth, &droppable).faults;
             let has_fault = faults.iter().any(|fault| fault.contains(&format!("on {topic}")));
             assert_eq!(!has_fault, is_right, "{case}: {faults:?}");
@@ -132,7 +131,7 @@ fn the_budget_of_ended_processes_excuses_no_wrong_count_and_no_message_of_a_live
     let is_right = |numbers: &[u64], lost| {
         let born = Record { life: 7, what: Event::Born { domain: 0, node: 0, at: 0 } };
         let mut records = records("/flow", numbers, lost) + &serde_json::to_string(&born).expect("plain data");
-        records += "\n[WARN] /flow has lost messages of publishers that have ended";
+        records += "\n[WARN] /flow has lost messages, because too many of their senders had ended";
         let never = Span { begin: 0, end: 0 };
         let faults = super::judge(&[(&CONTAINERS[0], records)], &[], never, &Droppable::default()).faults;
         !faults.iter().any(|fault| fault.contains("/flow"))
@@ -140,19 +139,4 @@ fn the_budget_of_ended_processes_excuses_no_wrong_count_and_no_message_of_a_live
     assert!(is_right(&[1, 2, 3, 4, 5, 6], 0));
     assert!(!is_right(&[1, 2, 3, 4, 5, 6], 1));
     assert!(!is_right(&[1, 2, 3, 4, 6], 1));
-}
-
-#[test]
-fn taken_samples_may_count_as_lost_only_as_far_as_the_expected_failure_explains() {
-    let outcome = |lost, list: &str| {
-        let mut verdict = Verdict::default();
-        verdict.check_count("a reader", lost, 5..=5, vec![1; NOTICES + 2]);
-        (verdict.apply_expected_failures(list), verdict.faults.len())
-    };
-    let list = format!("[{OVERCOUNT}]");
-    assert_eq!(outcome(4, &list), (None, 1));
-    assert_eq!(outcome(5, &list), (None, 0));
-    assert_eq!(outcome(7, &list), (Some(OVERCOUNT), 0));
-    assert_eq!(outcome(8, &list), (None, 1));
-    assert_eq!(outcome(6, "[another fault]"), (None, 1));
 }

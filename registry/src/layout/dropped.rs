@@ -3,7 +3,7 @@
 //! The process that drops a data writer knows how many samples it has sent, and only the reader knows how many of them
 //! it has read. The reader has read nothing of a data writer that it has never found, so those samples are added to a
 //! total. For any other data writer the reader gets a *notice*, and subtracts what it has read. Without room for a
-//! notice, all samples go into the total, which is then too high.
+//! notice the data writer stays, unless it has to go: then all its samples go into the total, which is too high.
 //!
 //! ```text
 //! words of a reader's detail slot
@@ -70,13 +70,21 @@ impl Dropped<'_> {
         closed_at <= self.0[JOINED].load(Ordering::Relaxed)
     }
 
+    /// Whether the reader can tell exactly what it loses with a data writer that was created at this time.
+    pub(crate) fn can_count(self, created_at: u64) -> bool {
+        !self.may_know(created_at) || self.0[NOTICES..].iter().any(|word| word.load(Ordering::Relaxed) == 0)
+    }
+
+    fn may_know(self, created_at: u64) -> bool {
+        created_at <= self.0[FOUND_AT].load(Ordering::Relaxed)
+    }
+
     /// Reports a data writer that was created at this time, and has sent `head` samples.
     pub(crate) fn report(self, writer: SlotId, created_at: u64, head: u64) {
         // ORDERING(registry.ended): these stores come before the slot's next state, which the reader loads first.
         let notice = Notice::new(writer, head).0;
         let store = |word: &AtomicU64| word.compare_exchange(0, notice, Ordering::Relaxed, Ordering::Relaxed).is_ok();
-        let may_be_known = created_at <= self.0[FOUND_AT].load(Ordering::Relaxed);
-        if !(may_be_known && self.0[NOTICES..].iter().any(store)) {
+        if !(self.may_know(created_at) && self.0[NOTICES..].iter().any(store)) {
             self.0[TOTAL].fetch_add(head, Ordering::Relaxed);
         }
     }

@@ -11,6 +11,7 @@ mod eviction;
 pub mod graph;
 pub(crate) mod keys;
 pub(crate) mod lock_step;
+pub(crate) mod losses;
 pub(crate) mod marks;
 pub(crate) mod matching;
 pub mod neighbours;

@@ -8,10 +8,10 @@ use std::sync::{Arc, Weak};
 use elsa::FrozenVec;
 use shoal_registry::Registry;
 use shoal_shm::ring::{Payload, Segments};
-use shoal_shm::segment::{DomainDir, OpenError, View};
+use shoal_shm::segment::{has_lost_pages, DomainDir, OpenError, View};
 use shoal_shm::sync::{AtomicU64, Mutex};
 
-use crate::values::error::Result;
+use crate::values::error::{Error, Result};
 
 /// With more mapped segments of one peer than this, a reader drops them all and maps again what it needs.
 const VIEWS_PER_PEER: usize = 64;
@@ -36,7 +36,7 @@ impl Peers {
     /// The mapping of one segment.
     fn view(&self, context: u64, segment: u16) -> std::result::Result<Arc<View>, OpenError> {
         let known = self.open.lock().get(&(context, segment)).and_then(Weak::upgrade);
-        if let Some(view) = known {
+        if let Some(view) = known.filter(|view| view.is_whole()) {
             return Ok(view);
         }
         // Map without holding the lock, so that no reader waits while another reader maps. Two readers may then map the
@@ -61,8 +61,8 @@ pub(crate) struct LoanViews(Vec<(u64, u16, Arc<View>)>);
 impl LoanViews {
     /// The mapping of one segment; `None` if it cannot be mapped, for whatever reason.
     pub(crate) fn view(&mut self, peers: &Peers, context: u64, segment: u16) -> Option<&Arc<View>> {
-        // Drop edited mappings: pages that the user has written to no longer show what the publisher writes.
-        self.0.retain(|(.., view)| !view.is_edited());
+        // Pages that the user has written to, or that were gone, no longer show what the publisher writes.
+        self.0.retain(|(.., view)| !view.is_edited() && view.is_whole());
         if let Some(index) = self.0.iter().position(|known| (known.0, known.1) == (context, segment)) {
             return Some(&self.0[index].2);
         }
@@ -97,12 +97,28 @@ impl PeerViews {
     }
 
     /// Gives access to the peer's memory for one read. First drops all mappings if there are many, because segments
-    /// that the peer has removed would otherwise stay mapped.
+    /// that the peer has removed would otherwise stay mapped. It also does so if a mapping has lost pages.
     pub(crate) fn memory<'a>(&'a mut self, peers: &'a Peers) -> PeerMemory<'a> {
-        if self.views.len() > VIEWS_PER_PEER {
+        if self.views.len() > VIEWS_PER_PEER || !self.is_whole() {
             self.views = FrozenVec::new();
         }
-        PeerMemory { peers, views: self, refusal: Cell::new(None), is_missing: Cell::new(false) }
+        PeerMemory {
+            peers,
+            views: self,
+            refusal: Cell::new(None),
+            is_missing: Cell::new(false),
+            last_body: Cell::new(None),
+        }
+    }
+
+    #[inline(always)]
+    fn is_whole(&self) -> bool {
+        !has_lost_pages() || self.is_each_whole()
+    }
+
+    #[cold]
+    fn is_each_whole(&self) -> bool {
+        self.views.iter().all(|(_, view)| view.is_whole())
     }
 }
 
@@ -147,6 +163,8 @@ pub(crate) struct PeerMemory<'a> {
     refusal: Cell<Option<OpenError>>,
     /// Whether the file of a segment was not found.
     is_missing: Cell<bool>,
+    /// The segment of the last body that was read from a chunk, and the offset of its end.
+    last_body: Cell<Option<(u16, usize)>>,
 }
 
 impl PeerMemory<'_> {
@@ -187,6 +205,30 @@ impl PeerMemory<'_> {
         self.is_missing.get()
     }
 
+    /// Call this after a read found a sample. Returns an error if the file was truncated during the read, which has then
+    /// found zeros. The sample stays unread, and the next read finds it gone.
+    #[inline(always)]
+    pub(crate) fn stayed_whole(&self) -> Result<()> {
+        if has_lost_pages() {
+            return self.check_last_body();
+        }
+        Ok(())
+    }
+
+    /// Another thread may have touched a page of the mapping that was given back. Only the file's length tells.
+    #[cold]
+    fn check_last_body(&self) -> Result<()> {
+        let Some((segment, end)) = self.last_body.get() else { return Ok(()) };
+        let has_body = |view: Arc<View>| view.len() >= end;
+        if self.view(segment).is_some_and(|view| view.is_whole())
+            || self.peers.view(self.views.context, segment).is_ok_and(has_body)
+        {
+            return Ok(());
+        }
+        let path = self.peers.dir.path_of(&file_of(self.views.context, segment));
+        Err(Error::Other(format!("{} was truncated while a message was read from it", path.display())))
+    }
+
     /// Call this after a read found nothing. Returns an error if a mapping failed for lack of descriptors or memory, in
     /// which case the sample may exist.
     pub(crate) fn granted(&self) -> Result<()> {
@@ -201,6 +243,9 @@ impl Segments for PeerMemory<'_> {
     }
 
     fn bytes(&self, segment: u16, offset: u64, len: usize) -> Option<Payload<'_>> {
-        Payload::in_view(self.view(segment)?, usize::try_from(offset).ok()?, len)
+        let offset = usize::try_from(offset).ok()?;
+        let body = Payload::in_whole_view(self.view(segment)?, offset, len)?;
+        self.last_body.set(Some((segment, offset + len)));
+        Some(body)
     }
 }

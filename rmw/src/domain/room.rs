@@ -68,7 +68,7 @@ impl<'a> RoomSearch<'a> {
         let mut evictable = Evictable::find(self.registry, self.peers, 0);
         evictable.evict_unneeded(wanted);
         if self.attempts == 1 && !fits_with(0) {
-            self.evict_in_other_domains(wanted);
+            self.evict_in_other_domains(wanted, 0);
         }
         if !fits_with(evictable.unread_bytes()) {
             self.free_ended(Unread::Evict);
@@ -91,7 +91,7 @@ impl<'a> RoomSearch<'a> {
 
     /// Evicts what nobody will read in the other domains of this user or group, which share the file system, and
     /// removes the domains whose processes were all killed. Waits for no process.
-    fn evict_in_other_domains(&self, wanted: u64) {
+    fn evict_in_other_domains(&self, wanted: u64, unused_for: u64) {
         let Some(Ok(entries)) = self.registry.dir().path().parent().map(std::fs::read_dir) else { return };
         let names = entries.flatten().filter_map(|entry| entry.file_name().into_string().ok());
         for domain in names.filter(|name| *name != self.joined.domain) {
@@ -101,12 +101,19 @@ impl<'a> RoomSearch<'a> {
             let options = JoinOptions { domain, ..self.joined.clone() };
             if let Some(other) = Registry::try_join(&options) {
                 other.sweep_now();
-                Evictable::find(&other, &Peers::new(other.dir().clone()), 0).evict_unneeded(wanted);
+                Evictable::find(&other, &Peers::new(other.dir().clone()), unused_for).evict_unneeded(wanted);
             } else if let Ok(Some(deserted)) = Deserted::find(&options.root, options.access, &options.domain) {
                 // Nothing can be done about a domain that cannot be removed.
                 let _ = deserted.remove();
             }
         }
+    }
+
+    /// Frees the memory of ended processes and endpoints that nobody will read, also in the other domains. There it
+    /// evicts the blocks too that were not used for `unused_for` nanoseconds.
+    pub(super) fn free_ended_everywhere(&self, unused_for: u64) {
+        self.free_ended(Unread::Keep);
+        self.evict_in_other_domains(u64::MAX, unused_for);
     }
 
     /// Frees the memory of dead processes, and of this context's destroyed endpoints.

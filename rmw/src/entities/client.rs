@@ -14,7 +14,6 @@ use crate::domain::sender::CallsBack;
 use crate::domain::watch::Watch;
 use crate::entities::endpoint::{enter, unread_per_peer, Entry};
 use crate::entities::node::Node;
-use crate::entities::warning::Warning;
 use crate::reading::response_reader::{Inbox, ResponseReader};
 use crate::values::error::Result;
 use crate::values::message::{Outgoing, ServiceInfo, Sink, TypeInfo};
@@ -30,8 +29,6 @@ pub struct Client {
     gid: Gid,
     /// Whether the client has logged that a service of its name does not match.
     has_warned: AtomicBool,
-    dropped_requests: Warning,
-    lost_responses: Warning,
     // Keeps the node in the graph as long as its client exists.
     _node: Arc<Node>,
 }
@@ -51,16 +48,7 @@ impl Client {
         let inbox = Arc::new(Inbox::new(context.clone(), reader));
         let (on_new, data_writer) =
             (Watch::new(context, entered.slot, CallbackKind::Messages), DataWriter::new(context, info, None));
-        let client = Self {
-            on_new,
-            data_writer,
-            inbox,
-            gid,
-            has_warned: AtomicBool::new(false),
-            dropped_requests: Warning::dropped_requests(),
-            lost_responses: Warning::lost_responses(),
-            _node: node.clone(),
-        };
+        let client = Self { on_new, data_writer, inbox, gid, has_warned: AtomicBool::new(false), _node: node.clone() };
         client.warn_once_of_mismatch();
         Ok(Arc::new(client))
     }
@@ -82,7 +70,7 @@ impl Client {
         let _calls = CallsBack(self.data_writer.context());
         self.context().note_request(self.slot());
         let sequence = self.data_writer.send(message)?;
-        self.dropped_requests.check(self.registry(), self.slot());
+        self.inbox.losses.log_drops(self.context());
         Ok(i64::try_from(sequence).unwrap_or(i64::MAX))
     }
 
@@ -94,10 +82,9 @@ impl Client {
     pub fn take(&self, sink: Sink<'_>) -> Result<Option<ServiceInfo>> {
         let using = self.context().using()?;
         self.context().note_take(self.slot());
-        let taken = self.inbox.reader.lock().take(self.context(), sink, &self.inbox.undecodable);
+        let taken = self.inbox.reader.lock().take(self.context(), sink);
         drop(using);
-        self.inbox.undecodable.log_once("response", self.registry(), self.slot());
-        self.lost_responses.check_beyond(self.inbox.undecodable.count(), self.registry(), self.slot());
+        self.inbox.losses.log(self.context());
         taken
     }
 
@@ -120,8 +107,11 @@ impl Client {
 
     /// Whether [`take`](Self::take) would find a response now.
     pub fn has_data(&self) -> bool {
-        let Ok(_using) = self.data_writer.context().using() else { return false };
-        self.inbox.reader.lock().has_data(self.data_writer.context())
+        let Ok(using) = self.context().using() else { return false };
+        let has_data = self.inbox.reader.lock().has_data(self.context());
+        drop(using);
+        self.inbox.losses.log(self.context());
+        has_data
     }
 
     /// Sets the callback for new responses, or clears it (`None`). The first call of the callback counts the responses

@@ -9,4 +9,3 @@ pub(crate) mod node;
 pub(crate) mod publisher;
 pub(crate) mod service;
 pub(crate) mod subscription;
-mod warning;

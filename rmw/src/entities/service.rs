@@ -14,7 +14,6 @@ use crate::domain::sender::CallsBack;
 use crate::domain::watch::Watch;
 use crate::entities::endpoint::{enter, unread_per_peer, Entry};
 use crate::entities::node::Node;
-use crate::entities::warning::Warning;
 use crate::reading::data_reader::setup::ReaderSetup;
 use crate::reading::data_reader::DataReader;
 use crate::values::error::Result;
@@ -27,8 +26,6 @@ pub struct Service {
     on_new: Watch,
     data_reader: DataReader,
     responses: Mutex<Responses>,
-    lost_requests: Warning,
-    dropped_responses: Warning,
     // Keeps the node in the graph as long as its service exists.
     _node: Arc<Node>,
 }
@@ -68,14 +65,7 @@ impl Service {
         warn_of_mismatch(context.registry(), entered.slot, Kind::Client, entered.channel, &qos);
         let responses = Mutex::new(Responses::new(context, entered.slot));
         let on_new = Watch::new(context, entered.slot, CallbackKind::Messages);
-        Ok(Arc::new(Self {
-            on_new,
-            data_reader,
-            responses,
-            lost_requests: Warning::lost_requests(),
-            dropped_responses: Warning::dropped_responses(),
-            _node: node.clone(),
-        }))
+        Ok(Arc::new(Self { on_new, data_reader, responses, _node: node.clone() }))
     }
 
     /// Takes the oldest request; `Ok(None)`: there is none.
@@ -84,9 +74,7 @@ impl Service {
     /// The error of `sink`, the function that receives the request. The request is consumed anyway. A request that
     /// `sink` cannot deserialize is no error: it counts as lost, and `sink` gets the next one.
     pub fn take(&self, sink: Sink<'_>) -> Result<Option<ServiceInfo>> {
-        let taken = self.data_reader.take(sink)?;
-        self.lost_requests.check_beyond(self.data_reader.undecodable(), self.registry(), self.slot());
-        let Some(taken) = taken else { return Ok(None) };
+        let Some(taken) = self.data_reader.take(sink)? else { return Ok(None) };
         let client = gid(taken.context_id, Kind::Client, taken.endpoint);
         if let Some(slot) = taken.source.slot() {
             self.responses.lock().remember(self.context(), client, slot);
@@ -122,7 +110,7 @@ impl Service {
         // The lock is released before the warning is logged, and before `_calls` runs the callbacks.
         let sent = self.responses.lock().send(context, client, sequence, message);
         drop(using);
-        self.dropped_responses.check(self.registry(), self.slot());
+        self.data_reader.losses().log_drops(context);
         sent
     }
 

@@ -121,6 +121,7 @@ impl Subscription {
         tap: Option<TapScope>,
     ) -> Result<Arc<Self>> {
         let bounds = node.context().config().bounds(topic).filter(|_| tap.is_none());
+        let hides_losses = tap.is_some();
         let tap = tap.unwrap_or_default();
         let ignore_local = options.ignore_local_publications;
         let mut flags = if ignore_local { FLAG_IGNORE_LOCAL } else { 0 };
@@ -132,8 +133,13 @@ impl Subscription {
         let entered =
             enter_as(node, endpoint, Entry { kind: Kind::Subscription, name: topic, ty: &ty, qos: &qos, flags })?;
         let context = node.context();
-        let setup =
-            ReaderSetup { start, ignore_local, tap, ..ReaderSetup::new(context, entered.slot, entered.channel, qos) };
+        let setup = ReaderSetup {
+            start,
+            ignore_local,
+            tap,
+            hides_losses,
+            ..ReaderSetup::new(context, entered.slot, entered.channel, qos)
+        };
         let limits = bounds.map(|bounds| bounds.limits(setup.depth)).transpose()?;
         let has_filter = options.filter.is_some();
         let data_reader = DataReader::join(setup, options.filter, limits)?;
@@ -141,7 +147,7 @@ impl Subscription {
             context.registry().slots().publish(entered.slot);
         }
         if limits.is_some_and(|limits| limits.sheds) {
-            ReaderStreams(&data_reader).watch();
+            ReaderStreams(&data_reader).record();
         }
         let subscription = Arc::new(Self {
             on_new: Watch::new(context, entered.slot, CallbackKind::Messages),

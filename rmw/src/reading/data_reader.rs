@@ -51,6 +51,7 @@ use shoal_shm::unread;
 use crate::domain::closed::WriterMemory;
 use crate::domain::context::Context;
 use crate::domain::endpoint_lock::EndpointLock;
+use crate::domain::losses::Losses;
 use crate::domain::marks::SWEEP_PERIOD;
 use crate::domain::matching::{is_lossless, Channel};
 use crate::reading::loan::Holder;
@@ -63,7 +64,7 @@ use fate::Fates;
 use samples::ReadResult;
 use setup::ReaderSetup;
 use shoal_message::filter::SampleFilter;
-use sources::Sources;
+use sources::{Overflow, Sources};
 use state::{invalid, Delivery, ReaderState};
 use take::{Location, SampleQueue, Taken};
 use unread_samples::UnreadSamples;
@@ -93,7 +94,7 @@ impl DataReader {
         let needs_acks = is_subscription && (is_lossless(&setup.qos) || limits.is_some_and(|limits| limits.waits));
         let mut queue = SampleQueue::new(Sources::new(setup.clone(), needs_acks));
         if let Some(limits) = limits {
-            queue.bounds.set(&mut queue.sources, limits);
+            queue.bounds.set(&mut queue.sources, limits, Overflow::Lose);
         }
         let mut state = ReaderState::new(queue);
         state.set_filter(filter)?;
@@ -148,20 +149,17 @@ impl DataReader {
         self.setup.context.note_take(self.setup.slot);
         let mut taken = None;
         let result = self.setup.context.lock_to_run(&self.state)?.take(read, &mut taken);
-        self.log_warnings();
+        self.log_losses();
         result.map(|()| taken)
     }
 
     #[inline]
-    fn log_warnings(&self) {
-        let what = if self.setup.is_subscription() { "message" } else { "request" };
-        self.setup.undecodable.log_once(what, self.context().registry(), self.slot());
-        self.setup.warnings.log(self.context().registry(), self.slot());
+    fn log_losses(&self) {
+        self.setup.losses.log(self.context());
     }
 
-    /// How many of the lost samples could not be deserialized.
-    pub(crate) fn undecodable(&self) -> u64 {
-        self.setup.undecodable.count()
+    pub(crate) fn losses(&self) -> &Arc<Losses> {
+        &self.setup.losses
     }
 
     /// Whether a take would find a sample now. An executor asks hundreds of readers in each wait, and nearly all are
@@ -190,7 +188,12 @@ impl DataReader {
 
     #[inline(never)]
     fn has_data_slow(&self) -> bool {
-        self.setup.context.lock_to_run(&self.state).is_ok_and(|mut state| state.has_data())
+        let has_data = self.setup.context.lock_to_run(&self.state).is_ok_and(|mut state| state.has_data());
+        if !has_data {
+            // No take follows that would log what this check has found lost.
+            self.log_losses();
+        }
+        has_data
     }
 
     /// Unmaps the memory of publishers that have gone. The kernel frees a removed file only when nobody maps it.

@@ -9,5 +9,3 @@ pub mod observe;
 mod recent_bodies;
 pub(crate) mod response_reader;
 pub(crate) mod send_times;
-pub(crate) mod undecodable;
-pub(crate) mod warnings;

@@ -3,20 +3,20 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{Gid, Kind, KnownCell, KnownSlot, Registry, SlotId, SERVICE_DEPTH};
+use shoal_registry::{Gid, Kind, KnownCell, KnownSlot, Registry, SlotId, SlotState, SERVICE_DEPTH};
 use shoal_shm::responses::find_head;
-use shoal_shm::ring::{self, InlineBuf, SlotMeta};
+use shoal_shm::ring::{self, InlineBuf, ReadError, SlotMeta};
 use shoal_shm::sync::Mutex;
 use shoal_shm::unread;
 
 use crate::domain::callbacks::{after_refusal, ArrivalCount, ArrivalTotal, Countable, SOON};
 use crate::domain::context::Context;
+use crate::domain::losses::{Cause, Losses};
 use crate::domain::marks::class_bit;
 use crate::domain::matching::Channel;
 use crate::domain::peers::PeerViews;
 use crate::reading::data_reader::sources::bits;
 use crate::reading::hazard::LazyHazard;
-use crate::reading::undecodable::Undecodable;
 use crate::values::clock::wall_at;
 use crate::values::error::{Error, Result};
 use crate::values::message::{Incoming, ServiceInfo, Sink};
@@ -26,15 +26,15 @@ use crate::values::relayed::Related;
 pub(crate) struct Inbox {
     pub(crate) context: Arc<Context>,
     pub(crate) reader: Mutex<ResponseReader>,
-    pub(crate) undecodable: Undecodable,
+    pub(crate) losses: Arc<Losses>,
     client: SlotId,
     arrived: Arc<ArrivalTotal>,
 }
 
 impl Inbox {
     pub(crate) fn new(context: Arc<Context>, reader: ResponseReader) -> Self {
-        let (client, arrived) = (reader.client, reader.arrived.clone());
-        Self { context, reader: Mutex::new(reader), undecodable: Undecodable::default(), client, arrived }
+        let (client, arrived, losses) = (reader.client, reader.arrived.clone(), reader.losses.clone());
+        Self { context, reader: Mutex::new(reader), losses, client, arrived }
     }
 
     fn count_arrivals_of(&self, reader: &mut ResponseReader) -> ArrivalCount {
@@ -90,6 +90,7 @@ pub(crate) struct ResponseReader {
     /// The last count left out some services, because their memory cannot be mapped now.
     refused: bool,
     arrived: Arc<ArrivalTotal>,
+    losses: Arc<Losses>,
     /// How many contexts had left the domain at the last poll.
     departures: u64,
 }
@@ -122,6 +123,7 @@ impl ResponseReader {
             counting: false,
             refused: false,
             arrived: Arc::default(),
+            losses: Losses::new(client),
             departures: 0,
         }
     }
@@ -133,13 +135,8 @@ impl ResponseReader {
         self.active != 0
     }
 
-    /// Takes the next response. Responses that `sink` cannot deserialize are noted in `undecodable`, and count as lost.
-    pub(crate) fn take(
-        &mut self,
-        context: &Context,
-        sink: Sink<'_>,
-        undecodable: &Undecodable,
-    ) -> Result<Option<ServiceInfo>> {
+    /// Takes the next response. Responses that `sink` cannot deserialize count as lost.
+    pub(crate) fn take(&mut self, context: &Context, sink: Sink<'_>) -> Result<Option<ServiceInfo>> {
         self.poll(context);
         let mut misses = 0;
         let outcome = loop {
@@ -148,8 +145,8 @@ impl ResponseReader {
             let Some((index, sequence)) = unread else { break Ok(None) };
             match self.read(context, index, sequence?, sink)? {
                 Some(Err(Error::Decode(reason))) => {
-                    undecodable.note(&reason);
-                    count_lost(context, self.client, 1);
+                    self.losses.explain(&reason);
+                    self.losses.add(context.registry(), 1, Cause::Undecodable, true);
                 }
                 Some(taken) => break taken.map(|meta| Some(self.info(&meta))),
                 None => {}
@@ -213,6 +210,7 @@ impl ResponseReader {
         if available == 0 {
             // No take follows that would clear the marks.
             self.prune(context);
+            self.losses.log_later(context);
         }
         ArrivalCount { arrived: self.arrived.get(), available }
     }
@@ -264,9 +262,7 @@ impl ResponseReader {
     #[cold]
     fn count_dropped(&self, registry: &Registry) {
         let lost = registry.own(self.client).take_dropped(|notice| notice.samples_after(0));
-        if let Some(record) = registry.graph().record(self.client) {
-            record.lost(lost);
-        }
+        self.losses.add(registry, lost, Cause::Ended, true);
     }
 
     /// The number of a service's next unread response. An error: this process cannot map the service's table now.
@@ -280,7 +276,7 @@ impl ResponseReader {
         service.watermark += skipped;
         // Only a client that has asked for a small depth expects that newer responses replace older ones.
         if skipped > 0 && self.depth == u64::from(SERVICE_DEPTH) {
-            count_lost(context, self.client, skipped);
+            self.losses.add(context.registry(), skipped, Cause::Overflow, true);
         }
         Ok((head > service.watermark).then_some(service.watermark + 1))
     }
@@ -324,8 +320,10 @@ impl ResponseReader {
             }
             Some(sink(Incoming::of(&meta, body)).map(|()| meta))
         });
+        let is_damaged = read.as_ref().is_err_and(|miss| *miss != ReadError::Lapped)
+            && context.registry().graph().slot_state(slot.id) == Some(SlotState::Live);
         let read = match read {
-            Ok(read) => read,
+            Ok(read) => memory.stayed_whole().map(|()| read)?,
             Err(_) => memory.granted().and(hazard.granted()).map(|()| None)?,
         };
         if read.is_none() && !entry.is_current(hot.response_table()) {
@@ -334,7 +332,8 @@ impl ResponseReader {
         }
         service.watermark = sequence;
         if read.is_none() {
-            count_lost(context, self.client, 1);
+            let cause = if is_damaged { Cause::Damaged } else { Cause::Shortage };
+            self.losses.add(context.registry(), 1, cause, true);
         }
         Ok(read)
     }
@@ -365,12 +364,5 @@ impl ResponseReader {
             }
             unread::finish(words.cell(self.own_cell).draining(), bit);
         }
-    }
-}
-
-#[cold]
-fn count_lost(context: &Context, client: SlotId, count: u64) {
-    if let Some(record) = context.registry().graph().record(client) {
-        record.lost(count);
     }
 }

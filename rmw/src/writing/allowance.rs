@@ -87,19 +87,23 @@ impl Allowance {
     /// Asks the file system how much is free.
     #[cold]
     pub(crate) fn ask(&mut self, context: &Context, growth: &Growth<'_>) {
-        let Growth { owned, needed, rule, ceiling, has_unread } = *growth;
-        let registry = context.registry();
-        let mut found = registry.dir().space();
-        let could_have_more =
-            |found: Space| rule(found, owned) < needed && needed <= rule(Space { free: found.total, ..found }, 0);
-        if has_unread && found.is_some_and(could_have_more) {
+        let Growth { owned, needed, rule, has_unread, .. } = *growth;
+        let mut found = self.measure(context, growth);
+        let could_fit = |found: Space| needed <= rule(Space { free: found.total, ..found }, 0);
+        if has_unread && needed > self.share && found.is_some_and(could_fit) {
             context.free_unneeded_memory(UNUSED);
-            found = registry.dir().space();
+            found = self.measure(context, growth);
         }
-        self.ceiling = found.map_or(u64::MAX, ceiling);
-        self.share = found.map_or(u64::MAX, |found| rule(found, owned)).min(self.ceiling);
         self.granted = self.share.min(space::grant(found, needed.max(owned)));
         self.refused_at = (needed > self.share).then(mono_ns);
-        self.shortages = registry.shortage().count();
+        self.shortages = context.registry().shortage().count();
+    }
+
+    /// Computes the ceiling and the share from the space of the file system, and returns that space.
+    fn measure(&mut self, context: &Context, growth: &Growth<'_>) -> Option<Space> {
+        let found = context.registry().dir().space();
+        self.ceiling = found.map_or(u64::MAX, growth.ceiling);
+        self.share = found.map_or(u64::MAX, |found| (growth.rule)(found, growth.owned)).min(self.ceiling);
+        found
     }
 }

@@ -266,7 +266,7 @@ fn a_reader_that_has_changed_its_user_logs_why_it_gets_nothing() {
         assert_eq!(take_all(&subscription).len(), 0);
         wait(&context, &[], &mut [], Some(Duration::ZERO)).expect("waiting works");
         let said = logged::said();
-        assert!(said.len() == 1 && said[0].contains("changes its user"), "{said:?}");
+        assert!(said.len() == 2 && said[0].contains("/t has lost") && said[1].contains("changes its user"), "{said:?}");
         assert!(!context.is_cut_off(), "no file was removed");
         seteuid(user).expect("it is the real user");
     });
@@ -284,7 +284,8 @@ fn reader_and_publisher_log_that_the_files_with_the_messages_were_removed() {
         assert_eq!(take_all(&subscription).len(), 0);
         wait(&newcomer, &[], &mut [], Some(Duration::ZERO)).expect("waiting works");
         let said = logged::said();
-        assert!(said.len() == 1 && said[0].contains("messages of another process"), "{said:?}");
+        assert!(said.len() == 2 && said[0].contains("/t has lost"), "{said:?}");
+        assert!(said[1].contains("messages of another process"), "{said:?}");
         assert!(survivor.ask("publish").contains("messages of this process were removed"));
     });
 }

@@ -292,3 +292,39 @@ fn a_forged_head_neither_ends_a_reader_nor_makes_it_count_for_ever() {
         }
     }
 }
+
+/// Sends two long messages, and cuts the file in the middle of the second one after the first was taken.
+fn cut_under_an_unread_message(take: fn(&Subscription) -> Option<Vec<u8>>) {
+    const LONG: usize = 1 << 20;
+    let domain = domain();
+    let publisher = publisher(&node(&context(domain), "p"), "/cut", depth(4));
+    let subscription = subscription(&node(&context(domain), "s"), "/cut", depth(4));
+    send(&publisher, vec![1; LONG]);
+    assert_eq!(take(&subscription).map(|body| body.len()), Some(LONG));
+    send(&publisher, vec![2; LONG]);
+    let cut = open(domain, ".").into_iter().find_map(|segment| {
+        let mut bytes = vec![0; usize::try_from(segment.metadata().expect("metadata").len()).expect("short")];
+        segment.read_exact_at(&mut bytes, 0).expect("readable");
+        let start = bytes.windows(64).position(|window| window == [2; 64])?;
+        segment.set_len((start + LONG / 2) as u64).ok()
+    });
+    cut.expect("a file with the second message");
+    assert_eq!((take(&subscription).map(|body| body.len()), subscription.fates().lost), (None, 1));
+}
+
+#[test]
+fn a_message_whose_file_was_cut_is_lost_and_not_copied() {
+    cut_under_an_unread_message(|subscription| take(subscription).map(|(body, _)| body));
+}
+
+#[test]
+fn a_message_whose_file_was_cut_is_lost_and_not_held() {
+    cut_under_an_unread_message(|subscription| {
+        let mut body = None;
+        let taken = subscription.take_held(1, &mut |message, _| {
+            body = Some(bytes(message));
+            Ok(())
+        });
+        taken.expect("the context lives").and(body)
+    });
+}

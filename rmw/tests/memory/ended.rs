@@ -159,3 +159,41 @@ fn ended_processes_give_way_to_a_new_one_in_a_full_file_system() {
         assert_eq!(numbers(&reader).len() as u64 + lost(&reader), 24);
     });
 }
+
+#[test]
+fn a_reader_counts_exactly_although_many_publishers_that_it_has_read_are_beyond_the_budget() {
+    in_small_memory(|domain| {
+        let reader = subscription(&process(domain), "/events", keep_all());
+        let node = process(domain);
+        let known: Vec<_> = (0..60).map(|_| publisher(&node, "/events", keep_all())).collect();
+        for publisher in known.iter().cycle().take(600) {
+            send(publisher, [1]);
+        }
+        assert_eq!(numbers(&reader).len(), 600);
+        for publisher in known {
+            send(&publisher, [2]);
+        }
+        for _ in 0..300 {
+            send(&publisher(&node, "/events", keep_all()), [3]);
+        }
+        assert_eq!(numbers(&reader).len() as u64 + lost(&reader), 360);
+    });
+}
+
+#[test]
+fn newer_publishers_replace_ended_ones_with_other_deadlines_unless_the_reader_has_a_deadline() {
+    let domain = domain();
+    let node = process(domain);
+    let with_deadline = |seconds: i64| Qos { deadline: seconds * 1_000_000_000, ..depth(3) };
+    let (plain, strict) =
+        (subscription(&node, "/plain", depth(3)), subscription(&node, "/strict", with_deadline(1000)));
+    for number in 0..100 {
+        send(&publisher(&node, "/strict", with_deadline(1000 + i64::from(number))), [number]);
+    }
+    let before = usage(domain);
+    for number in (0..100).cycle().take(500) {
+        send(&publisher(&node, "/plain", with_deadline(1000 + i64::from(number))), vec![number; 8 << 10]);
+    }
+    assert!(usage(domain) < before + (1 << 20), "{} bytes stay", usage(domain) - before);
+    assert_eq!((numbers(&plain), numbers(&strict)), (vec![97, 98, 99], vec![0]));
+}

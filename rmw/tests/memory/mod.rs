@@ -4,6 +4,7 @@ mod ended;
 mod eviction;
 mod freeing;
 mod keys;
+mod losses;
 mod mappings;
 mod services;
 pub mod shortage;

@@ -258,3 +258,44 @@ fn a_publisher_finds_out_by_itself_that_its_reader_was_killed() {
     }
     assert!(usage(domain) < 6 * IMAGE as u64, "{} bytes are kept for a dead reader", usage(domain));
 }
+
+/// A node that fills most of the memory with a latched map.
+#[test]
+#[ignore = "role"]
+fn map_server() {
+    let map = publisher(&process(parent_domain()), "/map", latched(1));
+    send(&map, vec![1; SIZE * 3 / 4]);
+    say("sent");
+    listen();
+}
+
+/// Nobody queries the graph. `map_domain` gives the domain of the killed node.
+fn the_memory_of_a_killed_node_goes_before_unread_messages(size: usize, map_domain: fn(usize) -> usize) {
+    in_small_memory(|domain| {
+        let lidar = publisher(&process(domain), "/scan", depth(100));
+        let mapper = subscription(&process(domain), "/scan", depth(100));
+        let mut server = start_child("shortage::map_server", map_domain(domain));
+        server.hears("sent");
+        server.kill();
+        let count = IMAGE / size;
+        for _ in 0..count {
+            send(&lidar, vec![1; size]);
+        }
+        assert_eq!((numbers(&mapper).len(), lost(&mapper)), (count, 0));
+    });
+}
+
+#[test]
+fn the_memory_of_a_killed_node_goes_before_short_messages() {
+    the_memory_of_a_killed_node_goes_before_unread_messages(16 << 10, |own| own);
+}
+
+#[test]
+fn the_memory_of_a_killed_node_goes_before_long_messages() {
+    the_memory_of_a_killed_node_goes_before_unread_messages(300 << 10, |own| own);
+}
+
+#[test]
+fn the_memory_of_a_killed_node_of_another_domain_goes_before_unread_messages() {
+    the_memory_of_a_killed_node_goes_before_unread_messages(16 << 10, |_| domain());
+}

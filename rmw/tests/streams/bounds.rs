@@ -272,3 +272,34 @@ fn a_bound_that_is_set_late_counts_samples_that_were_sent_before() {
     scene.send(11..=12);
     scene.is_shed_behind(0);
 }
+
+/// A message that calls a function just before readers can find it.
+struct Interrupted<F>(Bytes, F);
+
+impl<F: Fn()> shoal_rmw::Outgoing for Interrupted<F> {
+    fn size(&self) -> shoal_rmw::Result<usize> {
+        self.0.size()
+    }
+
+    fn encapsulation(&self) -> shoal_rmw::Encapsulation {
+        self.0.encapsulation()
+    }
+
+    fn write(&self, out: &mut [u8]) -> shoal_rmw::Result<usize> {
+        self.0.write(out)
+    }
+
+    fn stamped(&self, _: shoal_rmw::Stamp) {
+        self.1();
+    }
+}
+
+#[test]
+fn a_subscription_that_rejoins_during_a_publish_gets_the_whole_history() {
+    let scene = scene(latched(2), latched(10), shed_at(10));
+    scene.send(1..=3);
+    assert_eq!(take_all(&scene.slow).len(), 3);
+    let rejoin = || _ = scene.slow.bounds().rejoin(&scene.publisher.gid()).expect("the publisher exists");
+    scene.publisher.publish(&Interrupted(Bytes(vec![4]), rejoin)).expect("there is room");
+    assert_eq!((take_all(&scene.slow), scene.slow.fates().lost), (vec![vec![2], vec![3], vec![4]], 0));
+}

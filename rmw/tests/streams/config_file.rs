@@ -1,8 +1,12 @@
-//! The file that `SHOAL_CONFIG` names. All contexts of a process read this variable, so this test has a process of its
+//! The file that `SHOAL_CONFIG` names. All contexts of a process read this variable, so each test has a process of its
 //! own.
 
+use std::ops::RangeInclusive;
+use std::sync::Arc;
+
 use crate::common::*;
-use shoal_rmw::{Context, ContextOptions, Discovery, Outcome};
+use shoal_rmw::filter::SampleFilter;
+use shoal_rmw::{Context, ContextOptions, Discovery, Fates, Incoming, Outcome, Publisher, Qos, Subscription};
 use shoal_test_support::{isolated, TempDir};
 
 fn options(domain_id: usize) -> ContextOptions {
@@ -40,5 +44,98 @@ fn subscriptions_get_the_bounds_of_the_file_and_contexts_refuse_a_faulty_one() {
         let error = Context::new(options(domain)).err().expect("it is refused").to_string();
         let name = path.display().to_string();
         assert!(error.contains(&name) && error.contains("line 2") && error.contains("-5"), "{error}");
+    });
+}
+
+/// A publisher, and a subscription of depth 10 whose configuration allows five unread messages.
+fn configured(policy: &str, qos: Qos, filter: Option<Arc<dyn SampleFilter>>) -> (Arc<Publisher>, Arc<Subscription>) {
+    let folder = TempDir::on_disk();
+    let path = folder.join("shoal.toml");
+    std::fs::write(&path, format!("[topics.\"/t\"]\nmessages = 5\nwhen-behind = \"{policy}\"\n")).expect("a file");
+    std::env::set_var("SHOAL_CONFIG", &path);
+    let domain = domain();
+    let subscription = subscription(&node(&context(domain), "s"), "/t", Qos { depth: 10, ..qos });
+    subscription.set_filter(filter).expect("the context lives");
+    (publisher(&node(&context(domain), "p"), "/t", qos), subscription)
+}
+
+fn send_each(publisher: &Publisher, numbers: RangeInclusive<u8>) {
+    for number in numbers {
+        send(publisher, [number]);
+    }
+}
+
+fn an_ordinary_node_goes_on_and_counts_the_gap(policy: &str, filter: Option<Arc<dyn SampleFilter>>) {
+    logged::listen();
+    let (publisher, subscription) = configured(policy, depth(1), filter);
+    for stall in 1..=3 {
+        send_each(&publisher, 1..=8);
+        let after_stall = take_all(&subscription).len() as u64;
+        send_each(&publisher, 9..=10);
+        assert_eq!(take_all(&subscription), [[9], [10]]);
+        let Fates { delivered, lost, .. } = subscription.fates();
+        assert!(after_stall <= 5 && delivered + lost == stall * 10, "{:?}", subscription.fates());
+    }
+    let [line] = &logged::said()[..] else { panic!("{:?}", logged::said()) };
+    assert!(line.contains("/t has lost messages") && line.contains("SHOAL_CONFIG"), "{line}");
+}
+
+#[test]
+fn an_ordinary_node_goes_on_after_it_was_shed() {
+    isolated(|| an_ordinary_node_goes_on_and_counts_the_gap("shed", None));
+}
+
+#[test]
+fn an_ordinary_node_goes_on_after_its_publisher_has_waited_in_vain() {
+    isolated(|| an_ordinary_node_goes_on_and_counts_the_gap("wait", None));
+}
+
+#[derive(Debug)]
+struct AcceptsAll;
+
+impl SampleFilter for AcceptsAll {
+    fn accepts(&self, _: Incoming<'_>) -> bool {
+        true
+    }
+}
+
+#[test]
+fn an_ordinary_node_with_a_filter_goes_on_after_it_was_shed() {
+    isolated(|| an_ordinary_node_goes_on_and_counts_the_gap("shed", Some(Arc::new(AcceptsAll))));
+}
+
+/// An executor takes nothing if no message is left.
+#[test]
+fn a_wait_logs_a_loss_that_it_finds() {
+    isolated(|| {
+        logged::listen();
+        let (publisher, subscription) = configured("shed", depth(1), None);
+        send_each(&publisher, 1..=8);
+        assert!(!subscription.has_data());
+        assert!(logged::said().iter().any(|line| line.contains("(8 so far)")), "{:?}", logged::said());
+    });
+}
+
+#[test]
+fn an_ordinary_node_that_was_shed_gets_the_latched_state() {
+    isolated(|| {
+        let (publisher, subscription) = configured("shed", latched(2), None);
+        send_each(&publisher, 1..=8);
+        assert_eq!((take_all(&subscription), subscription.fates().lost), (vec![vec![7], vec![8]], 6));
+    });
+}
+
+#[test]
+fn a_program_that_asks_for_stream_events_stays_shed_until_it_rejoins() {
+    isolated(|| {
+        let (publisher, subscription) = configured("shed", depth(1), None);
+        assert_eq!(subscription.streams().take_event().expect("the context lives"), None);
+        send_each(&publisher, 1..=8);
+        assert_eq!(take(&subscription), None);
+        send_each(&publisher, 9..=9);
+        assert_eq!((take(&subscription), subscription.fates().lost), (None, 0));
+        subscription.bounds().rejoin(&publisher.gid()).expect("the publisher exists");
+        send_each(&publisher, 10..=10);
+        assert_eq!(take_all(&subscription), [[10]]);
     });
 }

@@ -263,7 +263,7 @@ impl SampleFilter for Stoppable {
 fn samples_that_go_before_the_filter_sees_them_are_lost_unless_newer_ones_fill_the_queue() {
     crate::memory::shortage::in_small_memory(|domain| {
         logged::listen();
-        let warnings = || logged::said().iter().filter(|it| it.contains("fallen behind")).count();
+        let warnings = || logged::said().iter().filter(|it| it.contains("before its filter saw them")).count();
         let (near, far) = (node(&context(domain), "near"), node(&context(domain), "far"));
         let (reader, camera) = (subscription(&near, "/t", depth(1)), publisher(&far, "/t", depth(1)));
         let filter = Arc::new(Stoppable::default());

@@ -6,7 +6,7 @@ use std::marker::PhantomData;
 use super::desc::ChunkRef;
 use super::slot::{SlotMeta, MAX_INLINE_WORDS};
 use crate::hazard::{HazardSlot, HazardTicket};
-use crate::segment::{Segment, View};
+use crate::segment::{has_lost_pages, Segment, View};
 
 /// A process-local buffer that can hold any inline body. The buffer has two kilobytes, so keep one and reuse it.
 #[derive(Clone)]
@@ -82,6 +82,20 @@ impl<'a> Payload<'a> {
     #[inline]
     pub fn in_view(view: &'a View, offset: usize, len: usize) -> Option<Self> {
         view.bytes_ptr(offset, len).map(|ptr| Self { ptr, len, memory: PhantomData })
+    }
+
+    /// Like [`in_view`](Self::in_view), but also `None` if the file has lost pages. A truncation takes the last page of
+    /// the bytes with any other, so this touches that page.
+    #[inline]
+    pub fn in_whole_view(view: &'a View, offset: usize, len: usize) -> Option<Self> {
+        let payload = Self::in_view(view, offset, len)?;
+        if let Some(last) = len.checked_sub(1) {
+            // SAFETY: the byte is mapped, and any value is valid. If its page is gone, the handler of the fault maps zeros.
+            unsafe { payload.ptr.add(last).read_volatile() };
+        }
+        // The handler runs in this thread, between the read and the check.
+        std::sync::atomic::compiler_fence(std::sync::atomic::Ordering::SeqCst);
+        (!has_lost_pages() || view.is_whole()).then_some(payload)
     }
 
     /// The `len` bytes from `offset` on in a segment of this context. `None` if they are not mapped.

@@ -71,6 +71,7 @@ class TopicRun:
             self.world.wait(lambda: not self.world.is_logged(TOPIC, "may be lost") and "no bridge logs the restart")
         self.bystander.talk()
         self._check_losses_in_why()
+        self._check_losses_in_log()
         if self.world.checks_verdicts:
             self._check_verdict()
         self.reader.close()
@@ -295,6 +296,18 @@ class TopicRun:
         causes = [finding.get("cause") for finding in self.verdicts.ask(self.world.reader_host)["findings"]]
         if "lost" not in causes:
             raise Fault(f"the reader has lost {self.reader.lost()} messages, but `shoal why` finds only {causes}")
+
+    def _check_losses_in_log(self) -> None:
+        """A node has to log a loss that it has counted, unless best effort tolerates that behind a bridge."""
+        combination = self.combination
+        is_tolerated = combination.bridges and combination.reliability == "best-effort"
+        if combination.reader_is_on_dds or combination.is_tool or is_tolerated or not self.reader.lost():
+            return
+
+        def is_logged() -> bool:
+            return any(TOPIC in line and " so far)" in line for line in self.reader.process.errors().splitlines())
+
+        self.world.wait(lambda: not is_logged() and f"the reader has lost {self.reader.lost()} messages, and logs none")
 
 
 def burst_length(world: World) -> int:

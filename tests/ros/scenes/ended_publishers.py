@@ -1,6 +1,5 @@
 """More publishers end than a small /dev/shm keeps. The container test meets this only by chance."""
 from support.case import case
-from support.expected_failures import EXPECTED_FAILURES
 
 from .network import Host
 from .stage import Stage
@@ -16,5 +15,4 @@ def ended_publishers(stage: Stage) -> None:
     stage.check(missed > 40, f"only {missed} messages were dropped")
     stage.check(lost >= missed, f"the subscription has missed {missed} messages, but counts only {lost} as lost")
     stage.check(lost <= missed, f"the subscription counts {lost - missed} more messages as lost than it has missed")
-    stage.wrong = EXPECTED_FAILURES.judge("hosts ended-publishers", stage.wrong)
     stage.note(f"{missed} messages missed, {lost} counted as lost")

@@ -5,13 +5,16 @@
 //! behind: from the publisher's head, from the sizes and times in the ring, or from a sample that is gone. A reader
 //! that was shed reads nothing more of that publisher, and the publisher keeps nothing for it, until the reader joins
 //! the publisher again.
+//!
+//! Only a program that uses the extensions can do that. So with bounds from the configuration file, the reader skips the
+//! unread samples and goes on by itself, until its user shows that it [knows of shedding](leave_rejoining_to_user).
 
 use std::collections::HashMap;
 
 use shoal_registry::Gid;
 use shoal_shm::wait::Outcome;
 
-use super::fate::Fate;
+use super::fate::{Cause, Fate};
 use super::samples::Samples;
 use super::sources::{Overflow, SendTime, Source, SourceId, SourceStatus, Sources};
 use super::streams::{StreamEvent, Streams};
@@ -47,12 +50,13 @@ impl BoundsCheck {
         self.limits.is_some()
     }
 
-    /// Replaces the limits. The caller then calls [`set_window`](Self::set_window).
-    pub(super) fn set(&mut self, sources: &mut Sources, limits: Limits) {
+    /// Replaces the limits. `if_shed` applies to limits that shed. The caller then calls
+    /// [`set_window`](Self::set_window).
+    pub(super) fn set(&mut self, sources: &mut Sources, limits: Limits, if_shed: Overflow) {
         self.limits = Some(limits);
         self.fitting.clear();
         sources.window.is_bounded = true;
-        sources.window.overflow = if limits.sheds { Overflow::Shed } else { Overflow::Skip };
+        sources.window.overflow = if limits.sheds { if_shed } else { Overflow::Skip };
     }
 
     /// Sets how many of each source's newest samples the reader reads, and asks the publishers to keep as many. That is
@@ -79,10 +83,11 @@ impl BoundsCheck {
     ) {
         let Some(limits) = self.limits.filter(|_| !self.is_suspended) else { return };
         while let Some(last) = self.last_in_excess(sources, samples, &sources[index], limits) {
-            if limits.sheds {
-                return shed(sources, streams, index);
+            match sources.window.overflow {
+                Overflow::Shed => return shed(sources, streams, index),
+                Overflow::Lose => shed_and_rejoin(sources, streams, index, last),
+                Overflow::Skip | Overflow::ReadJournal => sources.pass(index, last, Fate::Replaced),
             }
-            sources.pass(index, last, Fate::Replaced);
         }
     }
 
@@ -95,7 +100,7 @@ impl BoundsCheck {
         limits: Limits,
     ) -> Option<u64> {
         let head = sources.head(source).filter(|_| sources.has_unread(source))?;
-        let read = if limits.sheds { source.taken() } else { source.watermark() };
+        let read = if sources.window.overflow == Overflow::Shed { source.taken() } else { source.watermark() };
         let by_count = Some(head.saturating_sub(limits.messages)).filter(|last| *last > read);
         by_count.or_else(|| self.last_too_large(sources, samples, source, (read, head), limits.bytes?)).or_else(|| {
             let age = limits.age.filter(|_| head != source.watermark())?;
@@ -137,9 +142,29 @@ pub(super) fn has_left_window(sources: &Sources, source: &Source, sequence: u64)
 
 pub(super) fn shed(sources: &mut Sources, streams: &mut Streams, index: usize) {
     if let Some(last_sequence) = sources.shed(index) {
-        streams.record(StreamEvent { outcome: Outcome::Shed, publisher: Some(sources[index].gid()), last_sequence });
-        // Another thread may be waiting for this event.
-        sources.registry.doorbell().wake();
+        record_shed(sources, streams, index, last_sequence);
+    }
+}
+
+/// Skips the samples up to `last`, and all later ones that a new reader would not get as history.
+fn shed_and_rejoin(sources: &mut Sources, streams: &mut Streams, index: usize, last: u64) {
+    let source = &sources[index];
+    record_shed(sources, streams, index, source.taken());
+    let newest = sources.cell(source).zip(sources.head(source));
+    let start = newest.map_or(0, |(cell, head)| sources.setup.start_at(cell.qos(), head, sources.window.size));
+    sources.pass_live(index, last.max(start), Fate::Lost(Cause::Bounds));
+}
+
+fn record_shed(sources: &Sources, streams: &mut Streams, index: usize, last_sequence: u64) {
+    streams.record(StreamEvent { outcome: Outcome::Shed, publisher: Some(sources[index].gid()), last_sequence });
+    // Another thread may be waiting for this event.
+    sources.registry.doorbell().wake();
+}
+
+/// From now on, a reader that is shed stays so until its user joins the publisher again.
+pub(super) fn leave_rejoining_to_user(sources: &mut Sources) {
+    if sources.window.overflow == Overflow::Lose {
+        sources.window.overflow = Overflow::Shed;
     }
 }
 

@@ -42,6 +42,6 @@ pub(super) fn available(sources: &Sources, samples: &mut Samples) -> u64 {
     let unread = unread.fold(0, u64::saturating_add);
     by_key.saturating_add(match sources.window.overflow {
         Overflow::Skip => unread.min(sources.window.depth),
-        Overflow::ReadJournal | Overflow::Shed => unread,
+        Overflow::ReadJournal | Overflow::Shed | Overflow::Lose => unread,
     })
 }

@@ -1,7 +1,7 @@
 //! What becomes of a sample. A reader moves past a sample only by naming its [`Fate`], and [`Fates::add`] alone counts.
 
 use super::setup::ReaderSetup;
-use crate::reading::warnings::Warning;
+pub(super) use crate::domain::losses::Cause;
 use crate::values::error::Error;
 
 /// What has become of a sample.
@@ -33,26 +33,9 @@ impl Fate {
     #[cold]
     pub(super) fn of_refused(error: &Error, setup: &ReaderSetup) -> Fate {
         let Error::Decode(reason) = error else { return Fate::Delivered };
-        setup.undecodable.note(reason);
+        setup.losses.explain(reason);
         Fate::Lost(Cause::Undecodable)
     }
-}
-
-/// Why a sample is lost.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Cause {
-    /// More samples came than KEEP_ALL, or a service, keeps.
-    Overflow,
-    /// Memory was short, or is damaged.
-    Gone,
-    /// It is no message of the reader's type.
-    Undecodable,
-    /// A bridge could not pass it on.
-    OnTheWay,
-    /// Its data writer had ended, and exceeded the budget for that.
-    Ended,
-    /// It was gone before the filter saw it, and may have been accepted.
-    Unfiltered,
 }
 
 /// How many samples of a subscription have met each fate.
@@ -97,7 +80,7 @@ impl Fates {
                 &mut self.rejected
             }
             Fate::Lost(cause) => {
-                report_loss(count, cause, setup);
+                setup.report_loss(count, cause);
                 &mut self.lost
             }
         };
@@ -108,23 +91,4 @@ impl Fates {
     pub(super) fn missed(&self) -> u64 {
         self.replaced.saturating_add(self.lost)
     }
-}
-
-#[cold]
-fn report_loss(count: u64, cause: Cause, setup: &ReaderSetup) {
-    if count == 0 {
-        return;
-    }
-    match cause {
-        Cause::Unfiltered => setup.warnings.note(Warning::Unfiltered),
-        // A service logs all its losses itself.
-        Cause::Ended if setup.is_subscription() => setup.warnings.note(Warning::Ended),
-        Cause::Ended | Cause::Overflow | Cause::Gone | Cause::Undecodable | Cause::OnTheWay => {}
-    }
-    let registry = setup.context.registry();
-    if let Some(record) = registry.graph().record(setup.slot) {
-        record.lost(count);
-    }
-    // Another thread may be waiting for the MESSAGE_LOST event.
-    registry.doorbell().wake();
 }

@@ -248,7 +248,8 @@ impl Filtered {
             queue.sources.ledger.has_cut_stream.set(true);
         }
         let is_replaced = bounds::has_left_window(&queue.sources, &queue.sources[index], sequence);
-        let fate = if is_replaced { queue.sources.window.fate_of_surplus() } else { Fate::Lost(Cause::Gone) };
+        let cause = queue.samples.cause_of_miss(&queue.sources, &queue.sources[index]);
+        let fate = if is_replaced { queue.sources.window.fate_of_surplus() } else { Fate::Lost(cause) };
         self.passed.remove(0, &mut queue.sources, fate);
     }
 }

@@ -40,6 +40,11 @@ impl Joiner<'_> {
     }
 }
 
+/// Moves the topic's generation as a new reader does, so that a publish in progress keeps its oldest latched sample.
+fn announce(sources: &Sources) {
+    sources.registry.own(sources.setup.slot).set_kept_depth(sources.own_cell().qos().depth());
+}
+
 /// The index of a publisher that the reader reads, by its GID.
 pub(super) fn find(sources: &Sources, publisher: &Gid) -> Option<usize> {
     sources.iter().position(|source| !source.is_muted() && source.gid() == *publisher)
@@ -51,6 +56,7 @@ pub(super) fn rejoin(mut reader: Joiner<'_>, publisher: &Gid) -> Option<u64> {
     let sources = &mut reader.queue.sources;
     let index = find(sources, publisher)?;
     sources.activate(index);
+    announce(sources);
     let head = ring::head_after_registering(sources.cell(&sources[index])?.head());
     reader.begin_at(index, head);
     Some(reader.queue.sources[index].bound)
@@ -70,6 +76,7 @@ pub(super) fn join_many(mut readers: Vec<Joiner<'_>>) -> Result<()> {
                 all.push((sources[index].context_id, reader, index));
             }
         }
+        announce(sources);
     }
     all.sort_unstable();
     let mut heads = Vec::new();

@@ -27,9 +27,8 @@ pub(super) fn lend(location: Location<'_>, least: Option<usize>, holder: Holder<
     let context = &sources.setup.context;
     let memory = samples.views.memory(source.context_id, context.peers());
     let Ok(loan) = ring::read_loan(&memory, cell.ring(), source.context, source.in_ring(sequence), hazard) else {
-        memory.granted()?;
-        return samples
-            .visit_outside_ring(sources, source, sequence, |meta, message| holder(message, None).map(|()| meta));
+        // An ordinary read finds out why, and searches outside the ring.
+        return samples.read(sources, source, sequence, &mut |message| holder(message, None));
     };
     let meta = loan.meta();
     if !is_wanted_sample(sources, source, &meta, sequence) {

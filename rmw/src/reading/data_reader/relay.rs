@@ -126,7 +126,7 @@ impl RelayReader {
 
     /// The publishers that may have changed since the last poll, including those that have left the registry.
     pub(crate) fn poll(&mut self) -> Result<Vec<PublisherProgress>> {
-        self.data_reader.log_warnings();
+        self.data_reader.log_losses();
         self.data_reader.locked(|state| {
             let queue = &mut state.queue;
             let (mut classes, mut gone) = (queue.sources.take_marks(), Vec::new());

@@ -3,8 +3,9 @@
 
 use std::collections::HashMap;
 
-use shoal_shm::ring::{self, InlineBuf, SlotMeta};
+use shoal_shm::ring::{self, InlineBuf, ReadError, SlotMeta};
 
+use super::fate::Cause;
 use super::journal::Journals;
 use super::key_index::{self, KeyIndex, Stored};
 use super::sources::{JournalLink, SendTime, Source, SourceId, Sources};
@@ -31,6 +32,8 @@ pub(super) struct Samples {
     keys: HashMap<SourceId, KeyIndex>,
     /// Holds the copy of a short sample. The first read allocates it: most endpoints of a system never read a sample.
     buffer: Option<Box<InlineBuf>>,
+    /// Why a ring last did not have a sample.
+    last_miss: Option<ReadError>,
 }
 
 impl Samples {
@@ -61,13 +64,15 @@ impl Samples {
                 let visitor = visitor.take().filter(|_| is_wanted_sample(sources, source, &meta, sequence))?;
                 Some(visitor(meta, Incoming::of(&meta, body)))
             });
-            match found {
-                Ok(found) => return Ok(found),
-                // A data writer keeps the segment of a sample that this reader has announced.
-                Err(ring::ReadError::Invalid(_)) if memory.is_missing() && is_registered(sources, source) => {
-                    sources.registry.file_check().report_removed_segment(source.context_id);
-                }
-                Err(_) => memory.granted()?,
+            let miss = match found {
+                Ok(found) => return memory.stayed_whole().map(|()| found),
+                Err(miss) => *self.last_miss.insert(miss),
+            };
+            // A data writer keeps the segment of a sample that this reader has announced.
+            if matches!(miss, ReadError::Invalid(_)) && memory.is_missing() && is_registered(sources, source) {
+                sources.registry.file_check().report_removed_segment(source.context_id);
+            } else {
+                memory.granted()?;
             }
             hazard.granted()?;
         }
@@ -76,7 +81,7 @@ impl Samples {
 
     /// Works like [`visit`](Self::visit), for a sample that the ring no longer has.
     #[cold]
-    pub(super) fn visit_outside_ring<R>(
+    fn visit_outside_ring<R>(
         &mut self,
         sources: &Sources,
         source: &Source,
@@ -105,6 +110,19 @@ impl Samples {
             memory.granted()?;
         }
         visitor.map_or(Ok(None), |visitor| self.journals.visit(sources, source, sequence, visitor))
+    }
+
+    /// Why the sample is gone that the last read has missed. Only an evictor changes the files of a data writer that
+    /// has ended.
+    #[cold]
+    pub(super) fn cause_of_miss(&self, sources: &Sources, source: &Source) -> Cause {
+        if source.journal_id().is_some() {
+            Cause::Journal
+        } else if self.last_miss.is_some_and(|miss| miss != ReadError::Lapped) && sources.is_in_graph(source) {
+            Cause::Damaged
+        } else {
+            Cause::Shortage
+        }
     }
 
     /// The header of a sample that is in shared memory. An error: this process cannot map the ring now.

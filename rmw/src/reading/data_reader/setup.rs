@@ -2,15 +2,14 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{Durability, HotCell, HotQos, Kind, Qos, SlotId};
+use shoal_registry::{Durability, HotCell, HotQos, Kind, Qos, Reliability, SlotId};
 use shoal_shm::sync::{AtomicBool, CachedFlags, Ordering};
 
 use super::unread_samples::UnreadSamples;
 use crate::domain::callbacks::ArrivalTotal;
 use crate::domain::context::Context;
+use crate::domain::losses::{Cause, Losses};
 use crate::domain::matching::{kept, Channel};
-use crate::reading::undecodable::Undecodable;
-use crate::reading::warnings::Warnings;
 use crate::values::clock::mono_ns;
 use crate::values::start::Start;
 
@@ -33,12 +32,16 @@ pub(crate) struct ReaderSetup {
     pub(crate) applies_lifespan: bool,
     pub(crate) ignore_local: bool,
     pub(crate) tap: TapScope,
+    /// The reader's user reports the losses in its own words.
+    pub(crate) hides_losses: bool,
     /// When the reader joined, in ns of CLOCK_MONOTONIC.
     pub(crate) joined_at: u64,
     /// How many contexts had left the domain when the reader last dropped its mappings of their memory.
     pub(crate) departures: CachedFlags,
-    /// The user wants to know when a publisher's stream ends.
+    /// The reader records the events of streams, such as their ends.
     pub(crate) watches_streams: AtomicBool,
+    /// The user has asked for these events, and not only the configuration file.
+    pub(crate) user_asks_for_streams: AtomicBool,
     /// The user claims items of work queues instead of taking samples.
     pub(crate) shares_work: AtomicBool,
     /// The reader lacked memory for the table that tells data writers how far it has read, or a file descriptor for a
@@ -50,8 +53,7 @@ pub(crate) struct ReaderSetup {
     /// The samples that were counted for the user's callback.
     pub(crate) arrived: ArrivalTotal,
     pub(crate) unread: Arc<UnreadSamples>,
-    pub(crate) undecodable: Undecodable,
-    pub(crate) warnings: Warnings,
+    pub(crate) losses: Arc<Losses>,
 }
 
 /// How the subscription of a [`Tap`](crate::Tap) differs from others in the publishers that it reads.
@@ -81,21 +83,28 @@ impl ReaderSetup {
             applies_lifespan: true,
             ignore_local: false,
             tap: TapScope::default(),
+            hides_losses: false,
             joined_at: mono_ns(),
             departures: CachedFlags::default(),
             watches_streams: AtomicBool::new(false),
+            user_asks_for_streams: AtomicBool::new(false),
             shares_work: AtomicBool::new(false),
             must_retry: AtomicBool::new(false),
             is_retired: AtomicBool::new(false),
             arrived: ArrivalTotal::default(),
             unread: Arc::new(UnreadSamples::new(channel.topic)),
-            undecodable: Undecodable::default(),
-            warnings: Warnings::default(),
+            losses: Losses::new(slot),
         }
     }
 
     pub(super) fn is_subscription(&self) -> bool {
         self.data_writers == Kind::Publisher
+    }
+
+    #[cold]
+    pub(super) fn report_loss(&self, count: u64, cause: Cause) {
+        let is_tolerated = cause == Cause::OnTheWay && self.qos.reliability == Reliability::BestEffort;
+        self.losses.add(self.context.registry(), count, cause, !is_tolerated && !self.hides_losses);
     }
 
     pub(super) fn watches_streams(&self) -> bool {

@@ -12,7 +12,7 @@ use super::hooks::Hooks;
 use super::samples::ReadResult;
 use super::take::{Location, ReadOne, SampleQueue, Taken};
 use super::work::Work;
-use super::{counting, joining};
+use super::{bounds, counting, joining};
 use crate::domain::callbacks::{ArrivalCount, QueueDepth};
 use crate::domain::context::Context;
 use crate::domain::endpoint_lock::{EndpointLock, Invalidate};
@@ -216,6 +216,7 @@ impl ReaderState {
     }
 
     pub(super) fn for_joining(&mut self) -> joining::Joiner<'_> {
+        bounds::leave_rejoining_to_user(&mut self.queue.sources);
         self.queue.scan().if_changed();
         let filtered = if let Delivery::Filtered(filtered) = &mut self.delivery { Some(filtered) } else { None };
         joining::Joiner { queue: &mut self.queue, filtered }
@@ -243,6 +244,9 @@ impl ReaderState {
             Delivery::Filtered(filtered) => filtered.count(queue),
             Delivery::Work(work) => work.count(queue),
         };
+        if available == 0 {
+            queue.sources.setup.losses.log_later(context);
+        }
         ArrivalCount { arrived: queue.sources.setup.arrived.get(), available }
     }
 }

@@ -367,7 +367,8 @@ impl SampleQueue {
         let fate = if sheds {
             Fate::Unowed
         } else {
-            self.sources.window.fate_of_unreadable(source, self.sources.head(source), sequence)
+            let cause = self.samples.cause_of_miss(&self.sources, source);
+            self.sources.window.fate_of_unreadable(source, self.sources.head(source), sequence, cause)
         };
         self.sources.pass(index, sequence, fate);
         if last > sequence {

@@ -11,7 +11,7 @@ use shoal_registry::{Registry, SlotId, SlotState, Waker};
 use shoal_shm::credit;
 use shoal_shm::work_cell::{Claim, ItemStatus, Table};
 
-use super::fate::{Cause, Fate};
+use super::fate::Fate;
 use super::sources::{Source, SourceId, Sources};
 use super::take::{SampleQueue, Taken};
 use crate::domain::queue::open;
@@ -248,7 +248,8 @@ impl Work {
             }
             Ok(None) => {
                 acknowledge(sources, table, &item);
-                queue.sources.ledger.count(1, Fate::Lost(Cause::Gone));
+                let cause = queue.samples.cause_of_miss(sources, &sources[index]);
+                queue.sources.ledger.count(1, Fate::Lost(cause));
                 Ok(None)
             }
             Err(error) => {

@@ -6,6 +6,7 @@ use shoal_registry::Gid;
 
 use super::streams::ReaderStreams;
 use crate::reading::data_reader::bounds::{self, SourceLag};
+use crate::reading::data_reader::sources::Overflow;
 use crate::reading::data_reader::{joining, DataReader};
 use crate::values::bounds::Limits;
 use crate::values::error::Result;
@@ -20,7 +21,7 @@ impl ReaderBounds<'_> {
             ReaderStreams(self.0).watch();
         }
         self.0.locked(|state| {
-            state.queue.bounds.set(&mut state.queue.sources, limits);
+            state.queue.bounds.set(&mut state.queue.sources, limits, Overflow::Shed);
             if limits.waits {
                 // Publishers wait for this reader, so create the shared table in which it reports how far it has read.
                 state.queue.sources.enable_acks();
@@ -33,7 +34,10 @@ impl ReaderBounds<'_> {
 
     /// How far the reader is behind each publisher that it reads.
     pub(crate) fn lag(&self) -> Result<Vec<SourceLag>> {
-        self.0.scanned(|queue| bounds::lag(&queue.sources, &mut queue.samples))
+        self.0.scanned(|queue| {
+            bounds::leave_rejoining_to_user(&mut queue.sources);
+            bounds::lag(&queue.sources, &mut queue.samples)
+        })
     }
 
     /// The publisher's newest sample when the reader joined. `None`: the reader does not read this publisher.

@@ -1,22 +1,35 @@
 //! The events of a reader's streams, such as their ends, and the credit that the reader returns.
 
 use shoal_registry::Interest;
+use shoal_shm::sync::Ordering;
 use shoal_shm::wait::Outcome;
 
 use crate::domain::callbacks::{ArrivalCount, Countable};
 use crate::reading::data_reader::state::{invalid, Delivery, ONLY_WORK};
 use crate::reading::data_reader::streams::{StreamEvent, Streams};
-use crate::reading::data_reader::DataReader;
+use crate::reading::data_reader::{bounds, DataReader};
 use crate::values::error::Result;
 
 #[derive(Clone, Copy)]
 pub(crate) struct ReaderStreams<'a>(pub(crate) &'a DataReader);
 
 impl ReaderStreams<'_> {
-    /// From now on the reader records the ends of streams, and those wake waiting threads.
+    /// Like [`record`](Self::record), because the user has asked for the events.
     #[cold]
     #[inline(never)]
     pub(crate) fn watch(&self) {
+        if !self.0.setup.user_asks_for_streams.swap(true, Ordering::Relaxed) {
+            // This fails only after a shutdown, when nothing is shed any more.
+            let _ = self.0.locked(|state| {
+                bounds::leave_rejoining_to_user(&mut state.queue.sources);
+                Ok(())
+            });
+        }
+        self.record();
+    }
+
+    /// From now on the reader records the events of streams, and those wake waiting threads.
+    pub(crate) fn record(&self) {
         if self.0.context().set_reason_to_poll(&self.0.setup.watches_streams) {
             // First ask the data writers to set a mark when their streams end, and then check for streams that have
             // ended. In this order no end is missed.

@@ -36,7 +36,7 @@ impl Consumer<'_> {
             Delivery::Work(work) => work.claim(&mut state.queue, sink),
             _ => invalid("this subscription takes messages; have it share work first"),
         });
-        self.0.log_warnings();
+        self.0.log_losses();
         claimed
     }
 

@@ -9,7 +9,6 @@ use super::source::Source;
 use super::window::Window;
 use crate::reading::data_reader::fate::{Cause, Fate, Fates};
 use crate::reading::data_reader::setup::ReaderSetup;
-use crate::reading::warnings::Warning;
 
 pub(crate) struct Ledger {
     setup: Arc<ReaderSetup>,
@@ -54,7 +53,7 @@ impl Ledger {
         let history = |source: &Source| source.bound.min(source.latched.unwrap_or(0).into());
         let needed = list.iter().filter(|source| source.is_reading()).map(history).sum();
         if needed > depth {
-            self.setup.warnings.note(Warning::History(needed));
+            self.setup.losses.mention(needed, Cause::LeftOut);
         }
     }
 

@@ -17,6 +17,9 @@ pub(crate) enum Overflow {
     ReadJournal,
     /// The reader skips nothing silently. Its bounds disconnect it from the source instead, and the user is told.
     Shed,
+    /// The configuration file asks for [`Shed`](Self::Shed), but the user would never join the source again. So the
+    /// reader skips what it would have dropped, counts that as lost, and goes on.
+    Lose,
 }
 
 /// The limits that QoS, bounds and a filter set for the unread samples.
@@ -60,7 +63,7 @@ impl Window {
 
     /// Whether the reader skips the oldest samples when all sources together have more than its depth.
     pub(crate) fn skips_beyond_depth(&self) -> bool {
-        !self.is_lossless && self.overflow != Overflow::Shed
+        !self.is_lossless && !matches!(self.overflow, Overflow::Shed | Overflow::Lose)
     }
 
     /// Whether the reader reads all samples of the source, however old they are.
@@ -81,6 +84,9 @@ impl Window {
     /// The fate of a sample for which there is no room. It is lost with KEEP_ALL, and for a service that has not asked
     /// for a small depth.
     pub(crate) fn fate_of_surplus(&self) -> Fate {
+        if self.overflow == Overflow::Lose {
+            return Fate::Lost(Cause::Bounds);
+        }
         let keeps_all_requests = self.reads_requests && self.size == u64::from(SERVICE_DEPTH);
         if self.keeps_all || keeps_all_requests {
             return Fate::Lost(Cause::Overflow);
@@ -89,7 +95,7 @@ impl Window {
     }
 
     /// The fate of a sample that could not be read. The sample is lost if it is still within the window.
-    pub(crate) fn fate_of_unreadable(&self, source: &Source, head: Option<u64>, sequence: u64) -> Fate {
+    pub(crate) fn fate_of_unreadable(&self, source: &Source, head: Option<u64>, sequence: u64, cause: Cause) -> Fate {
         let is_surplus = head.is_some_and(|head| head.saturating_sub(self.size) >= sequence);
         // A service that asks for earlier requests has no claim to those that their client no longer has.
         if self.reads_requests && sequence <= source.bound {
@@ -99,7 +105,7 @@ impl Window {
         } else if is_surplus {
             self.fate_of_surplus()
         } else {
-            Fate::Lost(Cause::Gone)
+            Fate::Lost(cause)
         }
     }
 }

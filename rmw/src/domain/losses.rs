@@ -1,0 +1,284 @@
+//! The one place at which an endpoint counts the messages that it has lost against its QoS, and logs why. Most programs
+//! do not handle the lost event, and services and clients have none.
+//!
+//! The first loss of each [`Cause`] is logged at once. Later ones are logged with their total, once per [`PAUSE`].
+
+use std::sync::mpsc::{sync_channel, SyncSender};
+use std::sync::{Arc, OnceLock};
+
+use shoal_message::cdr::DecodeError;
+use shoal_registry::{Detail, Kind, Registry, SlotId};
+use shoal_shm::background;
+use shoal_shm::sync::{AtomicU64, Mutex, Ordering};
+use shoal_shm::wait::is_real_time;
+
+use crate::domain::context::Context;
+use crate::values::clock::mono_ns;
+
+/// The time between two lines about further losses of one endpoint, in nanoseconds.
+const PAUSE: u64 = 60_000_000_000;
+
+const NEVER: u64 = u64::MAX;
+
+/// Why messages are lost.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Cause {
+    /// More came than KEEP_ALL, a service or a client keeps.
+    Overflow,
+    /// They exceeded the bounds of the configuration file.
+    Bounds,
+    /// Shared memory was short.
+    Shortage,
+    /// Their publisher's memory is damaged.
+    Damaged,
+    /// Their journal no longer has them.
+    Journal,
+    /// Their publisher has reached a limit of its keys.
+    Keys,
+    /// They are no messages of the reader's type.
+    Undecodable,
+    /// A bridge could not pass them on.
+    OnTheWay,
+    /// Their data writers had ended, and exceeded the budget for that.
+    Ended,
+    /// They were gone before the filter saw them, and may have been accepted.
+    Unfiltered,
+    /// The endpoint has dropped its own requests or responses. Their reader counts them.
+    Dropped,
+    /// The depth of a late joiner leaves out whole publishers. The total is the length of all their histories.
+    LeftOut,
+}
+
+const CAUSES: [Cause; 12] = [
+    Cause::Overflow,
+    Cause::Bounds,
+    Cause::Shortage,
+    Cause::Damaged,
+    Cause::Journal,
+    Cause::Keys,
+    Cause::Undecodable,
+    Cause::OnTheWay,
+    Cause::Ended,
+    Cause::Unfiltered,
+    Cause::Dropped,
+    Cause::LeftOut,
+];
+
+/// The losses of one endpoint.
+pub(crate) struct Losses {
+    endpoint: SlotId,
+    /// When a line is due, in ns of CLOCK_MONOTONIC. It changes only under the lock.
+    due_at: AtomicU64,
+    tally: Mutex<Tally>,
+}
+
+#[derive(Default)]
+struct Tally {
+    totals: [u64; CAUSES.len()],
+    logged: [u64; CAUSES.len()],
+    /// When the pause after the last line ends.
+    pause_end: u64,
+    /// Why the first undecodable message was dropped, and what to do.
+    reason: String,
+}
+
+impl Losses {
+    pub(crate) fn new(endpoint: SlotId) -> Arc<Self> {
+        Arc::new(Self { endpoint, due_at: AtomicU64::new(NEVER), tally: Mutex::default() })
+    }
+
+    /// Shows lost messages to observers, and makes a line due if the user has to know of them.
+    #[cold]
+    pub(crate) fn add(&self, registry: &Registry, count: u64, cause: Cause, is_logged: bool) {
+        if count == 0 {
+            return;
+        }
+        if let Some(record) = registry.graph().record(self.endpoint) {
+            record.lost(count);
+        }
+        if is_logged {
+            self.update(cause, |total| total.saturating_add(count));
+        }
+        // Another thread may be waiting for the lost event.
+        registry.doorbell().wake();
+    }
+
+    /// Makes a line due for a total that does not count as this endpoint's loss.
+    #[cold]
+    pub(crate) fn mention(&self, total: u64, cause: Cause) {
+        self.update(cause, |known| known.max(total));
+    }
+
+    /// Keeps the reason for the line about a message that the caller counts as [`Cause::Undecodable`].
+    #[cold]
+    pub(crate) fn explain(&self, reason: &DecodeError) {
+        let known = &mut self.tally.lock().reason;
+        if known.is_empty() {
+            *known = match reason {
+                DecodeError::Device(_) => reason.to_string(),
+                _ => format!(
+                    "it cannot be deserialized: {reason}. Build its sender with the same definition of the type"
+                ),
+            };
+        }
+    }
+
+    /// Logs the requests or responses that the endpoint has dropped, or that another process has evicted.
+    #[inline]
+    pub(crate) fn log_drops(self: &Arc<Self>, context: &Context) {
+        let drops = context.registry().graph().record(self.endpoint).map_or(0, |record| record.drops());
+        if drops > 0 {
+            self.mention(drops, Cause::Dropped);
+            self.log(context);
+        }
+    }
+
+    fn update(&self, cause: Cause, change: impl FnOnce(u64) -> u64) {
+        let tally = &mut *self.tally.lock();
+        let (total, logged) = (&mut tally.totals[cause as usize], tally.logged[cause as usize]);
+        *total = change(*total);
+        if *total > logged {
+            self.due_at.fetch_min(if logged == 0 { 0 } else { tally.pause_end }, Ordering::Relaxed);
+        }
+    }
+
+    /// Logs what is due. The caller holds no lock of the endpoint, because the logger may publish.
+    #[inline]
+    pub(crate) fn log(self: &Arc<Self>, context: &Context) {
+        if self.is_due() {
+            self.log_slow(context);
+        }
+    }
+
+    #[cold]
+    fn log_slow(self: &Arc<Self>, context: &Context) {
+        if is_real_time() {
+            context.log_thread().send(self, context.registry());
+        } else {
+            self.write(context.registry());
+        }
+    }
+
+    /// Like [`log`](Self::log), for a thread that must not wait for the logger.
+    #[inline]
+    pub(crate) fn log_later(self: &Arc<Self>, context: &Context) {
+        if self.is_due() {
+            context.log_thread().send(self, context.registry());
+        }
+    }
+
+    #[inline]
+    fn is_due(&self) -> bool {
+        let due_at = self.due_at.load(Ordering::Relaxed);
+        due_at != NEVER && due_at <= mono_ns()
+    }
+
+    fn write(&self, registry: &Registry) {
+        let mut tally = self.tally.lock();
+        if !self.is_due() {
+            return;
+        }
+        self.due_at.store(NEVER, Ordering::Relaxed);
+        tally.pause_end = mono_ns().saturating_add(PAUSE);
+        let (totals, reason) = (tally.totals, tally.reason.clone());
+        let logged = std::mem::replace(&mut tally.logged, totals);
+        drop(tally);
+        let Some(endpoint) = registry.graph().detail(self.endpoint) else { return };
+        for cause in CAUSES {
+            let total = totals[cause as usize];
+            if total > logged[cause as usize] {
+                log::warn!("{}", line(&endpoint, cause, total, &reason));
+            }
+        }
+    }
+}
+
+/// What happened to the messages of an endpoint, and what to do.
+fn line(endpoint: &Detail, cause: Cause, total: u64, reason: &str) -> String {
+    const LARGER: &str = "make /dev/shm larger (docker run --shm-size)";
+    let name = &endpoint.name;
+    let (who, what, result) = match endpoint.kind {
+        Kind::Service => ("the server", "request", ", so their clients get no response"),
+        Kind::Client => ("a client", "response", ", so those calls never complete"),
+        _ => ("a subscription", "message", ""),
+    };
+    let lost = format!("{who} of {name} has lost {what}s ({total} so far){result}");
+    let at_most = format!("{who} of {name} has lost {what}s (at most {total} so far){result}");
+    match cause {
+        Cause::Overflow => format!("{lost}, because more came than its queue holds. Take them sooner"),
+        Cause::Bounds => format!(
+            "{lost}, because it was further behind than the file of SHOAL_CONFIG allows. It goes on with newer ones. \
+             Take them sooner, or raise those bounds"
+        ),
+        Cause::Shortage => format!("{lost}, because shared memory was short. Take them sooner, or {LARGER}"),
+        Cause::Damaged => format!(
+            "{lost}, because it cannot read the shared-memory file of their sender, which is damaged, removed or \
+             closed to it. Restart the sender, and run `shoal doctor`"
+        ),
+        Cause::Journal => format!(
+            "{lost}, because their journal no longer has them. Take them sooner, or raise the journal's size and age"
+        ),
+        Cause::Keys => format!(
+            "{at_most}, because their publisher had no room for all its keys. Take them sooner, use fewer keys, or \
+             {LARGER}"
+        ),
+        Cause::Undecodable => format!("a {what} on {name} is dropped ({total} so far), because {reason}"),
+        Cause::OnTheWay => {
+            format!("{lost}, because a bridge could not pass them on. `shoal why {name}` shows the link")
+        }
+        Cause::Ended => format!(
+            "{at_most}, because too many of their senders had ended before it took them. Take them sooner, or {LARGER}"
+        ),
+        Cause::Unfiltered => format!(
+            "{at_most}, because they were dropped before its filter saw them. Give its process more CPU time, or \
+             {LARGER}"
+        ),
+        Cause::Dropped if endpoint.kind == Kind::Client => format!(
+            "a client of {name} drops its oldest requests ({total} so far), because the server has not taken them and \
+             shared memory is short. Wait for responses before sending more, or {LARGER}"
+        ),
+        Cause::Dropped => format!(
+            "the server of {name} drops its oldest responses ({total} so far), because a client has not taken them \
+             and shared memory is short. Spin that client, or {LARGER}"
+        ),
+        Cause::LeftOut => format!(
+            "a subscription of {name} gets nothing of some of its publishers, because its depth of {} holds only the \
+             newest of their {total} latched messages. Use a depth of {total} to get them all (ros2 topic echo \
+             --qos-depth {total})",
+            endpoint.qos.depth
+        ),
+    }
+}
+
+/// The thread of a context that logs losses for other threads. The first such loss starts it, and it ends with the
+/// context.
+#[derive(Default)]
+pub(crate) struct LogThread(OnceLock<Option<SyncSender<Arc<Losses>>>>);
+
+impl LogThread {
+    /// How many endpoints can wait for the thread. The line of a further one stays due.
+    const QUEUE: usize = 64;
+    /// A process that locks its memory pays for the whole stack. The logger needs most of this.
+    const STACK_BYTES: usize = 256 << 10;
+
+    #[cold]
+    fn send(&self, losses: &Arc<Losses>, registry: &Arc<Registry>) {
+        if let Some(queue) = self.0.get_or_init(|| Self::start(registry)) {
+            let _ = queue.try_send(losses.clone());
+        }
+    }
+
+    fn start(registry: &Arc<Registry>) -> Option<SyncSender<Arc<Losses>>> {
+        let (sender, receiver) = sync_channel::<Arc<Losses>>(Self::QUEUE);
+        let registry = Arc::downgrade(registry);
+        let builder = std::thread::Builder::new().name("shoal-log".into()).stack_size(Self::STACK_BYTES);
+        let started = background::spawn(builder, move || {
+            background::drop_real_time_priority();
+            for losses in receiver {
+                let Some(registry) = registry.upgrade() else { return };
+                losses.write(&registry);
+            }
+        });
+        started.ok().map(|_| sender)
+    }
+}

@@ -1,0 +1,94 @@
+//! Each loss that QoS did not ask for is logged with its cause, at a bounded rate, and not by a real-time thread.
+
+use std::sync::{Arc, Mutex};
+use std::thread::ThreadId;
+
+use shoal_test_support::{domain_root, isolated, mount, privileged, until};
+
+use super::shortage::{film, in_small_memory, lost, numbers, process};
+use crate::common::queues::keep_all;
+use crate::common::*;
+
+fn lines_about(topic: &str) -> Vec<String> {
+    logged::said().into_iter().filter(|line| line.contains(topic)).collect()
+}
+
+#[test]
+fn a_shortage_is_logged_once_however_often_it_costs_images() {
+    in_small_memory(|domain| {
+        logged::listen();
+        let camera = publisher(&process(domain), "/image", depth(10));
+        let detector = subscription(&process(domain), "/image", depth(10));
+        for _ in 0..3 {
+            film(&camera, 1..=8);
+            assert_eq!(numbers(&detector), [6, 7, 8]);
+        }
+        let [line] = &lines_about("/image")[..] else { panic!("{:?}", logged::said()) };
+        assert!(line.contains("(5 so far), because shared memory was short"), "{line}");
+        assert!(line.contains("--shm-size") && lost(&detector) == 15, "{line}");
+    });
+}
+
+#[test]
+fn what_the_depth_replaces_is_not_logged() {
+    isolated(|| {
+        logged::listen();
+        let node = process(domain());
+        let (talker, listener) = (publisher(&node, "/text", depth(1)), subscription(&node, "/text", depth(1)));
+        for number in 1..=3 {
+            send(&talker, [number]);
+        }
+        assert_eq!((numbers(&listener), logged::said()), (vec![3], vec![]));
+    });
+}
+
+#[test]
+fn a_full_keep_all_queue_is_not_blamed_on_shared_memory() {
+    privileged(|| {
+        mount("tmpfs", domain_root(), 0, "size=1g").expect("a large file system");
+        logged::listen();
+        let node = process(domain());
+        let (talker, listener) = (publisher(&node, "/text", depth(1)), subscription(&node, "/text", keep_all()));
+        for _ in 0..65_536 + 2 {
+            send(&talker, [1]);
+        }
+        assert!(take(&listener).is_some());
+        let [line] = &lines_about("/text")[..] else { panic!("{:?}", logged::said()) };
+        assert!(line.contains("(2 so far), because more came than its queue holds"), "{line}");
+    });
+}
+
+/// Notes which threads have logged.
+struct Threads(Arc<Mutex<Vec<ThreadId>>>);
+
+impl log::Log for Threads {
+    fn enabled(&self, _: &log::Metadata<'_>) -> bool {
+        true
+    }
+
+    fn log(&self, _: &log::Record<'_>) {
+        self.0.lock().expect("nobody panics").push(std::thread::current().id());
+    }
+
+    fn flush(&self) {}
+}
+
+#[test]
+fn another_thread_logs_for_a_real_time_thread() {
+    in_small_memory(|domain| {
+        let threads = Arc::new(Mutex::new(Vec::new()));
+        log::set_logger(Box::leak(Box::new(Threads(threads.clone())))).expect("the only one");
+        log::set_max_level(log::LevelFilter::Warn);
+        let camera = publisher(&process(domain), "/image", depth(10));
+        let detector = subscription(&process(domain), "/image", depth(10));
+        film(&camera, 1..=8);
+        // SAFETY: the parameter lives through the call.
+        if unsafe { libc::sched_setscheduler(0, libc::SCHED_FIFO, &libc::sched_param { sched_priority: 1 }) } != 0 {
+            println!("skipped: this user may not have real-time threads");
+            return;
+        }
+        assert_eq!(numbers(&detector), [6, 7, 8]);
+        until("the loss is logged", || !threads.lock().expect("nobody panics").is_empty());
+        assert!(!threads.lock().expect("nobody panics").contains(&std::thread::current().id()));
+    });
+}
