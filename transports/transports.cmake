@@ -31,7 +31,7 @@ macro(add_transport package changing changed)
   elseif(NOT ${package}_FOUND)
     message(STATUS "The plugin for ${package} is left out, because ${package} is not installed.")
   else()
-    message(STATUS "The plugin for ${package} is left out: it needs a version < ${changing} or >= ${changed}.")
+    message(WARNING "The plugin for ${package} is left out: it needs a version < ${changing} or >= ${changed}.")
   endif()
 endmacro()
 

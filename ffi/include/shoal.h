@@ -76,8 +76,9 @@ typedef enum shoal_outcome_e
 ///
 /// A process has one interruption flag, and all its guards share it. While the flag is raised, every shoal_wait() ends
 /// with SHOAL_INTERRUPTED. rmw_wait() tells each thread once of each interruption: it returns RMW_RET_TIMEOUT with
-/// nothing ready, so an executor that knows nothing of interruptions simply waits again. In a process with rclcpp, a
-/// wait without a timeout for guard conditions alone returns RMW_RET_OK instead, as rclcpp's graph listener requires.
+/// nothing ready, so an executor that knows nothing of interruptions simply waits again. A wait without a timeout for
+/// guard conditions alone returns RMW_RET_OK instead, as rclcpp's graph listener requires, if the process has loaded
+/// librclcpp.so or the wait set has waited in this way for a node's graph guard condition.
 ///
 /// A signal for which no guard was made neither ends a wait nor makes it longer.
 typedef struct shoal_interrupt_guard_s

@@ -77,9 +77,15 @@ pub(crate) const FILTER: u64 = 1 << 29;
 /// A publisher sets this bit once it has [limited its history](crate::OwnSlot::limit_history).
 pub(crate) const LIMITED: u64 = 1 << 30;
 
+/// The bit of the packed word that stands for [`Qos::is_lenient`].
+const LENIENT: u64 = 1 << 31;
+
+/// The same among the flags of the detail slot. It has this meaning only without [`FLAG_REMOTE`].
+pub(crate) const FLAG_LENIENT: u64 = 16;
+
 /// The QoS word of a hot cell. From the low bit up: `{reliability:2, durability:2, history:2, liveliness:3,
 /// has_deadline:1, has_lifespan:1, has_lease:1, interest:4, finished:1, asks:1, bounded:1, waits:1, days:1, arrays:2,
-/// journaled:1, remote:1, copy:1, backlog:1, first_samples:1, keyed:1, filter:1, limited:1, spare:1,
+/// journaled:1, remote:1, copy:1, backlog:1, first_samples:1, keyed:1, filter:1, limited:1, lenient:1,
 /// depth:32}`.
 ///
 /// The fields from `interest` to `limited` are not part of the QoS profile. The owner sets `remote` when it
@@ -99,6 +105,7 @@ impl HotQos {
                 | has(q.deadline, 9)
                 | has(q.lifespan, 10)
                 | has(q.lease, 11)
+                | if q.is_lenient { LENIENT } else { 0 }
                 | u64::from(q.depth) << 32,
         )
     }
@@ -161,6 +168,7 @@ impl HotQos {
             history: self.history(),
             depth: self.depth(),
             reliability: self.reliability(),
+            is_lenient: self.0 & LENIENT != 0,
             durability: self.durability(),
             liveliness: pick(self.0 >> 6 & 7, &kinds)?,
             ..Qos::default()
@@ -253,6 +261,7 @@ mod tests {
             history: History::KeepAll,
             depth: u32::MAX,
             reliability: Reliability::Reliable,
+            is_lenient: false,
             durability: Durability::TransientLocal,
             liveliness: Liveliness::ManualByTopic,
             deadline: 5,

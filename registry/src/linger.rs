@@ -1,7 +1,6 @@
 //! Whether a data writer that was deleted, or whose process died, must keep its samples for readers that are behind.
 
 use crate::capability::Capability;
-use crate::ended::Excess;
 use crate::ending::has_ended;
 use crate::graph::{Found, Graph};
 use crate::hash::TopicHash;
@@ -114,11 +113,10 @@ impl<'a> Lingering<'a> {
         self.graph.map.dropped(reader.slot.index).filter(|_| capabilities.has(Capability::Dropped))
     }
 
-    /// Whether all readers that want a closed data writer would count its samples as lost: exactly, unless it has to go.
-    pub(crate) fn may_drop(&self, writer: &Excess) -> bool {
-        let index = writer.slot.index;
+    /// Whether all readers that want a closed data writer would count its samples as lost: exactly, unless it `must_go`.
+    pub(crate) fn may_drop(&self, index: u32, must_go: bool) -> bool {
         let Some(word) = self.graph.word(index) else { return false };
-        let counts = |words: Dropped<'_>| writer.must_go || words.can_count(self.graph.creation_time(index));
+        let counts = |words: Dropped<'_>| must_go || words.can_count(self.graph.creation_time(index));
         let mut may_drop = true;
         self.for_each_wanting(index, word, &mut |reader| may_drop &= self.dropped_for(reader).is_some_and(counts));
         may_drop

@@ -59,6 +59,9 @@ pub struct Qos {
     pub depth: u32,
     /// Whether samples may be dropped.
     pub reliability: Reliability,
+    /// A reliable reader and a best-effort writer match if both have this. A subscription has it if its program left the
+    /// reliability to the system. A publisher has it unless it is a proxy, or runs on 0.3.0 or older.
+    pub is_lenient: bool,
     /// Whether late readers get history.
     pub durability: Durability,
     /// How liveliness is asserted.
@@ -80,6 +83,7 @@ impl Qos {
         history: History::KeepLast,
         depth: 10,
         reliability: Reliability::Reliable,
+        is_lenient: false,
         durability: Durability::Volatile,
         liveliness: Liveliness::Automatic,
         deadline: Qos::INFINITE,
@@ -134,8 +138,9 @@ pub enum PolicyKind {
 /// Whether a reader with the QoS profile `requested` matches a writer with the QoS profile `offered`. The error is the
 /// first policy that prevents it. History, depth and lifespan never prevent a match.
 pub fn qos_compatible(offered: &Qos, requested: &Qos) -> Result<(), PolicyKind> {
+    let are_lenient = offered.is_lenient && requested.is_lenient;
     let rules = [
-        (offered.reliability >= requested.reliability, PolicyKind::Reliability),
+        (offered.reliability >= requested.reliability || are_lenient, PolicyKind::Reliability),
         (offered.durability >= requested.durability, PolicyKind::Durability),
         (offered.deadline <= requested.deadline, PolicyKind::Deadline),
         (offered.liveliness >= requested.liveliness, PolicyKind::Liveliness),
@@ -154,7 +159,7 @@ pub const SERVICE_DEPTH: u32 = 4_096;
 /// How many words of a detail slot a QoS profile takes.
 pub(crate) const QOS_WORDS: usize = 8;
 
-/// The full QoS profile, as a detail slot contains it.
+/// The QoS profile, as a detail slot contains it. [`Qos::is_lenient`] is among the slot's flags.
 pub(crate) fn to_words(q: &Qos) -> [u64; QOS_WORDS] {
     [
         q.history as u64,
@@ -174,6 +179,7 @@ pub(crate) fn from_words(w: &[u64; QOS_WORDS]) -> Option<Qos> {
         history: pick(w[0], &[History::KeepLast, History::KeepAll])?,
         depth: u32::try_from(w[1]).ok()?,
         reliability: pick(w[2], &[Reliability::BestEffort, Reliability::Reliable])?,
+        is_lenient: false,
         durability: pick(w[3], &[Durability::Volatile, Durability::TransientLocal])?,
         liveliness: pick(w[4], &[Liveliness::Automatic, Liveliness::ManualByNode, Liveliness::ManualByTopic])?,
         deadline: w[5] as i64,

@@ -103,7 +103,7 @@ impl<'a> Reaper<'a> {
         let (wanted, unwanted): (Vec<_>, Vec<_>) = ended.into_iter().partition(|writer| is_wanted(writer.slot));
         let mut staying: HashSet<usize> = wanted.iter().map(|writer| writer.context.into()).collect();
         let mut excess = Budget::of_domain(&self.registry.dir).choose(wanted, max_kept);
-        excess.retain(|writer| lingering.may_drop(writer));
+        excess.retain(|writer| lingering.may_drop(writer.slot.index, writer.must_go));
         for context in unwanted.iter().map(|writer| writer.context).chain(excess.iter().map(|writer| writer.context)) {
             staying.remove(&context.into());
         }
@@ -194,7 +194,9 @@ impl<'a> Reaper<'a> {
         for (index, word) in &mut slots {
             let slot = SlotId { index: *index, incarnation: word.incarnation() };
             // The data writers that were dropped before this one have left less room for notices.
-            let is_excess = excess.iter().any(|writer| writer.slot == slot && lingering.may_drop(writer));
+            let is_excess = excess
+                .iter()
+                .any(|writer| writer.slot == slot && lingering.may_drop(writer.slot.index, writer.must_go));
             *word = self.reap_slot(&lingering, *index, *word, end, is_excess);
         }
         let stays = |word: Word| word.state() == Some(SlotState::Closed);

@@ -224,7 +224,7 @@ impl<'a> Slots<'a> {
         excess.retain(|writer| self.registry.owns(writer.slot.index) && closed.contains(&writer.slot));
         let lingering = Lingering::of(self.graph, excess.len());
         let mut has_dropped = false;
-        for writer in excess.iter().filter(|writer| lingering.may_drop(writer)) {
+        for writer in excess.iter().filter(|writer| lingering.may_drop(writer.slot.index, writer.must_go)) {
             lingering.report_dropped(writer.slot.index);
             self.withdraw(writer.slot);
             has_dropped = true;

@@ -63,6 +63,8 @@ fn create(
     let filter = condition.as_ref().map(|condition| condition.compile(&message)).transpose()?;
     let info = endpoints::message_info(&message);
     let mut devices = None;
+    let mut queue = qos;
+    let expects_all = node.recorder.subscribe(topic, &mut queue);
     let made = node.node.get().and_then(|node| {
         endpoints::described_keys(&node, &message)?;
         let reserved = ReservedGid::new(&node);
@@ -71,8 +73,9 @@ fn create(
             ignore_local_publications: options.ignore_local_publications,
             filter,
             reserved: Some(reserved),
+            expects_all,
         };
-        Subscription::new(&node, topic, info, qos, own)
+        Subscription::new(&node, topic, info, queue, own)
     });
     if let Some(subscription) = made.as_ref().ok().filter(|_| message.has_numbers()) {
         subscription.tell_arrays(ArrayUse::Copied);
@@ -105,7 +108,9 @@ fn settle(node: &NodeData, topic: &str, mut profile: sys::rmw_qos_profile_t) -> 
     if qos::wants_best_available(&profile) {
         qos::for_subscription(&mut profile, &endpoints::profiles_of(node, Kind::Publisher, topic)?);
     }
-    qos::resolve(&profile)
+    // On Fast DDS such a subscription is best effort, so it hears every publisher.
+    let is_lenient = profile.reliability == sys::RMW_QOS_POLICY_RELIABILITY_SYSTEM_DEFAULT;
+    Ok(Qos { is_lenient, ..qos::resolve(&profile)? })
 }
 
 fn destroy(node: InOut<sys::rmw_node_t>, subscription: InOut<sys::rmw_subscription_t>) -> Result<(), Failure> {

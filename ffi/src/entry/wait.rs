@@ -50,9 +50,13 @@ fn wait(
 ) -> Result<(), Failure> {
     let set = wait_set.handle()?;
     let arrays = &Arrays::new(subscriptions, guards, services, clients, events)?;
+    let is_like_listener = arrays.has_only_guards() && duration(timeout).is_none();
+    if is_like_listener {
+        set.listener.note_wait(|| arrays.has_graph_guard());
+    }
     match wait_in(InterruptMode::Once, set, arrays, timeout)? {
         Outcome::Ready => Ok(()),
-        Outcome::Interrupted if may_be_graph_listener(arrays, timeout) => Ok(()),
+        Outcome::Interrupted if is_like_listener && set.listener.is_likely() => Ok(()),
         // No entry is ready. shoal_wait_outcome() reports why the wait ended.
         Outcome::TimedOut
         | Outcome::Interrupted
@@ -61,16 +65,6 @@ fn wait(
         | Outcome::EndOfDay
         | Outcome::Shed => Err(Failure::timed_out()),
     }
-}
-
-/// Whether a wait looks like that of rclcpp's graph listener, which aborts the process after a time-out.
-#[cold]
-fn may_be_graph_listener(arrays: &Arrays<'_>, timeout: In<sys::rmw_time_t>) -> bool {
-    if !arrays.has_only_guards() || duration(timeout).is_some() {
-        return false;
-    }
-    // SAFETY: the name ends with NUL. This loads nothing, but keeps the library loaded from now on.
-    !unsafe { libc::dlopen(c"librclcpp.so".as_ptr(), libc::RTLD_LAZY | libc::RTLD_NOLOAD) }.is_null()
 }
 
 thread_local! {

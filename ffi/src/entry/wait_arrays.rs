@@ -51,6 +51,12 @@ impl<'call> Arrays<'call> {
         self.counts().readers == 0 && self.events.is_empty()
     }
 
+    #[cold]
+    pub(super) fn has_graph_guard(&self) -> bool {
+        let condition = |entry| value::<GuardConditionData>(entry)?.condition().ok()?.ok();
+        self.guards.iter().filter_map(condition).any(|condition| condition.is_graph())
+    }
+
     /// The first context of an endpoint or of a user's guard condition that was not shut down.
     #[cold]
     pub(super) fn running_context(&self) -> Option<Arc<Context>> {

@@ -1,7 +1,6 @@
 //! `rmw_node_t`.
 
-use std::ffi::{CStr, CString};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::ffi::CString;
 use std::sync::Arc;
 
 use shoal_rmw::Node;
@@ -9,11 +8,8 @@ use shoal_rmw::Node;
 use super::c_struct::{expose, handle, IDENTIFIER};
 use super::entity::{Entities, Entity};
 use super::guard_condition::{OwnedGuard, Owner};
+use crate::programs::recorders::RecorderSigns;
 use crate::sys;
-
-/// The default name of the node of `ros2 bag record`, and the type of a service that it offers under any name.
-const RECORDER_NAME: &CStr = c"rosbag2_recorder";
-const RECORDER_SERVICE: &str = "rosbag2_interfaces/srv/SplitBagfile";
 
 /// The Rust value that the `data` field of a `rmw_node_t` points to.
 pub struct NodeData {
@@ -22,7 +18,8 @@ pub struct NodeData {
     name: CString,
     namespace: CString,
     graph_guard: OwnedGuard,
-    is_recorder: AtomicBool,
+    /// Whether the node records topics.
+    pub recorder: RecorderSigns,
 }
 
 handle!(sys::rmw_node_t => NodeData, data, "node");
@@ -38,8 +35,8 @@ impl NodeData {
     ) -> *mut sys::rmw_node_t {
         let graph_guard = OwnedGuard::new(node.graph_guard(), entities, Owner::Node, context);
         let node = entities.add(node);
-        let is_recorder = AtomicBool::new(name.as_c_str() == RECORDER_NAME);
-        let data = NodeData { node, name, namespace, graph_guard, is_recorder };
+        let recorder = RecorderSigns::new(&name);
+        let data = NodeData { node, name, namespace, graph_guard, recorder };
         expose::<sys::rmw_node_t>(data, |private, data| sys::rmw_node_t {
             implementation_identifier: IDENTIFIER.as_ptr(),
             data: private,
@@ -47,16 +44,6 @@ impl NodeData {
             namespace_: data.namespace.as_ptr(),
             context,
         })
-    }
-
-    /// Notes that the node offers a service of this type.
-    pub fn note_service(&self, type_name: &str) {
-        self.is_recorder.fetch_or(type_name == RECORDER_SERVICE, Ordering::Relaxed);
-    }
-
-    /// Whether this is a recorder of rosbag2.
-    pub fn is_recorder(&self) -> bool {
-        self.is_recorder.load(Ordering::Relaxed)
     }
 
     /// The handle of the graph guard condition, which is valid as long as the node.

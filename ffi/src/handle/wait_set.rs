@@ -8,7 +8,8 @@ use try_lock::{Locked, TryLock};
 
 use super::c_struct::{expose, handle, IDENTIFIER};
 use crate::boundary::Failure;
-use crate::python_thread::is_python_thread;
+use crate::programs::rclcpp::GraphListener;
+use crate::programs::rclpy::is_python_thread;
 use crate::sys;
 
 /// The Rust value that the `data` field of a `rmw_wait_set_t` points to.
@@ -24,6 +25,8 @@ pub struct WaitSetData {
     /// call, while the woken thread frees the list. Only the wait sets of Python threads do this, because the delay
     /// depends on the priority of the triggering thread.
     pub outlasts_triggers: bool,
+    /// Whether an interruption may end its waits as time-outs.
+    pub listener: GraphListener,
 }
 
 handle!(sys::rmw_wait_set_t => WaitSetData, data, "wait set");
@@ -35,6 +38,7 @@ impl WaitSetData {
             context: TryLock::new(Arc::downgrade(context)),
             last: AtomicU32::new(Outcome::Ready.code()),
             outlasts_triggers: is_python_thread(),
+            listener: GraphListener::default(),
         };
         expose::<sys::rmw_wait_set_t>(data, |private, _| sys::rmw_wait_set_t {
             implementation_identifier: IDENTIFIER.as_ptr(),

@@ -21,7 +21,7 @@ use super::introspection::{broken, layout, type_name, Binding, Introspection, Me
 use super::lookup::find_introspection;
 use super::model;
 use super::types::{MessageType, ServiceType};
-use crate::python_thread::is_python_thread;
+use crate::programs::rclpy::is_python_thread;
 use crate::{distribution, sys};
 
 type ServiceMembers = sys::rosidl_typesupport_introspection_c__ServiceMembers;

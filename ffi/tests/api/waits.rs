@@ -8,6 +8,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use crate::common::{soon, take_error, Text, World};
 use rmw_shoal::sys;
 use shoal_test_fixtures::when_asleep;
+use shoal_test_support::isolated;
 
 const NOW: sys::rmw_time_t = sys::rmw_time_t { sec: 0, nsec: 0 };
 
@@ -143,4 +144,34 @@ fn a_wait_for_a_destroyed_guard_condition_does_not_take_the_trigger_of_its_succe
     assert_eq!((ready, wait(&[&successor], NOW)), (vec![false, true], vec![true]));
     destroy(&successor);
     destroy(&stop);
+}
+
+/// A program with a static rclcpp has no library by which to know it. Its graph listener aborts after a time-out.
+#[test]
+fn an_interruption_is_no_time_out_for_an_endless_wait_that_has_watched_the_graph() {
+    isolated(|| {
+        let world = World::new();
+        // SAFETY: live handles, and arrays that live across the calls; absent arrays are NULL.
+        unsafe {
+            let context = world.node.read().context;
+            let own = sys::rmw_create_guard_condition(context);
+            let graph = sys::rmw_node_get_graph_guard_condition(world.node);
+            let interrupt = sys::shoal_interrupt_guard_create(std::ptr::null(), 0);
+            let interrupted_wait = |set, mut entries: Vec<*mut c_void>| {
+                assert_eq!(sys::shoal_interrupt_guard_interrupt(interrupt), sys::RMW_RET_OK);
+                let mut guards = sys::rmw_guard_conditions_t {
+                    guard_condition_count: entries.len(),
+                    guard_conditions: entries.as_mut_ptr(),
+                };
+                let code =
+                    sys::rmw_wait(null_mut(), &mut guards, null_mut(), null_mut(), null_mut(), set, std::ptr::null());
+                assert_eq!(sys::shoal_interrupt_guard_resume(interrupt), sys::RMW_RET_OK);
+                code
+            };
+            let set = sys::rmw_create_wait_set(context, 0);
+            assert_eq!(interrupted_wait(set, vec![(*own).data]), sys::RMW_RET_TIMEOUT);
+            assert_eq!(interrupted_wait(set, vec![(*own).data, (*graph).data]), sys::RMW_RET_OK);
+            assert_eq!(interrupted_wait(set, vec![(*own).data]), sys::RMW_RET_OK);
+        }
+    });
 }

@@ -19,6 +19,7 @@
 //! ```
 
 use super::text::{read_text, write_text};
+use crate::hot_qos::{FLAG_LENIENT, FLAG_REMOTE};
 use crate::ident::{Registration, SlotId};
 use crate::identity::TypeHash;
 use crate::qos::{from_words, to_words, Qos, QOS_WORDS};
@@ -101,7 +102,8 @@ impl DetailWords {
 
     pub(crate) fn qos(&self) -> Option<Qos> {
         let words: &[u64; QOS_WORDS] = self.0[QOS..FLAGS].try_into().ok()?;
-        from_words(words)
+        let is_lenient = self.flags() & (FLAG_LENIENT | FLAG_REMOTE) == FLAG_LENIENT;
+        Some(Qos { is_lenient, ..from_words(words)? })
     }
 
     pub(crate) fn flags(&self) -> u64 {
@@ -123,6 +125,10 @@ pub(crate) fn pack_detail(r: &Registration<'_>) -> Option<DetailWords> {
     }
     w[QOS..FLAGS].copy_from_slice(&to_words(&r.qos));
     w[FLAGS] = r.flags;
+    if r.qos.is_lenient {
+        debug_assert!(r.flags & FLAG_REMOTE == 0, "the flags of a proxy have no room");
+        w[FLAGS] |= FLAG_LENIENT;
+    }
     Some(DetailWords(w))
 }
 

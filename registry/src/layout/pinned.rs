@@ -18,6 +18,7 @@ const QOS: Qos = Qos {
     history: History::KeepAll,
     depth: 7,
     reliability: Reliability::Reliable,
+    is_lenient: false,
     durability: Durability::TransientLocal,
     liveliness: Liveliness::ManualByTopic,
     deadline: 11,

@@ -8,6 +8,7 @@ const RELIABLE: Qos = Qos {
     history: shoal_registry::History::KeepLast,
     depth: 1,
     reliability: Reliability::Reliable,
+    is_lenient: false,
     durability: shoal_registry::Durability::Volatile,
     liveliness: shoal_registry::Liveliness::Automatic,
     deadline: Qos::INFINITE,

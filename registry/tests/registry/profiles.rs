@@ -21,6 +21,7 @@ fn profile() -> impl Strategy<Value = Qos> {
             history,
             depth,
             reliability,
+            is_lenient: false,
             durability,
             liveliness,
             deadline,

@@ -19,7 +19,7 @@ use crate::domain::closed::{ClosedWriters, WriterMemory};
 use crate::domain::endpoint_lock::{push_weak, EndpointLock, EndpointLocks, Invalidate};
 use crate::domain::eviction::Evictable;
 use crate::domain::lock_step::gate::{Gate, StepState};
-use crate::domain::losses::LogThread;
+use crate::domain::losses::LossLog;
 use crate::domain::neighbours::{other_shm, Advertisement};
 use crate::domain::peers::Peers;
 use crate::domain::pinned::PinnedMemory;
@@ -87,7 +87,7 @@ pub struct Context {
     closed: Arc<ClosedWriters>,
     /// When this context next searches for the memory of ended processes, in ns of CLOCK_MONOTONIC.
     next_search: AtomicU64,
-    log_thread: LogThread,
+    loss_log: LossLog,
     config: Config,
     /// The user or group and the domain whose journals this context reads and writes.
     home: Home,
@@ -144,6 +144,7 @@ impl Context {
             peers: Peers::of_member(&registry),
             pinned: PinnedMemory::new(),
             closed: ClosedWriters::new(registry.clone(), arena.clone()),
+            loss_log: LossLog::new(registry.clone()),
             arena,
             reader_revision: Revision::new(registry.context_id()),
             registry,
@@ -158,7 +159,6 @@ impl Context {
             in_use: RwLock::new(()),
             endpoint_locks: EndpointLocks::default(),
             next_search: AtomicU64::new(0),
-            log_thread: LogThread::default(),
             config,
             home,
             publishers: Mutex::new(Vec::new()),
@@ -381,8 +381,8 @@ impl Context {
         Evictable::find(&self.registry, &self.peers, unused_for).evict_unneeded(u64::MAX);
     }
 
-    pub(crate) fn log_thread(&self) -> &LogThread {
-        &self.log_thread
+    pub(crate) fn loss_log(&self) -> &LossLog {
+        &self.loss_log
     }
 
     /// By how many bytes a queue would exceed its limit, if its memory that cannot be evicted grew from `owned` to

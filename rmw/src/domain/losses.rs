@@ -12,7 +12,6 @@ use shoal_shm::background;
 use shoal_shm::sync::{AtomicU64, Mutex, Ordering};
 use shoal_shm::wait::is_real_time;
 
-use crate::domain::context::Context;
 use crate::values::clock::mono_ns;
 
 /// The time between two lines about further losses of one endpoint, in nanoseconds.
@@ -47,9 +46,11 @@ pub(crate) enum Cause {
     Dropped,
     /// The depth of a late joiner leaves out whole publishers. The total is the length of all their histories.
     LeftOut,
+    /// The depth has replaced them, although the user seems to expect every message.
+    Depth,
 }
 
-const CAUSES: [Cause; 12] = [
+const CAUSES: [Cause; 13] = [
     Cause::Overflow,
     Cause::Bounds,
     Cause::Shortage,
@@ -62,6 +63,7 @@ const CAUSES: [Cause; 12] = [
     Cause::Unfiltered,
     Cause::Dropped,
     Cause::LeftOut,
+    Cause::Depth,
 ];
 
 /// The losses of one endpoint.
@@ -125,11 +127,11 @@ impl Losses {
 
     /// Logs the requests or responses that the endpoint has dropped, or that another process has evicted.
     #[inline]
-    pub(crate) fn log_drops(self: &Arc<Self>, context: &Context) {
-        let drops = context.registry().graph().record(self.endpoint).map_or(0, |record| record.drops());
+    pub(crate) fn log_drops(self: &Arc<Self>, log: &LossLog) {
+        let drops = log.registry.graph().record(self.endpoint).map_or(0, |record| record.drops());
         if drops > 0 {
             self.mention(drops, Cause::Dropped);
-            self.log(context);
+            self.log(log);
         }
     }
 
@@ -144,26 +146,26 @@ impl Losses {
 
     /// Logs what is due. The caller holds no lock of the endpoint, because the logger may publish.
     #[inline]
-    pub(crate) fn log(self: &Arc<Self>, context: &Context) {
+    pub(crate) fn log(self: &Arc<Self>, log: &LossLog) {
         if self.is_due() {
-            self.log_slow(context);
+            self.log_slow(log);
         }
     }
 
     #[cold]
-    fn log_slow(self: &Arc<Self>, context: &Context) {
+    fn log_slow(self: &Arc<Self>, log: &LossLog) {
         if is_real_time() {
-            context.log_thread().send(self, context.registry());
+            log.send(self);
         } else {
-            self.write(context.registry());
+            self.write(&log.registry);
         }
     }
 
     /// Like [`log`](Self::log), for a thread that must not wait for the logger.
     #[inline]
-    pub(crate) fn log_later(self: &Arc<Self>, context: &Context) {
+    pub(crate) fn log_later(self: &Arc<Self>, log: &LossLog) {
         if self.is_due() {
-            context.log_thread().send(self, context.registry());
+            log.send(self);
         }
     }
 
@@ -241,6 +243,12 @@ fn line(endpoint: &Detail, cause: Cause, total: u64, reason: &str) -> String {
             "the server of {name} drops its oldest responses ({total} so far), because a client has not taken them \
              and shared memory is short. Spin that client, or {LARGER}"
         ),
+        Cause::Depth => format!(
+            "a subscription of {name} has skipped messages ({total} so far), because more came than its depth of {} \
+             holds. Its node seems to have chosen that depth from the graph, where Fast DDS shows 0. If it needs every \
+             message, as a recorder does, use a larger depth or take them sooner",
+            endpoint.qos.depth
+        ),
         Cause::LeftOut => format!(
             "a subscription of {name} gets nothing of some of its publishers, because its depth of {} holds only the \
              newest of their {total} latched messages. Use a depth of {total} to get them all (ros2 topic echo \
@@ -250,27 +258,33 @@ fn line(endpoint: &Detail, cause: Cause, total: u64, reason: &str) -> String {
     }
 }
 
-/// The thread of a context that logs losses for other threads. The first such loss starts it, and it ends with the
-/// context.
-#[derive(Default)]
-pub(crate) struct LogThread(OnceLock<Option<SyncSender<Arc<Losses>>>>);
+/// Where the endpoints of one context log their losses.
+pub(crate) struct LossLog {
+    registry: Arc<Registry>,
+    /// The queue of the thread that logs for other threads. The first such loss starts it, and it ends with this value.
+    queue: OnceLock<Option<SyncSender<Arc<Losses>>>>,
+}
 
-impl LogThread {
+impl LossLog {
     /// How many endpoints can wait for the thread. The line of a further one stays due.
     const QUEUE: usize = 64;
     /// A process that locks its memory pays for the whole stack. The logger needs most of this.
     const STACK_BYTES: usize = 256 << 10;
 
+    pub(crate) fn new(registry: Arc<Registry>) -> Self {
+        Self { registry, queue: OnceLock::new() }
+    }
+
     #[cold]
-    fn send(&self, losses: &Arc<Losses>, registry: &Arc<Registry>) {
-        if let Some(queue) = self.0.get_or_init(|| Self::start(registry)) {
+    fn send(&self, losses: &Arc<Losses>) {
+        if let Some(queue) = self.queue.get_or_init(|| self.start_thread()) {
             let _ = queue.try_send(losses.clone());
         }
     }
 
-    fn start(registry: &Arc<Registry>) -> Option<SyncSender<Arc<Losses>>> {
+    fn start_thread(&self) -> Option<SyncSender<Arc<Losses>>> {
         let (sender, receiver) = sync_channel::<Arc<Losses>>(Self::QUEUE);
-        let registry = Arc::downgrade(registry);
+        let registry = Arc::downgrade(&self.registry);
         let builder = std::thread::Builder::new().name("shoal-log".into()).stack_size(Self::STACK_BYTES);
         let started = background::spawn(builder, move || {
             background::drop_real_time_priority();

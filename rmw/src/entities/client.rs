@@ -70,7 +70,7 @@ impl Client {
         let _calls = CallsBack(self.data_writer.context());
         self.context().note_request(self.slot());
         let sequence = self.data_writer.send(message)?;
-        self.inbox.losses.log_drops(self.context());
+        self.inbox.losses.log_drops(self.context().loss_log());
         Ok(i64::try_from(sequence).unwrap_or(i64::MAX))
     }
 
@@ -84,7 +84,7 @@ impl Client {
         self.context().note_take(self.slot());
         let taken = self.inbox.reader.lock().take(self.context(), sink);
         drop(using);
-        self.inbox.losses.log(self.context());
+        self.inbox.losses.log(self.context().loss_log());
         taken
     }
 
@@ -110,7 +110,7 @@ impl Client {
         let Ok(using) = self.context().using() else { return false };
         let has_data = self.inbox.reader.lock().has_data(self.context());
         drop(using);
-        self.inbox.losses.log(self.context());
+        self.inbox.losses.log(self.context().loss_log());
         has_data
     }
 

@@ -79,7 +79,8 @@ impl GuardCondition {
         matches!(self.kind, GuardKind::Graph(_) | GuardKind::Credit { .. })
     }
 
-    pub(crate) fn is_graph(&self) -> bool {
+    /// Whether this is the graph guard condition of a node.
+    pub fn is_graph(&self) -> bool {
         matches!(self.kind, GuardKind::Graph(_))
     }
 

@@ -126,6 +126,11 @@ impl Node {
         self.is_passive
     }
 
+    /// Whether a bridge has created the node for one on another computer, also if other bridges forward it.
+    pub(crate) fn is_proxy(&self) -> bool {
+        self.flags & (FLAG_REMOTE | FLAG_FORWARDED) != 0
+    }
+
     /// The registration flags that all endpoints of the node inherit.
     pub(crate) fn flags(&self) -> u64 {
         self.flags

@@ -5,7 +5,7 @@ use std::ptr::NonNull;
 use std::sync::Arc;
 
 use shoal_message::KeyFields;
-use shoal_registry::{gid, ArrayUse, Durability, Gid, Kind, Qos};
+use shoal_registry::{gid, ArrayUse, Durability, Gid, Kind, Qos, Reliability};
 
 use crate::domain::context::ContextPublisher;
 use crate::domain::graph;
@@ -48,6 +48,8 @@ impl Publisher {
         if journal.is_some() {
             qos.durability = Durability::TransientLocal;
         }
+        // A bridge does not fetch best-effort messages for a reliable subscription.
+        qos.is_lenient = qos.reliability == Reliability::BestEffort && !node.is_proxy();
         let entered = enter(node, Entry { kind: Kind::Publisher, name: topic, ty: &ty, qos: &qos, flags: 0 })?;
         let context = node.context();
         let info = WriterInfo { slot: entered.slot, channel: entered.channel, qos, readers: Kind::Subscription };

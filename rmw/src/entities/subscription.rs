@@ -37,6 +37,8 @@ pub struct SubscriptionOptions {
     pub filter: Option<Arc<dyn SampleFilter>>,
     /// The subscription's GID, if the caller has needed it earlier.
     pub reserved: Option<ReservedGid>,
+    /// Log a warning when the depth replaces messages.
+    pub expects_all: bool,
 }
 
 /// The GID of one subscription that a node will create.
@@ -125,6 +127,7 @@ impl Subscription {
         let tap = tap.unwrap_or_default();
         let ignore_local = options.ignore_local_publications;
         let mut flags = if ignore_local { FLAG_IGNORE_LOCAL } else { 0 };
+        qos.is_lenient &= !node.is_proxy();
         if node.is_passive() {
             flags |= FLAG_PASSIVE;
             qos.reliability = Reliability::BestEffort;
@@ -138,6 +141,7 @@ impl Subscription {
             ignore_local,
             tap,
             hides_losses,
+            expects_all: options.expects_all,
             ..ReaderSetup::new(context, entered.slot, entered.channel, qos)
         };
         let limits = bounds.map(|bounds| bounds.limits(setup.depth)).transpose()?;

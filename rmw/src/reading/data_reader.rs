@@ -155,7 +155,7 @@ impl DataReader {
 
     #[inline]
     fn log_losses(&self) {
-        self.setup.losses.log(self.context());
+        self.setup.losses.log(self.context().loss_log());
     }
 
     pub(crate) fn losses(&self) -> &Arc<Losses> {

@@ -210,7 +210,7 @@ impl ResponseReader {
         if available == 0 {
             // No take follows that would clear the marks.
             self.prune(context);
-            self.losses.log_later(context);
+            self.losses.log_later(context.loss_log());
         }
         ArrivalCount { arrived: self.arrived.get(), available }
     }

@@ -6,7 +6,7 @@ use std::marker::PhantomData;
 use super::desc::ChunkRef;
 use super::slot::{SlotMeta, MAX_INLINE_WORDS};
 use crate::hazard::{HazardSlot, HazardTicket};
-use crate::segment::{has_lost_pages, Segment, View};
+use crate::segment::{Segment, View};
 
 /// A process-local buffer that can hold any inline body. The buffer has two kilobytes, so keep one and reuse it.
 #[derive(Clone)]
@@ -95,7 +95,7 @@ impl<'a> Payload<'a> {
         }
         // The handler runs in this thread, between the read and the check.
         std::sync::atomic::compiler_fence(std::sync::atomic::Ordering::SeqCst);
-        (!has_lost_pages() || view.is_whole()).then_some(payload)
+        view.is_whole().then_some(payload)
     }
 
     /// The `len` bytes from `offset` on in a segment of this context. `None` if they are not mapped.

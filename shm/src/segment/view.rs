@@ -5,6 +5,7 @@ mod tests;
 
 use super::dir::DomainDir;
 use super::error::OpenError;
+use super::fault::has_lost_pages;
 use super::map::Mapping;
 use super::protection::Protection;
 use crate::sync::{words_at, AtomicU64};
@@ -119,7 +120,7 @@ impl View {
     /// reads as zeros.
     #[inline]
     pub fn is_whole(&self) -> bool {
-        self.map.is_whole()
+        !has_lost_pages() || self.map.is_whole()
     }
 
     /// How many bytes are mapped.

@@ -65,6 +65,7 @@ pub fn from_text(text: &str) -> Option<Qos> {
     };
     Some(Qos {
         reliability: if read[0] == 2 { Reliability::BestEffort } else { Reliability::Reliable },
+        is_lenient: false,
         durability: if read[1] == 1 { Durability::TransientLocal } else { Durability::Volatile },
         history: if read[2] == 2 { History::KeepAll } else { History::KeepLast },
         depth: u32::try_from(read[3]).unwrap_or(u32::MAX).max(1),

@@ -10,6 +10,7 @@ const ALL: Qos = Qos {
     history: History::KeepAll,
     depth: 1,
     reliability: Reliability::Reliable,
+    is_lenient: false,
     durability: Durability::Volatile,
     liveliness: shoal_rmw::Liveliness::Automatic,
     deadline: Qos::INFINITE,

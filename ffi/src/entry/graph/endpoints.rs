@@ -3,7 +3,7 @@
 use std::ffi::c_char;
 
 use shoal_rmw::graph::{self, EndpointInfo};
-use shoal_rmw::{History, Kind, KEEP_ALL_DEPTH};
+use shoal_rmw::Kind;
 
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::distribution::{report_hash, stored_gid};
@@ -46,14 +46,7 @@ fn query(
         return Err(not_empty(out.shared().name(), held.size));
     }
     let mut endpoints = graph::endpoints(node.node.get()?.context(), kind, topic)?;
-    if node.is_recorder() {
-        // rosbag2 subscribes with the depth that it finds here, and would lose what exceeds it in a burst. Fast DDS
-        // reports 0, for which rosbag2 subscribes with KEEP_ALL. A KEEP_ALL publisher would wait for such a recorder, so
-        // it shows the largest depth instead.
-        for EndpointInfo { qos, .. } in &mut endpoints {
-            qos.depth = if qos.history == History::KeepAll { KEEP_ALL_DEPTH } else { 0 };
-        }
-    }
+    node.recorder.show(topic, kind, &mut endpoints);
     out.write(array(&endpoints, memory)?)
 }
 

@@ -67,7 +67,12 @@ impl Fates {
     pub(super) fn add(&mut self, count: u64, fate: Fate, setup: &ReaderSetup) {
         let total = match fate {
             Fate::Delivered => &mut self.delivered,
-            Fate::Replaced => &mut self.replaced,
+            Fate::Replaced => {
+                if setup.expects_all {
+                    setup.losses.mention(self.replaced.saturating_add(count), Cause::Depth);
+                }
+                &mut self.replaced
+            }
             Fate::Expired => &mut self.expired,
             Fate::Duplicate => &mut self.duplicate,
             Fate::Unowed => &mut self.unowed,

@@ -66,7 +66,7 @@ fn add_journal(queue: &mut SampleQueue, folder: &Arc<Folder>, mut files: Vec<Fil
         let Some((info, last)) = folder.last_for_good(&files)? else { return Ok(()) };
         let setup = &queue.sources.setup;
         let is_same_type = match_key(&info.topic, &info.type_name, &info.type_hash) == setup.channel.match_key;
-        if !is_same_type || setup.qos.reliability == Reliability::Reliable && !info.reliable {
+        if !is_same_type || setup.qos.reliability == Reliability::Reliable && !setup.qos.is_lenient && !info.reliable {
             return Ok(());
         }
         // Scan the registry again: a publisher that has come since the last scan may have written some of these

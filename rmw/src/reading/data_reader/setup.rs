@@ -34,6 +34,8 @@ pub(crate) struct ReaderSetup {
     pub(crate) tap: TapScope,
     /// The reader's user reports the losses in its own words.
     pub(crate) hides_losses: bool,
+    /// The user has to know when the depth replaces samples.
+    pub(crate) expects_all: bool,
     /// When the reader joined, in ns of CLOCK_MONOTONIC.
     pub(crate) joined_at: u64,
     /// How many contexts had left the domain when the reader last dropped its mappings of their memory.
@@ -84,6 +86,7 @@ impl ReaderSetup {
             ignore_local: false,
             tap: TapScope::default(),
             hides_losses: false,
+            expects_all: false,
             joined_at: mono_ns(),
             departures: CachedFlags::default(),
             watches_streams: AtomicBool::new(false),

@@ -245,7 +245,7 @@ impl ReaderState {
             Delivery::Work(work) => work.count(queue),
         };
         if available == 0 {
-            queue.sources.setup.losses.log_later(context);
+            queue.sources.setup.losses.log_later(context.loss_log());
         }
         ArrivalCount { arrived: queue.sources.setup.arrived.get(), available }
     }

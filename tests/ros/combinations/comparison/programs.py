@@ -87,8 +87,17 @@ class Author:
             if self.round == 1 and not self.existing(first[1]):
                 self.create(first[1])
             self.observe(1.0 if self.round == ROUNDS - 1 else 0.4)
+        self.name_reliabilities()
         return Program({"a": "BasicTypes", "b": "Defaults" if self.random.random() < 0.04 else "BasicTypes"},
                        self.steps)
+
+    def name_reliabilities(self) -> None:
+        """The plugin's default subscription is reliable, and also hears best-effort publishers. No QoS of Fast DDS does
+        both, so a program has only one of the two kinds of endpoint."""
+        if any(step.verb == "publisher" and step.words.get("reliability") == "best_effort" for step in self.steps):
+            for step in self.steps:
+                if step.verb == "subscription" and step.words.get("reliability") == "system_default":
+                    step.words["reliability"] = "reliable"
 
     def act(self) -> None:
         verbs = {"publish": 12, "publisher": 2, "subscription": 2, "destroy": 1, "assert": 1,

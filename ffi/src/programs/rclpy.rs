@@ -1,4 +1,5 @@
-//! Detects whether the calling thread is a Python thread.
+//! Detects whether the calling thread is a Python thread, whose wait sets and type supports need care in all versions of
+//! rclpy. Its callers have the reasons.
 
 use std::ffi::c_void;
 use std::sync::OnceLock;

@@ -1,0 +1,70 @@
+//! Recorders that subscribe with the depth that they find in the graph, as rosbag2 0.26.9 and its library do. Fast DDS
+//! shows 0 there, for which they choose KEEP_ALL. With a publisher's true depth they would miss much of a burst.
+//!
+//! The plugin shows 0 to the recorder of rosbag2, too. It cannot tell any other recorder from an ordinary node, so it
+//! warns when a subscription that has copied a depth skips messages.
+//!
+//! Tests: `tests/ros/cases/other_programs.py`, and the depths in `tests/ros/cases/graph.py`.
+
+use std::collections::HashMap;
+use std::ffi::CStr;
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use parking_lot::Mutex;
+use shoal_rmw::graph::EndpointInfo;
+use shoal_rmw::{History, Kind, Qos, KEEP_ALL_DEPTH};
+
+/// The default name of the node of `ros2 bag record`, and the type of a service that it offers under any name.
+const ROSBAG2_NAME: &CStr = c"rosbag2_recorder";
+const ROSBAG2_SERVICE: &str = "rosbag2_interfaces/srv/SplitBagfile";
+
+/// A node forgets the depths that it has read beyond this many topics. A recorder subscribes right after its query.
+const MAX_TOPICS: usize = 1024;
+
+/// What a node has shown of being a recorder.
+pub struct RecorderSigns {
+    is_rosbag2: AtomicBool,
+    /// For each topic, the largest depth of a publisher that the node has read.
+    read_depths: Mutex<HashMap<String, u32>>,
+}
+
+impl RecorderSigns {
+    pub fn new(node_name: &CStr) -> Self {
+        Self { is_rosbag2: AtomicBool::new(node_name == ROSBAG2_NAME), read_depths: Mutex::default() }
+    }
+
+    /// Notes that the node offers a service of this type.
+    pub fn note_service(&self, type_name: &str) {
+        self.is_rosbag2.fetch_or(type_name == ROSBAG2_SERVICE, Ordering::Relaxed);
+    }
+
+    /// Prepares the endpoints of a topic that the node has asked for.
+    pub fn show(&self, topic: &str, kind: Kind, endpoints: &mut [EndpointInfo]) {
+        if self.is_rosbag2.load(Ordering::Relaxed) {
+            for EndpointInfo { qos, .. } in endpoints {
+                qos.depth = if qos.history == History::KeepAll { KEEP_ALL_DEPTH } else { 0 };
+            }
+            return;
+        }
+        let Some(depth) = endpoints.iter().map(|endpoint| endpoint.qos.depth).max() else { return };
+        if kind == Kind::Publisher {
+            let mut read_depths = self.read_depths.lock();
+            if read_depths.len() >= MAX_TOPICS {
+                read_depths.clear();
+            }
+            read_depths.insert(topic.to_owned(), depth);
+        }
+    }
+
+    /// Prepares the QoS profile of a new subscription. Returns whether the node seems to expect every message.
+    pub fn subscribe(&self, topic: &str, qos: &mut Qos) -> bool {
+        if self.is_rosbag2.load(Ordering::Relaxed) && qos.history == History::KeepAll {
+            // This queue is as long, but no publisher waits for it.
+            qos.history = History::KeepLast;
+            qos.depth = KEEP_ALL_DEPTH;
+            return true;
+        }
+        // A depth of 1 asks for the newest message.
+        qos.history == History::KeepLast && qos.depth > 1 && self.read_depths.lock().remove(topic) == Some(qos.depth)
+    }
+}
