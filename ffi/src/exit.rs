@@ -1,17 +1,45 @@
-//! Tells the domain when the process exits with status 0. Many scripts end without a shutdown, and a black box must not
-//! take that for a crash.
+//! Reports the exit status of the process to its domains, for a black box. A shutdown does not tell success from
+//! failure: many scripts succeed without one, and rclpy has one after an uncaught exception.
 
 use std::ffi::{c_int, c_void};
-use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, Weak};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
-use shoal_rmw::Context;
+use shoal_rmw::{Context, FailureReport};
 
-/// The contexts of this process. No thread waits for the lock, because a forked child may inherit it locked. A context
-/// that is missing from the list counts as failed if it has no shutdown.
-static CONTEXTS: Mutex<Vec<Weak<Context>>> = Mutex::new(Vec::new());
+/// No thread waits for the lock, because a forked child may inherit it locked. A context that is missing here counts as
+/// failed if it has no shutdown, and only then.
+static MEMBERSHIPS: Mutex<Memberships> = Mutex::new(Memberships::NONE);
+
+/// The thread of the last shutdown. 0: a context was initialized since.
+static SHUTDOWN_THREAD: AtomicUsize = AtomicUsize::new(0);
 
 static HAS_HANDLER: AtomicBool = AtomicBool::new(false);
+
+/// A process may join one private domain after the other.
+const MAX_REPORTS: usize = 16;
+
+struct Memberships {
+    /// The process that the other fields belong to.
+    pid: u32,
+    contexts: Vec<Weak<Context>>,
+    /// One for each of the last domains in which the process has created a node.
+    reports: Vec<FailureReport>,
+}
+
+impl Memberships {
+    const NONE: Memberships = Memberships { pid: 0, contexts: Vec::new(), reports: Vec::new() };
+
+    /// Those of this process, without what it has inherited from its parent.
+    fn try_lock() -> Option<MutexGuard<'static, Memberships>> {
+        let mut memberships = MEMBERSHIPS.try_lock().ok()?;
+        let pid = std::process::id();
+        if memberships.pid != pid {
+            *memberships = Memberships { pid, ..Memberships::NONE };
+        }
+        Some(memberships)
+    }
+}
 
 extern "C" {
     /// glibc's variant of `atexit` whose handler gets the exit status.
@@ -24,19 +52,55 @@ pub fn watch(context: &Arc<Context>) {
         // SAFETY: the plugin is never unloaded, and the handler does not use its argument.
         unsafe { on_exit(note_exit, std::ptr::null_mut()) };
     }
-    if let Ok(mut contexts) = CONTEXTS.try_lock() {
-        contexts.retain(|known| known.strong_count() > 0);
-        contexts.push(Arc::downgrade(context));
+    SHUTDOWN_THREAD.store(0, Ordering::Relaxed);
+    if let Some(mut memberships) = Memberships::try_lock() {
+        memberships.contexts.retain(|known| known.strong_count() > 0);
+        memberships.contexts.push(Arc::downgrade(context));
     }
 }
 
+/// Makes a failure of the process count as the death of this node, even if the node is destroyed before.
+pub fn note_node(context: &Context, name: &str, namespace: &str) {
+    let Some(mut memberships) = Memberships::try_lock() else { return };
+    let reports = &mut memberships.reports;
+    let known = reports.iter().position(|report| report.is_for(context));
+    let mut report = known.map_or_else(|| FailureReport::new(context), |index| reports.remove(index));
+    report.add_node(name, namespace);
+    reports.insert(0, report);
+    reports.truncate(MAX_REPORTS);
+}
+
+/// Notes that the calling thread shuts a context down.
+pub fn note_shutdown() {
+    SHUTDOWN_THREAD.store(this_thread(), Ordering::Relaxed);
+}
+
+/// Whether another thread has stopped the thread that now exits, as the signal threads of rclpy and rclcpp do at Ctrl-C.
+/// Many programs then fail only because their context is gone.
+fn was_asked_to_stop() -> bool {
+    ![0, this_thread()].contains(&SHUTDOWN_THREAD.load(Ordering::Relaxed))
+}
+
+fn this_thread() -> usize {
+    // SAFETY: pthread_self takes no argument and cannot fail.
+    unsafe { libc::pthread_self() as usize }
+}
+
 extern "C" fn note_exit(status: c_int, _: *mut c_void) {
+    // A panic would turn the program's exit into an abort.
+    let _ = std::panic::catch_unwind(|| report_exit(status));
+}
+
+fn report_exit(status: c_int) {
+    let Some(memberships) = Memberships::try_lock() else { return };
     // The parent process sees only the low byte of the status.
-    if status & 0xff != 0 {
-        return;
-    }
-    let Ok(contexts) = CONTEXTS.try_lock() else { return };
-    for context in contexts.iter().filter_map(Weak::upgrade) {
-        context.note_successful_exit();
+    if status & 0xff == 0 {
+        for context in memberships.contexts.iter().filter_map(Weak::upgrade) {
+            context.note_successful_exit();
+        }
+    } else if !was_asked_to_stop() {
+        for report in &memberships.reports {
+            report.send();
+        }
     }
 }

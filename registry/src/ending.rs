@@ -5,6 +5,7 @@
 use crate::graph::Graph;
 use crate::ident::{Kind, SlotId};
 use crate::layout::{ContextState, HotCell, SlotState, Word};
+use crate::snapshot::Detail;
 use shoal_shm::ending;
 use shoal_shm::sync::{fence, Ordering};
 
@@ -39,7 +40,7 @@ impl Days {
 pub enum Fate {
     /// The entity still has its slot, or no process has cleaned up after it yet.
     Present,
-    /// The entity's process ended without a shutdown, and not with status 0.
+    /// The entity's process ended without a shutdown and not with status 0, or has reported its failure.
     Died,
     /// The entity was deleted, its process has exited with status 0, or its slot has been reused and no longer shows
     /// how it ended.
@@ -125,6 +126,13 @@ impl<'a> Endings<'a> {
         }
     }
 
+    /// The nodes that have died, as far as their slots have not been reused. The graph may never have shown them.
+    pub fn dead_nodes(self) -> Vec<Detail> {
+        let departed = (0..self.graph.map.slots() as u32).filter_map(|index| self.graph.map.departed_from(index));
+        let dead = departed.filter(|it| it.detail.kind == Kind::Node && it.gone.died && !it.gone.has_succeeded);
+        dead.map(|it| it.detail).collect()
+    }
+
     /// Whether a context that is no longer in the graph has left it by a shutdown. `node` is the slot of one of its
     /// nodes. False also if the slot has a new owner, and so does not tell any more.
     pub fn has_shut_down(self, ctx: u16, ctx_id: u64, node: SlotId) -> bool {
@@ -148,7 +156,7 @@ fn ending_of(hot: &HotCell) -> Option<Ending> {
 }
 
 /// Whether the slot still belongs to the entity `s`, or is free and last belonged to `s`.
-fn is_or_was(word: Word, s: SlotId) -> bool {
+pub(crate) fn is_or_was(word: Word, s: SlotId) -> bool {
     match word.state() {
         Some(SlotState::Free) => word.incarnation() == s.incarnation.wrapping_add(1),
         Some(SlotState::Claimed) | None => false,

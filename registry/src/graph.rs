@@ -331,8 +331,8 @@ impl<'a> Graph<'a> {
         self.map.header().departures().load(Ordering::Relaxed)
     }
 
-    /// How many local nodes that are not hidden have ended without a shutdown, and not with status 0. A node may count
-    /// twice if its reaper has died. The count changes before the graph does.
+    /// How many local nodes that are not hidden have ended without a shutdown and not with status 0, or were reported as
+    /// failed. A node may count twice. The count changes before the graph does.
     pub fn deaths(self) -> u64 {
         self.map.header().deaths().load(Ordering::Relaxed)
     }

@@ -2,8 +2,10 @@
 
 use crate::ages::AgeSum;
 use crate::capability::Capability;
+use crate::ending::is_or_was;
 use crate::hash::TopicHash;
-use crate::layout::{seqlock, DetailWords, Gone, SlotState, Word};
+use crate::ident::SlotId;
+use crate::layout::{seqlock, DetailWords, Gone, Map, SlotState, Word};
 use crate::observe::Observer;
 use crate::snapshot::{parse, Copied, Detail};
 use shoal_shm::sync::{fence, Ordering};
@@ -59,21 +61,31 @@ impl Observer {
 
     /// The nodes and endpoints that have left the graph, and whose slots have not been reused yet.
     pub fn departed(&self) -> Vec<Departed> {
-        (0..self.map.slots() as u32).filter_map(|index| self.departed_from(index)).collect()
+        (0..self.map.slots() as u32).filter_map(|index| self.map.departed_from(index)).collect()
     }
+}
 
-    fn departed_from(&self, index: u32) -> Option<Departed> {
-        let cell = self.map.cell(index)?;
-        let free = seqlock::load(cell);
-        let gone = self.map.record(index)?.gone().filter(|_| free.state() == Some(SlotState::Free))?;
-        let (source, hot) = (self.map.detail(index)?, self.map.hot(index)?);
+impl Map {
+    /// The entity that is leaving this slot, or has left it and has no successor yet.
+    pub(crate) fn departed_from(&self, index: u32) -> Option<Departed> {
+        let cell = self.cell(index)?;
+        let found = seqlock::load(cell);
+        let gone = self.record(index)?.gone()?;
         // The slot's directory word (state, kind and incarnation) as it was before the slot became free.
-        let word = Word::of(SlotState::Dying, gone.kind?, free.incarnation().wrapping_sub(1), TopicHash(0));
+        let word = match found.state()? {
+            SlotState::Dying => found,
+            SlotState::Free => {
+                Word::of(SlotState::Dying, gone.kind?, found.incarnation().wrapping_sub(1), TopicHash(0))
+            }
+            _ => return None,
+        };
+        let (source, hot) = (self.detail(index)?, self.hot(index)?);
         let copied = Copied { word, words: DetailWords::copy(source), owner: hot.owner(), ctx_id: hot.ctx_id() };
         // ORDERING(registry.slot): Acquire; pairs with `claimed`: if this thread has read data of the slot's next
         // owner, it also sees the changed directory word.
         fence(Ordering::Acquire);
-        let is_still_free = cell.load(Ordering::Relaxed) == free.0;
-        Some(Departed { detail: parse(index, &copied).filter(|_| is_still_free)?, gone })
+        let now = Word(cell.load(Ordering::Relaxed));
+        let is_unused = is_or_was(now, SlotId { index, incarnation: word.incarnation() });
+        Some(Departed { detail: parse(index, &copied).filter(|_| is_unused)?, gone })
     }
 }

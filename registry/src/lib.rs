@@ -104,6 +104,7 @@ mod observe;
 mod own_slot;
 mod parts;
 mod presence;
+mod process;
 pub mod qos;
 mod reap;
 mod registry;
@@ -145,6 +146,7 @@ pub use newcomers::{Recorders, NEWCOMERS};
 pub use observe::{has_survivors, layout_version, ContextLife, ContextView, ObserveError, Observer};
 pub use own_slot::OwnSlot;
 pub use presence::JoinOptions;
+pub use process::Process;
 pub use qos::{
     qos_compatible, Durability, History, Liveliness, PolicyKind, Qos, Reliability, KEEP_ALL_DEPTH, SERVICE_DEPTH,
 };

@@ -24,7 +24,6 @@ use crate::ended::{Budget, Ended, Excess};
 use crate::files::ContextFiles;
 use crate::graph::Graph;
 use crate::hazards::HazardScan;
-use crate::hot_qos::FLAG_REMOTE;
 use crate::ident::{Kind, SlotId};
 use crate::layout::{ContextEntry, ContextState, SlotState, Word};
 use crate::linger::Lingering;
@@ -239,7 +238,7 @@ impl<'a> Reaper<'a> {
     /// to tell a death from a deletion.
     fn mark_died(&self, index: u32, word: Word, end: End) {
         if word.kind() == Some(Kind::Node) && end == End::Failed {
-            self.count_death(index);
+            self.registry.count_death(index);
         }
         if let Some(record) = self.graph.map.record(index) {
             record.died(Deadline::now().nanos(), end == End::Succeeded);
@@ -248,15 +247,6 @@ impl<'a> Reaper<'a> {
             // ORDERING(registry.slot): this store comes before the slot's next state, which `Endings::died` reads
             // first.
             hot.break_off();
-        }
-    }
-
-    /// Counts a dead node, unless it is hidden or stands for a node of another computer.
-    fn count_death(&self, index: u32) {
-        let Some(node) = self.graph.map.detail_of(index) else { return };
-        let is_hidden = node.name.starts_with('_') || node.type_name.contains("/_");
-        if !is_hidden && node.flags & FLAG_REMOTE == 0 {
-            self.graph.map.header().deaths().fetch_add(1, Ordering::Relaxed);
         }
     }
 }

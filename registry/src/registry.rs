@@ -12,6 +12,7 @@ use crate::layout::{effective_uid, random_u64, ContextEntry, ContextState, Known
 use crate::linger::store_sent;
 use crate::liveness::{LivenessLock, LivenessProbe};
 use crate::presence::{Arrival, Entered};
+use crate::process::pid_namespace;
 use crate::removals::Removals;
 use parking_lot::{Mutex, RwLock};
 use shoal_shm::crash_point;
@@ -140,6 +141,9 @@ impl Registry {
             entry.set(ContextState::Claimed, incarnation);
             crash_point!("registry.join.claimed");
             entry.fill(id, std::process::id(), effective_uid(), enclave);
+            if let Some(inode) = pid_namespace() {
+                entry.set_pid_namespace(inode);
+            }
             entry.set(ContextState::Live, incarnation);
             crash_point!("registry.join.live");
             return Ok(Some((index as u16, incarnation, id, lock)));

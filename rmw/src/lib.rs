@@ -39,7 +39,7 @@ pub use entities::client::Client;
 pub use entities::events::status::{EventKind, LivelinessStatus, MatchedStatus, Status, Totals};
 pub use entities::events::Event;
 pub use entities::extensions::attachments::read_endpoint_note;
-pub use entities::extensions::deaths::Deaths;
+pub use entities::extensions::deaths::{Deaths, FailureReport};
 pub use entities::extensions::recorder::{journaled_topics, FirstMessages, FoundPublisher};
 pub use entities::extensions::relay::{AsProxy, Relay};
 pub use entities::extensions::relayed_queue::RelayedQueue;

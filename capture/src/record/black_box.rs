@@ -38,8 +38,8 @@ pub(super) struct BlackBox {
     deaths: Deaths,
     recent_deaths: RecentDeaths,
     departures: Departures,
-    /// The nodes that have died since the last save, and when the first of them was noticed.
-    dead: Option<(Vec<String>, Instant)>,
+    /// When a supervisor first reported a failure since the last save.
+    reported: Option<Instant>,
     /// What happened at the start. It has not been reported yet.
     events: Vec<Event>,
     archive: Archive,
@@ -90,7 +90,7 @@ impl BlackBox {
             deaths: Deaths::default(),
             recent_deaths: RecentDeaths::default(),
             departures: Departures::default(),
-            dead: None,
+            reported: None,
             events: Vec::new(),
             archive: Archive::start(folder, options.saved, min_free)?,
             _locks: locks,
@@ -198,12 +198,7 @@ impl BlackBox {
 
     /// Notes the nodes that have died. Tools with hidden nodes do not count.
     pub(super) fn watch_graph(&mut self, context: &Context) -> Result<()> {
-        for node in self.deaths.find(context)?.into_iter().filter(|node| !node.contains("/_")) {
-            self.dead.get_or_insert_with(|| (Vec::new(), Instant::now())).0.push(node);
-        }
-        if self.deaths.has_any(context)? {
-            self.note_failure();
-        }
+        self.deaths.check_graph(context)?;
         let nodes = graph::entries(context)?.into_iter().filter(|entry| entry.kind == Kind::Node);
         let names = nodes.map(|node| format!("{}/{}", node.type_name.trim_end_matches('/'), node.name));
         self.departures.update(names.filter(|node| !node.contains("/_")).collect());
@@ -213,24 +208,30 @@ impl BlackBox {
     /// Like [`watch_graph`](Self::watch_graph), but also finds a death that no process has noticed yet. A launch file
     /// may stop the recorder because of that death.
     pub(super) fn watch_graph_at_end(&mut self, context: &Context) -> Result<()> {
-        // Only the first search of a `Deaths` checks all processes at once.
-        Deaths::default().find(context)?;
+        Deaths::sweep(context)?;
         self.watch_graph(context)
+    }
+
+    /// Notes what the kernel knows about the processes that have left the graph. Call this in each round.
+    pub(super) fn watch_processes(&mut self) {
+        self.deaths.check_processes();
     }
 
     /// Notes that a node has failed, although it may have left the graph in order. Its name is not known.
     pub(super) fn note_failure(&mut self) {
-        self.dead.get_or_insert_with(|| (Vec::new(), Instant::now()));
+        self.reported.get_or_insert_with(Instant::now);
     }
 
     /// The time until the black box has to be saved because a node has died.
     pub(super) fn time_to_save(&self) -> Option<Duration> {
-        self.dead.as_ref().map(|(_, noticed)| AFTERMATH.saturating_sub(noticed.elapsed()))
+        let noticed = self.deaths.since().into_iter().chain(self.reported).min();
+        noticed.map(|noticed| AFTERMATH.saturating_sub(noticed.elapsed()))
     }
 
-    /// Saves the closed files of `bag` for the nodes that have died, if there are any.
+    /// Saves the closed files of `bag` for the nodes that have died.
     pub(super) fn save_for_dead_nodes(&mut self, bag: &BagWriter, on_event: OnEvent<'_>) {
-        let Some((nodes, _)) = self.dead.take() else { return };
+        self.reported = None;
+        let nodes = self.deaths.take();
         let incident = Incident::now(Reason::NodeDied, &describe_deaths(&nodes, &self.departures.recent()));
         let cause = Cause::parse(&incident.text);
         let is_repetition = self.recent_deaths.has(&cause);

@@ -87,6 +87,8 @@ impl Recorder {
         let mut black_box = None;
         if let Some(wanted) = &mut options.black_box {
             let opened = black_box.insert(BlackBox::open(&options.folder, wanted, options.min_free)?);
+            // A node may die as soon as the caller has announced the recorder, and before the first round.
+            opened.watch_graph(&context)?;
             wanted.bytes = opened.size;
             // The black box has made sure of its room in memory, and checks the disk before each copy.
             if wanted.memory.is_some() {
@@ -277,6 +279,7 @@ impl Recorder {
             if requests.stop {
                 black_box.watch_graph_at_end(&self.context)?;
             }
+            black_box.watch_processes();
             if requests.node_failed {
                 black_box.note_failure();
             }

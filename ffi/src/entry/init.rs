@@ -78,6 +78,7 @@ fn context_options(options: &sys::rmw_init_options_t, domain_id: usize) -> Resul
 
 fn shutdown(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
     let data = context.shared().initialized()?;
+    exit::note_shutdown();
     data.context.shutdown()?;
     // Wait briefly, so that action servers can finish their current requests. rcl marks its context invalid when this
     // returns.

@@ -5,6 +5,7 @@ use std::ffi::c_char;
 use shoal_rmw::Node;
 
 use crate::boundary::{exports, Failure, In, InOut};
+use crate::exit;
 use crate::handle::NodeData;
 use crate::names;
 use crate::sys;
@@ -32,6 +33,7 @@ fn create(
     let (name, namespace) = (names::node_name(name)?, names::namespace(namespace)?);
     let (c_name, c_namespace) = (names::to_c(name)?, names::to_c(namespace)?);
     let node = Node::new(&running.context, name, namespace)?;
+    exit::note_node(&running.context, name, namespace);
     Ok(NodeData::expose(node, &running.entities, context.pointer()?, c_name, c_namespace))
 }
 

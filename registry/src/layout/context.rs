@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! words   0        state:8 | incarnation:16
-//!         1        ctx_id        2   pid | uid << 32 (for people to read; no code depends on them)
+//!         1        ctx_id        2   pid | uid << 32
 //!         3, 4     turn cell of a lock-step run (the player writes word 3)
 //!         5        capabilities
 //!         6, 7     report cell of a lock-step run (the player writes word 7)
@@ -13,6 +13,7 @@
 //!       114        the version of rmw_shoal
 //!       115        of a reaped context that stays for its readers: low half of ctx_id:32 | KiB of its files:32
 //!       116        ctx_id again, once the process exits with status 0
+//!       117        low half of ctx_id:32 | inode number of the process's PID namespace:32
 //! ```
 //! Only the process that has locked the context's life byte (a byte of a lock file, see `liveness`) changes the entry:
 //! the context itself, or the process that *reaps* it (cleans up after its death).
@@ -41,6 +42,7 @@ const DISTRIBUTION: usize = DISTRIBUTION_OWNER + 1;
 const VERSION: usize = DISTRIBUTION + 1;
 const REAPED: usize = VERSION + 1;
 const SUCCEEDED: usize = REAPED + 1;
+const PID_NAMESPACE: usize = SUCCEEDED + 1;
 
 /// The state of a context entry.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]
@@ -128,6 +130,17 @@ impl<'a> ContextEntry<'a> {
     pub(crate) fn process(&self) -> (u32, u32) {
         let word = self.0[2].load(Ordering::Relaxed);
         (word as u32, (word >> 32) as u32)
+    }
+
+    /// The PID namespace of the context `id`. `None` if that context has named none, or has left.
+    pub(crate) fn pid_namespace(&self, id: u64) -> Option<u32> {
+        let word = self.0[PID_NAMESPACE].load(Ordering::Relaxed);
+        (word >> 32 == u64::from(id as u32)).then_some(word as u32)
+    }
+
+    /// Sets [`pid_namespace`](Self::pid_namespace), after [`fill`](Self::fill).
+    pub(crate) fn set_pid_namespace(&self, inode: u32) {
+        self.0[PID_NAMESPACE].store(self.id() << 32 | u64::from(inode), Ordering::Relaxed);
     }
 
     /// The capabilities of the context `id`. The set is empty if another context has this entry now.

@@ -9,7 +9,7 @@
 //! all others at once. Nobody touches an entry at or above the committed counts in the header. Words are little endian,
 //! and every field is on an 8-byte grid.
 //!
-//! Files, in order of dependency: `sizes` (offsets of all tables), `text` (names in words), `sys` (two system calls),
+//! Files, in order of dependency: `sizes` (offsets of all tables), `text` (names in words), `sys` (system calls),
 //! `word` (the state of a slot), `seqlock` (how a slot is reused while others read it), `header`, `context`, `hot`,
 //! `detail`, `record` and `dropped` (one kind of entry each), `known` (the offsets of one slot), `map` (the mapped
 //! file, which finds entries by index).
@@ -42,6 +42,6 @@ pub(crate) use sizes::{
     CONTEXT_BATCH, COUNTERS, DETAIL_LEN, FILE, HEADER_LEN, HOT_LEN, LAYOUT_VERSION, LOCK, MAX_CONTEXTS, MAX_SLOTS,
     PRESENCE, REGISTRY_LEN, SLOT_BATCH,
 };
-pub(crate) use sys::{effective_uid, random_u64};
+pub(crate) use sys::{effective_uid, exit_status, open_process, random_u64};
 pub use word::SlotState;
 pub(crate) use word::{Word, HASH_FIELD};

@@ -229,6 +229,16 @@ fn what_has_ended() {
 }
 
 #[test]
+fn the_pid_namespace_of_a_context() {
+    let words = zeros(1024);
+    let entry = ContextEntry::of(&words).expect("an entry");
+    entry.fill(0xaaaa_bbbb_cccc_dddd, 5, 6, "/e");
+    entry.set_pid_namespace(3);
+    assert_eq!(written(&words).last(), Some(&(936, 0xcccc_dddd_0000_0003)));
+    assert_eq!((entry.pid_namespace(0xaaaa_bbbb_cccc_dddd), entry.pid_namespace(78)), (Some(3), None));
+}
+
+#[test]
 fn an_exit_with_status_0() {
     let words = zeros(1024);
     let entry = ContextEntry::of(&words).expect("an entry");

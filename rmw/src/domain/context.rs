@@ -201,6 +201,10 @@ impl Context {
         self.registry.note_successful_exit();
     }
 
+    pub(crate) fn join_options(&self) -> &JoinOptions {
+        &self.joined
+    }
+
     /// 64 random bits that tell the contexts of a domain apart. GIDs begin with them.
     pub fn id(&self) -> u64 {
         self.registry.context_id()

@@ -101,13 +101,14 @@ fn a_node_that_dies_before_it_was_seen_counts_as_a_death() {
     let domain = domain();
     let observer = context(domain);
     let mut deaths = shoal_rmw::Deaths::default();
-    assert!(!deaths.has_any(&observer).expect("the context lives"));
+    deaths.check_graph(&observer).expect("the context lives");
+    assert_eq!(deaths.since(), None);
     let mut camera = start_child("eviction::camera", domain);
     camera.ask("film");
     camera.kill();
     until("the death", || {
-        shoal_rmw::graph::entries(&observer).expect("the context lives");
-        deaths.has_any(&observer).expect("the context lives")
+        deaths.check_graph(&observer).expect("the context lives");
+        deaths.since().is_some()
     });
 }
 

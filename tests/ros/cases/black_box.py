@@ -1,19 +1,23 @@
 """`shoal record --black-box`, read by programs that nobody here wrote."""
 import ctypes
 import itertools
+import json
 import mmap
 import os
+import re
+import resource
 import shutil
 import signal
 import statistics
+import sys
 import time
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 from std_msgs.msg import String
-from support import ros, shoal
-from support.case import IS_LONG, Trial, case
+from support import ros, shoal, system
+from support.case import IS_LONG, Skip, Trial, case
 from support.process import Me
 from support.target import at_most
 from support.timing import slowed
@@ -32,6 +36,8 @@ MAX_MESSAGES = 1 << 20
 
 #: How many bags one run of a reader gets.
 BATCH_SIZE = 20
+
+ENDING_NODE = str(Path(__file__).parents[1] / "ending_node.py")
 
 
 def sensor(me: Me, topic: str, sent_at: Any) -> None:
@@ -216,3 +222,65 @@ def a_script_that_ends_with_status_0_does_not_save_a_black_box(t: Trial) -> None
     t.equal([bag.name.split("_", 3)[3] for bag in saved], ["node_died", "node_died", "stop"], "the saved bags")
     for bag, name in zip(saved, ["bad", "other_bad"]):
         t.check(f'"/{name} died"' in (bag / "metadata.yaml").read_text(), f"{bag.name} is not that of /{name} alone")
+
+
+def check_ends(t: Trial, clean: list[str], failures: list[str]) -> None:
+    """Runs ending_node.py in each of these ways. Each failure must save one bag, with the node's name and messages."""
+    def run(name: str) -> None:
+        node = t.spawn(name, [sys.executable, ENDING_NODE, name])
+        node.expect()
+        recorder.hear(f"records /{name} ")
+        node.tell()
+        t.check(node.exit_code() is not None, f"{name} has not ended")
+
+    plugin_only()
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    box = Path(t.work, "box")
+    recorder = shoal.Recorder("--black-box", "1000", "--black-box-keep", "100", "--passive", "-o", str(box))
+    recorder.hear("writes to")
+    for name in clean:
+        run(name)
+    for name in failures:
+        run(name)
+        recorder.hear(" because ")
+    recorder.stop()
+    bags = sorted(box.glob("*_node_died*"))
+    reasons = [re.findall(r'saved because"?: "(.*)"', (bag / "metadata.yaml").read_text()) for bag in bags]
+    t.equal(reasons, [[f"/{name} died"] for name in failures], "why bags were saved")
+    for name, bag in zip(failures, bags):
+        topics = json.loads(shoal.run("info", "--json", str(bag)))["topics"]
+        t.equal([topic["messages"] for topic in topics if topic["name"] == f"/{name}"], [20], f"the messages of {name}")
+
+
+@case(cores=0.5)
+def a_black_box_is_saved_for_each_way_of_failing_and_for_no_clean_end(t: Trial) -> None:
+    clean = ["returns", "returns_after_shutdown", "success_of_library", "ctrl_c", "ctrl_c_and_finally", "terminated"]
+    failures = ["exception", "exception_and_finally", "exception_before_spin", "exception_in_executor_thread",
+                "exception_in_child", "status_after_shutdown", "exit_of_library", "immediate_exit", "abort",
+                "segmentation_fault", "killed"]
+    check_ends(t, clean, failures)
+
+
+@case(cores=0.5)
+def a_black_box_asks_the_kernel_how_a_process_has_ended_without_exit_handlers(t: Trial) -> None:
+    if [int(number) for number in re.findall(r"\d+", os.uname().release)[:2]] < [6, 15]:
+        raise Skip("only Linux 6.15 and newer reports the exit status of another process")
+    check_ends(t, ["immediate_success", "child_returns"], ["abort_after_shutdown"])
+
+
+@case()
+def a_black_box_names_nodes_that_it_has_never_seen(t: Trial) -> None:
+    plugin_only()
+    recorder = shoal.Recorder("--black-box", "1000", "-o", str(Path(t.work, "box")))
+    recorder.hear("writes to")
+    recorder.process.send_signal(signal.SIGSTOP)
+    system.wait_for_state(recorder.process.pid, "T")
+    for name in ("exception_and_finally", "killed"):
+        node = t.spawn(name, [sys.executable, ENDING_NODE, name])
+        node.tell()
+        node.exit_code()
+    recorder.process.send_signal(signal.SIGCONT)
+    recorder.hear(" because ")
+    recorder.stop()
+    bag, = Path(t.work, "box").glob("*_node_died")
+    t.check('"/exception_and_finally, /killed died"' in (bag / "metadata.yaml").read_text(), "the nodes are not named")

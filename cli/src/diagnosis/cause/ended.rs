@@ -65,7 +65,7 @@ impl Ended {
         let what = format!("{start}{} ended {}", self.node, self.when());
         let finding = if self.died {
             wrong(
-                format!("{what}, without a shutdown (killed, crashed, or exited abruptly)"),
+                format!("{what}, without a shutdown or with a failure (killed, crashed, or exited with an error)"),
                 "start it again. If it should not have ended: check its last output and `dmesg | grep -i kill`",
             )
         } else {
@@ -126,8 +126,9 @@ pub fn restarts(home: &Domain, is_wanted: impl Fn(&str) -> bool) -> Vec<Finding>
     }
     let findings = deaths.into_iter().map(|(node, contexts)| {
         let times = count(contexts.len(), "time");
-        let what =
-            format!("{node} was started again: it has ended without a shutdown at least {times} in the last minute");
+        let what = format!(
+            "{node} was started again: it has failed or ended without a shutdown at least {times} in the last minute"
+        );
         let advice =
             "if it crashes, read its last output before each restart, and `dmesg | grep -i -e kill -e segfault`";
         note(what, advice).cause("restarted").mild().of([node])

@@ -147,13 +147,14 @@ fn a_stopped_player_is_no_death_but_a_killed_one_is() {
         write(&file, "/t", "", &[(1, 1), (3_600_000_000_000, 2)]);
         let listener = robot.listener("/t", ALL);
         let mut deaths = Deaths::default();
-        deaths.has_any(robot.node.context()).expect("the first count");
+        deaths.check_graph(robot.node.context()).expect("the first count");
         let mut player = play(&robot, &file, &[]);
         listener.hear_up_to(1);
         player.signal(signal);
         player.wait();
         assert_eq!(listener.hear_all(), (vec![], Outcome::Broken));
-        assert_eq!(deaths.has_any(robot.node.context()).expect("the count"), is_death, "{signal}");
+        deaths.check_graph(robot.node.context()).expect("the count");
+        assert_eq!(deaths.since().is_some(), is_death, "{signal}");
     }
 }
 

@@ -1,79 +1,221 @@
-//! Finds the nodes whose processes have ended without a shutdown, and not with status 0.
+//! Finds the nodes whose processes have failed.
+//!
+//! A process that calls `exit` reports its status itself: see [`Context::note_successful_exit`] and [`FailureReport`].
+//! A signal or `_exit` leaves no time for that. Such a process counts as failed if it had no shutdown, unless the
+//! kernel can tell how it has ended.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::os::unix::process::ExitStatusExt;
+use std::process::ExitStatus;
+use std::sync::Arc;
+use std::time::Instant;
 
-use shoal_registry::{Fate, Kind, SlotId};
+use shoal_registry::{Detail, Fate, JoinOptions, Process, Registry, SlotId};
 
 use crate::domain::context::Context;
 use crate::domain::graph;
-use crate::domain::matching::remote_identity;
 use crate::values::error::Result;
 
-/// Remembers the contexts of the graph, to find out later how they have left it.
+/// Each process about which the kernel is asked costs a file descriptor.
+const MAX_PROCESSES: usize = 256;
+
+/// A peer may write any count of deaths into shared memory.
+const MAX_NEW_DEATHS: u64 = 1 << 16;
+
+/// A report names the first nodes of its process. Some processes keep creating nodes with new names.
+const MAX_REPORTED_NODES: usize = 16;
+
+/// What a process needs to report its failure to a domain, even after it has left that domain.
+pub struct FailureReport {
+    domain: JoinOptions,
+    /// The name and the namespace of each node.
+    nodes: BTreeSet<(String, String)>,
+}
+
+impl FailureReport {
+    /// A report without nodes, for the domain of this context.
+    pub fn new(context: &Context) -> FailureReport {
+        FailureReport { domain: context.join_options().clone(), nodes: BTreeSet::new() }
+    }
+
+    /// Whether the report is for the domain of this context.
+    pub fn is_for(&self, context: &Context) -> bool {
+        let other = context.join_options();
+        self.domain.root == other.root && self.domain.domain == other.domain
+    }
+
+    /// Notes a node that the process has created.
+    pub fn add_node(&mut self, name: &str, namespace: &str) {
+        if self.nodes.len() < MAX_REPORTED_NODES {
+            self.nodes.insert((name.to_owned(), namespace.to_owned()));
+        }
+    }
+
+    /// Makes the nodes count as [`Deaths`]. Waits for no other process, and does nothing if the domain is empty.
+    pub fn send(&self) {
+        let Some(registry) = Registry::try_join(&self.domain) else { return };
+        for (name, namespace) in &self.nodes {
+            registry.report_failed_node(name, namespace);
+        }
+    }
+}
+
+/// Collects the deaths of the local nodes that are not hidden.
 #[derive(Default)]
 pub struct Deaths {
-    /// By the IDs of the contexts.
+    /// The contexts in the graph, by their IDs.
     known: BTreeMap<u64, Member>,
+    /// The contexts that have left the graph in order. Their processes may still crash.
+    leavers: Vec<Member>,
+    /// The dead nodes that were found, until their slots are reused.
+    found: HashSet<SlotId>,
     /// The domain's count of dead nodes at the last check.
     counted: Option<u64>,
+    deaths: Vec<Death>,
+    /// For each dead node that was counted but not found, when that was.
+    unnamed: Vec<Instant>,
 }
 
 #[derive(Default)]
 struct Member {
-    /// The full names of the context's nodes, without those that stand for nodes of other computers.
-    nodes: Vec<String>,
+    /// The context's nodes, or the last ones that it had.
+    nodes: Vec<Detail>,
     /// The slots of all its entities. Each shows the death until another entity reuses the slot.
     slots: Vec<SlotId>,
+    process: Option<Arc<Process>>,
+}
+
+struct Death {
+    node: String,
+    noticed: Instant,
+    process: Option<Arc<Process>>,
+}
+
+impl Death {
+    fn of(node: &Detail, process: Option<&Arc<Process>>) -> Death {
+        let node = format!("{}/{}", node.type_name.trim_end_matches('/'), node.name);
+        Death { node, noticed: Instant::now(), process: process.cloned() }
+    }
+
+    fn is_refuted(&self) -> bool {
+        self.process.as_ref().is_some_and(|process| matches!(process.status(), Ok(Some(status)) if status.success()))
+    }
 }
 
 impl Deaths {
-    /// Whether a node that is not hidden has died since the last call, even one that [`find`](Self::find) has never
-    /// seen. The first call returns false.
+    /// Finds the nodes that have died since the first call. Call this after each change of the graph.
     ///
     /// # Errors
     /// The context was shut down or belongs to a parent process.
-    pub fn has_any(&mut self, context: &Context) -> Result<bool> {
-        let _using = context.using()?;
-        let registry = context.registry();
+    pub fn check_graph(&mut self, context: &Context) -> Result<()> {
         if self.counted.is_none() {
             // Earlier deaths, such as that of the caller's predecessor, must be in the first count.
-            registry.sweep_now();
+            Self::sweep(context)?;
         }
+        let entries = graph::entries(context)?;
+        let _using = context.using()?;
+        let registry = context.registry();
+        let mut dead = self.update_members(registry, entries);
+        for node in registry.endings().dead_nodes().into_iter().filter(Detail::is_local_visible_node) {
+            let process = self.known.get(&node.ctx_id).and_then(|member| member.process.as_ref());
+            dead.push((node.slot, Death::of(&node, process)));
+        }
+        dead.retain(|(slot, _)| self.found.insert(*slot));
+        self.found.retain(|slot| registry.endings().fate(*slot) != Fate::Left);
+        // A reaper counts a node before it marks the node's slot. So a name may come with a later check.
         let count = registry.graph().deaths();
-        Ok(self.counted.replace(count).is_some_and(|before| before != count))
+        let Some(before) = self.counted.replace(count) else { return Ok(()) };
+        let new = count.wrapping_sub(before).min(MAX_NEW_DEATHS);
+        self.unnamed.extend((0..new).map(|_| Instant::now()));
+        self.unnamed.truncate(self.unnamed.len().saturating_sub(dead.len()));
+        self.deaths.extend(dead.into_iter().map(|(_, death)| death));
+        Ok(())
     }
 
-    /// The full names of the nodes that have died since the last call. Call this after each change of the graph.
+    /// Makes the next [`check_graph`](Self::check_graph) find the deaths that no process has noticed yet.
     ///
     /// # Errors
     /// The context was shut down or belongs to a parent process.
-    pub fn find(&mut self, context: &Context) -> Result<Vec<String>> {
-        if self.known.is_empty() {
-            // The graph may still show earlier deaths, because reading it sweeps only at intervals.
-            let _using = context.using()?;
-            context.registry().sweep_now();
-        }
+    pub fn sweep(context: &Context) -> Result<()> {
+        let _using = context.using()?;
+        context.registry().sweep_now();
+        Ok(())
+    }
+
+    /// Returns the nodes of the known contexts that have died.
+    fn update_members(&mut self, registry: &Registry, entries: Vec<Detail>) -> Vec<(SlotId, Death)> {
         let mut living = BTreeMap::<u64, Member>::new();
-        for entry in graph::entries(context)? {
+        for entry in entries {
             let member = living.entry(entry.ctx_id).or_default();
             member.slots.push(entry.slot);
-            if entry.kind == Kind::Node && remote_identity(&entry).is_none() {
-                member.nodes.push(format!("{}/{}", entry.type_name.trim_end_matches('/'), entry.name));
+            if entry.is_local_visible_node() {
+                member.nodes.push(entry);
             }
         }
         let mut dead = Vec::new();
         for (id, member) in std::mem::replace(&mut self.known, living) {
-            if self.known.contains_key(&id) {
+            if let Some(current) = self.known.get_mut(&id) {
+                current.process = member.process;
+                if current.nodes.is_empty() {
+                    current.nodes = member.nodes;
+                }
                 continue;
             }
-            let fates: Vec<Fate> = member.slots.iter().map(|slot| context.registry().endings().fate(*slot)).collect();
+            let fates: Vec<Fate> = member.slots.iter().map(|slot| registry.endings().fate(*slot)).collect();
             if fates.contains(&Fate::Died) {
-                dead.extend(member.nodes);
+                dead.extend(member.nodes.iter().map(|node| (node.slot, Death::of(node, member.process.as_ref()))));
             } else if fates.contains(&Fate::Present) {
                 // Another process may be about to record the death, and then changes the graph again.
                 self.known.insert(id, member);
+            } else if member.process.is_some() {
+                self.leavers.push(member);
             }
         }
-        Ok(dead)
+        self.open_processes(registry);
+        dead
     }
+
+    /// Opens the processes of new members. Members go before leavers, because a process may leave many times.
+    fn open_processes(&mut self, registry: &Registry) {
+        let mut count = self.known.values().filter(|member| member.process.is_some()).count();
+        for member in self.known.values_mut().filter(|member| member.process.is_none()) {
+            if let Some(node) = member.nodes.first().filter(|_| count < MAX_PROCESSES) {
+                member.process = registry.process_of(node.ctx, node.ctx_id).map(Arc::new);
+                count += usize::from(member.process.is_some());
+            }
+        }
+        self.leavers.drain(..(self.leavers.len() + count).saturating_sub(MAX_PROCESSES));
+    }
+
+    /// Asks the kernel about the processes that are no longer in the graph. Adds those that have crashed after their
+    /// shutdown, and withdraws the deaths of those that have ended with `_exit(0)`. No change of the graph shows either.
+    pub fn check_processes(&mut self) {
+        self.deaths.retain(|death| !death.is_refuted());
+        self.leavers.retain(|leaver| match leaver.process.as_ref().map(|process| process.status()) {
+            Some(Ok(None)) => true,
+            Some(Ok(Some(status))) if is_crash(status) => {
+                self.deaths.extend(leaver.nodes.iter().map(|node| Death::of(node, None)));
+                false
+            }
+            _ => false,
+        });
+    }
+
+    /// When the oldest death was noticed. `None`: there is none.
+    pub fn since(&self) -> Option<Instant> {
+        self.deaths.iter().map(|death| death.noticed).chain(self.unnamed.first().copied()).min()
+    }
+
+    /// Forgets the deaths so far, and returns the full names of their nodes. A name is missing if the node's slot was
+    /// reused before the first check that could find it.
+    pub fn take(&mut self) -> Vec<String> {
+        self.unnamed.clear();
+        let names: BTreeSet<String> = self.deaths.drain(..).map(|death| death.node).collect();
+        names.into_iter().collect()
+    }
+}
+
+/// Whether a signal other than a request to stop has ended a process. Python ends by SIGINT after a Ctrl-C.
+fn is_crash(status: ExitStatus) -> bool {
+    status.signal().is_some_and(|signal| ![libc::SIGINT, libc::SIGTERM, libc::SIGHUP].contains(&signal))
 }

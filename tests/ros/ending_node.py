@@ -1,0 +1,115 @@
+"""ending_node.py NAME: an rclpy node that publishes some messages, and then ends in the way that its name says.
+
+It prints a line when it is ready, and begins when it has read a line."""
+import ctypes
+import multiprocessing
+import os
+import signal
+import sys
+from collections.abc import Callable
+
+import rclpy
+from rclpy.executors import MultiThreadedExecutor
+from rclpy.node import Node
+from std_msgs.msg import Int32
+
+MESSAGES = 20
+
+
+def start() -> Node:
+    name = sys.argv[1]
+    rclpy.init()
+    node = rclpy.create_node(name)
+    publisher = node.create_publisher(Int32, f"/{name}", MESSAGES)
+    print("true", flush=True)
+    os.read(GO, 1)
+    for number in range(MESSAGES):
+        publisher.publish(Int32(data=number))
+    return node
+
+
+def spin(node: Node, callback: Callable[[], object]) -> None:
+    """Spins, and calls `callback` once."""
+    def once() -> None:
+        timer.cancel()
+        callback()
+
+    timer = node.create_timer(0.01, once)
+    rclpy.spin(node)
+
+
+def spin_and_clean_up(callback: Callable[[], object]) -> None:
+    node = start()
+    try:
+        spin(node, callback)
+    finally:
+        node.destroy_node()
+        rclpy.shutdown()
+
+
+def fail() -> None:
+    raise RuntimeError("as planned")
+
+
+def send(number: int) -> Callable[[], None]:
+    return lambda: os.kill(os.getpid(), number)
+
+
+def exception_before_spin() -> None:
+    KEPT.append(start())
+    fail()
+
+
+def exception_in_executor_thread() -> None:
+    node = start()
+    node.create_timer(0.01, fail)
+    rclpy.spin(node, MultiThreadedExecutor(2))
+
+
+def status_after_shutdown(status: int) -> None:
+    start().destroy_node()
+    rclpy.shutdown()
+    sys.exit(status)
+
+
+def abort_after_shutdown() -> None:
+    start().destroy_node()
+    rclpy.shutdown()
+    os.abort()
+
+
+def in_child(target: Callable[[], object]) -> None:
+    child = multiprocessing.get_context("fork").Process(target=target)
+    child.start()
+    child.join()
+
+
+ENDS: dict[str, Callable[[], object]] = {
+    "exception": lambda: spin(start(), fail),
+    "exception_and_finally": lambda: spin_and_clean_up(fail),
+    "exception_before_spin": exception_before_spin,
+    "exception_in_executor_thread": exception_in_executor_thread,
+    "exception_in_child": lambda: in_child(lambda: spin(start(), fail)),
+    "status_after_shutdown": lambda: status_after_shutdown(3),
+    "exit_of_library": lambda: spin(start(), lambda: ctypes.CDLL(None).exit(1)),
+    "immediate_exit": lambda: spin(start(), lambda: os._exit(1)),
+    "abort": lambda: spin(start(), os.abort),
+    "segmentation_fault": lambda: spin(start(), lambda: ctypes.string_at(0)),
+    "killed": lambda: spin(start(), send(signal.SIGKILL)),
+    "abort_after_shutdown": abort_after_shutdown,
+    "returns": start,
+    "returns_after_shutdown": lambda: status_after_shutdown(0),
+    "success_of_library": lambda: spin(start(), lambda: ctypes.CDLL(None).exit(0)),
+    "ctrl_c": lambda: spin(start(), send(signal.SIGINT)),
+    "ctrl_c_and_finally": lambda: spin_and_clean_up(send(signal.SIGINT)),
+    "terminated": lambda: spin(start(), send(signal.SIGTERM)),
+    "immediate_success": lambda: spin(start(), lambda: os._exit(0)),
+    "child_returns": lambda: in_child(lambda: KEPT.append(start())),
+}
+
+#: `multiprocessing` closes the standard input of its children.
+GO = os.dup(0)
+KEPT: list[Node] = []
+
+if __name__ == "__main__":
+    ENDS[sys.argv[1]]()
