@@ -61,6 +61,17 @@ impl Intake {
         self.topics.len()
     }
 
+    pub(super) fn has_topic(&self, name: &str) -> bool {
+        self.topics.iter().any(|topic| topic.name() == name)
+    }
+
+    /// The topics of which the bag has no message, although the recorder is not paused and has a clock.
+    pub(super) fn silent_topics<'a>(&'a self, output: &'a Output) -> impl Iterator<Item = &'a str> {
+        let is_recording = !self.is_paused && self.clock.now().is_some();
+        let silent = self.topics.iter().filter(move |topic| is_recording && !output.has_messages_of(topic.channel));
+        silent.map(RecordedTopic::name)
+    }
+
     /// The subscriptions of the recorded topics.
     pub(super) fn subscriptions(&self) -> impl Iterator<Item = &Arc<Subscription>> {
         self.topics.iter().flat_map(|topic| topic.tap.subscriptions())
@@ -134,8 +145,9 @@ impl Intake {
     }
 
     /// A sentence about the topics of which a passive recorder may lack messages.
-    pub(super) fn bridged_topics(&self) -> Option<String> {
-        let mut names: Vec<_> = self.topics.iter().filter(|topic| topic.is_bridged).map(RecordedTopic::name).collect();
+    pub(super) fn bridged_topics(&self, is_passive: impl Fn(&str) -> bool) -> Option<String> {
+        let bridged = self.topics.iter().filter(|topic| topic.is_bridged).map(RecordedTopic::name);
+        let mut names: Vec<_> = bridged.filter(|name| is_passive(name)).collect();
         names.dedup();
         let text =
             "with --passive, messages from behind a bridge are recorded only while a node here subscribes to them";

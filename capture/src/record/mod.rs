@@ -11,6 +11,7 @@
 //! - `losses`: the losses that concern the files of a black box
 //! - `key`, `seen`, `discovery`: finding the topics to record
 //! - `source`: one recorded topic
+//! - `unseen`: the topics that a passive recorder may not see
 //! - `intake`: taking the messages of all topics
 //! - `cause`, `saved`: the saved bags of a black box, and which of them stay
 //! - `memory`, `archive`: from a folder in memory to the disk
@@ -40,3 +41,4 @@ mod senders;
 mod services;
 mod snapshot;
 mod source;
+mod unseen;

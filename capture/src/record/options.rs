@@ -1,8 +1,8 @@
 //! The settings of a recording.
 
 use crate::file::writer::Compression;
-use crate::topic::selection::Selection;
-use std::collections::BTreeMap;
+use crate::topic::selection::{Names, Selection, SelectionError};
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -40,6 +40,8 @@ pub struct RecordOptions {
     pub black_box: Option<BlackBoxOptions>,
     /// No node counts or matches the recorder's subscriptions, and no bridge carries a topic for them.
     pub is_passive: bool,
+    /// The full names of the topics to which [`is_passive`](Self::is_passive) does not apply.
+    pub active_topics: BTreeSet<String>,
     /// Take log times from `/clock`. Nothing is written before the first `/clock` message.
     pub uses_sim_time: bool,
     /// Stop when a lock-step run that the recorder takes part in has ended.
@@ -86,6 +88,19 @@ impl RecordOptions {
         self.snapshots.is_some() || self.black_box.is_some()
     }
 
+    /// Makes a passive recorder subscribe to these topics as an ordinary one does.
+    ///
+    /// # Errors
+    /// A name is invalid.
+    pub fn with_active_topics(self, names: &[String]) -> Result<RecordOptions, SelectionError> {
+        let names = Names { topics: names.iter().cloned().collect(), ..Names::default() };
+        Ok(RecordOptions { active_topics: names.full()?.topics, ..self })
+    }
+
+    pub(super) fn is_passive_for(&self, topic: &str) -> bool {
+        self.is_passive && !self.active_topics.contains(topic)
+    }
+
     /// The default settings.
     pub fn new(domain_id: usize, folder: PathBuf, topics: Selection) -> RecordOptions {
         RecordOptions {
@@ -103,6 +118,7 @@ impl RecordOptions {
             snapshots: None,
             black_box: None,
             is_passive: false,
+            active_topics: BTreeSet::new(),
             uses_sim_time: false,
             ends_with_lock_step: false,
             is_fixed: false,

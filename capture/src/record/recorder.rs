@@ -14,10 +14,11 @@ use super::options::RecordOptions;
 use super::output::{free_space, Output};
 use super::report::{End, Event, Losses, OnEvent, Progress, Report, CLOCK_RESETS, INCOMPLETE, SNAPSHOTS_OVERLAP};
 use super::services::{self, RecorderHandle};
+use super::unseen::{describe_silent, UnseenTopics};
 use crate::error::{Error, Result};
 use crate::file::chunk::Chunk;
 use crate::services::server::Server;
-use shoal_rmw::{wait, Context, ContextOptions, Discovery as Range, GuardCondition, Node, StepState, Waitable};
+use shoal_rmw::{graph, wait, Context, ContextOptions, Discovery as Range, GuardCondition, Node, StepState, Waitable};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
@@ -32,18 +33,8 @@ const LOSS_PERIOD: Duration = Duration::from_millis(100);
 
 /// A sentence about the topics that have sent nothing to a passive recorder.
 fn unheard_topics(options: &RecordOptions, output: &Output) -> Option<String> {
-    const NAMED: usize = 10;
-    let is_event = |name: &str| ["/rosout", "/parameter_events"].contains(&name) || name.contains("/_");
-    let names: Vec<&str> = output.bag.topics_without_messages().filter(|name| !is_event(name)).collect();
-    if !options.is_passive || names.is_empty() {
-        return None;
-    }
-    let more = if names.len() > NAMED { format!(" and {} more", names.len() - NAMED) } else { String::new() };
-    Some(format!(
-        "the bag has no message of {}{more}. With --passive, lazy drivers and nodes with intra-process communication \
-         are recorded only while another process subscribes",
-        names[..names.len().min(NAMED)].join(", ")
-    ))
+    let silent = output.bag.topics_without_messages().filter(|name| options.is_passive_for(name));
+    describe_silent(silent)
 }
 
 /// Records topics to a bag.
@@ -54,6 +45,7 @@ pub struct Recorder {
     intake: Intake,
     output: Output,
     black_box: Option<BlackBox>,
+    unseen: UnseenTopics,
     /// The losses that the bag lists, and when they were counted.
     losses: Losses,
     counted: Instant,
@@ -80,8 +72,11 @@ impl Recorder {
             discovery: Range::SystemDefault,
             security_enforced: false,
         })?;
-        let new_node = if options.is_passive { Node::new_passive } else { Node::new };
-        let node = new_node(&context, &options.node_name, "/")?;
+        let node = if options.is_passive {
+            Node::new_passive(&context, &options.node_name, "/", options.active_topics.clone())?
+        } else {
+            Node::new(&context, &options.node_name, "/")?
+        };
         let discovery = Discovery::new(&node, &options)?;
         let intake = Intake::new(&node, &options)?;
         let mut black_box = None;
@@ -103,6 +98,7 @@ impl Recorder {
             intake,
             output: Output::create(&folder, &options)?,
             black_box,
+            unseen: UnseenTopics::default(),
             losses: Losses::default(),
             counted: now,
             resets: 0,
@@ -160,9 +156,9 @@ impl Recorder {
         let mut notes = self.discovery.without_effect();
         notes.extend(self.discovery.missed().map(str::to_owned));
         notes.extend(self.intake.long_histories());
-        if self.options.is_passive {
-            notes.extend(self.intake.bridged_topics());
-        }
+        notes.extend(self.intake.bridged_topics(|name| self.options.is_passive_for(name)));
+        let unused = self.options.active_topics.iter().filter(|name| !self.intake.has_topic(name));
+        notes.extend(unused.map(|name| format!("--active {name} has no effect: the bag has no topic of that name")));
         notes.extend(unheard_topics(&self.options, &self.output));
         if self.output.bag.files_begun() > 1 || self.options.has_snapshots() || self.options.paused {
             notes.extend(self.intake.unrepeated_journals());
@@ -243,6 +239,9 @@ impl Recorder {
             }
             if let Some(black_box) = &mut self.black_box {
                 black_box.watch_graph(&self.context)?;
+                if self.options.is_passive {
+                    self.unseen.update(&graph::entries(&self.context)?);
+                }
             }
         }
         // Take messages before handling requests, so that a request does not affect messages sent before it.
@@ -354,6 +353,9 @@ impl Recorder {
         }
         if self.black_box.is_some() {
             self.output.update_black_box(on_event)?;
+        }
+        if let Some(text) = self.unseen.warning(self.intake.silent_topics(&self.output)) {
+            on_event(Event::Warning(text));
         }
         on_event(Event::Progress(Progress {
             elapsed: self.begun.elapsed(),

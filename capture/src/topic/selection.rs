@@ -189,7 +189,7 @@ impl Names {
     }
 
     /// The same names in their full ROS form.
-    fn full(&self) -> Result<Names, SelectionError> {
+    pub(crate) fn full(&self) -> Result<Names, SelectionError> {
         let full = |names: &BTreeSet<String>| names.iter().map(|name| full_name(name)).collect::<Result<_, _>>();
         let types = self.types.iter().map(|name| full_type_name(name)).collect();
         Ok(Names { topics: full(&self.topics)?, services: full(&self.services)?, actions: full(&self.actions)?, types })

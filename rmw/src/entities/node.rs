@@ -1,5 +1,6 @@
 //! Nodes: names in the graph, and the graph's guard condition.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use shoal_registry::{Kind, Qos, Registration, SlotId, TypeHash, FLAG_PASSIVE, FLAG_REMOTE};
@@ -17,7 +18,8 @@ pub struct Node {
     context: Arc<Context>,
     slot: SlotId,
     flags: u64,
-    is_passive: bool,
+    /// Of a passive node: the topics on which its subscriptions are ordinary ones.
+    active_topics: Option<BTreeSet<String>>,
     graph: Arc<GuardCondition>,
 }
 
@@ -29,17 +31,25 @@ impl Node {
     pub fn new(context: &Arc<Context>, name: &str, namespace: &str) -> Result<Arc<Self>> {
         let node = Self::enter(context, name, namespace, 0)?;
         context.note_node();
-        Ok(node)
+        Ok(Arc::new(node))
     }
 
     /// Works like [`new`](Self::new), for a node that only watches. Its subscriptions are best effort and
     /// [passive](shoal_registry::Detail::is_passive): no other node counts or matches them, and no bridge carries a topic
-    /// for them. Lock-step runs leave the node's context out.
+    /// for them. The `active_topics` are exempt. Lock-step runs leave the node's context out.
     ///
     /// # Errors
     /// As [`new`](Self::new).
-    pub fn new_passive(context: &Arc<Context>, name: &str, namespace: &str) -> Result<Arc<Self>> {
-        Self::enter(context, name, namespace, FLAG_PASSIVE)
+    pub fn new_passive(
+        context: &Arc<Context>,
+        name: &str,
+        namespace: &str,
+        active_topics: BTreeSet<String>,
+    ) -> Result<Arc<Self>> {
+        let mut node = Self::enter(context, name, namespace, FLAG_PASSIVE)?;
+        node.flags = 0;
+        node.active_topics = Some(active_topics);
+        Ok(Arc::new(node))
     }
 
     /// Works like [`new`](Self::new), for a node on another computer that this process represents. The node's endpoints
@@ -49,7 +59,7 @@ impl Node {
     /// # Errors
     /// As [`new`](Self::new).
     pub fn new_remote(context: &Arc<Context>, name: &str, namespace: &str, identity: u64) -> Result<Arc<Self>> {
-        Self::enter(context, name, namespace, remote_flags(identity))
+        Self::enter(context, name, namespace, remote_flags(identity)).map(Arc::new)
     }
 
     /// Works like [`new`](Self::new), for a node on another computer that other bridges pass on like a local one.
@@ -58,10 +68,10 @@ impl Node {
     /// # Errors
     /// As [`new`](Self::new).
     pub fn new_forwarded(context: &Arc<Context>, name: &str, namespace: &str) -> Result<Arc<Self>> {
-        Self::enter(context, name, namespace, FLAG_FORWARDED)
+        Self::enter(context, name, namespace, FLAG_FORWARDED).map(Arc::new)
     }
 
-    fn enter(context: &Arc<Context>, name: &str, namespace: &str, flags: u64) -> Result<Arc<Self>> {
+    fn enter(context: &Arc<Context>, name: &str, namespace: &str, flags: u64) -> Result<Self> {
         context.check()?;
         for (what, text) in [("node name", name), ("namespace", namespace)] {
             if text.is_empty() || text.len() > NODE_NAME_MAX {
@@ -84,9 +94,7 @@ impl Node {
         let registry = context.registry();
         let slot = context.claim(&registration).map_err(|source| Error::claim(format!("node '{name}'"), source))?;
         registry.slots().publish(slot);
-        let is_passive = flags == FLAG_PASSIVE;
-        let flags = if is_passive { 0 } else { flags };
-        Ok(Arc::new(Self { context: context.clone(), slot, flags, is_passive, graph: GuardCondition::graph(context) }))
+        Ok(Self { context: context.clone(), slot, flags, active_topics: None, graph: GuardCondition::graph(context) })
     }
 
     /// Takes the node out of the graph, together with its endpoints that still exist. The RMW API needs the node to
@@ -122,8 +130,8 @@ impl Node {
         self.flags & FLAG_REMOTE != 0
     }
 
-    pub(crate) fn is_passive(&self) -> bool {
-        self.is_passive
+    pub(crate) fn is_passive_for(&self, topic: &str) -> bool {
+        self.active_topics.as_ref().is_some_and(|active| !active.contains(topic))
     }
 
     /// Whether a bridge has created the node for one on another computer, also if other bridges forward it.

@@ -128,7 +128,7 @@ impl Subscription {
         let ignore_local = options.ignore_local_publications;
         let mut flags = if ignore_local { FLAG_IGNORE_LOCAL } else { 0 };
         qos.is_lenient &= !node.is_proxy();
-        if node.is_passive() {
+        if node.is_passive_for(topic) {
             flags |= FLAG_PASSIVE;
             qos.reliability = Reliability::BestEffort;
         }
@@ -147,7 +147,7 @@ impl Subscription {
         let limits = bounds.map(|bounds| bounds.limits(setup.depth)).transpose()?;
         let has_filter = options.filter.is_some();
         let data_reader = DataReader::join(setup, options.filter, limits)?;
-        if !node.is_passive() {
+        if !node.is_passive_for(topic) {
             context.registry().slots().publish(entered.slot);
         }
         if limits.is_some_and(|limits| limits.sheds) {

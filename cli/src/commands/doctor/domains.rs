@@ -4,7 +4,7 @@ use crate::commands::clean::names;
 use crate::diagnosis::cause::absent::{other_shm, SHARE};
 use crate::diagnosis::cause::survey::domain_findings;
 use crate::diagnosis::cause::version::{older, releases, unreadable};
-use crate::diagnosis::cause::{apart, ended, lifecycle, removed, replay, rivals, upstream};
+use crate::diagnosis::cause::{apart, ended, lifecycle, passive, removed, replay, rivals, upstream};
 use crate::diagnosis::copies;
 use crate::diagnosis::finding::{note, ok, wrong, Finding, Level};
 use crate::diagnosis::observe::{Domain, Host};
@@ -76,6 +76,7 @@ fn inhabited(host: &Host, domain: &Domain) -> Vec<Finding> {
     findings.extend(rivals::namesakes(domain, |_| true));
     findings.extend(lifecycle::inactive(domain, |_| true));
     findings.extend(replay::notes(domain));
+    findings.extend(passive::unseen_topics(host, domain));
     for finding in findings.iter_mut().filter(|_| host.domains.len() > 1) {
         finding.what += &format!(" (domain {})", domain.name);
     }

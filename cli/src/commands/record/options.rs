@@ -66,6 +66,10 @@ pub struct Options {
     /// Change nothing that nodes do: no node counts or matches the recorder, and no bridge carries a topic for it
     #[arg(long, conflicts_with = "lock_step")]
     passive: bool,
+    /// With --passive: subscribe to these topics as an ordinary recorder does. Lazy drivers, nodes with intra-process
+    /// communication and bridges then send them
+    #[arg(long, value_name = "TOPIC", num_args = 1.., requires = "passive")]
+    active: Vec<String>,
     /// Give each message the time that /clock had when it was sent, and count --max-duration in that time. Of the
     /// messages before the first /clock, only latched ones are kept
     #[arg(long)]
@@ -173,6 +177,7 @@ impl Options {
         let usual_services = if black_box.is_some() { black_box::NODE_NAME } else { "rosbag2_recorder" };
         let usual_node = if black_box.is_some() { black_box::NODE_NAME } else { &usual.node_name };
         let services = self.node_name.clone().or_else(|| (!self.commands).then(|| usual_services.into()));
+        let node_name = self.node_name.clone().unwrap_or_else(|| usual_node.into());
         Ok(RecordOptions {
             compression: self.storage.compression()?,
             max_size: self.max_size.filter(|size| *size > 0),
@@ -191,9 +196,9 @@ impl Options {
             ignores_leaves: self.choice.ignore_leaf_topics,
             profiles: self.qos_profile_overrides_path.clone(),
             custom_data: self.custom_data(),
-            node_name: self.node_name.clone().unwrap_or_else(|| usual_node.into()),
+            node_name,
             services,
-            ..usual
+            ..usual.with_active_topics(&self.active)?
         })
     }
 

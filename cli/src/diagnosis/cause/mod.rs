@@ -11,6 +11,7 @@
 //! - `dds`: a DDS bridge cannot carry the topic, or has lost messages
 //! - `delivery`: the endpoints match, but not every message arrives
 //! - `quiet`: the endpoints match, but the publisher sends nothing
+//! - `passive`: a passive recorder may not see a topic
 //! - `upstream`: the inputs of a node that sends nothing
 //! - `lifecycle`: a lifecycle node is not active
 //! - `action`: the other four parts of an action
@@ -39,6 +40,7 @@ pub mod lifecycle;
 pub mod logging;
 pub mod network;
 pub mod pair;
+pub mod passive;
 pub mod process;
 pub mod quiet;
 pub mod removed;

@@ -1,6 +1,7 @@
 //! `shoal record --passive` changes nothing that nodes and bridges see.
 
 use super::bag::numbers;
+use super::black_box::{numbers_in, saved};
 use super::robot::{clock, files, latched, number, publish, Robot};
 use nix::sys::signal::Signal;
 use shoal_rmw::{graph, EventKind, History, Kind, Node, Publisher, Qos, Status};
@@ -87,4 +88,47 @@ fn a_passive_recorder_names_the_topics_of_which_it_has_nothing() {
     recorder.stop();
     let said = recorder.said().join("\n");
     assert!(said.contains("the bag has no message of /lazy. With --passive"), "{said}");
+}
+
+#[test]
+fn a_passive_black_box_and_the_doctor_name_the_topics_that_it_may_not_see() {
+    let robot = Robot::new();
+    // The ends of /points are in one process, as in a component container.
+    let (_points, _filter) = (robot.publisher("/points", Qos::default()), robot.listener("/points", Qos::default()));
+    let (_goal, map) = (robot.publisher("/goal", Qos::default()), robot.publisher("/map", latched(1)));
+    publish(&map, 0..1);
+    let mut reader = robot.start(&["record", "/goal", "-o", "other"]);
+    reader.hear("records /goal");
+    let mut recorder = robot.record(&["--black-box", "1000", "--passive", "--quiet"]);
+    let said = recorder.hear("may not see");
+    assert!(said.contains("may not see /points:") && said.contains("--active"), "{said}");
+
+    let output = robot.shoal(&["doctor", "--json"]).output().expect("shoal starts");
+    let said = String::from_utf8_lossy(&output.stdout);
+    let found: serde_json::Value = serde_json::from_str(&said).expect("JSON");
+    let findings = found.as_array().expect("a list").iter();
+    let mut unseen = findings.filter(|it| it["cause"] == "passive").map(|it| it["what"].to_string());
+    assert!(unseen.any(|what| what.contains("may not see /points:")), "{said}");
+
+    let _late = robot.publisher("/late", Qos::default());
+    let said = recorder.hear("may not see");
+    assert!(said.contains("may not see /late:"), "{said}");
+    recorder.stop();
+    reader.stop();
+}
+
+#[test]
+fn publishers_count_a_passive_recorder_only_on_its_active_topics() {
+    let robot = Robot::new();
+    let (points, image) = (robot.publisher("/points", Qos::default()), robot.publisher("/image", Qos::default()));
+    let mut recorder = robot.record(&["--black-box", "1000", "--passive", "--active", "points", "/mistyped"]);
+    recorder.hear("records /points");
+    assert_eq!([&points, &image].map(|it| it.matched_subscriptions().expect("a count")), [1, 0]);
+    let said = recorder.hear("may not see");
+    assert!(said.contains("may not see /image:"), "{said}");
+    publish(&points, 0..3);
+    recorder.stop();
+    assert_eq!(numbers_in(&saved(&robot)[0].1, "/points"), [0, 1, 2]);
+    let said = recorder.said().join("\n");
+    assert!(said.contains("--active /mistyped has no effect") && !said.contains("--active /points"), "{said}");
 }

@@ -62,7 +62,7 @@ impl Tap {
     /// A name is over-long, or the registry is full.
     pub fn cover(&mut self, publishers: &[FoundPublisher]) -> Result<()> {
         let weakest = self.request(Reliability::BestEffort, Durability::Volatile);
-        let is_requested = |publisher: &&FoundPublisher| publisher.is_bridged && !self.node.is_passive();
+        let is_requested = |publisher: &&FoundPublisher| publisher.is_bridged && !self.node.is_passive_for(&self.topic);
         let bridged = publishers.iter().filter(is_requested).map(|it| it.detail.qos);
         let mut requests: Vec<Qos> = bridged.map(|offer| self.request(offer.reliability, offer.durability)).collect();
         // The strongest come first, so that a publisher is read by the subscription for which its bridge sends.

@@ -1,0 +1,75 @@
+//! The topics that a passive recorder may not see. Lazy drivers, and nodes with intra-process communication, send a
+//! message through the middleware only for a subscription in another process, and do not count a passive one.
+
+use shoal_rmw::{Detail, Kind};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::time::{Duration, Instant};
+
+/// A topic has this much time for its first message. It is also the least time between two warnings.
+const PATIENCE: Duration = Duration::from_secs(3);
+
+/// The sentence for a whole bag names at most this many topics.
+const MAX_NAMED: usize = 10;
+
+const REASON: &str = "With --passive, lazy drivers and nodes with intra-process communication are recorded only while \
+                      another process subscribes, or if --active names their topics";
+
+/// The topics that have a publisher to which no other process subscribes.
+#[derive(Default)]
+pub(super) struct UnseenTopics {
+    /// Since when each topic has been like that. `None`: the user has been warned.
+    since: BTreeMap<String, Option<Instant>>,
+    warned: Option<Instant>,
+}
+
+impl UnseenTopics {
+    /// Call this after each change of the graph, which has no passive subscriptions.
+    pub(super) fn update(&mut self, graph: &[Detail]) {
+        let mut readers = HashMap::<&str, Vec<u64>>::new();
+        for subscription in graph.iter().filter(|entry| entry.kind == Kind::Subscription) {
+            readers.entry(&subscription.name).or_default().push(subscription.ctx_id);
+        }
+        let is_read = |publisher: &Detail| {
+            readers.get(publisher.name.as_str()).is_some_and(|ids| ids.iter().any(|id| *id != publisher.ctx_id))
+        };
+        let unread = graph.iter().filter(|entry| entry.kind == Kind::Publisher && !is_read(entry));
+        let names: BTreeSet<&String> = unread.map(|entry| &entry.name).filter(|name| !is_event(name)).collect();
+        self.since.retain(|name, _| names.contains(name));
+        for name in names {
+            self.since.entry(name.clone()).or_insert_with(|| Some(Instant::now()));
+        }
+    }
+
+    /// A warning of those `silent` topics of which the user has not been warned yet.
+    pub(super) fn warning<'a>(&mut self, silent: impl Iterator<Item = &'a str>) -> Option<String> {
+        if self.warned.is_some_and(|time| time.elapsed() < PATIENCE) {
+            return None;
+        }
+        let mut names = Vec::new();
+        for name in silent {
+            if self.since.get_mut(name).and_then(|since| since.take_if(|time| time.elapsed() >= PATIENCE)).is_some() {
+                names.push(name);
+            }
+        }
+        if names.is_empty() {
+            return None;
+        }
+        self.warned = Some(Instant::now());
+        Some(format!("the black box may not see {}: it has no message. {REASON}", names.join(", ")))
+    }
+}
+
+/// A sentence about the `silent` topics of a passive recorder's bag.
+pub(super) fn describe_silent<'a>(silent: impl Iterator<Item = &'a str>) -> Option<String> {
+    let names: Vec<&str> = silent.filter(|name| !is_event(name)).collect();
+    if names.is_empty() {
+        return None;
+    }
+    let more = if names.len() > MAX_NAMED { format!(" and {} more", names.len() - MAX_NAMED) } else { String::new() };
+    Some(format!("the bag has no message of {}{more}. {REASON}", names[..names.len().min(MAX_NAMED)].join(", ")))
+}
+
+/// Whether a topic is silent most of the time in every robot.
+fn is_event(name: &str) -> bool {
+    ["/rosout", "/parameter_events"].contains(&name) || name.contains("/_")
+}
