@@ -362,6 +362,10 @@ impl BagWriter {
         (new.map(|file| self.folder.join(&file.name)).collect(), self.removed + self.files.len())
     }
 
+    pub(crate) fn open_file(&self) -> Option<&Path> {
+        self.open.as_ref().map(McapWriter::path)
+    }
+
     /// An upper bound on the bytes that the chunk indexes of the open file will take in its summary.
     pub(crate) fn size_of_index(&self) -> u64 {
         self.open.as_ref().map_or(0, |file| file.index.chunks.len() * (100 + 10 * file.index.channels.len())) as u64

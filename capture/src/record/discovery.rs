@@ -137,6 +137,10 @@ impl Discovery {
         let mut offered = BTreeMap::<Key, Offered>::new();
         for publisher in self.first_messages.publishers()? {
             let detail = &publisher.detail;
+            // Each of the recorder's own split events would be a reason for the next split.
+            if detail.ctx_id == node.context().id() {
+                continue;
+            }
             let key = Key { name: detail.name.clone(), type_name: detail.type_name.clone(), hash: detail.type_hash };
             let topic = offered.entry(key).or_default();
             topic.profiles.push(detail.qos);

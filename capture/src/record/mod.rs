@@ -1,7 +1,7 @@
 //! The recorder.
 //!
 //! - `options`, `control`, `report`: the settings, requests and events of a recorder
-//! - `services`: rosbag2's control services
+//! - `services`, `split_events`: rosbag2's control services, and its events
 //! - `clock`: the log time of a message
 //! - `latched`, `senders`: the messages that a late joiner would get
 //! - `snapshot`: the buffer of the newest messages
@@ -41,4 +41,5 @@ mod senders;
 mod services;
 mod snapshot;
 mod source;
+mod split_events;
 mod unseen;

@@ -56,7 +56,7 @@ pub struct RecordOptions {
     pub custom_data: BTreeMap<String, String>,
     /// The name of the recorder's node.
     pub node_name: String,
-    /// Offer rosbag2's control services as `/NAME/pause` and so on.
+    /// Offer rosbag2's control services as `/NAME/pause` and so on, and its split events.
     pub services: Option<String>,
 }
 

@@ -14,6 +14,7 @@ use super::options::RecordOptions;
 use super::output::{free_space, Output};
 use super::report::{End, Event, Losses, OnEvent, Progress, Report, CLOCK_RESETS, INCOMPLETE, SNAPSHOTS_OVERLAP};
 use super::services::{self, RecorderHandle};
+use super::split_events::{self, SplitEvents};
 use super::unseen::{describe_silent, UnseenTopics};
 use crate::error::{Error, Result};
 use crate::file::chunk::Chunk;
@@ -46,6 +47,7 @@ pub struct Recorder {
     output: Output,
     black_box: Option<BlackBox>,
     unseen: UnseenTopics,
+    split_events: Option<SplitEvents>,
     /// The losses that the bag lists, and when they were counted.
     losses: Losses,
     counted: Instant,
@@ -99,6 +101,7 @@ impl Recorder {
             output: Output::create(&folder, &options)?,
             black_box,
             unseen: UnseenTopics::default(),
+            split_events: None,
             losses: Losses::default(),
             counted: now,
             resets: 0,
@@ -120,6 +123,7 @@ impl Recorder {
     /// possible.
     pub fn run(mut self, on_event: OnEvent<'_>) -> Report {
         let server = self.serve(on_event);
+        self.offer_split_events(on_event);
         let end = self.record(on_event).unwrap_or_else(End::Failed);
         self.control.close();
         drop(server);
@@ -129,6 +133,7 @@ impl Recorder {
         if self.black_box.is_some() {
             closed = closed.and(self.output.forget_missing_files(on_event));
         }
+        self.publish_split_events(on_event);
         let closed = closed.and(self.output.disk.finish()).and(counted);
         let mut folder = self.output.bag.folder().to_owned();
         let closed = match (&end, self.black_box) {
@@ -192,6 +197,23 @@ impl Recorder {
             .ok()
     }
 
+    /// The files of a black box are not for uploaders, because they are removed within seconds.
+    fn offer_split_events(&mut self, on_event: OnEvent<'_>) {
+        if self.options.services.is_none() || self.black_box.is_some() {
+            return;
+        }
+        match SplitEvents::new(&self.node, &self.options.node_name) {
+            Ok(events) => self.split_events = Some(events),
+            Err(error) => on_event(Event::Warning(format!("{} is not published: {error}", split_events::TOPIC))),
+        }
+    }
+
+    fn publish_split_events(&mut self, on_event: OnEvent<'_>) {
+        if let Some(Err(error)) = self.split_events.as_mut().map(|events| events.publish(&self.output.bag)) {
+            on_event(Event::Warning(format!("a closed file is not announced on {}: {error}", split_events::TOPIC)));
+        }
+    }
+
     fn record(&mut self, on_event: OnEvent<'_>) -> Result<End> {
         if self.output.snapshots.is_none() {
             on_event(Event::File(self.output.begin_file(&mut Chunk::default())?));
@@ -212,6 +234,7 @@ impl Recorder {
             let may_take = is_asked || step_state != StepState::Held;
             let round = Round { requests, may_take, is_asked, must_flush: !flushes.is_empty() };
             let done = self.step(round, on_event);
+            self.publish_split_events(on_event);
             let failure = done.as_ref().err().map(ToString::to_string);
             answer(&confirmations, failure.as_deref());
             match failure {

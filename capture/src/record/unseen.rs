@@ -1,6 +1,7 @@
 //! The topics that a passive recorder may not see. Lazy drivers, and nodes with intra-process communication, send a
 //! message through the middleware only for a subscription in another process, and do not count a passive one.
 
+use super::split_events;
 use shoal_rmw::{Detail, Kind};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::{Duration, Instant};
@@ -71,5 +72,5 @@ pub(super) fn describe_silent<'a>(silent: impl Iterator<Item = &'a str>) -> Opti
 
 /// Whether a topic is silent most of the time in every robot.
 fn is_event(name: &str) -> bool {
-    ["/rosout", "/parameter_events"].contains(&name) || name.contains("/_")
+    ["/rosout", "/parameter_events", split_events::TOPIC].contains(&name) || name.contains("/_")
 }

@@ -27,6 +27,11 @@ impl Fields {
         Fields([(name.to_owned(), value)].into())
     }
 
+    pub(crate) fn with(mut self, name: &str, value: Value) -> Fields {
+        self.0.insert(name.to_owned(), value);
+        self
+    }
+
     /// A response with the field `success`, and the reason if the request is refused.
     pub(crate) fn outcome(outcome: Result<(), String>) -> Fields {
         match outcome {
@@ -59,12 +64,12 @@ impl Fields {
 }
 
 /// The fields of a message, with nested types flattened: each field's dotted name, and its scalar or `None` for a string.
-pub(super) struct Layout(Vec<(String, Option<Scalar>)>);
+pub(crate) struct Layout(Vec<(String, Option<Scalar>)>);
 
 impl Layout {
     /// `None`: the type has an array, or an element type that no control service uses. A sequence is represented by its
     /// length.
-    pub(super) fn of(model: &TypeModel, type_name: &str) -> Option<Layout> {
+    pub(crate) fn of(model: &TypeModel, type_name: &str) -> Option<Layout> {
         let mut layout = Layout(Vec::new());
         layout.add(model, type_name, "").map(|()| layout)
     }
@@ -105,7 +110,7 @@ impl Layout {
     }
 
     /// Encodes `fields` as a CDR message with its encapsulation header.
-    pub(super) fn write(&self, fields: &Fields) -> Vec<u8> {
+    pub(crate) fn write(&self, fields: &Fields) -> Vec<u8> {
         let mut body = Vec::new();
         for (name, scalar) in &self.0 {
             let (bits, text) = match (scalar, fields.0.get(name)) {

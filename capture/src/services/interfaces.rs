@@ -1,4 +1,4 @@
-//! The service types of the package `rosbag2_interfaces`. A client matches only a server with the same type hash. So
+//! The types of the package `rosbag2_interfaces`. A client matches only a server with the same type hash. So
 //! shoal uses the installed version of each type, or Jazzy's version if the package is not installed.
 
 use crate::topic::types;
@@ -21,6 +21,13 @@ pub(super) fn model(short: &str) -> Option<TypeModel> {
     let name = format!("rosbag2_interfaces/srv/{short}");
     let (_, request, response) = JAZZY.into_iter().find(|(known, ..)| *known == short).unwrap_or_default();
     types::model(&types::prefixes(), &name).or_else(|| service(&name, request, response))
+}
+
+/// The type of `/events/write_split`.
+pub(crate) fn write_split_event() -> Option<TypeModel> {
+    let name = "rosbag2_interfaces/msg/WriteSplitEvent";
+    let jazzy = "string closed_file\nstring opened_file\nstring node_name";
+    types::model(&types::prefixes(), name).or_else(|| parse_definition(name, jazzy))
 }
 
 fn service(name: &str, request: &str, response: &str) -> Option<TypeModel> {

@@ -5,5 +5,5 @@
 //! - `server`: the thread that answers
 
 pub(crate) mod fields;
-mod interfaces;
+pub(crate) mod interfaces;
 pub(crate) mod server;

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 pub fn unseen_topics(host: &Host, home: &Domain) -> Vec<Finding> {
     let mut unseen = BTreeMap::<String, Vec<&str>>::new();
     for topic in Topic::all(host, home, TopicKind::Topic) {
-        let is_event = is_usual(topic.name) || topic.name.contains("/_");
+        let is_event = is_usual(topic.name) || topic.name == "/events/write_split" || topic.name.contains("/_");
         if is_event || !topic.senders.iter().any(|sender| may_hold_back(&topic, *sender)) {
             continue;
         }

@@ -3,7 +3,11 @@
 use super::bag::numbers;
 use super::robot::{files, publish, Robot};
 use super::written::{self, Mode};
-use shoal_rmw::{graph, Client, Encapsulation, Kind, Outgoing, Qos, TypeInfo, CDR_LITTLE_ENDIAN};
+use shoal_message::msg::parse_definition;
+use shoal_message::CdrCursor;
+use shoal_rmw::{
+    graph, Client, Encapsulation, Kind, Outgoing, Qos, Subscription, SubscriptionOptions, TypeInfo, CDR_LITTLE_ENDIAN,
+};
 use shoal_test_support::until;
 
 const HOUR: u64 = 3_600_000_000_000;
@@ -118,4 +122,33 @@ fn a_recorder_with_a_name_of_its_own_writes_a_snapshot_when_it_is_called() {
     assert_eq!(call(&robot, "/black_box/snapshot", "Snapshot", &[0]), [1]);
     assert_eq!(numbers(&files(&robot.bag())[0], "/t"), [0, 1, 2]);
     recording.stop();
+}
+
+#[test]
+fn an_uploader_gets_a_split_event_for_each_file_once_that_is_closed() {
+    let robot = Robot::new();
+    let name = "rosbag2_interfaces/msg/WriteSplitEvent";
+    let model = parse_definition(name, "string closed_file\nstring opened_file\nstring node_name").expect("a type");
+    let ty = TypeInfo { name: name.into(), hash: model.hash(), fixed_size: None, loanable_size: None };
+    let events =
+        Subscription::new(&robot.node, "/events/write_split", ty, Qos::default(), SubscriptionOptions::default());
+    let events = events.expect("a subscription");
+    let next_event = || {
+        let mut message = Vec::new();
+        until("an event", || events.take_serialized(&mut message).expect("it can be taken").is_some());
+        let mut cursor = CdrCursor::of_message(&message).expect("CDR");
+        [(); 3].map(|()| String::from_utf8_lossy(cursor.string().expect("a string")).into_owned())
+    };
+    let bag = robot.folder.canonicalize().expect("it is there").join("bag");
+    let file = |number: u32| bag.join(format!("bag_{number}.mcap")).display().to_string();
+    let publisher = robot.publisher("/t", Qos::default());
+    let mut recorder = robot.record(&["-a"]);
+    recorder.hear("records /t");
+    publish(&publisher, 0..2);
+    call(&robot, "/rosbag2_recorder/split_bagfile", "SplitBagfile", &[0]);
+    assert_eq!(next_event(), [file(0), file(1), "/shoal_record".into()]);
+    robot.says(&["validate", "--strict", &file(0)]);
+    recorder.stop();
+    assert_eq!(next_event(), [file(1), String::new(), "/shoal_record".into()]);
+    assert!(!robot.says(&["info", "bag"]).contains("write_split"), "the recorder has recorded its own events");
 }
