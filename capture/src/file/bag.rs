@@ -9,11 +9,16 @@ use crate::topic::Topic;
 use mcap::records::Metadata;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::fs::File;
+use std::hash::{BuildHasher, Hasher};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The version of shoal's additions to MCAP and rosbag2, which `docs/reference/bag-format.md` describes.
-pub(crate) const FORMAT: &str = "2";
+pub(crate) const FORMAT: &str = "3";
+
+/// The name of shoal's own metadata record, and its key for what all files of one recording have in common.
+pub(crate) const OWN_RECORD: &str = "shoal";
+pub(crate) const RECORDING: &str = "recording";
 
 /// A file that is always complete writes its summary again with its notes, so it has to grow by far more in between.
 const MIN_BYTES_BETWEEN_NOTES: u64 = 1 << 20;
@@ -23,6 +28,8 @@ pub(crate) struct BagWriter {
     folder: PathBuf,
     /// The prefix of the file names.
     name: String,
+    /// Random. Readers know the files of one recording by it, whatever their names are.
+    pub(super) id: u64,
     compression: Compression,
     /// The value of `ROS_DISTRO`.
     pub(super) distribution: String,
@@ -97,6 +104,7 @@ impl BagWriter {
         Ok(BagWriter {
             folder: folder.to_owned(),
             name,
+            id: std::hash::RandomState::new().build_hasher().finish(),
             compression,
             distribution: std::env::var("ROS_DISTRO").unwrap_or_default(),
             topics: Vec::new(),
@@ -128,8 +136,12 @@ impl BagWriter {
         let rosbag2 = self.described(&[], &[]).record();
         let repeated = latched.len().to_string();
         let own = Metadata {
-            name: "shoal".into(),
-            metadata: BTreeMap::from([("format".into(), FORMAT.into()), ("repeated".into(), repeated)]),
+            name: OWN_RECORD.into(),
+            metadata: BTreeMap::from([
+                ("format".into(), FORMAT.into()),
+                (RECORDING.into(), format!("{:016x}", self.id)),
+                ("repeated".into(), repeated),
+            ]),
         };
         // Create the next file before closing this one: a follower takes a closed file without a successor for the end
         // of the bag.

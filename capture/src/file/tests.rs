@@ -33,6 +33,7 @@ fn add(chunk: &mut Chunk, channel: u16, received: u64, text: &str) {
 fn write(folder: &Path, compression: Compression) -> PathBuf {
     let mut bag = BagWriter::create(folder, compression).expect("a new bag");
     bag.distribution = "jazzy".into();
+    bag.id = 0x0123_4567_89ab_cdef;
     assert_eq!(bag.add_topic(topic("/Known", Some("string data\n"))), Some(1));
     assert_eq!(bag.add_topic(topic("/Unknown", None)), Some(2));
     let mut latched = Chunk::default();

@@ -3,7 +3,7 @@
 use super::listing::Listing;
 use super::metadata::{self, Metadata};
 use super::notes;
-use super::numbered::{ends_with, is_own, name_and_number, numbered, recording_of, PACKED_ENDINGS};
+use super::numbered::{ends_with, is_own, name_and_number, numbered, recording_of, Recording, PACKED_ENDINGS};
 use super::unlisted::{later_files, renamed_files, state_of, State};
 use crate::error::{at, Error, Result};
 use crate::file::format;
@@ -149,13 +149,14 @@ impl Bag {
     }
 }
 
-/// The different recordings among several inputs, each with its first input and its notes. Single files whose names
-/// differ only in their numbers are one recording.
+/// The different recordings among several inputs, each with its first input and its notes. Several single files may be
+/// one recording.
 pub(crate) fn recordings_among(bags: &[Bag]) -> Vec<(&Bag, Node)> {
     let mut found: Vec<(&Bag, Node)> = Vec::new();
     let mut positions = BTreeMap::new();
     for bag in bags {
-        let origin = bag.folder.clone().or_else(|| bag.files().next().map(|file| recording_of(file)));
+        let origin =
+            bag.folder.clone().map(Recording::Path).or_else(|| bag.files().next().map(|file| recording_of(file)));
         let position = *positions.entry(origin).or_insert(found.len());
         match found.get_mut(position) {
             None => found.push((bag, bag.notes().clone())),

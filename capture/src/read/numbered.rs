@@ -1,9 +1,14 @@
 //! Recognizes the numbered files of `shoal record`, by their names and their headers.
 
-use crate::file::frame::Frame;
+use crate::file::bag::{OWN_RECORD, RECORDING};
+use crate::file::fields::parse;
+use crate::file::frame::{Frame, LONGEST_DESCRIPTION};
+use crate::file::packed::{unpacked, Packing};
+use crate::file::records::HEAD;
 use crate::file::writer::OWN;
 use mcap::records::{op, Record};
 use std::fs::File;
+use std::io::Read;
 use std::path::{Path, PathBuf};
 
 /// The endings of files that are compressed as a whole.
@@ -16,10 +21,48 @@ pub(crate) fn numbered(file: &Path, step: i64) -> Option<PathBuf> {
     Some(file.with_file_name(format!("{name}_{number}.mcap")))
 }
 
-/// The path of a file without its number.
-pub(crate) fn recording_of(file: &Path) -> PathBuf {
+/// What the files of one recording have in common.
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Recording {
+    Id(String),
+    /// A folder, or the path of a file without its number. Files of older releases and other programs have no ID.
+    Path(PathBuf),
+}
+
+pub(crate) fn recording_of(file: &Path) -> Recording {
+    if let Some(id) = recording_id(file) {
+        return Recording::Id(id);
+    }
     let plain = if ends_with(file, PACKED_ENDINGS) { file.with_extension("") } else { file.to_owned() };
-    name_and_number(&plain).map_or_else(|| file.to_owned(), |(name, _)| file.with_file_name(name))
+    Recording::Path(name_and_number(&plain).map_or_else(|| file.to_owned(), |(name, _)| file.with_file_name(name)))
+}
+
+/// Reads the metadata records that follow the header of a file.
+fn recording_id(path: &Path) -> Option<String> {
+    let file = path.is_file().then(|| File::open(path))?.ok()?;
+    let mut from: Box<dyn Read> = match Packing::of(&file).ok()? {
+        Some(packing) => unpacked(&file, packing).ok()?,
+        None => Box::new(file),
+    };
+    let mut magic = [0; mcap::MAGIC.len()];
+    from.read_exact(&mut magic).ok().filter(|()| magic == mcap::MAGIC)?;
+    loop {
+        let mut head = [0; HEAD];
+        from.read_exact(&mut head).ok()?;
+        let [opcode, length @ ..] = head;
+        let length = u64::from_le_bytes(length);
+        if !matches!(opcode, op::HEADER | op::METADATA) || length > LONGEST_DESCRIPTION {
+            return None;
+        }
+        let mut body = Vec::new();
+        from.by_ref().take(length).read_to_end(&mut body).ok()?;
+        match parse(opcode, &body) {
+            Some(Record::Metadata(mut record)) if record.name == OWN_RECORD => {
+                return record.metadata.remove(RECORDING)
+            }
+            _ => {}
+        }
+    }
 }
 
 pub(super) fn name_and_number(file: &Path) -> Option<(&str, u64)> {

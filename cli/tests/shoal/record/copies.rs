@@ -43,7 +43,7 @@ fn each_file_has_the_losses_up_to_its_end() {
     assert!(first < total);
 
     std::fs::create_dir(path("two")).expect("a folder");
-    for (file, copy) in [(0, "first.mcap"), (1, "last.mcap"), (0, "two/monday.mcap"), (0, "two/friday.mcap")] {
+    for (file, copy) in [(0, "first.mcap"), (1, "last.mcap"), (0, "two/monday.mcap"), (1, "two/friday.mcap")] {
         std::fs::copy(&files(&robot.bag())[file], path(copy)).expect("a copy");
     }
     let packed = zstd::encode_all(&std::fs::read(path("last.mcap")).expect("the file")[..], 0);
@@ -53,7 +53,7 @@ fn each_file_has_the_losses_up_to_its_end() {
         ("first.mcap", first),
         ("last.mcap", total),
         ("last.mcap.zst", total),
-        ("two", 2 * first),
+        ("two", total),
         ("bag/bag_0.mcap", total),
     ] {
         assert_eq!(lost(&robot, input), expected, "{input}");
@@ -99,4 +99,28 @@ fn a_folder_of_bags_is_answered_with_their_names() {
         let (status, said) = robot.run(&[command, "box"]);
         assert!(status == Some(2) && said.contains("name one, such as box/monday"), "{said}");
     }
+}
+
+#[test]
+fn the_losses_of_recordings_add_up_and_those_of_their_parts_do_not_whatever_their_names_are() {
+    let robot = Robot::new();
+    let path = |name: &str| robot.folder.join(name);
+    std::fs::create_dir(path("parts")).expect("a folder");
+    let publisher = robot.publisher("/t", Qos::default());
+    let mut total = 0;
+    for names in [["dock", "part_0"], ["part_1", "yard"]] {
+        let mut recorder = robot.record_on_command(&["/t", "--buffer=1M"]);
+        lose(&mut recorder, &publisher);
+        total += ask(&mut recorder, "split");
+        recorder.finish();
+        for (file, name) in files(&robot.bag()).iter().zip(names) {
+            std::fs::rename(file, path(&format!("parts/{name}.mcap"))).expect("it is there");
+        }
+        std::fs::remove_dir_all(robot.bag()).expect("it is there");
+    }
+    let packed = zstd::encode_all(&std::fs::read(path("parts/yard.mcap")).expect("the file")[..], 0);
+    std::fs::write(path("parts/gate.mcap.zst"), packed.expect("it is compressed")).expect("a file");
+    assert_eq!(lost(&robot, "parts"), total);
+    let said = robot.says(&["tail", "parts/dock.mcap", "parts/part_0.mcap"]);
+    assert_eq!(said.matches("has lost").count(), 1, "{said}");
 }
