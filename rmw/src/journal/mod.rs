@@ -5,13 +5,14 @@
 //! reader reads the messages that are no longer in shared memory.
 //!
 //! Files, in order of dependency: `moment`, `format` (bytes), `file` (reading one file), `folder` (finding the files),
-//! `outdated` (journals of an earlier type), `writer`, `take_over` (which journal a publisher continues), `cursor`
-//! (reading by number), `stored` (reading by path).
+//! `outdated` (journals of an earlier type), `idle` (journals without a publisher), `writer`, `take_over` (which journal
+//! a publisher continues), `cursor` (reading by number), `stored` (reading by path).
 
 pub(crate) mod cursor;
 mod file;
 pub(crate) mod folder;
 pub(crate) mod format;
+mod idle;
 mod moment;
 mod outdated;
 pub(crate) mod stored;

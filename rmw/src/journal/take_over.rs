@@ -9,6 +9,7 @@ use shoal_shm::lock::LockFile;
 
 use crate::journal::folder::{FileId, Folder, Home};
 use crate::journal::format::{TopicInfo, Unusable};
+use crate::journal::idle;
 use crate::journal::writer::Writer;
 use crate::values::error::{Error, Result};
 use crate::values::journal_options::JournalOptions;
@@ -32,6 +33,7 @@ impl Writer {
     pub(crate) fn open(options: &JournalOptions, home: &Home, source: &TopicInfo) -> Result<Writer> {
         let options = options.checked()?;
         let folder = Folder::open_or_create(&options.folder, home, &source.topic)?;
+        idle::remove_expired(&folder, options.age_ns());
         let path = folder.dir.path().to_owned();
         take_over(&Arc::new(folder), &options, source).map_err(|error| {
             let (topic, path) = (&source.topic, path.display());

@@ -74,6 +74,12 @@ fn source(topic: &str) -> TopicInfo {
 }
 
 fn put(writer: &mut Writer, body: &[u8]) -> u64 {
+    let number = append(writer, body);
+    writer.keep_bounds();
+    number
+}
+
+fn append(writer: &mut Writer, body: &[u8]) -> u64 {
     let (number, now) = (writer.last() + 1, Moment::now());
     let size = body.len() as u32;
     let head = Head {
@@ -85,7 +91,6 @@ fn put(writer: &mut Writer, body: &[u8]) -> u64 {
         body_checksum: 0,
     };
     writer.append(head, body).expect("there is room");
-    writer.keep_bounds();
     number
 }
 

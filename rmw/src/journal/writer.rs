@@ -13,6 +13,7 @@ use shoal_shm::lock::LockFile;
 
 use crate::journal::folder::{FileId, Folder};
 use crate::journal::format::{Head, Header, TopicInfo, GRID, HEAD};
+use crate::journal::idle;
 use crate::journal::moment::Moment;
 use crate::journal::outdated::Outdated;
 use crate::values::journal_options::JournalOptions;
@@ -75,10 +76,9 @@ impl Writer {
     ) -> io::Result<Writer> {
         let mut old = VecDeque::new();
         for place in places {
-            // A file that cannot be read is left alone.
-            if let Ok(Ok(reader)) = folder.read(place) {
-                let bytes = std::fs::metadata(folder.path_of(place))?.len();
-                old.push_back(Old { place: place.clone(), bytes, made: reader.header.made });
+            // A file that cannot be read is left alone. Another publisher may just have removed an expired one.
+            if let (Ok(Ok(reader)), Ok(found)) = (folder.read(place), std::fs::metadata(folder.path_of(place))) {
+                old.push_back(Old { place: place.clone(), bytes: found.len(), made: reader.header.made });
             }
         }
         let has_bounds = options.bytes.is_some() || options.age_ns() > 0;
@@ -147,6 +147,7 @@ impl Writer {
         let Current { place, end, made, .. } = std::mem::replace(&mut self.current, next);
         self.old.push_back(Old { place, bytes: end, made });
         self.old_bytes += end;
+        idle::remove_expired(&self.folder, self.options.age_ns());
         Ok(())
     }
 

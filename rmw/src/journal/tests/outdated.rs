@@ -1,4 +1,4 @@
-//! Journals that a topic had with another type.
+//! Journals that no publisher writes: those that a topic had with another type, and those of ended publishers.
 
 use super::*;
 
@@ -59,5 +59,50 @@ fn the_bounds_spare_the_journals_of_another_topic_and_of_another_reliability() {
             (folder.places().expect("a folder"), JournalOptions { folder: disk.0.clone(), ..bounded() });
         put_many(&mut Writer::open(&options, &home(), &source(&topic("right"))).expect("a journal"), 200);
         assert!(folder.path_of(&before[0]).exists(), "{other:?}");
+    }
+}
+
+/// The number of files of a journal.
+fn files_of(disk: &Disk, journal: u64) -> usize {
+    disk.folder().places_of(journal).expect("a folder").len()
+}
+
+/// Lets each of the writers fill three files with one message each, and waits until all of them are too old.
+fn fill_and_age(writers: &mut [Writer], age: Duration) {
+    for writer in writers {
+        for _ in 0..3 {
+            append(writer, &vec![0; 1 << 20]);
+        }
+    }
+    let sent = Moment::now();
+    shoal_test_support::until("the messages are too old", || u128::from(sent.age()) > age.as_nanos());
+}
+
+#[test]
+fn the_journals_of_ended_publishers_keep_only_their_last_message_beyond_their_age() {
+    let disk = Disk::new();
+    let age = Duration::from_millis(1);
+    let options = |age| JournalOptions { age, bytes: Some(4 << 20), ..JournalOptions::default() };
+    let mut running = of_type(&disk, 1, options(Some(age)));
+    let mut ended = [Some(age), None].map(|age| of_type(&disk, 1, options(age)));
+    fill_and_age(&mut ended, age);
+    let [bounded, unbounded] = ended.map(|writer| writer.journal());
+    fill_and_age(std::slice::from_mut(&mut running), age);
+    assert_eq!([bounded, unbounded].map(|journal| files_of(&disk, journal)), [1, 3]);
+    assert_eq!(disk.read(bounded).last().map(|(number, _)| *number), Some(3));
+}
+
+#[test]
+fn a_publisher_that_sends_nothing_removes_what_is_too_old_and_goes_on_with_the_numbers() {
+    let disk = Disk::new();
+    let age = Duration::from_millis(1);
+    let open =
+        || of_type(&disk, 1, JournalOptions { age: Some(age), bytes: Some(4 << 20), ..JournalOptions::default() });
+    fill_and_age(&mut [open()], age);
+    for _ in 0..2 {
+        let silent = open();
+        assert_eq!((silent.last(), files_of(&disk, silent.journal())), (3, 2), "the last message, and an empty file");
+        let made = Moment::now();
+        shoal_test_support::until("the empty file is too old", || u128::from(made.age()) > age.as_nanos());
     }
 }
