@@ -23,6 +23,9 @@ pub(crate) const RECORDING: &str = "recording";
 /// A file that is always complete writes its summary again with its notes, so it has to grow by far more in between.
 const MIN_BYTES_BETWEEN_NOTES: u64 = 1 << 20;
 
+/// A `metadata.yaml` of this size is updated for any new message. A larger one waits for as many bytes of messages.
+const SMALL_DESCRIPTION: u64 = 16 << 10;
+
 /// A bag that is being written.
 pub(crate) struct BagWriter {
     folder: PathBuf,
@@ -55,8 +58,11 @@ pub(crate) struct BagWriter {
     pub(crate) removed_while_open: Option<PathBuf>,
     /// The open file has a summary and a footer at every moment.
     pub(crate) is_always_complete: bool,
-    /// The number of messages that `metadata.yaml` gives.
-    described_messages: u64,
+    /// The size of `metadata.yaml`, and the bytes of the chunks that it does not count yet.
+    description_size: u64,
+    undescribed_bytes: u64,
+    /// The channel IDs of the topics that have not had a message yet.
+    new_channels: BTreeSet<u16>,
     /// A flush has promised that the bag survives a power cut, so later file replacements must sync first.
     pub(crate) is_durable: bool,
     open: Option<McapWriter>,
@@ -118,7 +124,9 @@ impl BagWriter {
             removed_while_open: None,
             was_cut_short: false,
             is_always_complete: false,
-            described_messages: 0,
+            description_size: 0,
+            undescribed_bytes: 0,
+            new_channels: BTreeSet::new(),
             is_durable: false,
             open: None,
             notes: Vec::new(),
@@ -244,9 +252,9 @@ impl BagWriter {
         file.commit()
     }
 
-    /// Writes `metadata.yaml` again if its counts are outdated.
+    /// Writes `metadata.yaml` again if its counts are outdated, and the new messages are worth that.
     pub(crate) fn update_description(&mut self) -> Result<()> {
-        if self.described_messages == self.totals().1 {
+        if self.undescribed_bytes == 0 || self.undescribed_bytes + SMALL_DESCRIPTION < self.description_size {
             return Ok(());
         }
         self.describe()
@@ -282,10 +290,12 @@ impl BagWriter {
     pub(crate) fn add_topic(&mut self, topic: Topic) -> Option<u16> {
         if let Some(channel) = self.free_channels.pop_first() {
             self.topics[usize::from(channel) - 1] = (topic, 0);
+            self.new_channels.insert(channel);
             return Some(channel);
         }
         let channel = u16::try_from(self.topics.len() + 1).ok()?;
         self.topics.push((topic, 0));
+        self.new_channels.insert(channel);
         Some(channel)
     }
 
@@ -309,7 +319,7 @@ impl BagWriter {
     pub(crate) fn write(&mut self, chunk: &mut Chunk) -> Result<()> {
         let (_, _, counts) = chunk.summary();
         let place = |channel: u16| usize::from(channel) - 1;
-        let is_new = counts.keys().any(|channel| self.topics[place(*channel)].1 == 0);
+        let is_new = counts.keys().any(|channel| self.new_channels.contains(channel));
         // rosbag2 takes the topics from `metadata.yaml`. List new topics there first, in case the recorder is killed.
         if is_new {
             self.describe()?;
@@ -320,9 +330,12 @@ impl BagWriter {
         for channel in counts.keys() {
             file.describe(*channel, &self.topics[place(*channel)].0)?;
         }
+        let size = file.written().bytes;
         file.write(chunk)?;
         file.commit()?;
+        self.undescribed_bytes += file.written().bytes - size;
         for (channel, count) in counts {
+            self.new_channels.remove(&channel);
             self.topics[place(channel)].1 += count;
         }
         // Write `metadata.yaml` again, now with the first counts and times of the new topics.
@@ -356,10 +369,11 @@ impl BagWriter {
 
     /// Replaces `metadata.yaml` atomically: a reader finds either the old text or the new text.
     fn describe(&mut self) -> Result<()> {
-        self.described_messages = self.totals().1;
         let open = self.open.iter().map(|file| (file_name(file.path()), file.written()));
         let files: Vec<_> = self.files.iter().map(|file| (file.name.clone(), file.written)).chain(open).collect();
         let text = self.described(&self.listed(&self.topics), &files).file();
+        self.description_size = text.len() as u64;
+        self.undescribed_bytes = 0;
         replace(&self.folder.join("metadata.yaml"), text.as_bytes(), self.is_durable)
     }
 
@@ -381,6 +395,11 @@ impl BagWriter {
     /// An upper bound on the bytes that the chunk indexes of the open file will take in its summary.
     pub(crate) fn size_of_index(&self) -> u64 {
         self.open.as_ref().map_or(0, |file| file.index.chunks.len() * (100 + 10 * file.index.channels.len())) as u64
+    }
+
+    /// The bytes that the open file has cost for describing topics, in its summaries and in `metadata.yaml`.
+    pub(crate) fn cost_of_descriptions(&self) -> u64 {
+        self.description_size + self.open.as_ref().map_or(0, McapWriter::rewritten)
     }
 
     /// The size of the open file, in bytes.

@@ -48,6 +48,8 @@ pub(super) struct OpenEnd {
     /// The [`shape`] of the index that the summary was made of, and how many chunks the summary lists by now.
     shape: [usize; 5],
     chunks: usize,
+    /// The bytes of schemas and channels in all summaries so far.
+    pub(super) rewritten: u64,
 }
 
 impl OpenEnd {
@@ -108,6 +110,7 @@ impl OpenEnd {
         let summary = out.len() as u64;
         push_descriptions(&mut out, index)?;
         let statistics = out.len() as u64;
+        self.rewritten += statistics;
         push(&mut out, op::STATISTICS, &index.statistics())?;
         for chunk in &index.chunks {
             push(&mut out, op::CHUNK_INDEX, chunk)?;

@@ -88,6 +88,11 @@ impl McapWriter {
         open_end.update(&self.file, &self.index).map_err(at("write to", &self.path))
     }
 
+    /// How many bytes of schemas and channels [`commit`](Self::commit) has written again and again.
+    pub(crate) fn rewritten(&self) -> u64 {
+        self.open_end.as_ref().map_or(0, |open_end| open_end.rewritten)
+    }
+
     /// Writes to an existing empty file. The caller appends the magic bytes and the header.
     pub(crate) fn over(path: &Path, file: File) -> McapWriter {
         let (end, crc, index) = (0, Hasher::new(), Index::default());

@@ -33,6 +33,9 @@ const HEADROOM: u64 = 256 << 20;
 const FILES_PER_SPAN: u32 = 4;
 const FILES_PER_SIZE: u64 = 8;
 
+/// A black box begins a file that costs no more than this even for one new message.
+const SMALL_OVERHEAD: u64 = 64 << 10;
+
 /// The messages of a recording on their way to its files.
 pub(super) struct Output {
     pub(super) bag: BagWriter,
@@ -182,8 +185,10 @@ impl Output {
         // Repeated latched messages fill at most half of a file, even if they alone exceed `max_size`.
         let is_large = size >= self.max_size.max(2 * self.initial_size);
         let is_old = now.saturating_sub(*self.first_message.get_or_insert(now)) >= self.max_duration;
-        // In a black box, more copies of a large map would push out the recent messages.
-        let is_mostly_repeated = self.bag.is_always_complete && self.initial_size > self.max_size;
+        // Each file repeats the latched messages, and describes the topics. A black box runs for years, so it keeps a
+        // file until the new messages outweigh that. More copies of a large map would also push out recent messages.
+        let overhead = self.initial_size + self.bag.cost_of_descriptions();
+        let is_mostly_repeated = self.bag.is_always_complete && overhead > SMALL_OVERHEAD + (size - self.initial_size);
         is_at_limit || is_large || (is_old && !is_mostly_repeated)
     }
 

@@ -1,7 +1,7 @@
 //! What a black box holds follows the traffic in its span, and not the robot's past.
 
 use super::black_box::{entries, numbers_in, saved};
-use super::robot::{latched, number, publish, Commanded, Number, Robot};
+use super::robot::{clock, latched, number, publish, Commanded, Number, Robot};
 use shoal_registry::Observer;
 use shoal_rmw::{Kind, Publisher, Qos, TypeHash, TypeInfo};
 use shoal_shm::segment::Access;
@@ -129,4 +129,42 @@ fn a_forgotten_topic_is_not_reported_as_one_without_a_publisher() {
     recorder.stop();
     let said = recorder.said().join("\n");
     assert!(said.contains("/never had no publisher") && !said.contains("/past had"), "{said}");
+}
+
+/// The bytes that a black box of 4 seconds writes per message of a trickle, which goes round the `busy` topics. The
+/// seconds are simulated. Beside those topics there are `silent` ones, and a latched map of `map_bytes`.
+fn bytes_per_message(busy: usize, silent: usize, map_bytes: usize) -> u64 {
+    const MESSAGES: u64 = 300;
+    let robot = Robot::new();
+    let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
+    let topic = |number| robot.publisher(&format!("/sensor_{number}"), Qos::default());
+    let publishers: Vec<_> = (0..busy + silent).map(topic).collect();
+    let map = robot.publisher("/map", latched(1));
+    map.publish(&Number(0, map_bytes)).expect("publishing works");
+    let mut recorder = robot.record_on_command(&["--black-box", "4", "--use-sim-time", "--flush-interval", "0.001"]);
+    let io = format!("/proc/{}/io", recorder.0.id());
+    let written = || {
+        let text = std::fs::read_to_string(&io).expect("the recorder runs");
+        text.lines().find_map(|line| line.strip_prefix("wchar: ")?.parse::<u64>().ok()).expect("a count")
+    };
+    let mut send = |seconds: std::ops::Range<u64>| {
+        for second in seconds {
+            publish(&time, second..second + 1);
+            publishers[second as usize % busy].publish(&Number(second, 1000)).expect("publishing works");
+            recorder.ask("join");
+        }
+    };
+    // Each topic is described once for its first message.
+    let first = 2 + busy as u64;
+    send(1..first);
+    let before = written();
+    send(first..first + MESSAGES);
+    (written() - before) / MESSAGES
+}
+
+#[test]
+fn what_a_black_box_writes_follows_the_new_messages_whatever_the_topics_are() {
+    let costs = [(1, 0, 2_000_000), (1, 300, 0), (50, 250, 0)]
+        .map(|(busy, silent, map_bytes)| bytes_per_message(busy, silent, map_bytes));
+    assert!(costs.iter().all(|bytes| *bytes < 10_000), "bytes for each message of 1,000 bytes: {costs:?}");
 }
