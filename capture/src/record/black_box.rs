@@ -6,6 +6,7 @@
 
 use super::archive::{discard, Archive, Job, COPYING, REMOVING};
 use super::cause::{describe_deaths, Cause, Departures, RecentDeaths, SAVED_BECAUSE};
+use super::hangs::Hangs;
 use super::memory::{self, MAX_WAITING};
 use super::options::BlackBoxOptions;
 use super::output::free_space;
@@ -38,6 +39,7 @@ pub(super) struct BlackBox {
     deaths: Deaths,
     recent_deaths: RecentDeaths,
     departures: Departures,
+    hangs: Hangs,
     /// When a supervisor first reported a failure since the last save.
     reported: Option<Instant>,
     /// What happened at the start. It has not been reported yet.
@@ -90,6 +92,7 @@ impl BlackBox {
             deaths: Deaths::default(),
             recent_deaths: RecentDeaths::default(),
             departures: Departures::default(),
+            hangs: Hangs::default(),
             reported: None,
             events: Vec::new(),
             archive: Archive::start(folder, options.saved, min_free)?,
@@ -199,7 +202,9 @@ impl BlackBox {
     /// Notes the nodes that have died. Tools with hidden nodes do not count.
     pub(super) fn watch_graph(&mut self, context: &Context) -> Result<()> {
         self.deaths.check_graph(context)?;
-        let nodes = graph::entries(context)?.into_iter().filter(|entry| entry.kind == Kind::Node);
+        let entries = graph::entries(context)?;
+        self.hangs.update(&entries);
+        let nodes = entries.into_iter().filter(|entry| entry.kind == Kind::Node);
         let names = nodes.map(|node| format!("{}/{}", node.type_name.trim_end_matches('/'), node.name));
         self.departures.update(names.filter(|node| !node.contains("/_")).collect());
         Ok(())
@@ -215,6 +220,13 @@ impl BlackBox {
     /// Notes what the kernel knows about the processes that have left the graph. Call this in each round.
     pub(super) fn watch_processes(&mut self) {
         self.deaths.check_processes();
+    }
+
+    /// Call this about once a second.
+    pub(super) fn warn_of_hangs(&mut self, context: &Context, on_event: OnEvent<'_>) {
+        for text in self.hangs.warnings(context) {
+            on_event(Event::Warning(text));
+        }
     }
 
     /// Notes that a node has failed, although it may have left the graph in order. Its name is not known.

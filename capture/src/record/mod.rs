@@ -15,6 +15,7 @@
 //! - `intake`: taking the messages of all topics
 //! - `cause`, `saved`: the saved bags of a black box, and which of them stay
 //! - `memory`, `archive`: from a folder in memory to the disk
+//! - `hangs`: the nodes that no longer take their messages
 //! - `black_box`: when a black box is saved
 //! - `recorder`: the loop
 
@@ -25,6 +26,7 @@ mod clock;
 pub(crate) mod control;
 mod discovery;
 mod disk;
+mod hangs;
 mod intake;
 mod key;
 mod latched;

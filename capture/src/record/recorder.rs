@@ -374,7 +374,8 @@ impl Recorder {
         if self.discovery.ended().any(|key| self.intake.is_unused(key, &self.output)) {
             self.discovery.is_due = true;
         }
-        if self.black_box.is_some() {
+        if let Some(black_box) = &mut self.black_box {
+            black_box.warn_of_hangs(&self.context, on_event);
             self.output.update_black_box(on_event)?;
         }
         if let Some(text) = self.unseen.warning(self.intake.silent_topics(&self.output)) {

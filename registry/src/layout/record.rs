@@ -176,7 +176,8 @@ impl Record<'_> {
         })
     }
 
-    pub(crate) fn newest(self) -> u64 {
+    /// When the newest sample that the endpoint has taken was sent, in ns of CLOCK_MONOTONIC. 0 if it has taken none.
+    pub fn newest(self) -> u64 {
         self.load(NEWEST)
     }
 

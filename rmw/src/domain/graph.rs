@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use shoal_registry::{Capability, Detail, Gid, Kind, Qos, SlotId, SlotState, TypeHash};
+use shoal_shm::unread;
 use shoal_shm::wait::is_real_time;
 
 use crate::domain::context::Context;
@@ -80,6 +81,23 @@ pub fn lost_by(context: &Context, subscription: &Detail) -> Option<u64> {
     let registry = context.registry();
     let is_counted = registry.graph().capabilities_of(subscription.ctx, subscription.ctx_id).has(Capability::Losses);
     registry.graph().record(subscription.slot).filter(|_| is_counted).map(|record| record.losses())
+}
+
+/// How far a subscription has read.
+#[derive(Clone, Copy, Debug)]
+pub struct Inbox {
+    /// When the newest message that it has taken was sent, in ns of CLOCK_MONOTONIC. 0 if it has taken none.
+    pub newest_taken: u64,
+    /// Whether a publisher has sent something that the subscription has not read to its end.
+    pub has_unread: bool,
+}
+
+/// How far a subscription of any process has read. The answer means nothing once it has left the graph.
+pub fn inbox_of(context: &Context, subscription: &Detail) -> Option<Inbox> {
+    let graph = context.registry().graph();
+    let hot = graph.hot(subscription.slot.index)?;
+    let has_unread = !unread::is_drained(hot.pending(), hot.draining(), u64::MAX);
+    Some(Inbox { newest_taken: graph.record(subscription.slot)?.newest(), has_unread })
 }
 
 /// Every node. A name that several nodes share is listed once for each of them.

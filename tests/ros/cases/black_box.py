@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
+import rclpy
 from std_msgs.msg import String
 from support import ros, shoal, system
 from support.case import IS_LONG, Skip, Trial, case
@@ -284,3 +285,30 @@ def a_black_box_names_nodes_that_it_has_never_seen(t: Trial) -> None:
     recorder.stop()
     bag, = Path(t.work, "box").glob("*_node_died")
     t.check('"/exception_and_finally, /killed died"' in (bag / "metadata.yaml").read_text(), "the nodes are not named")
+
+
+@case()
+def a_black_box_warns_of_a_node_that_hangs_and_not_of_one_without_input(t: Trial) -> None:
+    def node(me: Me, name: str) -> None:
+        def on_message(_: String) -> None:
+            me.tell(True)
+            if name == "hung":
+                me.hear()
+
+        rclpy.init()
+        spun = rclpy.create_node(name)
+        spun.create_subscription(String, f"/{name}/input", on_message, ros.latched())
+        rclpy.spin(spun)
+
+    plugin_only()
+    recorder = shoal.Recorder("--black-box", "1000", "-o", str(Path(t.work, "box")))
+    recorder.hear("writes to")
+    nodes = {name: t.fork(node, name) for name in ("idle", "hung")}
+    ros.start("source")
+    for name, process in nodes.items():
+        publisher = ros.publisher(String, f"/{name}/input", ros.latched())
+        publisher.publish(String())
+        process.expect()
+    publisher.publish(String())
+    t.check(recorder.hear(" may hang").startswith("/hung may hang"), "the warning is of another node")
+    recorder.stop()

@@ -59,14 +59,15 @@ class Recorder:
         line, variables = command("record", *arguments)
         self.process = subprocess.Popen(line, env=variables, stderr=subprocess.PIPE, text=True)
 
-    def hear(self, text: str, times: int = 1) -> None:
-        """Reads what it prints, up to so many lines with this text. The watchdog of the case ends a wait in vain."""
+    def hear(self, text: str, times: int = 1) -> str:
+        """Reads what it prints, up to so many lines with this text, and returns the last line. The watchdog of the case
+        ends a wait in vain."""
         assert self.process.stderr
         for line in self.process.stderr:
             print(line, end="", flush=True)
             times -= text in line
             if times == 0:
-                return
+                return line
         raise AssertionError(f"the recorder ended ({self.process.wait()}) before it said '{text}'")
 
     def kill(self) -> None:
