@@ -10,28 +10,23 @@ use parking_lot::{RwLock, RwLockReadGuard};
 use shoal_registry::{ClaimError, JoinOptions, Registration, Registry, SlotId, Unread};
 use shoal_shm::arena::{Arena, Cache};
 use shoal_shm::segment::Space;
-use shoal_shm::sync::{AtomicBool, AtomicU32, AtomicU64, Mutex, MutexGuard, Ordering};
+use shoal_shm::sync::{AtomicBool, AtomicU32, Mutex, MutexGuard, Ordering};
 use shoal_shm::wait::Revision;
 
 use crate::domain::adaptive_spin;
 use crate::domain::callbacks::Callbacks;
 use crate::domain::closed::{ClosedWriters, WriterMemory};
 use crate::domain::endpoint_lock::{push_weak, EndpointLock, EndpointLocks, Invalidate};
-use crate::domain::eviction::Evictable;
 use crate::domain::lock_step::gate::{Gate, StepState};
 use crate::domain::losses::LossLog;
 use crate::domain::neighbours::{other_shm, Advertisement};
 use crate::domain::peers::Peers;
 use crate::domain::pinned::PinnedMemory;
 use crate::domain::place::{is_chosen_mount_point, Place};
-use crate::domain::room::RoomSearch;
+use crate::domain::room::{RoomSearch, SearchTimes};
 use crate::journal::folder::Home;
-use crate::values::clock::mono_ns;
 use crate::values::config::Config;
 use crate::values::error::{Error, Result};
-
-/// While memory is short, a context searches for ended processes at most once in so many nanoseconds.
-const SEARCH_PERIOD: u64 = 500_000_000;
 
 /// Which other contexts a context can discover (`ROS_AUTOMATIC_DISCOVERY_RANGE`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -85,8 +80,7 @@ pub struct Context {
     in_use: RwLock<()>,
     endpoint_locks: EndpointLocks,
     closed: Arc<ClosedWriters>,
-    /// When this context next searches for the memory of ended processes, in ns of CLOCK_MONOTONIC.
-    next_search: AtomicU64,
+    search_times: SearchTimes,
     loss_log: LossLog,
     config: Config,
     /// The user or group and the domain whose journals this context reads and writes.
@@ -158,7 +152,7 @@ impl Context {
             left: Once::new(),
             in_use: RwLock::new(()),
             endpoint_locks: EndpointLocks::default(),
-            next_search: AtomicU64::new(0),
+            search_times: SearchTimes::default(),
             config,
             home,
             publishers: Mutex::new(Vec::new()),
@@ -375,14 +369,10 @@ impl Context {
     /// Frees what nobody will read: the memory of ended processes and endpoints, and the large blocks of all contexts
     /// that were not used for this long.
     pub fn free_unneeded_memory(&self, unused_for: Duration) {
-        let Ok(_using) = self.using() else { return };
-        let unused_for = u64::try_from(unused_for.as_nanos()).unwrap_or(u64::MAX);
-        let now = mono_ns();
-        if self.next_search.load(Ordering::Relaxed) <= now {
-            self.next_search.store(now + SEARCH_PERIOD, Ordering::Relaxed);
-            self.room_for(0).free_ended_everywhere(unused_for);
+        if let Ok(_using) = self.using() {
+            let unused_for = u64::try_from(unused_for.as_nanos()).unwrap_or(u64::MAX);
+            self.room_for(0).free_unneeded(&self.search_times, unused_for);
         }
-        Evictable::find(&self.registry, &self.peers, unused_for).evict_unneeded(u64::MAX);
     }
 
     pub(crate) fn loss_log(&self) -> &LossLog {

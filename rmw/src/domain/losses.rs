@@ -1,7 +1,8 @@
 //! The one place at which an endpoint counts the messages that it has lost against its QoS, and logs why. Most programs
 //! do not handle the lost event, and services and clients have none.
 //!
-//! The first loss of each [`Cause`] is logged at once. Later ones are logged with their total, once per [`PAUSE`].
+//! The first loss of each [`Cause`] is logged at once. Later ones are logged with their total, once per [`PAUSE`],
+//! and when the endpoint is destroyed.
 
 use std::sync::mpsc::{sync_channel, SyncSender};
 use std::sync::{Arc, OnceLock};
@@ -16,6 +17,9 @@ use crate::values::clock::mono_ns;
 
 /// The time between two lines about further losses of one endpoint, in nanoseconds.
 const PAUSE: u64 = 60_000_000_000;
+
+/// How long a thread that has handed a line to another thread waits before it does so again, in nanoseconds.
+const RETRY: u64 = 1_000_000_000;
 
 const NEVER: u64 = u64::MAX;
 
@@ -69,7 +73,7 @@ const CAUSES: [Cause; 13] = [
 /// The losses of one endpoint.
 pub(crate) struct Losses {
     endpoint: SlotId,
-    /// When a line is due, in ns of CLOCK_MONOTONIC. It changes only under the lock.
+    /// When a line is due, in ns of CLOCK_MONOTONIC.
     due_at: AtomicU64,
     tally: Mutex<Tally>,
 }
@@ -78,6 +82,11 @@ pub(crate) struct Losses {
 struct Tally {
     totals: [u64; CAUSES.len()],
     logged: [u64; CAUSES.len()],
+    /// How many messages count as lost, and how many did at the last line.
+    lost: u64,
+    lost_at_last_line: u64,
+    /// What the last line has called the endpoint.
+    who: String,
     /// When the pause after the last line ends.
     pause_end: u64,
     /// Why the first undecodable message was dropped, and what to do.
@@ -99,7 +108,9 @@ impl Losses {
             record.lost(count);
         }
         if is_logged {
-            self.update(cause, |total| total.saturating_add(count));
+            let tally = &mut *self.tally.lock();
+            tally.lost = tally.lost.saturating_add(count);
+            self.raise(tally, cause, tally.totals[cause as usize].saturating_add(count));
         }
         // Another thread may be waiting for the lost event.
         registry.doorbell().wake();
@@ -108,7 +119,7 @@ impl Losses {
     /// Makes a line due for a total that does not count as this endpoint's loss.
     #[cold]
     pub(crate) fn mention(&self, total: u64, cause: Cause) {
-        self.update(cause, |known| known.max(total));
+        self.raise(&mut self.tally.lock(), cause, total);
     }
 
     /// Keeps the reason for the line about a message that the caller counts as [`Cause::Undecodable`].
@@ -135,11 +146,11 @@ impl Losses {
         }
     }
 
-    fn update(&self, cause: Cause, change: impl FnOnce(u64) -> u64) {
-        let tally = &mut *self.tally.lock();
-        let (total, logged) = (&mut tally.totals[cause as usize], tally.logged[cause as usize]);
-        *total = change(*total);
-        if *total > logged {
+    fn raise(&self, tally: &mut Tally, cause: Cause, total: u64) {
+        let logged = tally.logged[cause as usize];
+        // That the user expects every message is only a guess, which is worth one line.
+        if total > tally.totals[cause as usize] && (cause != Cause::Depth || logged == 0) {
+            tally.totals[cause as usize] = total;
             self.due_at.fetch_min(if logged == 0 { 0 } else { tally.pause_end }, Ordering::Relaxed);
         }
     }
@@ -147,7 +158,7 @@ impl Losses {
     /// Logs what is due. The caller holds no lock of the endpoint, because the logger may publish.
     #[inline]
     pub(crate) fn log(self: &Arc<Self>, log: &LossLog) {
-        if self.is_due() {
+        if self.claim_due_line() {
             self.log_slow(log);
         }
     }
@@ -164,28 +175,35 @@ impl Losses {
     /// Like [`log`](Self::log), for a thread that must not wait for the logger.
     #[inline]
     pub(crate) fn log_later(self: &Arc<Self>, log: &LossLog) {
-        if self.is_due() {
+        if self.claim_due_line() {
             log.send(self);
         }
     }
 
+    /// Whether a line is due, and this thread has to see to it.
     #[inline]
-    fn is_due(&self) -> bool {
+    fn claim_due_line(&self) -> bool {
         let due_at = self.due_at.load(Ordering::Relaxed);
-        due_at != NEVER && due_at <= mono_ns()
+        due_at != NEVER && self.claim(due_at)
+    }
+
+    #[cold]
+    fn claim(&self, due_at: u64) -> bool {
+        let now = mono_ns();
+        due_at <= now && self.due_at.compare_exchange(due_at, now + RETRY, Ordering::Relaxed, Ordering::Relaxed).is_ok()
     }
 
     fn write(&self, registry: &Registry) {
+        let Some(endpoint) = registry.graph().detail(self.endpoint) else { return };
+        let who = who(&endpoint);
         let mut tally = self.tally.lock();
-        if !self.is_due() {
-            return;
-        }
+        tally.who = who;
+        tally.lost_at_last_line = tally.lost;
         self.due_at.store(NEVER, Ordering::Relaxed);
         tally.pause_end = mono_ns().saturating_add(PAUSE);
         let (totals, reason) = (tally.totals, tally.reason.clone());
         let logged = std::mem::replace(&mut tally.logged, totals);
         drop(tally);
-        let Some(endpoint) = registry.graph().detail(self.endpoint) else { return };
         for cause in CAUSES {
             let total = totals[cause as usize];
             if total > logged[cause as usize] {
@@ -195,17 +213,36 @@ impl Losses {
     }
 }
 
+impl Drop for Losses {
+    fn drop(&mut self) {
+        let Tally { lost, lost_at_last_line, who, .. } = self.tally.get_mut();
+        if lost > lost_at_last_line && !who.is_empty() {
+            log::warn!("{who} ends, and has counted {lost} as lost in all");
+        }
+    }
+}
+
+fn who(endpoint: &Detail) -> String {
+    let role = match endpoint.kind {
+        Kind::Service => "the server",
+        Kind::Client => "a client",
+        _ => "a subscription",
+    };
+    format!("{role} of {}", endpoint.name)
+}
+
 /// What happened to the messages of an endpoint, and what to do.
 fn line(endpoint: &Detail, cause: Cause, total: u64, reason: &str) -> String {
     const LARGER: &str = "make /dev/shm larger (docker run --shm-size)";
     let name = &endpoint.name;
-    let (who, what, result) = match endpoint.kind {
-        Kind::Service => ("the server", "request", ", so their clients get no response"),
-        Kind::Client => ("a client", "response", ", so those calls never complete"),
-        _ => ("a subscription", "message", ""),
+    let who = who(endpoint);
+    let (what, result) = match endpoint.kind {
+        Kind::Service => ("request", ", so their clients get no response"),
+        Kind::Client => ("response", ", so those calls never complete"),
+        _ => ("message", ""),
     };
-    let lost = format!("{who} of {name} has lost {what}s ({total} so far){result}");
-    let at_most = format!("{who} of {name} has lost {what}s (at most {total} so far){result}");
+    let lost = format!("{who} has lost {what}s ({total} so far){result}");
+    let at_most = format!("{who} has lost {what}s (at most {total} so far){result}");
     match cause {
         Cause::Overflow => format!("{lost}, because more came than its queue holds. Take them sooner"),
         Cause::Bounds => format!(

@@ -3,10 +3,13 @@
 use std::time::Duration;
 
 use shoal_registry::{Deserted, JoinOptions, Registry, Unread};
+use shoal_shm::sync::{AtomicU64, Ordering};
 
 use crate::domain::closed::ClosedWriters;
 use crate::domain::eviction::{free_bytes, Evictable};
 use crate::domain::peers::Peers;
+use crate::values::clock::mono_ns;
+use crate::values::space;
 
 /// Each attempt asks for this many bytes more than the one before, because blocks are rounded up to whole pages.
 const MARGIN: u64 = 16 << 10;
@@ -19,6 +22,28 @@ const ATTEMPTS: u64 = 50;
 
 /// How long a call sleeps before it checks again for blocks that others are reading or evicting.
 const PAUSE: Duration = Duration::from_millis(2);
+
+/// While memory is short, a context searches for ended processes at most once in so many nanoseconds. A visit to another
+/// domain makes the waits there plan again, so it is rarer.
+const OWN_DOMAIN_PERIOD: u64 = 500_000_000;
+const OTHER_DOMAINS_PERIOD: u64 = 10_000_000_000;
+
+/// When a context may next search for ended processes, in ns of CLOCK_MONOTONIC.
+#[derive(Default)]
+pub(super) struct SearchTimes {
+    own_domain: AtomicU64,
+    other_domains: AtomicU64,
+}
+
+/// Whether the time `next` has come. If so, it moves on by `period`.
+fn is_due(next: &AtomicU64, period: u64) -> bool {
+    let now = mono_ns();
+    let is_due = next.load(Ordering::Relaxed) <= now;
+    if is_due {
+        next.store(now + period, Ordering::Relaxed);
+    }
+    is_due
+}
 
 /// The search of one call for shared memory.
 pub(crate) struct RoomSearch<'a> {
@@ -109,11 +134,17 @@ impl<'a> RoomSearch<'a> {
         }
     }
 
-    /// Frees the memory of ended processes and endpoints that nobody will read, also in the other domains. There it
-    /// evicts the blocks too that were not used for `unused_for` nanoseconds.
-    pub(super) fn free_ended_everywhere(&self, unused_for: u64) {
-        self.free_ended(Unread::Keep);
-        self.evict_in_other_domains(u64::MAX, unused_for);
+    /// Frees what nobody will read, before any allocation has failed. Of the large blocks, that is only those that were
+    /// not used for `unused_for` nanoseconds.
+    pub(super) fn free_unneeded(&self, times: &SearchTimes, unused_for: u64) {
+        if is_due(&times.own_domain, OWN_DOMAIN_PERIOD) {
+            self.free_ended(Unread::Keep);
+        }
+        Evictable::find(self.registry, self.peers, unused_for).evict_unneeded(u64::MAX);
+        let is_tight = self.registry.dir().space().is_some_and(space::is_tight);
+        if is_tight && is_due(&times.other_domains, OTHER_DOMAINS_PERIOD) {
+            self.evict_in_other_domains(u64::MAX, OTHER_DOMAINS_PERIOD);
+        }
     }
 
     /// Frees the memory of dead processes, and of this context's destroyed endpoints.

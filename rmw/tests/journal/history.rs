@@ -140,3 +140,23 @@ fn messages_that_only_the_memory_has_left_are_not_skipped() {
     assert!(found.len() > 60_000, "{} messages", found.len());
     assert_eq!(found, plain(found[0].0..=count));
 }
+
+#[test]
+fn all_messages_that_a_journal_no_longer_has_are_logged_with_that_cause() {
+    shoal_test_support::isolated(|| {
+        logged::listen();
+        let (_context, node) = member(new_domain());
+        let publisher = publisher(&node, "/t", everything());
+        let options =
+            JournalOptions { folder: folder().join("gap"), bytes: Some(100_000), ..JournalOptions::default() };
+        publisher.stream().make_journal(&options).expect("the folder can be written");
+        let slow = reader(&node, "/t", everything());
+        send_numbers(&publisher, 1..=66_000);
+        let (_, first) = take(&slow).expect("the memory has the newest messages");
+        let [line] = &logged::said()[..] else { panic!("{:?}", logged::said()) };
+        assert!(
+            line.contains(&format!("({} so far), because their journal", first.publication_sequence - 1)),
+            "{line}"
+        );
+    });
+}

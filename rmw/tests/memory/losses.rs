@@ -14,7 +14,7 @@ fn lines_about(topic: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_shortage_is_logged_once_however_often_it_costs_images() {
+fn a_shortage_is_logged_at_its_first_loss_and_at_the_end() {
     in_small_memory(|domain| {
         logged::listen();
         let camera = publisher(&process(domain), "/image", depth(10));
@@ -26,6 +26,8 @@ fn a_shortage_is_logged_once_however_often_it_costs_images() {
         let [line] = &lines_about("/image")[..] else { panic!("{:?}", logged::said()) };
         assert!(line.contains("(5 so far), because shared memory was short"), "{line}");
         assert!(line.contains("--shm-size") && lost(&detector) == 15, "{line}");
+        drop(detector);
+        assert_eq!(lines_about("/image")[1..], ["a subscription of /image ends, and has counted 15 as lost in all"]);
     });
 }
 

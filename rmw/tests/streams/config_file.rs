@@ -47,11 +47,13 @@ fn subscriptions_get_the_bounds_of_the_file_and_contexts_refuse_a_faulty_one() {
     });
 }
 
+const SHED: &str = "when-behind = 'shed'";
+
 /// A publisher, and a subscription of depth 10 whose configuration allows five unread messages.
 fn configured(policy: &str, qos: Qos, filter: Option<Arc<dyn SampleFilter>>) -> (Arc<Publisher>, Arc<Subscription>) {
     let folder = TempDir::on_disk();
     let path = folder.join("shoal.toml");
-    std::fs::write(&path, format!("[topics.\"/t\"]\nmessages = 5\nwhen-behind = \"{policy}\"\n")).expect("a file");
+    std::fs::write(&path, format!("[topics.\"/t\"]\nmessages = 5\n{policy}\n")).expect("a file");
     std::env::set_var("SHOAL_CONFIG", &path);
     let domain = domain();
     let subscription = subscription(&node(&context(domain), "s"), "/t", Qos { depth: 10, ..qos });
@@ -82,12 +84,12 @@ fn an_ordinary_node_goes_on_and_counts_the_gap(policy: &str, filter: Option<Arc<
 
 #[test]
 fn an_ordinary_node_goes_on_after_it_was_shed() {
-    isolated(|| an_ordinary_node_goes_on_and_counts_the_gap("shed", None));
+    isolated(|| an_ordinary_node_goes_on_and_counts_the_gap(SHED, None));
 }
 
 #[test]
 fn an_ordinary_node_goes_on_after_its_publisher_has_waited_in_vain() {
-    isolated(|| an_ordinary_node_goes_on_and_counts_the_gap("wait", None));
+    isolated(|| an_ordinary_node_goes_on_and_counts_the_gap("when-behind = 'wait'", None));
 }
 
 #[derive(Debug)]
@@ -101,7 +103,7 @@ impl SampleFilter for AcceptsAll {
 
 #[test]
 fn an_ordinary_node_with_a_filter_goes_on_after_it_was_shed() {
-    isolated(|| an_ordinary_node_goes_on_and_counts_the_gap("shed", Some(Arc::new(AcceptsAll))));
+    isolated(|| an_ordinary_node_goes_on_and_counts_the_gap(SHED, Some(Arc::new(AcceptsAll))));
 }
 
 /// An executor takes nothing if no message is left.
@@ -109,7 +111,7 @@ fn an_ordinary_node_with_a_filter_goes_on_after_it_was_shed() {
 fn a_wait_logs_a_loss_that_it_finds() {
     isolated(|| {
         logged::listen();
-        let (publisher, subscription) = configured("shed", depth(1), None);
+        let (publisher, subscription) = configured(SHED, depth(1), None);
         send_each(&publisher, 1..=8);
         assert!(!subscription.has_data());
         assert!(logged::said().iter().any(|line| line.contains("(8 so far)")), "{:?}", logged::said());
@@ -119,16 +121,25 @@ fn a_wait_logs_a_loss_that_it_finds() {
 #[test]
 fn an_ordinary_node_that_was_shed_gets_the_latched_state() {
     isolated(|| {
-        let (publisher, subscription) = configured("shed", latched(2), None);
+        let (publisher, subscription) = configured(SHED, latched(2), None);
         send_each(&publisher, 1..=8);
         assert_eq!((take_all(&subscription), subscription.fates().lost), (vec![vec![7], vec![8]], 6));
     });
 }
 
 #[test]
+fn an_ordinary_node_gets_a_latched_message_that_is_older_than_its_bound() {
+    isolated(|| {
+        let (publisher, subscription) = configured("when-behind = 'shed'\nage = 0.000000001", latched(1), None);
+        send_each(&publisher, 1..=2);
+        assert_eq!((take_all(&subscription), subscription.fates().lost), (vec![vec![2]], 1));
+    });
+}
+
+#[test]
 fn a_program_that_asks_for_stream_events_stays_shed_until_it_rejoins() {
     isolated(|| {
-        let (publisher, subscription) = configured("shed", depth(1), None);
+        let (publisher, subscription) = configured(SHED, depth(1), None);
         assert_eq!(subscription.streams().take_event().expect("the context lives"), None);
         send_each(&publisher, 1..=8);
         assert_eq!(take(&subscription), None);

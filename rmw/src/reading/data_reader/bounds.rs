@@ -103,7 +103,10 @@ impl BoundsCheck {
         let read = if sources.window.overflow == Overflow::Shed { source.taken() } else { source.watermark() };
         let by_count = Some(head.saturating_sub(limits.messages)).filter(|last| *last > read);
         by_count.or_else(|| self.last_too_large(sources, samples, source, (read, head), limits.bytes?)).or_else(|| {
-            let age = limits.age.filter(|_| head != source.watermark())?;
+            // A reader that goes on by itself keeps what a new reader would get, such as an old map.
+            let is_kept =
+                sources.window.overflow == Overflow::Lose && source.watermark() >= start_of_history(sources, source);
+            let age = limits.age.filter(|_| head != source.watermark() && !is_kept)?;
             let SendTime::At(sent_at) = samples.next_send_time(sources, source) else { return None };
             (sent_at.saturating_add(age) < mono_ns()).then_some(source.watermark() + 1)
         })
@@ -150,9 +153,13 @@ pub(super) fn shed(sources: &mut Sources, streams: &mut Streams, index: usize) {
 fn shed_and_rejoin(sources: &mut Sources, streams: &mut Streams, index: usize, last: u64) {
     let source = &sources[index];
     record_shed(sources, streams, index, source.taken());
+    sources.pass_live(index, last.max(start_of_history(sources, source)), Fate::Lost(Cause::Bounds));
+}
+
+/// The last sample that a new reader would skip.
+fn start_of_history(sources: &Sources, source: &Source) -> u64 {
     let newest = sources.cell(source).zip(sources.head(source));
-    let start = newest.map_or(0, |(cell, head)| sources.setup.start_at(cell.qos(), head, sources.window.size));
-    sources.pass_live(index, last.max(start), Fate::Lost(Cause::Bounds));
+    newest.map_or(0, |(cell, head)| sources.setup.start_at(cell.qos(), head, sources.window.size))
 }
 
 fn record_shed(sources: &Sources, streams: &mut Streams, index: usize, last_sequence: u64) {

@@ -16,7 +16,7 @@ use super::bounds::{self, BoundsCheck};
 use super::counting::{self, ArrivalCounter};
 use super::credit::HeldCredit;
 use super::discovery::Scan;
-use super::fate::Fate;
+use super::fate::{Cause, Fate};
 use super::hooks::Hooks;
 use super::relayed::RelayedSeen;
 use super::samples::{ReadResult, Samples};
@@ -371,7 +371,9 @@ impl SampleQueue {
             self.sources.window.fate_of_unreadable(source, self.sources.head(source), sequence, cause)
         };
         self.sources.pass(index, sequence, fate);
-        if last > sequence {
+        if last > sequence && fate == Fate::Lost(Cause::Journal) {
+            self.sources.pass(index, last, fate);
+        } else if last > sequence {
             self.sources.skip_to(index, last);
         }
         if sheds && sequence > self.sources[index].bound {

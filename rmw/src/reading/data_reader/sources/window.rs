@@ -102,7 +102,7 @@ impl Window {
             Fate::Unowed
         } else if self.filters_all {
             Fate::Unfiltered
-        } else if is_surplus {
+        } else if is_surplus && !self.reads_whole_journal(source) {
             self.fate_of_surplus()
         } else {
             Fate::Lost(cause)
