@@ -158,6 +158,11 @@ impl DataReader {
         self.setup.losses.log(self.context().loss_log());
     }
 
+    /// Like [`log_losses`](Self::log_losses), for a call that may hold locks, and that no take may follow.
+    fn log_losses_later(&self) {
+        self.setup.losses.log_later(self.context().loss_log());
+    }
+
     pub(crate) fn losses(&self) -> &Arc<Losses> {
         &self.setup.losses
     }
@@ -203,6 +208,7 @@ impl DataReader {
         let queue = &mut self.state.lock().queue;
         if !queue.samples.views.is_empty() {
             queue.scan().if_changed();
+            self.log_losses_later();
         }
     }
 
@@ -260,6 +266,7 @@ impl DataReader {
         // After a shutdown nothing arrives.
         if let Ok(mut state) = self.setup.context.lock_to_run(&self.state) {
             state.read_arrivals(arrivals);
+            self.log_losses_later();
         }
     }
 

@@ -55,7 +55,7 @@ impl Countable for BackgroundFilter {
         let context = self.0.context();
         if let (Ok(_using), false) = (context.using(), context.registry().turns().is_in_lock_step()) {
             self.0.state.lock().keep_filter_up();
-            self.0.losses().log_later(context.loss_log());
+            self.0.log_losses_later();
         }
         ArrivalCount::default()
     }

@@ -93,6 +93,7 @@ impl ReaderStreams<'_> {
         let state = &mut *self.0.state.lock();
         if let (Ok(_using), true) = (self.0.setup.context.using(), self.are_watched()) {
             state.record_stream_events();
+            self.0.log_losses_later();
         }
         f(&mut state.queue.streams)
     }
