@@ -11,7 +11,6 @@ use shoal_shm::futex::Deadline;
 use shoal_shm::sync::Ordering;
 use std::io;
 use std::os::fd::OwnedFd;
-use std::os::unix::fs::MetadataExt;
 use std::process::ExitStatus;
 
 /// The process of another context. The handle stays valid after the process has ended.
@@ -25,11 +24,6 @@ impl Process {
     pub fn status(&self) -> io::Result<Option<ExitStatus>> {
         exit_status(&self.0)
     }
-}
-
-/// The inode number of this process's PID namespace. `None` without `/proc`.
-pub(crate) fn pid_namespace() -> Option<u32> {
-    std::fs::metadata("/proc/self/ns/pid").ok()?.ino().try_into().ok()
 }
 
 impl Detail {

@@ -12,7 +12,6 @@ use crate::layout::{effective_uid, random_u64, ContextEntry, ContextState, Known
 use crate::linger::store_sent;
 use crate::liveness::{LivenessLock, LivenessProbe};
 use crate::presence::{Arrival, Entered};
-use crate::process::pid_namespace;
 use crate::removals::Removals;
 use parking_lot::{Mutex, RwLock};
 use shoal_shm::crash_point;
@@ -24,6 +23,7 @@ use shoal_shm::sync::{AtomicUsize, Ordering};
 use shoal_shm::turn::TurnCell;
 use shoal_shm::wait::Enlisted;
 use std::collections::BTreeSet;
+use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixDatagram;
 use std::sync::Arc;
 
@@ -295,4 +295,9 @@ impl Registry {
             bitmap::set_once(self.map.header().keepers(), usize::from(self.index));
         }
     }
+}
+
+/// The inode number of this process's PID namespace. `None` without `/proc`.
+fn pid_namespace() -> Option<u32> {
+    std::fs::metadata("/proc/self/ns/pid").ok()?.ino().try_into().ok()
 }

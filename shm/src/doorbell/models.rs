@@ -160,19 +160,10 @@ fn parking_beside_disarming<S: Strength + 'static>() {
     assert!(scene.doorbell().is_parked(), "{ASLEEP}");
 }
 
+/// `COUNTED` and `DISARMED` have no twins. They order two read-modify-writes of the doorbell, which loom never reorders.
 struct NeverWaits;
 impl Strength for NeverWaits {
     const WAITS: bool = false;
-}
-
-struct RelaxedCount;
-impl Strength for RelaxedCount {
-    const COUNTED: Ordering = Ordering::Relaxed;
-}
-
-struct RelaxedEnd;
-impl Strength for RelaxedEnd {
-    const DISARMED: Ordering = Ordering::Relaxed;
 }
 
 model! {
@@ -180,11 +171,7 @@ model! {
         edges: ["park.leave"],
         claim: "the last thread to leave a doorbell does not clear the PARKED of a thread that comes meanwhile",
         scenes: [parking_beside_disarming::<Full>],
-        twins: [
-            "the wait for the lock": parking_beside_disarming::<NeverWaits> => ASLEEP,
-            "the Acquire of the count": parking_beside_disarming::<RelaxedCount> => ASLEEP,
-            "the Release after the disarming": parking_beside_disarming::<RelaxedEnd> => ASLEEP
-        ],
+        twins: ["the wait for the lock": parking_beside_disarming::<NeverWaits> => ASLEEP],
     }
 }
 
