@@ -7,7 +7,7 @@ use std::sync::Arc;
 use crate::common::*;
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{Context, ContextOptions, Discovery, Fates, Incoming, Outcome, Publisher, Qos, Subscription};
-use shoal_test_support::{isolated, TempDir};
+use shoal_test_support::{isolated, until, TempDir};
 
 fn options(domain_id: usize) -> ContextOptions {
     let discovery = Discovery::SystemDefault;
@@ -78,6 +78,7 @@ fn an_ordinary_node_goes_on_and_counts_the_gap(policy: &str, filter: Option<Arc<
         let Fates { delivered, lost, .. } = subscription.fates();
         assert!(after_stall <= 5 && delivered + lost == stall * 10, "{:?}", subscription.fates());
     }
+    until("the warning, which another thread logs for a filter", || !logged::said().is_empty());
     let [line] = &logged::said()[..] else { panic!("{:?}", logged::said()) };
     assert!(line.contains("/t has lost messages") && line.contains("SHOAL_CONFIG"), "{line}");
 }

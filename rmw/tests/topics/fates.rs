@@ -7,7 +7,7 @@ use super::filters::Multiples;
 use crate::common::queues::keep_all;
 use crate::common::*;
 use shoal_rmw::{Encapsulation, Fates, Node, Outgoing, Qos, Reliability, Result, Subscription, CDR_LITTLE_ENDIAN};
-use shoal_test_support::Rng;
+use shoal_test_support::{until, Rng};
 
 fn sum(fates: Fates) -> u64 {
     let Fates { delivered, replaced, expired, rejected, duplicate, unowed, lost, queued, unfiltered } = fates;
@@ -125,7 +125,9 @@ fn a_late_joiner_whose_depth_leaves_out_publishers_is_told_the_depth_that_it_nee
         assert_eq!((take_all(&subscription(&node, "/tf_static", latched(5))).len(), warnings()), (5, 1));
         let filtered = subscription(&node, "/tf_static", latched(5));
         filtered.set_filter(Some(Multiples::of(2))).expect("it takes");
-        assert_eq!((take_all(&filtered).len(), warnings()), (5, 2));
+        assert_eq!(take_all(&filtered).len(), 5);
+        // The filter may run in the background, and another thread then logs for it.
+        until("the second warning", || warnings() == 2);
 
         let volatile = subscription(&node, "/tf_static", depth(5));
         for broadcaster in &broadcasters {

@@ -280,7 +280,8 @@ fn samples_that_go_before_the_filter_sees_them_are_lost_unless_newer_ones_fill_t
         assert_eq!((take_all(&reader).len(), lost(&reader), warnings()), (1, 0, 0));
         let rejected = reader.fates().rejected;
         film_while_stopped(5);
-        assert_eq!((take_all(&reader).len(), warnings()), (0, 1));
+        assert_eq!(take_all(&reader).len(), 0);
+        until("the warning, which another thread may log", || warnings() == 1);
         assert_eq!(lost(&reader) + reader.fates().rejected - rejected, 42);
     });
 }
