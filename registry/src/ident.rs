@@ -122,6 +122,22 @@ pub struct Registration<'a> {
     pub flags: u64,
 }
 
+impl<'a> Registration<'a> {
+    /// A node, with the number 0 and without flags.
+    pub fn of_node(name: &'a str, namespace: &'a str) -> Self {
+        Self {
+            kind: Kind::Node,
+            name,
+            type_name: namespace,
+            node: None,
+            type_hash: TypeHash::NONE,
+            qos: Qos::default(),
+            endpoint: 0,
+            flags: 0,
+        }
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

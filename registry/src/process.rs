@@ -2,9 +2,7 @@
 
 use crate::hot_qos::FLAG_REMOTE;
 use crate::ident::{Kind, Registration};
-use crate::identity::TypeHash;
 use crate::layout::{exit_status, open_process, SlotState};
-use crate::qos::Qos;
 use crate::registry::Registry;
 use crate::snapshot::Detail;
 use shoal_shm::futex::Deadline;
@@ -58,17 +56,7 @@ impl Registry {
         if let Some(index) = free.rev().min_by_key(left_at) {
             self.hint.store(index as usize, Ordering::Relaxed);
         }
-        let node = Registration {
-            kind: Kind::Node,
-            name,
-            type_name: namespace,
-            node: None,
-            type_hash: TypeHash::NONE,
-            qos: Qos::default(),
-            endpoint: 0,
-            flags: 0,
-        };
-        let Ok(slot) = self.slots().claim(&node) else { return };
+        let Ok(slot) = self.slots().claim(&Registration::of_node(name, namespace)) else { return };
         self.count_death(slot.index);
         if let Some(record) = self.map.record(slot.index) {
             record.died(Deadline::now().nanos(), false);

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use shoal_registry::{Kind, Qos, Registration, SlotId, TypeHash, FLAG_PASSIVE, FLAG_REMOTE};
+use shoal_registry::{Registration, SlotId, FLAG_PASSIVE, FLAG_REMOTE};
 
 use crate::domain::context::Context;
 use crate::domain::matching::{remote_flags, FLAG_FORWARDED};
@@ -81,16 +81,8 @@ impl Node {
                 )));
             }
         }
-        let registration = Registration {
-            kind: Kind::Node,
-            name,
-            type_name: namespace,
-            node: None,
-            type_hash: TypeHash::NONE,
-            qos: Qos::default(),
-            endpoint: context.next_endpoint(),
-            flags,
-        };
+        let registration =
+            Registration { endpoint: context.next_endpoint(), flags, ..Registration::of_node(name, namespace) };
         let registry = context.registry();
         let slot = context.claim(&registration).map_err(|source| Error::claim(format!("node '{name}'"), source))?;
         registry.slots().publish(slot);
