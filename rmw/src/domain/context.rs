@@ -366,7 +366,7 @@ impl Context {
         RoomSearch::new(&self.registry, &self.peers, &self.closed, &self.joined, size)
     }
 
-    /// Frees what nobody will read: the memory of ended processes and endpoints, and the large blocks of all contexts
+    /// Frees what no reader needs: the memory of ended processes and endpoints, and the large blocks of all contexts
     /// that were not used for this long.
     pub fn free_unneeded_memory(&self, unused_for: Duration) {
         if let Ok(_using) = self.using() {

@@ -134,7 +134,7 @@ impl<'a> RoomSearch<'a> {
         }
     }
 
-    /// Frees what nobody will read, before any allocation has failed. Of the large blocks, that is only those that were
+    /// Frees what no reader needs, before any allocation has failed. Of the large blocks, that is only those that were
     /// not used for `unused_for` nanoseconds.
     pub(super) fn free_unneeded(&self, times: &SearchTimes, unused_for: u64) {
         if is_due(&times.own_domain, OWN_DOMAIN_PERIOD) {

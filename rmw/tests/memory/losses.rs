@@ -69,7 +69,7 @@ impl log::Log for Threads {
     }
 
     fn log(&self, _: &log::Record<'_>) {
-        self.0.lock().expect("nobody panics").push(std::thread::current().id());
+        self.0.lock().expect("no thread panics").push(std::thread::current().id());
     }
 
     fn flush(&self) {}
@@ -90,7 +90,7 @@ fn another_thread_logs_for_a_real_time_thread() {
             return;
         }
         assert_eq!(numbers(&detector), [6, 7, 8]);
-        until("the loss is logged", || !threads.lock().expect("nobody panics").is_empty());
-        assert!(!threads.lock().expect("nobody panics").contains(&std::thread::current().id()));
+        until("the loss is logged", || !threads.lock().expect("no thread panics").is_empty());
+        assert!(!threads.lock().expect("no thread panics").contains(&std::thread::current().id()));
     });
 }

@@ -269,7 +269,7 @@ fn map_server() {
     listen();
 }
 
-/// Nobody queries the graph. `map_domain` gives the domain of the killed node.
+/// No process queries the graph. `map_domain` gives the domain of the killed node.
 fn the_memory_of_a_killed_node_goes_before_unread_messages(size: usize, map_domain: fn(usize) -> usize) {
     in_small_memory(|domain| {
         let lidar = publisher(&process(domain), "/scan", depth(100));
