@@ -9,6 +9,7 @@
 //!
 //! A forked child has a copy of the first pipe, so after a kill the janitor also waits for that child's end.
 
+use std::hash::{BuildHasher, RandomState};
 use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
@@ -50,7 +51,9 @@ pub fn supervised(command: &mut Command) -> &mut Command {
 impl Janitor {
     fn start() -> Janitor {
         // Use a random name, not the PID: processes of several PID namespaces may share one /dev/shm.
-        let name: String = "shoal-test-".chars().chain((0..6).map(|_| fastrand::alphanumeric())).collect();
+        // The default seed of fastrand is the time, which two processes may share.
+        let mut random = fastrand::Rng::with_seed(RandomState::new().hash_one(()));
+        let name: String = "shoal-test-".chars().chain((0..6).map(|_| random.alphanumeric())).collect();
         let folders = [Path::new("/dev/shm").join(&name), std::env::temp_dir().join(&name)];
         let mut killer = shell(KILLER).stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().expect("sh starts");
         let (pipe, end) = (killer.stdin.take().expect("a pipe"), killer.stdout.take().expect("a pipe"));
