@@ -99,8 +99,7 @@ pub fn judge(
 }
 
 /// What endpoints log when memory is short. A warning excuses nothing: the records and the counters decide.
-const WARNINGS: [&str; 4] =
-    ["drops its oldest requests", "drops its oldest responses", "shared memory was short", "as lost in all"];
+const WARNINGS: [&str; 3] = ["drops its oldest requests", "drops its oldest responses", "shared memory was short"];
 
 /// What a reader logs when ended writers were dropped before it had read them.
 const BEYOND_BUDGET: &str = "because too many of their senders had ended";

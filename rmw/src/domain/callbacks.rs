@@ -7,6 +7,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use shoal_registry::{Registry, SlotId};
+use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::sync::{AtomicU64, Ordering};
 use shoal_shm::unread;
 
@@ -44,12 +45,25 @@ impl ArrivalTotal {
         self.0.store(self.get().saturating_add(count), Ordering::Relaxed);
     }
 
+    /// Has one more arrival reported after a take has failed. An events executor takes once for each report, so it
+    /// would stay one behind if the sample is still unread.
+    #[cold]
+    pub(crate) fn repeat_one(&self, registry: &Registry) {
+        self.add(1);
+        wake_thread(registry);
+    }
+
     /// The total, if the reader in this slot has no marks. The total is stored and loaded in the same order as a reason
     /// to poll, so the argument and the model of [`unread::is_idle`] cover it.
     pub(crate) fn if_drained(&self, registry: &Registry, reader: SlotId) -> Option<u64> {
         let cell = registry.graph().hot(reader.index)?;
         unread::is_idle(cell.pending(), cell.draining(), []).then(|| self.get())
     }
+}
+
+/// Wakes the context's callback thread, so that it checks for due calls.
+pub(crate) fn wake_thread(registry: &Registry) {
+    registry.doorbell().at(DoorbellId::CALLBACKS).wake();
 }
 
 /// A callback to install, and the entity whose arrivals it reports.

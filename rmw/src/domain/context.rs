@@ -138,7 +138,7 @@ impl Context {
             peers: Peers::of_member(&registry),
             pinned: PinnedMemory::new(),
             closed: ClosedWriters::new(registry.clone(), arena.clone()),
-            loss_log: LossLog::new(registry.clone()),
+            loss_log: LossLog::default(),
             arena,
             reader_revision: Revision::new(registry.context_id()),
             registry,

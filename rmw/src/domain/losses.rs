@@ -5,10 +5,10 @@
 //! and when the endpoint is destroyed.
 
 use std::sync::mpsc::{sync_channel, SyncSender};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use shoal_message::cdr::DecodeError;
-use shoal_registry::{Detail, Kind, Registry, SlotId};
+use shoal_registry::{Kind, Registry, SlotId};
 use shoal_shm::background;
 use shoal_shm::sync::{AtomicU64, Mutex, Ordering};
 use shoal_shm::wait::is_real_time;
@@ -72,21 +72,25 @@ const CAUSES: [Cause; 13] = [
 
 /// The losses of one endpoint.
 pub(crate) struct Losses {
-    endpoint: SlotId,
+    slot: SlotId,
+    /// `None`: the registry is damaged, or the context has left it.
+    endpoint: Option<Endpoint>,
     /// When a line is due, in ns of CLOCK_MONOTONIC.
     due_at: AtomicU64,
     tally: Mutex<Tally>,
+}
+
+/// What a line says about its endpoint. The last line is written when the registry no longer has the endpoint.
+struct Endpoint {
+    kind: Kind,
+    name: String,
+    depth: u32,
 }
 
 #[derive(Default)]
 struct Tally {
     totals: [u64; CAUSES.len()],
     logged: [u64; CAUSES.len()],
-    /// How many messages count as lost, and how many did at the last line.
-    lost: u64,
-    lost_at_last_line: u64,
-    /// What the last line has called the endpoint.
-    who: String,
     /// When the pause after the last line ends.
     pause_end: u64,
     /// Why the first undecodable message was dropped, and what to do.
@@ -94,8 +98,10 @@ struct Tally {
 }
 
 impl Losses {
-    pub(crate) fn new(endpoint: SlotId) -> Arc<Self> {
-        Arc::new(Self { endpoint, due_at: AtomicU64::new(NEVER), tally: Mutex::default() })
+    pub(crate) fn new(registry: &Registry, slot: SlotId) -> Arc<Self> {
+        let detail = registry.graph().detail(slot);
+        let endpoint = detail.map(|it| Endpoint { kind: it.kind, name: it.name, depth: it.qos.depth });
+        Arc::new(Self { slot, endpoint, due_at: AtomicU64::new(NEVER), tally: Mutex::default() })
     }
 
     /// Shows lost messages to observers, and makes a line due if the user has to know of them.
@@ -104,12 +110,11 @@ impl Losses {
         if count == 0 {
             return;
         }
-        if let Some(record) = registry.graph().record(self.endpoint) {
+        if let Some(record) = registry.graph().record(self.slot) {
             record.lost(count);
         }
         if is_logged {
             let tally = &mut *self.tally.lock();
-            tally.lost = tally.lost.saturating_add(count);
             self.raise(tally, cause, tally.totals[cause as usize].saturating_add(count));
         }
         // Another thread may be waiting for the lost event.
@@ -138,8 +143,8 @@ impl Losses {
 
     /// Logs the requests or responses that the endpoint has dropped, or that another process has evicted.
     #[inline]
-    pub(crate) fn log_drops(self: &Arc<Self>, log: &LossLog) {
-        let drops = log.registry.graph().record(self.endpoint).map_or(0, |record| record.drops());
+    pub(crate) fn log_drops(self: &Arc<Self>, registry: &Registry, log: &LossLog) {
+        let drops = registry.graph().record(self.slot).map_or(0, |record| record.drops());
         if drops > 0 {
             self.mention(drops, Cause::Dropped);
             self.log(log);
@@ -168,7 +173,7 @@ impl Losses {
         if is_real_time() {
             log.send(self);
         } else {
-            self.write(&log.registry);
+            self.write();
         }
     }
 
@@ -193,56 +198,47 @@ impl Losses {
         due_at <= now && self.due_at.compare_exchange(due_at, now + RETRY, Ordering::Relaxed, Ordering::Relaxed).is_ok()
     }
 
-    fn write(&self, registry: &Registry) {
-        let Some(endpoint) = registry.graph().detail(self.endpoint) else { return };
-        let who = who(&endpoint);
+    fn write(&self) {
         let mut tally = self.tally.lock();
-        tally.who = who;
-        tally.lost_at_last_line = tally.lost;
         self.due_at.store(NEVER, Ordering::Relaxed);
         tally.pause_end = mono_ns().saturating_add(PAUSE);
-        let (totals, reason) = (tally.totals, tally.reason.clone());
-        let logged = std::mem::replace(&mut tally.logged, totals);
+        let lines = tally.new_lines(self.endpoint.as_ref());
         drop(tally);
-        for cause in CAUSES {
-            let total = totals[cause as usize];
-            if total > logged[cause as usize] {
-                log::warn!("{}", line(&endpoint, cause, total, &reason));
-            }
+        for line in lines {
+            log::warn!("{line}");
         }
     }
 }
 
 impl Drop for Losses {
     fn drop(&mut self) {
-        let Tally { lost, lost_at_last_line, who, .. } = self.tally.get_mut();
-        if lost > lost_at_last_line && !who.is_empty() {
-            log::warn!("{who} ends, and has counted {lost} as lost in all");
+        for line in self.tally.get_mut().new_lines(self.endpoint.as_ref()) {
+            log::warn!("{line}");
         }
     }
 }
 
-fn who(endpoint: &Detail) -> String {
-    let role = match endpoint.kind {
-        Kind::Service => "the server",
-        Kind::Client => "a client",
-        _ => "a subscription",
-    };
-    format!("{role} of {}", endpoint.name)
+impl Tally {
+    /// A line for each cause whose total has risen since the last call.
+    fn new_lines(&mut self, endpoint: Option<&Endpoint>) -> Vec<String> {
+        let Some(endpoint) = endpoint else { return Vec::new() };
+        let logged = std::mem::replace(&mut self.logged, self.totals);
+        let risen = CAUSES.into_iter().filter(|cause| self.totals[*cause as usize] > logged[*cause as usize]);
+        risen.map(|cause| line(endpoint, cause, self.totals[cause as usize], &self.reason)).collect()
+    }
 }
 
 /// What happened to the messages of an endpoint, and what to do.
-fn line(endpoint: &Detail, cause: Cause, total: u64, reason: &str) -> String {
+fn line(endpoint: &Endpoint, cause: Cause, total: u64, reason: &str) -> String {
     const LARGER: &str = "make /dev/shm larger (docker run --shm-size)";
     let name = &endpoint.name;
-    let who = who(endpoint);
-    let (what, result) = match endpoint.kind {
-        Kind::Service => ("request", ", so their clients get no response"),
-        Kind::Client => ("response", ", so those calls never complete"),
-        _ => ("message", ""),
+    let (role, what, result) = match endpoint.kind {
+        Kind::Service => ("the server", "request", ", so their clients get no response"),
+        Kind::Client => ("a client", "response", ", so those calls never complete"),
+        _ => ("a subscription", "message", ""),
     };
-    let lost = format!("{who} has lost {what}s ({total} so far){result}");
-    let at_most = format!("{who} has lost {what}s (at most {total} so far){result}");
+    let lost = format!("{role} of {name} has lost {what}s ({total} so far){result}");
+    let at_most = format!("{role} of {name} has lost {what}s (at most {total} so far){result}");
     match cause {
         Cause::Overflow => format!("{lost}, because more came than its queue holds. Take them sooner"),
         Cause::Bounds => format!(
@@ -284,22 +280,23 @@ fn line(endpoint: &Detail, cause: Cause, total: u64, reason: &str) -> String {
             "a subscription of {name} has skipped messages ({total} so far), because more came than its depth of {} \
              holds. Its node seems to have chosen that depth from the graph, where Fast DDS shows 0. If it needs every \
              message, as a recorder does, use a larger depth or take them sooner",
-            endpoint.qos.depth
+            endpoint.depth
         ),
         Cause::LeftOut => format!(
             "a subscription of {name} gets nothing of some of its publishers, because its depth of {} holds only the \
              newest of their {total} latched messages. Use a depth of {total} to get them all (ros2 topic echo \
              --qos-depth {total})",
-            endpoint.qos.depth
+            endpoint.depth
         ),
     }
 }
 
 /// Where the endpoints of one context log their losses.
+#[derive(Default)]
 pub(crate) struct LossLog {
-    registry: Arc<Registry>,
     /// The queue of the thread that logs for other threads. The first such loss starts it, and it ends with this value.
-    queue: OnceLock<Option<SyncSender<Arc<Losses>>>>,
+    /// It keeps no endpoint's losses alive, so an endpoint that ends first writes its line itself.
+    queue: OnceLock<Option<SyncSender<Weak<Losses>>>>,
 }
 
 impl LossLog {
@@ -308,26 +305,20 @@ impl LossLog {
     /// A process that locks its memory pays for the whole stack. The logger needs most of this.
     const STACK_BYTES: usize = 256 << 10;
 
-    pub(crate) fn new(registry: Arc<Registry>) -> Self {
-        Self { registry, queue: OnceLock::new() }
-    }
-
     #[cold]
     fn send(&self, losses: &Arc<Losses>) {
-        if let Some(queue) = self.queue.get_or_init(|| self.start_thread()) {
-            let _ = queue.try_send(losses.clone());
+        if let Some(queue) = self.queue.get_or_init(Self::start_thread) {
+            let _ = queue.try_send(Arc::downgrade(losses));
         }
     }
 
-    fn start_thread(&self) -> Option<SyncSender<Arc<Losses>>> {
-        let (sender, receiver) = sync_channel::<Arc<Losses>>(Self::QUEUE);
-        let registry = Arc::downgrade(&self.registry);
+    fn start_thread() -> Option<SyncSender<Weak<Losses>>> {
+        let (sender, receiver) = sync_channel::<Weak<Losses>>(Self::QUEUE);
         let builder = std::thread::Builder::new().name("shoal-log".into()).stack_size(Self::STACK_BYTES);
         let started = background::spawn(builder, move || {
             background::drop_real_time_priority();
-            for losses in receiver {
-                let Some(registry) = registry.upgrade() else { return };
-                losses.write(&registry);
+            for losses in receiver.iter().filter_map(|losses| losses.upgrade()) {
+                losses.write();
             }
         });
         started.ok().map(|_| sender)

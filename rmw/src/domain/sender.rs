@@ -9,6 +9,7 @@ use shoal_registry::{HotCell, Registry, SlotId, Waker};
 use shoal_shm::doorbell::DoorbellId;
 use smallvec::SmallVec;
 
+use crate::domain::callbacks::wake_thread;
 use crate::domain::context::Context;
 
 thread_local! {
@@ -72,9 +73,4 @@ pub(crate) fn names_to_ring(registry: &Registry, _after_fence: Waker<'_>, to: Sl
     } else {
         names
     }
-}
-
-/// Wakes the context's callback thread, so that it checks for due calls.
-pub(crate) fn wake_thread(registry: &Registry) {
-    registry.doorbell().at(DoorbellId::CALLBACKS).wake();
 }

@@ -44,7 +44,7 @@ impl Client {
         context.registry().slots().publish(entered.slot);
         let gid = gid(context.registry().context_id(), Kind::Client, entered.endpoint);
         let info = WriterInfo { slot: entered.slot, channel: entered.channel, qos, readers: Kind::Service };
-        let reader = ResponseReader::new(entered.slot, entered.channel, gid, unread_per_peer(&qos));
+        let reader = ResponseReader::new(context.registry(), entered.slot, entered.channel, gid, unread_per_peer(&qos));
         let inbox = Arc::new(Inbox::new(context.clone(), reader));
         let (on_new, data_writer) =
             (Watch::new(context, entered.slot, CallbackKind::Messages), DataWriter::new(context, info, None));
@@ -70,7 +70,7 @@ impl Client {
         let _calls = CallsBack(self.data_writer.context());
         self.context().note_request(self.slot());
         let sequence = self.data_writer.send(message)?;
-        self.inbox.losses.log_drops(self.context().loss_log());
+        self.inbox.losses.log_drops(self.registry(), self.context().loss_log());
         Ok(i64::try_from(sequence).unwrap_or(i64::MAX))
     }
 

@@ -110,7 +110,7 @@ impl Service {
         // The lock is released before the warning is logged, and before `_calls` runs the callbacks.
         let sent = self.responses.lock().send(context, client, sequence, message);
         drop(using);
-        self.data_reader.losses().log_drops(context.loss_log());
+        self.data_reader.losses().log_drops(context.registry(), context.loss_log());
         sent
     }
 

@@ -108,7 +108,7 @@ struct KnownService {
 
 impl ResponseReader {
     /// Creates a reader that keeps at most `depth` unread responses of each service.
-    pub(crate) fn new(client: SlotId, channel: Channel, gid: Gid, depth: u32) -> Self {
+    pub(crate) fn new(registry: &Registry, client: SlotId, channel: Channel, gid: Gid, depth: u32) -> Self {
         Self {
             depth: depth.into(),
             client,
@@ -123,7 +123,7 @@ impl ResponseReader {
             counting: false,
             refused: false,
             arrived: Arc::default(),
-            losses: Losses::new(client),
+            losses: Losses::new(registry, client),
             departures: 0,
         }
     }
@@ -137,6 +137,15 @@ impl ResponseReader {
 
     /// Takes the next response. Responses that `sink` cannot deserialize count as lost.
     pub(crate) fn take(&mut self, context: &Context, sink: Sink<'_>) -> Result<Option<ServiceInfo>> {
+        let taken = self.take_next(context, sink);
+        if taken.is_err() && self.counting {
+            self.arrived.repeat_one(context.registry());
+        }
+        taken
+    }
+
+    #[inline(always)]
+    fn take_next(&mut self, context: &Context, sink: Sink<'_>) -> Result<Option<ServiceInfo>> {
         self.poll(context);
         let mut misses = 0;
         let outcome = loop {

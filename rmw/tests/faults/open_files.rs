@@ -8,7 +8,7 @@ use crate::common::services::{request, response};
 use crate::common::*;
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{Callback, Client, Incoming, Service, Subscription};
-use shoal_test_support::{listen, say, Process};
+use shoal_test_support::{listen, say, until, Process};
 
 fn large(number: u8) -> Vec<u8> {
     body(number, LARGE)
@@ -129,6 +129,32 @@ fn callbacks_count_what_came_while_no_file_could_be_opened() {
         answer_one(&service);
     }
     child.tell("sent");
+    child.finish();
+}
+
+/// An events executor takes once for each message that a callback has reported.
+#[test]
+#[ignore = "role"]
+fn executor() {
+    let node = node(&context(parent_domain()), "executor");
+    let subscription = subscription(&node, "/small", depth(10));
+    let (reported, on_message) = counting();
+    subscription.on_new_message(Some(on_message)).expect("a callback");
+    say("ready");
+    until("the message is reported", || reported.load(Ordering::Relaxed) == 1);
+    let before = limit_open_files(0);
+    refused(subscription.take(&mut |_| Ok(())), "topic");
+    limit_open_files(before);
+    until("the message is reported again", || reported.load(Ordering::Relaxed) == 2);
+    assert_eq!(take_all(&subscription), [[7]]);
+}
+
+#[test]
+fn a_message_whose_take_has_failed_is_reported_again() {
+    let domain = domain();
+    let publisher = publisher(&node(&context(domain), "sender"), "/small", depth(10));
+    let mut child = start("open_files::executor", domain);
+    send(&publisher, [7]);
     child.finish();
 }
 

@@ -27,8 +27,46 @@ fn a_shortage_is_logged_at_its_first_loss_and_at_the_end() {
         assert!(line.contains("(5 so far), because shared memory was short"), "{line}");
         assert!(line.contains("--shm-size") && lost(&detector) == 15, "{line}");
         drop(detector);
-        assert_eq!(lines_about("/image")[1..], ["a subscription of /image ends, and has counted 15 as lost in all"]);
+        assert_eq!(lines_about("/image")[1..], [line.replace("(5 so far)", "(15 so far)")]);
     });
+}
+
+#[test]
+fn a_loss_that_another_thread_was_to_log_is_logged_when_its_subscription_ends() {
+    in_small_memory(|domain| {
+        logged::listen();
+        let camera = publisher(&process(domain), "/image", depth(10));
+        let detector = subscription(&process(domain), "/image", depth(10));
+        film(&camera, 1..=8);
+        // On one CPU, the logging thread does not run before the real-time thread sleeps.
+        keep_to_one_cpu();
+        if !become_real_time() {
+            return;
+        }
+        assert_eq!(numbers(&detector), [6, 7, 8]);
+        drop(detector);
+        until("the loss is logged", || !lines_about("/image").is_empty());
+        let [line] = &lines_about("/image")[..] else { panic!("{:?}", logged::said()) };
+        assert!(line.contains("(5 so far), because shared memory was short"), "{line}");
+    });
+}
+
+fn keep_to_one_cpu() {
+    // SAFETY: zeros are an empty set, and the set lives through the calls.
+    unsafe {
+        let mut cpus: libc::cpu_set_t = std::mem::zeroed();
+        libc::CPU_SET(usize::try_from(libc::sched_getcpu()).expect("a CPU"), &mut cpus);
+        assert_eq!(libc::sched_setaffinity(0, size_of_val(&cpus), &cpus), 0);
+    }
+}
+
+fn become_real_time() -> bool {
+    // SAFETY: the parameter lives through the call.
+    let result = unsafe { libc::sched_setscheduler(0, libc::SCHED_FIFO, &libc::sched_param { sched_priority: 1 }) };
+    if result != 0 {
+        println!("skipped: this user may not have real-time threads");
+    }
+    result == 0
 }
 
 #[test]
@@ -84,9 +122,7 @@ fn another_thread_logs_for_a_real_time_thread() {
         let camera = publisher(&process(domain), "/image", depth(10));
         let detector = subscription(&process(domain), "/image", depth(10));
         film(&camera, 1..=8);
-        // SAFETY: the parameter lives through the call.
-        if unsafe { libc::sched_setscheduler(0, libc::SCHED_FIFO, &libc::sched_param { sched_priority: 1 }) } != 0 {
-            println!("skipped: this user may not have real-time threads");
+        if !become_real_time() {
             return;
         }
         assert_eq!(numbers(&detector), [6, 7, 8]);

@@ -369,8 +369,8 @@ pub fn earlier_losses(end: Endpoint<'_>, peers: &[Endpoint<'_>]) -> Option<Findi
         )
     } else {
         format!(
-            "see the log of {node}. If shared memory was short, make /dev/shm larger (docker run --shm-size=1g), or \
-             let {node} take its {thing}s sooner"
+            "the log of {node} has the cause, and shows whether the count is only an upper bound. If shared memory was \
+             short, make /dev/shm larger (docker run --shm-size=1g), or let {node} take its {thing}s sooner"
         )
     };
     Some(note(what, advice).cause("lost").on(name).of([node]))

@@ -13,10 +13,9 @@ use super::samples::ReadResult;
 use super::take::{Location, ReadOne, SampleQueue, Taken};
 use super::work::Work;
 use super::{bounds, counting, joining};
-use crate::domain::callbacks::{ArrivalCount, QueueDepth};
+use crate::domain::callbacks::{wake_thread, ArrivalCount, QueueDepth};
 use crate::domain::context::Context;
 use crate::domain::endpoint_lock::{EndpointLock, Invalidate};
-use crate::domain::sender::wake_thread;
 use crate::values::demand::Demand;
 use crate::values::error::{Error, Result};
 
@@ -79,6 +78,9 @@ impl ReaderState {
         if taken.is_none() {
             // The take may have found only samples that are gone, and no later sample may come.
             self.queue.report_intake();
+            if result.is_err() && self.queue.counter.is_on {
+                self.queue.sources.setup.arrived.repeat_one(&self.queue.sources.registry);
+            }
         }
         if self.queue.sources.hooks == Hooks::UNDECIDED {
             self.refresh();

@@ -9,8 +9,7 @@ use shoal_registry::{Registry, SlotId};
 use super::notifier::Notifier;
 use super::state::first_key;
 use super::thread;
-use crate::domain::callbacks::{CallbackKind, CallbackPlace, Callbacks, NewCallback};
-use crate::domain::sender::wake_thread;
+use crate::domain::callbacks::{wake_thread, CallbackKind, CallbackPlace, Callbacks, NewCallback};
 use crate::values::error::{Error, Result};
 
 impl Callbacks for Notifier {
