@@ -131,7 +131,7 @@ impl Context {
             }
         }
         let advertisement =
-            (options.discovery != Discovery::Off).then(|| Advertisement::new(registry.dir(), &join, options.domain_id));
+            (options.discovery != Discovery::Off).then(|| Advertisement::new(&registry, &join, options.domain_id));
         let prefix = format!("{:016x}", registry.context_id());
         let arena = Arc::new(Mutex::new(Arena::new(registry.dir().clone(), prefix)));
         Ok(Arc::new(Self {

@@ -15,7 +15,7 @@ use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
 
-use shoal_registry::JoinOptions;
+use shoal_registry::{JoinOptions, Registry};
 use shoal_shm::lock::LockFile;
 use shoal_shm::segment::{Access, DomainDir};
 
@@ -153,7 +153,8 @@ impl Advertisement {
     /// Advertises this process first, and then logs the users whose nodes in `domain` this process cannot reach.
     /// Because of this order, at least one of two processes that start at the same time notices the other. `None` if
     /// the lock cannot be taken, in which case other processes do not notice this one.
-    pub(crate) fn new(dir: &DomainDir, joined: &JoinOptions, domain: usize) -> Option<Advertisement> {
+    pub(crate) fn new(registry: &Registry, joined: &JoinOptions, domain: usize) -> Option<Advertisement> {
+        let dir = registry.dir();
         let domain = domain as u64;
         let advertisement = LockFile::open_parent(dir).and_then(|lock| lock.try_shared(domain).map(|_| lock));
         let neighbours = neighbours_of(&joined.root, dir.path().parent().unwrap_or(dir.path()));
@@ -166,6 +167,7 @@ impl Advertisement {
                  {HOW_TO_JOIN_SERVICES}"
             );
         }
-        Some(Advertisement { _socket: other_shm::advertise(&joined.root, domain), _lock: advertisement.ok()? })
+        let socket = other_shm::advertise(&joined.root, domain, registry.is_first());
+        Some(Advertisement { _socket: socket, _lock: advertisement.ok()? })
     }
 }

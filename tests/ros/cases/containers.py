@@ -2,6 +2,7 @@
 import ctypes
 import os
 import pathlib
+import shutil
 import subprocess
 import time
 from collections.abc import Callable
@@ -237,3 +238,32 @@ def a_container_on_the_same_network_with_its_own_shm_is_reported(t: Trial) -> No
             subprocess.run(["umount", "--lazy", "/dev/shm"], check=True)
     finally:
         os.environ["SHOAL_DIR"] = t.shm
+
+
+def as_by_an_engine(*, shm: str, has_network: bool, **environment: str) -> Setting:
+    """Makes a container as Podman does. `shm` is the name of the file system on /dev/shm."""
+    def enter() -> None:
+        del os.environ["SHOAL_DIR"]
+        os.environ.update(environment)
+        unshare(CLONE_NEWNET)
+        assert system.own_shm("64m")
+        script = f"mount -t tmpfs {shm} /dev/shm; mount -t tmpfs tmpfs /run; touch /run/.containerenv"
+        if has_network:
+            script += "; ip link set lo up; ip route add default dev lo"
+        subprocess.run(["sh", "-ec", script], check=True)
+    return enter
+
+
+@case(cores=0.2, shm="4g")
+def a_container_with_its_own_network_and_shm_is_reported(t: Trial) -> None:
+    needs_namespaces(t, CLONE_NEWNET)
+    if not shutil.which("ip"):
+        raise Skip("the program ip is missing")
+    for what, setting, warnings in (
+        ("a container on a Docker network", as_by_an_engine(shm="shm", has_network=True), 1),
+        ("a container with the host's /dev/shm", as_by_an_engine(shm="tmpfs", has_network=True), 0),
+        ("a container without a network", as_by_an_engine(shm="shm", has_network=False), 0),
+        ("a container that sets SHOAL_DIR", as_by_an_engine(shm="shm", has_network=True, SHOAL_DIR="/dev/shm"), 0),
+    ):
+        guest, = members(t, setting)
+        t.equal(guest.errors().count("--ipc=host"), warnings, f"the warnings of {what}")

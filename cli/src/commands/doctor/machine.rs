@@ -5,6 +5,7 @@ use crate::diagnosis::finding::{note, ok, wrong, Finding};
 use crate::diagnosis::space::{room, Space};
 use crate::format::bytes;
 use nix::unistd::AccessFlags;
+use shoal_rmw::neighbours::other_shm::is_in_container;
 use std::path::Path;
 
 pub fn examine(root: &Path) -> Vec<Finding> {
@@ -80,8 +81,7 @@ fn limit(root: &Path, size: u64, limit: Option<u64>) -> Option<Finding> {
 }
 
 fn container(root: &Path) -> Option<Finding> {
-    let inside = ["/.dockerenv", "/run/.containerenv"].iter().any(|file| Path::new(file).exists());
-    inside.then(|| {
+    is_in_container().then(|| {
         note(
             format!("this is a container: its nodes see those of other containers only if all share {}", root.display()),
             "mount the same volume there in all containers (see docs/deploy/containers.md), or for /dev/shm use --ipc=container:NAME; without SHOAL_GROUP the users have to be the same on the host, whatever their numbers are inside",

@@ -6,6 +6,9 @@
 //! name vanishes with the process and its forked children. Any process can forge such a name, which causes only a
 //! warning.
 //!
+//! Containers on a Docker network share nothing at all. So the first context of such a container logs that it is
+//! separate, without knowing whether any other container has nodes.
+//!
 //! A user who sets `SHOAL_DIR` has chosen which nodes communicate. Such a process neither binds a socket nor reads the
 //! names.
 
@@ -15,6 +18,8 @@ use std::os::linux::net::SocketAddrExt;
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::Path;
+
+use shoal_shm::procfs;
 
 use crate::domain::place::is_default_root;
 
@@ -55,7 +60,7 @@ impl Mounts {
 
 /// The domains and mounts of all contexts on this network.
 fn advertised() -> Vec<(u64, Mounts)> {
-    let sockets = shoal_shm::procfs::read("/proc/net/unix").unwrap_or_default();
+    let sockets = procfs::read("/proc/net/unix").unwrap_or_default();
     sockets.lines().filter_map(parse).collect()
 }
 
@@ -86,10 +91,26 @@ pub fn domains(root: &Path) -> Vec<u64> {
     domains
 }
 
+/// Whether Docker or Podman runs this process.
+pub fn is_in_container() -> bool {
+    ["/.dockerenv", "/run/.containerenv"].iter().any(|file| Path::new(file).exists())
+}
+
+/// Whether this process is in a container that has a network, and the `/dev/shm` that its engine has made for it.
+fn is_separate_container() -> bool {
+    let has_route = || procfs::read("/proc/net/route").is_ok_and(|routes| routes.lines().nth(1).is_some());
+    let has_own_shm = || {
+        let mounts = procfs::read("/proc/self/mounts").unwrap_or_default();
+        let newest = mounts.lines().rfind(|mount| mount.split(' ').nth(1) == Some("/dev/shm"));
+        newest.is_some_and(|mount| mount.starts_with("shm "))
+    };
+    is_in_container() && has_route() && has_own_shm()
+}
+
 /// Advertises on the network namespace that this process is in `domain`, for as long as the returned socket exists.
 /// Then logs a warning if nodes of that domain in another container have another `/dev/shm`. Because of this order, at
-/// least one of two processes finds the other.
-pub(super) fn advertise(root: &Path, domain: u64) -> Option<UnixDatagram> {
+/// least one of two processes finds the other. `is_first`: the domain has no other context.
+pub(super) fn advertise(root: &Path, domain: u64, is_first: bool) -> Option<UnixDatagram> {
     let own = Mounts::own(root)?;
     let Mounts { shm: [shm, inode], container: [device, ipc], namespace } = own;
     let unique = RandomState::new().hash_one(std::process::id());
@@ -107,6 +128,12 @@ pub(super) fn advertise(root: &Path, domain: u64) -> Option<UnixDatagram> {
         log::warn!(
             "other nodes of domain {domain} on this network have another /dev/shm, so they and the nodes of this \
              process do not see each other: {HOW_TO_SHARE}"
+        );
+    } else if is_first && is_separate_container() {
+        log::warn!(
+            "this container has its own /dev/shm. Unlike with DDS, the network does not connect its nodes with those \
+             of the host or of other containers. If they have to communicate, share /dev/shm (docker run --ipc=host) \
+             or start a bridge. Otherwise set SHOAL_DIR=/dev/shm to turn this warning off"
         );
     }
     // Shut the socket down for reading, so that the kernel refuses anything that is sent to it.
