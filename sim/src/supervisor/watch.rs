@@ -159,9 +159,10 @@ pub fn await_rest(world: &mut World, id: ThreadId) {
                     continue;
                 }
                 let is_patient = asleep_since.elapsed() < FILE_SYSTEM_PATIENCE;
+                let waits_for_files = is_patient && procfs::waits_for_files(tid, world.members.memory(id));
+                // Check this last: a thread that has just woken up no longer shows what it has waited for.
                 let is_awake = procfs::activity(tid, false) != activity || world.page.is_outside.load(Relaxed);
-                let is_excused = is_awake || (is_patient && procfs::waits_for_files(tid, world.members.memory(id)));
-                if !is_excused {
+                if !waits_for_files && !is_awake {
                     world.mark(id, format_args!("waits in {}, which shoal sim does not model", name_of(number)));
                     return world.let_loose(id);
                 }
