@@ -38,6 +38,8 @@ pub(crate) struct Allowance {
     granted: u64,
     /// When the queue last asked, in ns of CLOCK_MONOTONIC, if it got less than it needed.
     refused_at: Option<u64>,
+    /// Whether the queue had unread samples then, so that unneeded memory was freed before the answer.
+    had_unread: bool,
     /// How many shortages the domain had reported then.
     shortages: u64,
 }
@@ -71,14 +73,17 @@ impl Allowance {
         context.registry().shortage().count() != self.shortages
     }
 
-    /// Whether the queue has just learned that it may not use so many bytes.
-    pub(crate) fn has_refused(&self, needed: u64) -> bool {
-        needed > self.share && self.refused_at.is_some_and(|time| mono_ns().saturating_sub(time) < RECHECK)
+    /// Whether the queue has just learned that it may not use so many bytes. An answer for which nothing was freed is
+    /// no reason to drop unread samples.
+    pub(crate) fn has_refused(&self, needed: u64, has_unread: bool) -> bool {
+        let is_recent = |time| mono_ns().saturating_sub(time) < RECHECK;
+        needed > self.share && (self.had_unread || !has_unread) && self.refused_at.is_some_and(is_recent)
     }
 
     /// The queue's share. Asks the file system first, if the answer may matter.
     pub(crate) fn share_for(&mut self, context: &Context, growth: &Growth<'_>) -> u64 {
-        if !self.covers(growth.needed) && (!self.has_refused(growth.needed) || self.is_outdated(context)) {
+        let Growth { needed, has_unread, .. } = *growth;
+        if !self.covers(needed) && (!self.has_refused(needed, has_unread) || self.is_outdated(context)) {
             self.ask(context, growth);
         }
         self.share
@@ -96,6 +101,7 @@ impl Allowance {
         }
         self.granted = self.share.min(space::grant(found, needed.max(owned)));
         self.refused_at = (needed > self.share).then(mono_ns);
+        self.had_unread = has_unread;
         self.shortages = context.registry().shortage().count();
     }
 

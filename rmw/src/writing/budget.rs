@@ -260,7 +260,9 @@ impl RingMemory<'_> {
         // Promised samples make a data writer grow beyond its share, and then it has to check its ceiling.
         let grows_in_flight =
             owned < needed && needed <= self.budget.in_flight() && self.writer.kept() <= self.promised();
-        if self.budget.allowance.has_refused(needed) && !self.has_news_of_a_shortage() && !grows_in_flight {
+        let has_queue = self.writer.window() > 1 || self.readers.deepest_unread(registry, self.info.bit()) > 1;
+        let has_unread = has_queue && self.writer.kept() > 0;
+        if self.budget.allowance.has_refused(needed, has_unread) && !self.has_news_of_a_shortage() && !grows_in_flight {
             return;
         }
         let has_backlog = self.readers.any_lossy() && self.writer.kept() > self.promised().max(1);
@@ -270,8 +272,6 @@ impl RingMemory<'_> {
         }
         let is_awaited = self.facts.carries == Carries::Calls || registry.turns().is_in_lock_step();
         let rule = share_rule(self.writer, self.size, is_awaited);
-        let has_queue = self.writer.window() > 1 || self.readers.deepest_unread(registry, self.info.bit()) > 1;
-        let has_unread = has_queue && self.writer.kept() > 0;
         let ceiling = &|found| ceiling(self.context, found, self.writer, self.size, more, needed);
         self.budget.allowance.ask(self.context, &Growth { owned, needed, rule, ceiling, has_unread });
     }

@@ -295,6 +295,26 @@ fn the_memory_of_a_killed_node_goes_before_long_messages() {
     the_memory_of_a_killed_node_goes_before_unread_messages(300 << 10, |own| own);
 }
 
+/// The publisher learns its small share with the first message, when none is unread.
+#[test]
+fn the_memory_of_a_killed_node_goes_before_a_burst_that_follows_a_pause() {
+    in_small_memory(|domain| {
+        let lidar = publisher(&process(domain), "/scan", latched(1));
+        let mapper = subscription(&process(domain), "/scan", depth(10));
+        let burst = |count| {
+            for number in 0..count {
+                send(&lidar, vec![number; 150_000]);
+            }
+            (numbers(&mapper).len(), lost(&mapper))
+        };
+        assert_eq!(burst(1), (1, 0));
+        let mut server = start_child("shortage::map_server", domain);
+        server.hears("sent");
+        server.kill();
+        assert_eq!(burst(10), (10, 0));
+    });
+}
+
 #[test]
 fn the_memory_of_a_killed_node_of_another_domain_goes_before_unread_messages() {
     the_memory_of_a_killed_node_goes_before_unread_messages(16 << 10, |_| domain());
