@@ -34,19 +34,19 @@ HERE = Path(__file__).resolve().parent
 
 #: In about one of five runs on a busy machine, a reader of the DDS bridge gets a GAP for a partly received message.
 GAP_RACE = ("source=dds,trouble=killed-reader,reader=filtered,size=over-quota,place=zenoh,durability=mixed,depth=all,"
-            "reliability=reliable,joins=early,memory=64MB")
+            "reliability=reliable,joins=early,memory=64MB,bounds=unbounded")
 
 #: Only these choices together let messages travel as descriptors alone, which no pair ensures.
-ON_GPU = ("source=gpu,place=robot,reader=plain,durability=volatile,depth=10|1,size=100kB,"
+ON_GPU = ("source=gpu,place=robot,reader=plain,durability=volatile,depth=10|1,size=100kB,bounds=unbounded,"
           "trouble=stopped-source|killed-source|killed-reader|full-memory")
 
 #: A restarted bridge gets a history again whose losses the reader has counted. No pair ensures that either.
 LOST_HISTORY = ("place=robot,reader=plain|echo,trouble=restarted-bridge,size=over-quota,"
-                "durability=latched,depth=all,reliability=reliable,joins=late")
+                "durability=latched,depth=all,reliability=reliable,joins=late,bounds=unbounded")
 
 #: A link ends while the bridge is in the middle of sending a long message.
 CUT_SEND = ("source=lock-step-node,trouble=restarted-bridge,reader=echo,size=8MB,place=zenoh,durability=volatile,"
-            "depth=all,reliability=best-effort,joins=early,memory=64MB")
+            "depth=all,reliability=best-effort,joins=early,memory=64MB,bounds=unbounded")
 
 #: Combinations that force one situation, by their names. They always ask `shoal why`, and can be expected failures.
 FORCED = {
@@ -55,7 +55,7 @@ FORCED = {
 }
 
 #: The other choices of those combinations.
-FORCED_DEFAULTS = "trouble=none,reader=plain,durability=volatile,depth=10,joins=early,memory=ample"
+FORCED_DEFAULTS = "trouble=none,reader=plain,durability=volatile,depth=10,joins=early,memory=ample,bounds=unbounded"
 
 #: A combination waits most of the time, so this many share one core.
 JOBS_PER_CORE = 3

@@ -8,7 +8,7 @@ CHOICES = {
     "source": ["plain", "serialized", "zero-copy", "short-lived", "play", "lock-step", "lock-step-node", "journal",
                "dds", "zenoh", "gpu"],
     "trouble": ["none", "stopped-reader", "stopped-source", "killed-reader", "killed-source", "restarted-source",
-                "full-memory", "outage", "slow-link", "restarted-bridge", "clock-reset"],
+                "full-memory", "dead-map", "outage", "slow-link", "restarted-bridge", "clock-reset"],
     "reader": ["plain", "filtered", "zero-copy", "record", "record-split", "record-snapshot", "echo", "service",
                "action"],
     "size": ["8B", "2kB", "100kB", "8MB", "over-quota"],
@@ -20,10 +20,14 @@ CHOICES = {
     "reliability": ["reliable", "best-effort"],
     "joins": ["early", "late"],
     "memory": ["ample", "64MB"],
+    # What the reader's configuration file prescribes when the reader is more than BOUND messages behind.
+    "bounds": ["unbounded", "keep-last", "shed", "wait"],
 }
 
 #: How often a value is drawn, compared with 3 for all others. Most topics are reliable and local, and few are huge.
-WEIGHTS = {"reliable": 9, "robot": 6, "8MB": 2, "over-quota": 1}
+WEIGHTS = {"reliable": 9, "robot": 6, "8MB": 2, "over-quota": 1, "unbounded": 6}
+
+BOUND = 5
 
 BYTES = {"8B": 8, "2kB": 2000, "100kB": 100_000, "8MB": 8_000_000, "over-quota": 400_000}
 LINK_TROUBLES = ("outage", "slow-link", "restarted-bridge")
@@ -47,6 +51,7 @@ class Combination:
     reliability: str
     joins: str
     memory: str
+    bounds: str
 
     def __str__(self) -> str:
         return ",".join(f"{name}={value}" for name, value in vars(self).items())
@@ -75,6 +80,10 @@ class Combination:
     def is_tool(self) -> bool:
         """Whether the reader is a command of `shoal`, which chooses its own QoS."""
         return self.is_recorder or self.reader == "echo"
+
+    @property
+    def sheds(self) -> bool:
+        return self.bounds in ("shed", "wait")
 
     @property
     def is_player(self) -> bool:
@@ -114,6 +123,11 @@ class Combination:
         if self.is_player and self.trouble in SOURCE_TROUBLES:
             return False
         if self.is_tool and self.durability == "mixed":
+            return False
+        if self.bounds != "unbounded" and (self.is_tool or self.is_call or self.reader_is_on_dds):
+            return False
+        # The messages have to fit into the room of the map.
+        if self.trouble == "dead-map" and (self.memory != "64MB" or self.size == "8MB"):
             return False
         if self.is_call:
             has_service_qos = self.durability == "volatile" and self.reliability == "reliable"

@@ -5,7 +5,7 @@ import math
 from typing import Sequence
 
 from . import payload
-from .choices import LINK_TROUBLES, Combination
+from .choices import BOUND, LINK_TROUBLES, Combination
 
 
 class Fault(Exception):
@@ -40,6 +40,18 @@ def wants_history(combination: Combination) -> bool:
 
 def qos_depth(combination: Combination) -> float:
     return math.inf if combination.depth == "all" else int(combination.depth)
+
+
+def reader_depth(combination: Combination) -> float:
+    """How many newer messages may replace a message without a loss."""
+    if combination.bounds == "keep-last":
+        return min(qos_depth(combination), BOUND)
+    return qos_depth(combination)
+
+
+def may_be_shed(combination: Combination, phase: Phase) -> bool:
+    """Only the burst of the trouble is long enough to exceed the bound."""
+    return combination.sheds and phase is Phase.TROUBLE
 
 
 def is_lossless_run(combination: Combination) -> bool:
@@ -95,7 +107,10 @@ def duty(combination: Combination, phase: Phase, number: int, later: int) -> Dut
     # A Fast DDS publisher takes what it has not delivered with it.
     if phase is Phase.TROUBLE and combination.source == "dds" and combination.trouble == "killed-source":
         return Duty.OPTIONAL
-    keeps_all = is_lossless_run(combination) or (combination.is_tool and not combination.bridges)
+    if combination.bounds == "keep-last" and later >= reader_depth(combination):
+        return Duty.OPTIONAL
+    ignores_depth = combination.is_tool or combination.sheds
+    keeps_all = is_lossless_run(combination) or (ignores_depth and not combination.bridges)
     if later >= qos_depth(combination) and not keeps_all:
         return Duty.OPTIONAL
     return _duty_of_kept(combination, phase, later)
@@ -111,6 +126,8 @@ def _duty_of_history(combination: Combination, later: int) -> Duty:
         may_lose = bool(combination.bridges) and _duty_of_kept(combination, Phase.TROUBLE, later) is not Duty.REQUIRED
         # DDS does not announce the depth of a publisher, so a forwarding bridge keeps more.
         keeps_more = combination.is_forwarded and combination.source == "dds"
+        # Bounds that shed take the place of the reader's depth, and a journal has more than the publisher's depth.
+        keeps_more |= combination.sheds and combination.source == "journal"
         has_room = combination.is_tool or combination.reader == "filtered" or may_lose or keeps_more
         return Duty.OPTIONAL if has_room else Duty.FORBIDDEN
     if not combination.bridges:
@@ -132,8 +149,10 @@ def _duty_of_kept(combination: Combination, phase: Phase, later: int) -> Duty:
         return Duty.REQUIRED
     if is_unseen:
         return unseen_duty
+    if may_be_shed(combination, phase):
+        return Duty.COUNTED
     is_held_back = has_back_pressure(combination) and not (combination.is_tool or combination.is_player)
-    if is_held_back and not combination.bridges:
+    if is_held_back and not combination.bridges and combination.bounds == "unbounded":
         return Duty.REQUIRED
     if is_short_of_memory(combination, phase):
         return Duty.COUNTED
@@ -142,6 +161,20 @@ def _duty_of_kept(combination: Combination, phase: Phase, later: int) -> Duty:
     if phase is Phase.TROUBLE and combination.trouble == "restarted-bridge":
         return Duty.COUNTED
     return Duty.REQUIRED
+
+
+def possible_causes(combination: Combination) -> list[str]:
+    """The words with which the reader's log may explain a loss."""
+    causes = []
+    if combination.sheds:
+        causes.append("the file of SHOAL_CONFIG")
+    if is_short_of_memory(combination, Phase.TROUBLE):
+        causes += ["shared memory was short", "before its filter saw them"]
+    if combination.bridges:
+        causes.append("a bridge could not pass them on")
+    if needs_running_source(combination):
+        causes.append("is dropped")
+    return causes
 
 
 @dataclasses.dataclass(frozen=True)

@@ -7,7 +7,7 @@ from typing import Any
 from support.process import Process
 
 from . import payload
-from .choices import BYTES, Combination
+from .choices import BOUND, BYTES, Combination
 from .model import Fault
 from .world import World
 
@@ -40,9 +40,14 @@ class Reader:
 
 
 class Subscription(Reader):
-    def __init__(self, world: World, name: str, style: str, latched: bool) -> None:
+    def __init__(self, world: World, name: str, style: str, latched: bool, bounds: str = "unbounded") -> None:
         self.name = name
-        self.node = world.node(world.reader_host, "Listener", name, topic=TOPIC, style=style,
+        variables = {}
+        if bounds != "unbounded":
+            config = world.folder / "bounds.toml"
+            config.write_text(f'[topics."{TOPIC}"]\nmessages = {BOUND}\nwhen-behind = "{bounds}"\n')
+            variables["SHOAL_CONFIG"] = str(config)
+        self.node = world.node(world.reader_host, "Listener", name, variables, topic=TOPIC, style=style,
                                qos=qos_of(world.combination, latched))
         self.process = self.node
 
@@ -151,4 +156,4 @@ def start(world: World) -> Reader:
         return Recorder(world)
     if combination.reader == "echo":
         return Echo(world)
-    return Subscription(world, "reader", combination.reader, combination.durability == "latched")
+    return Subscription(world, "reader", combination.reader, combination.durability == "latched", combination.bounds)

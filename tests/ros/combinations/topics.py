@@ -35,7 +35,7 @@ class TopicRun:
         self.combination = world.combination
         self.size = BYTES[self.combination.size]
         self.numbers = itertools.count(1)
-        self.ledger = Ledger(depth=model.qos_depth(self.combination),
+        self.ledger = Ledger(depth=model.reader_depth(self.combination),
                              counts_only_gaps="dds" in self.combination.bridges)
         #: The reader may get the messages up to this one a second time.
         self.repeated = 0
@@ -95,7 +95,8 @@ class TopicRun:
         """Enters the promises for a burst that has ended."""
         combination = self.combination
         may_refuse = model.may_refuse(combination, phase)
-        if burst.complaint and not may_refuse and not model.is_short_of_memory(combination, phase):
+        may_lose = model.is_short_of_memory(combination, phase) or combination.bounds != "unbounded"
+        if burst.complaint and not may_refuse and not may_lose:
             raise Fault(f"the player has failed: {burst.complaint}")
         if burst.published != numbers and not may_refuse:
             raise Fault(f"the source could not publish: {self.source.node.errors().splitlines()[-1:]}")
@@ -175,8 +176,8 @@ class TopicRun:
         """A latched subscription joins next to the reader. It gets the history, and the reader gets nothing twice."""
         if not self.combination.has_lasting_publisher:
             return
-        visit = dataclasses.replace(self.combination, reader="plain", durability="latched")
-        ledger = dataclasses.replace(self.ledger, promises={})
+        visit = dataclasses.replace(self.combination, reader="plain", durability="latched", bounds="unbounded")
+        ledger = dataclasses.replace(self.ledger, promises={}, depth=model.qos_depth(visit))
         for later, number in enumerate(sorted(self.ledger.promises, reverse=True)):
             duty = model.duty(visit, Phase.BEFORE, number, later)
             # A filtered reader may not have waited for the newest message, so its host may still have an older one.
@@ -246,6 +247,10 @@ class TopicRun:
             if (combination.bridges and not arrived.issuperset(owed)) or world.is_logged(TOPIC, "exceeds its quota"):
                 # A bridge may report a message that the QoS did not promise to this reader.
                 allowed += ("partly",)
+            elif not arrived.issuperset(owed):
+                # `shoal why` may report that the depth has replaced a part of the burst.
+                causes = {finding.get("cause") for finding in self.verdicts.ask(host)["findings"]}
+                allowed += ("partly",) if "slow-reader" in causes else ()
             self._check_counts(self.verdicts.expect(host, allowed, "every promised message has arrived", *node))
 
     def _has_losses(self) -> bool:
@@ -298,16 +303,19 @@ class TopicRun:
             raise Fault(f"the reader has lost {self.reader.lost()} messages, but `shoal why` finds only {causes}")
 
     def _check_losses_in_log(self) -> None:
-        """A node has to log a loss that it has counted, unless best effort tolerates that behind a bridge."""
+        """A node has to log the true cause of a counted loss, unless best effort tolerates that behind a bridge."""
         combination = self.combination
         is_tolerated = combination.bridges and combination.reliability == "best-effort"
         if combination.reader_is_on_dds or combination.is_tool or is_tolerated or not self.reader.lost():
             return
 
-        def is_logged() -> bool:
-            return any(TOPIC in line and " so far)" in line for line in self.reader.process.errors().splitlines())
+        def lines() -> list[str]:
+            return [line for line in self.reader.process.errors().splitlines() if TOPIC in line and " so far)" in line]
 
-        self.world.wait(lambda: not is_logged() and f"the reader has lost {self.reader.lost()} messages, and logs none")
+        self.world.wait(lambda: not lines() and f"the reader has lost {self.reader.lost()} messages, and logs none")
+        for line in lines():
+            if not any(cause in line for cause in model.possible_causes(combination)):
+                raise Fault(f"the reader logs a cause that this combination does not have: {line}")
 
 
 def burst_length(world: World) -> int:

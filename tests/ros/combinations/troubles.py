@@ -10,6 +10,8 @@ from typing import Iterator
 from scenes.router import Conditions
 
 from .bystander import Bystander
+from .model import Fault
+from .node import Node
 from .world import LINK_TIMEOUT, World
 
 #: An outage is long enough for a Zenoh bridge to give up its connection.
@@ -20,6 +22,8 @@ FULL_SECONDS = 1.0
 
 #: A slow link needs this long for a burst, but has at least 1 Mbit/s.
 SLOW_SECONDS = 2
+
+MAP_SIZE = 40_000_000
 
 
 @contextlib.contextmanager
@@ -41,6 +45,13 @@ def around_burst(world: World, bystander: Bystander, burst_bytes: int) -> Iterat
         with full_memory(world):
             yield
             time.sleep(FULL_SECONDS if world.links else 0)
+    elif trouble == "dead-map":
+        server = start_map_server(world)
+        with full_memory(world):
+            # The test makes no graph query before the burst has been sent. A query would free the map.
+            server.kill()
+            yield
+            bystander.talk()
     elif trouble == "slow-link":
         with slow_link(world, 1 + burst_bytes * 8 // SLOW_SECONDS // 1_000_000):
             yield
@@ -65,6 +76,14 @@ def slow_link(world: World, megabits: int) -> Iterator[None]:
     link.set_conditions(conditions._replace(loss=0.005))
     yield
     link.set_conditions(conditions._replace(queue_bytes=20_000_000))
+
+
+def start_map_server(world: World) -> Node:
+    server = world.node(world.shoal_hosts()[-1], "Talker", "bystander_map", topic="/map",
+                        qos={"depth": "1", "latched": True}, style="serialized")
+    if not server.call("send", [1], MAP_SIZE):
+        raise Fault(f"the map cannot be published: see {server.label}")
+    return server
 
 
 @contextlib.contextmanager
