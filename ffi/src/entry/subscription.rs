@@ -3,7 +3,7 @@
 use std::ffi::c_char;
 
 use parking_lot::Mutex;
-use shoal_rmw::{ArrayUse, Gid, Kind, Qos, ReservedGid, Subscription, SubscriptionOptions};
+use shoal_rmw::{ArrayUse, Gid, Kind, Qos, Reliability, ReservedGid, Subscription, SubscriptionOptions};
 
 use super::endpoints;
 use crate::boundary::{exports, Failure, In, InOut};
@@ -81,7 +81,7 @@ fn create(
         subscription.tell_arrays(ArrayUse::Copied);
     }
     let gid = made.as_ref().map_or(Gid::default(), |subscription| subscription.gid());
-    let (subscription, profile, topic) = (node.node.add_new_sibling(made)?, qos::to_profile(&qos), names::to_c(topic)?);
+    let (subscription, profile, topic) = (node.node.add_new_sibling(made)?, actual_profile(qos), names::to_c(topic)?);
     let condition = Mutex::new(condition);
     let made = SubscriptionData { subscription, devices, profile, message, condition, topic }.expose(kept(options));
     trace::subscription_init(made, gid);
@@ -111,6 +111,15 @@ fn settle(node: &NodeData, topic: &str, mut profile: sys::rmw_qos_profile_t) -> 
     // On Fast DDS such a subscription is best effort, so it hears every publisher.
     let is_lenient = profile.reliability == sys::RMW_QOS_POLICY_RELIABILITY_SYSTEM_DEFAULT;
     Ok(Qos { is_lenient, ..qos::resolve(&profile)? })
+}
+
+/// rclcpp's intra-process communication matches by this profile, and drops what the middleware delivers from its own
+/// process. So the profile names the weakest reliability that the subscription accepts.
+fn actual_profile(mut qos: Qos) -> sys::rmw_qos_profile_t {
+    if qos.is_lenient {
+        qos.reliability = Reliability::BestEffort;
+    }
+    qos::to_profile(&qos)
 }
 
 fn destroy(node: InOut<sys::rmw_node_t>, subscription: InOut<sys::rmw_subscription_t>) -> Result<(), Failure> {

@@ -72,6 +72,11 @@ static void the_profile_in_use_is_told(const world_t * world)
   CHECK(actual.reliability == RMW_QOS_POLICY_RELIABILITY_BEST_EFFORT);
   CHECK(actual.durability == RMW_QOS_POLICY_DURABILITY_VOLATILE);
   OK(rmw_destroy_subscription(world->node, subscription));
+  // rclcpp matches the publishers of its own process by this result.
+  subscription = subscribe_to(world, TEXT, "/t", rmw_qos_profile_system_default);
+  OK(rmw_subscription_get_actual_qos(subscription, &actual));
+  CHECK(actual.reliability == RMW_QOS_POLICY_RELIABILITY_BEST_EFFORT);
+  OK(rmw_destroy_subscription(world->node, subscription));
   OK(rmw_destroy_publisher(world->node, careless));
 }
 

@@ -50,7 +50,7 @@ def compare(seed: int, program: Program, run: Callable[[Program, str, int], list
     unlisted: list[Difference] = []
     first: list[Answer] = []
     for attempt, pace in enumerate(PACES):
-        dds = run(listed.for_fast_dds(program), running.FAST_DDS, pace)
+        dds = listed.with_default_reliability(program, run(listed.for_fast_dds(program), running.FAST_DDS, pace))
         plugin = run(program, running.PLUGIN, pace)
         first = first or plugin
         if changes := listed.differences(program, first, plugin):

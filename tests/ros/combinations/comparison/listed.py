@@ -78,6 +78,15 @@ def for_fast_dds(program: Program) -> Program:
     return Program(program.types, [spell_out(step) for step in program.steps])
 
 
+def with_default_reliability(program: Program, dds: list[Answer]) -> list[Answer]:
+    """The actual QoS that Fast DDS reports for the subscriptions that `for_fast_dds` has made reliable."""
+    def restore(step: Step, answer: Answer) -> Answer:
+        is_default = step.verb == "subscription" and step.words.get("reliability") == "system_default"
+        return answer | {"reliability": "best_effort"} if is_default and "reliability" in answer else answer
+
+    return [restore(step, answer) for step, answer in zip(program.steps, dds)]
+
+
 def differences(program: Program, dds: list[Answer], plugin: list[Answer]) -> list[Difference]:
     return [Difference(index, field, one.get(field), other.get(field), program, dds, plugin)
             for index, (one, other) in enumerate(zip(dds, plugin)) for field in sorted(one.keys() | other.keys())
