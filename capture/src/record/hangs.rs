@@ -9,6 +9,9 @@ use std::time::{Duration, Instant};
 /// How long messages may wait for a node that takes none.
 const PATIENCE: Duration = Duration::from_secs(5);
 
+/// Client libraries subscribe to these topics, also for a node that its program spins only now and then.
+const BUILT_IN: [&str; 2] = ["/parameter_events", "/clock"];
+
 /// The local nodes that are not hidden, by their contexts and endpoint numbers.
 #[derive(Default)]
 pub(super) struct Hangs(BTreeMap<(u64, u32), WatchedNode>);
@@ -36,7 +39,8 @@ impl Hangs {
             self.0.insert(key, WatchedNode { name, subscriptions: Vec::new(), ..known });
             keys.insert(node.slot.index, key);
         }
-        for subscription in graph.iter().filter(|entry| entry.kind == Kind::Subscription) {
+        let is_input = |entry: &&Detail| entry.kind == Kind::Subscription && !BUILT_IN.contains(&entry.name.as_str());
+        for subscription in graph.iter().filter(is_input) {
             if let Some(node) = subscription.node.and_then(|slot| self.0.get_mut(keys.get(&slot.index)?)) {
                 node.subscriptions.push(subscription.clone());
             }

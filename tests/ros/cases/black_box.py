@@ -289,26 +289,30 @@ def a_black_box_names_nodes_that_it_has_never_seen(t: Trial) -> None:
 
 @case()
 def a_black_box_warns_of_a_node_that_hangs_and_not_of_one_without_input(t: Trial) -> None:
-    def node(me: Me, name: str) -> None:
+    def node(me: Me, name: str, topic: str) -> None:
         def on_message(_: String) -> None:
             me.tell(True)
-            if name == "hung":
+            if name != "idle":
                 me.hear()
 
         rclpy.init()
         spun = rclpy.create_node(name)
-        spun.create_subscription(String, f"/{name}/input", on_message, ros.latched())
+        spun.create_subscription(String, topic, on_message, ros.latched())
         rclpy.spin(spun)
 
     plugin_only()
     recorder = shoal.Recorder("--black-box", "1000", "-o", str(Path(t.work, "box")))
     recorder.hear("writes to")
-    nodes = {name: t.fork(node, name) for name in ("idle", "hung")}
+    topics = {"idle": "/idle/input", "helper": "/clock", "hung": "/hung/input", "late": "/late/input"}
+    nodes = {name: t.fork(node, name, topic) for name, topic in topics.items()}
     ros.start("source")
+    publishers = {name: ros.publisher(String, topic, ros.latched()) for name, topic in topics.items()}
     for name, process in nodes.items():
-        publisher = ros.publisher(String, f"/{name}/input", ros.latched())
-        publisher.publish(String())
+        publishers[name].publish(String())
         process.expect()
-    publisher.publish(String())
-    t.check(recorder.hear(" may hang").startswith("/hung may hang"), "the warning is of another node")
+    publishers["helper"].publish(String())
+    # The second warning comes when one for the helper would be overdue.
+    for name in ("hung", "late"):
+        publishers[name].publish(String())
+        t.check(recorder.hear(" may hang").startswith(f"/{name} may hang"), "the warning is of another node")
     recorder.stop()
