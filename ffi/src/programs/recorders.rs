@@ -24,13 +24,16 @@ const MAX_TOPICS: usize = 1024;
 /// What a node has shown of being a recorder.
 pub struct RecorderSigns {
     is_rosbag2: AtomicBool,
+    /// `ros2 topic echo` reads the graph too, and its fixed depth may be equal by chance.
+    is_hidden: bool,
     /// For each topic, the largest depth of a publisher that the node has read.
     read_depths: Mutex<HashMap<String, u32>>,
 }
 
 impl RecorderSigns {
     pub fn new(node_name: &CStr) -> Self {
-        Self { is_rosbag2: AtomicBool::new(node_name == ROSBAG2_NAME), read_depths: Mutex::default() }
+        let is_hidden = node_name.to_bytes().starts_with(b"_");
+        Self { is_rosbag2: AtomicBool::new(node_name == ROSBAG2_NAME), is_hidden, read_depths: Mutex::default() }
     }
 
     /// Notes that the node offers a service of this type.
@@ -47,7 +50,7 @@ impl RecorderSigns {
             return;
         }
         let Some(depth) = endpoints.iter().map(|endpoint| endpoint.qos.depth).max() else { return };
-        if kind == Kind::Publisher {
+        if kind == Kind::Publisher && !self.is_hidden {
             let mut read_depths = self.read_depths.lock();
             if read_depths.len() >= MAX_TOPICS {
                 read_depths.clear();

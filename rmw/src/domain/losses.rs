@@ -4,12 +4,14 @@
 //! The first loss of each [`Cause`] is logged at once. Later ones are logged with their total, once per [`PAUSE`],
 //! and when the endpoint is destroyed.
 
+use std::path::Path;
 use std::sync::mpsc::{sync_channel, SyncSender};
 use std::sync::{Arc, OnceLock, Weak};
 
 use shoal_message::cdr::DecodeError;
 use shoal_registry::{Kind, Registry, SlotId};
 use shoal_shm::background;
+use shoal_shm::segment::DomainDir;
 use shoal_shm::sync::{AtomicU64, Mutex, Ordering};
 use shoal_shm::wait::is_real_time;
 
@@ -85,14 +87,18 @@ struct Endpoint {
     kind: Kind,
     name: String,
     depth: u32,
+    /// The folder with the domain's files.
+    dir: Arc<DomainDir>,
 }
 
-#[derive(Default)]
+#[derive(Clone, Default)]
 struct Tally {
     totals: [u64; CAUSES.len()],
     logged: [u64; CAUSES.len()],
     /// When the pause after the last line ends.
     pause_end: u64,
+    /// The total of [`Cause::Bounds`] may include messages that the endpoint would not have delivered.
+    may_skip_unwanted: bool,
     /// Why the first undecodable message was dropped, and what to do.
     reason: String,
 }
@@ -100,7 +106,8 @@ struct Tally {
 impl Losses {
     pub(crate) fn new(registry: &Registry, slot: SlotId) -> Arc<Self> {
         let detail = registry.graph().detail(slot);
-        let endpoint = detail.map(|it| Endpoint { kind: it.kind, name: it.name, depth: it.qos.depth });
+        let dir = registry.dir().clone();
+        let endpoint = detail.map(|it| Endpoint { kind: it.kind, name: it.name, depth: it.qos.depth, dir });
         Arc::new(Self { slot, endpoint, due_at: AtomicU64::new(NEVER), tally: Mutex::default() })
     }
 
@@ -139,6 +146,12 @@ impl Losses {
                 ),
             };
         }
+    }
+
+    /// Notes that not all messages are wanted: a filter rejects some, or a bridge repeats them. Bounds skip them unseen.
+    #[cold]
+    pub(crate) fn expect_unwanted(&self) {
+        self.tally.lock().may_skip_unwanted = true;
     }
 
     /// Logs the requests or responses that the endpoint has dropped, or that another process has evicted.
@@ -202,35 +215,37 @@ impl Losses {
         let mut tally = self.tally.lock();
         self.due_at.store(NEVER, Ordering::Relaxed);
         tally.pause_end = mono_ns().saturating_add(PAUSE);
-        let lines = tally.new_lines(self.endpoint.as_ref());
+        let copy = tally.clone();
+        tally.logged = tally.totals;
+        // A real-time thread may be waiting for the lock.
         drop(tally);
-        for line in lines {
-            log::warn!("{line}");
+        self.write_new_totals(&copy);
+    }
+
+    fn write_new_totals(&self, tally: &Tally) {
+        let Some(endpoint) = &self.endpoint else { return };
+        for cause in CAUSES {
+            if tally.totals[cause as usize] > tally.logged[cause as usize] {
+                log::warn!("{}", line(endpoint, cause, tally));
+            }
         }
     }
 }
 
 impl Drop for Losses {
     fn drop(&mut self) {
-        for line in self.tally.get_mut().new_lines(self.endpoint.as_ref()) {
-            log::warn!("{line}");
-        }
-    }
-}
-
-impl Tally {
-    /// A line for each cause whose total has risen since the last call.
-    fn new_lines(&mut self, endpoint: Option<&Endpoint>) -> Vec<String> {
-        let Some(endpoint) = endpoint else { return Vec::new() };
-        let logged = std::mem::replace(&mut self.logged, self.totals);
-        let risen = CAUSES.into_iter().filter(|cause| self.totals[*cause as usize] > logged[*cause as usize]);
-        risen.map(|cause| line(endpoint, cause, self.totals[cause as usize], &self.reason)).collect()
+        let tally = std::mem::take(self.tally.get_mut());
+        self.write_new_totals(&tally);
     }
 }
 
 /// What happened to the messages of an endpoint, and what to do.
-fn line(endpoint: &Endpoint, cause: Cause, total: u64, reason: &str) -> String {
-    const LARGER: &str = "make /dev/shm larger (docker run --shm-size)";
+fn line(endpoint: &Endpoint, cause: Cause, tally: &Tally) -> String {
+    let total = tally.totals[cause as usize];
+    let larger = match endpoint.dir.path().ancestors().nth(2) {
+        Some(root) if root != Path::new("/dev/shm") => format!("make the file system of {} larger", root.display()),
+        _ => "make /dev/shm larger (docker run --shm-size)".into(),
+    };
     let name = &endpoint.name;
     let (role, what, result) = match endpoint.kind {
         Kind::Service => ("the server", "request", ", so their clients get no response"),
@@ -242,10 +257,11 @@ fn line(endpoint: &Endpoint, cause: Cause, total: u64, reason: &str) -> String {
     match cause {
         Cause::Overflow => format!("{lost}, because more came than its queue holds. Take them sooner"),
         Cause::Bounds => format!(
-            "{lost}, because it was further behind than the file of SHOAL_CONFIG allows. It goes on with newer ones. \
-             Take them sooner, or raise those bounds"
+            "{}, because it was further behind than the file of SHOAL_CONFIG allows. It goes on with newer ones. Take \
+             them sooner, or raise those bounds",
+            if tally.may_skip_unwanted { at_most } else { lost }
         ),
-        Cause::Shortage => format!("{lost}, because shared memory was short. Take them sooner, or {LARGER}"),
+        Cause::Shortage => format!("{lost}, because shared memory was short. Take them sooner, or {larger}"),
         Cause::Damaged => format!(
             "{lost}, because it cannot read the shared-memory file of their sender, which is damaged, removed or \
              closed to it. Restart the sender, and run `shoal doctor`"
@@ -255,31 +271,31 @@ fn line(endpoint: &Endpoint, cause: Cause, total: u64, reason: &str) -> String {
         ),
         Cause::Keys => format!(
             "{at_most}, because their publisher had no room for all its keys. Take them sooner, use fewer keys, or \
-             {LARGER}"
+             {larger}"
         ),
-        Cause::Undecodable => format!("a {what} on {name} is dropped ({total} so far), because {reason}"),
+        Cause::Undecodable => format!("a {what} on {name} is dropped ({total} so far), because {}", tally.reason),
         Cause::OnTheWay => {
             format!("{lost}, because a bridge could not pass them on. `shoal why {name}` shows the link")
         }
         Cause::Ended => format!(
-            "{at_most}, because too many of their senders had ended before it took them. Take them sooner, or {LARGER}"
+            "{at_most}, because too many of their senders had ended before it took them. Take them sooner, or {larger}"
         ),
         Cause::Unfiltered => format!(
             "{at_most}, because they were dropped before its filter saw them. Give its process more CPU time, or \
-             {LARGER}"
+             {larger}"
         ),
         Cause::Dropped if endpoint.kind == Kind::Client => format!(
             "a client of {name} drops its oldest requests ({total} so far), because the server has not taken them and \
-             shared memory is short. Wait for responses before sending more, or {LARGER}"
+             shared memory is short. Wait for responses before sending more, or {larger}"
         ),
         Cause::Dropped => format!(
             "the server of {name} drops its oldest responses ({total} so far), because a client has not taken them \
-             and shared memory is short. Spin that client, or {LARGER}"
+             and shared memory is short. Spin that client, or {larger}"
         ),
         Cause::Depth => format!(
             "a subscription of {name} has skipped messages ({total} so far), because more came than its depth of {} \
-             holds. Its node seems to have chosen that depth from the graph, where Fast DDS shows 0. If it needs every \
-             message, as a recorder does, use a larger depth or take them sooner",
+             holds. If it needs every message, as a recorder does, take them sooner or use a larger depth. A recorder \
+             should not copy the depth of a publisher, which Fast DDS shows as 0",
             endpoint.depth
         ),
         Cause::LeftOut => format!(

@@ -25,7 +25,8 @@ fn a_shortage_is_logged_at_its_first_loss_and_at_the_end() {
         }
         let [line] = &lines_about("/image")[..] else { panic!("{:?}", logged::said()) };
         assert!(line.contains("(5 so far), because shared memory was short"), "{line}");
-        assert!(line.contains("--shm-size") && lost(&detector) == 15, "{line}");
+        assert!(line.ends_with(&format!("make the file system of {} larger", domain_root().display())), "{line}");
+        assert_eq!(lost(&detector), 15);
         drop(detector);
         assert_eq!(lines_about("/image")[1..], [line.replace("(5 so far)", "(15 so far)")]);
     });

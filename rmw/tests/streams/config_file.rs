@@ -4,6 +4,7 @@
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use crate::common::queues::keep_all;
 use crate::common::*;
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{Context, ContextOptions, Discovery, Fates, Incoming, Outcome, Publisher, Qos, Subscription};
@@ -105,6 +106,32 @@ impl SampleFilter for AcceptsAll {
 #[test]
 fn an_ordinary_node_with_a_filter_goes_on_after_it_was_shed() {
     isolated(|| an_ordinary_node_goes_on_and_counts_the_gap(SHED, Some(Arc::new(AcceptsAll))));
+}
+
+#[test]
+fn the_count_of_a_node_with_a_filter_that_was_shed_is_logged_as_a_bound() {
+    isolated(|| {
+        logged::listen();
+        let (publisher, subscription) =
+            configured("when-behind = 'shed'\nage = 1e-9", depth(1), Some(Arc::new(AcceptsAll)));
+        send_each(&publisher, 1..=1);
+        assert_eq!(take(&subscription), None);
+        until("the warning", || !logged::said().is_empty());
+        assert!(logged::said()[0].contains("(at most 1 so far)"), "{:?}", logged::said());
+    });
+}
+
+#[test]
+fn keep_last_bounds_cause_no_loss_behind_a_filter_with_keep_all() {
+    isolated(|| {
+        let (publisher, subscription) = configured("", keep_all(), Some(Arc::new(AcceptsAll)));
+        for number in 1..=8 {
+            send(&publisher, [number]);
+            // The filter sees each message, and queues it.
+            assert!(subscription.has_data());
+        }
+        assert_eq!((take_all(&subscription).len(), subscription.fates().lost), (5, 0));
+    });
 }
 
 /// An executor takes nothing if no message is left.

@@ -198,6 +198,9 @@ class TopicRun:
             may_overflow = self.combination.reader_is_on_dds and self.combination.reliability == "best-effort"
             if may_overflow and lost >= OVERFLOWED_COUNT:
                 lost = len(ledger.to_count(arrivals))
+            if self.combination.sheds and self.combination.bridges and "(at most " in reader.process.errors():
+                # Bounds also skip the repetitions of a history.
+                lost = min(lost, len(ledger.promises.keys() - {number for number, _ in arrivals}))
             for fault in ledger.faults(arrivals, lost):
                 raise Fault(f"at the {reader.name}, {fault}")
             owed = ledger.owed(arrivals, lost)

@@ -131,9 +131,9 @@ pub(super) fn advertise(root: &Path, domain: u64, is_first: bool) -> Option<Unix
         );
     } else if is_first && is_separate_container() {
         log::warn!(
-            "this container has its own /dev/shm. Unlike with DDS, the network does not connect its nodes with those \
-             of the host or of other containers. If they have to communicate, share /dev/shm (docker run --ipc=host) \
-             or start a bridge. Otherwise set SHOAL_DIR=/dev/shm to turn this warning off"
+            "the nodes of this container see neither the host nor containers with another /dev/shm: unlike with DDS, \
+             the network does not connect them. If they have to communicate, share /dev/shm (docker run --ipc=host) or \
+             start a bridge. Otherwise set SHOAL_DIR=/dev/shm to turn this warning off"
         );
     }
     // Shut the socket down for reading, so that the kernel refuses anything that is sent to it.

@@ -152,6 +152,9 @@ pub(super) fn shed(sources: &mut Sources, streams: &mut Streams, index: usize) {
 /// Skips the samples up to `last`, and all later ones that a new reader would not get as history.
 fn shed_and_rejoin(sources: &mut Sources, streams: &mut Streams, index: usize, last: u64) {
     let source = &sources[index];
+    if source.is_remote {
+        sources.setup.losses.expect_unwanted();
+    }
     record_shed(sources, streams, index, source.taken());
     sources.pass_live(index, last.max(start_of_history(sources, source)), Fate::Lost(Cause::Bounds));
 }

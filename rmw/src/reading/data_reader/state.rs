@@ -195,6 +195,9 @@ impl ReaderState {
         bounds.set_window(sources, unbounded);
         // Bounds count all samples, and in a lock-step run the window has room for all.
         let has_filter = matches!(self.delivery, Delivery::Filtered(_));
+        if has_filter {
+            sources.setup.losses.expect_unwanted();
+        }
         sources.set_filters_all(has_filter && !sources.window.is_bounded && self.least_depth == 1);
     }
 

@@ -81,14 +81,15 @@ impl Window {
         start..u64::MAX
     }
 
-    /// The fate of a sample for which there is no room. It is lost with KEEP_ALL, and for a service that has not asked
-    /// for a small depth.
+    /// The fate of a sample for which there is no room. It is lost with KEEP_ALL, unless bounds replace that, and for a
+    /// service that has not asked for a small depth.
     pub(crate) fn fate_of_surplus(&self) -> Fate {
         if self.overflow == Overflow::Lose {
             return Fate::Lost(Cause::Bounds);
         }
         let keeps_all_requests = self.reads_requests && self.size == u64::from(SERVICE_DEPTH);
-        if self.keeps_all || keeps_all_requests {
+        let has_keep_last_bounds = self.is_bounded && self.overflow == Overflow::Skip;
+        if (self.keeps_all && !has_keep_last_bounds) || keeps_all_requests {
             return Fate::Lost(Cause::Overflow);
         }
         Fate::Replaced
