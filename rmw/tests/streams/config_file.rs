@@ -27,6 +27,7 @@ fn subscriptions_get_the_bounds_of_the_file_and_contexts_refuse_a_faulty_one() {
         let (a, b) = (node(&context(domain), "p"), node(&context(domain), "s"));
         let [bounded, other] = ["/t", "/u"].map(|topic| {
             let (publisher, subscription) = (publisher(&a, topic, depth(1)), subscription(&b, topic, depth(10)));
+            assert_eq!(subscription.streams().take_event().expect("the context lives"), None);
             for number in 1..=5 {
                 assert!(send(&publisher, [number]) > 0);
             }
@@ -73,11 +74,11 @@ fn an_ordinary_node_goes_on_and_counts_the_gap(policy: &str, filter: Option<Arc<
     let (publisher, subscription) = configured(policy, depth(1), filter);
     for stall in 1..=3 {
         send_each(&publisher, 1..=8);
-        let after_stall = take_all(&subscription).len() as u64;
+        assert_eq!(take_all(&subscription), [[4], [5], [6], [7], [8]]);
         send_each(&publisher, 9..=10);
         assert_eq!(take_all(&subscription), [[9], [10]]);
         let Fates { delivered, lost, .. } = subscription.fates();
-        assert!(after_stall <= 5 && delivered + lost == stall * 10, "{:?}", subscription.fates());
+        assert_eq!((delivered, lost), (stall * 7, stall * 3));
     }
     until("the warning, which another thread logs for a filter", || !logged::said().is_empty());
     let [line] = &logged::said()[..] else { panic!("{:?}", logged::said()) };
@@ -139,7 +140,7 @@ fn keep_last_bounds_cause_no_loss_behind_a_filter_with_keep_all() {
 fn a_wait_logs_a_loss_that_it_finds() {
     isolated(|| {
         logged::listen();
-        let (publisher, subscription) = configured(SHED, depth(1), None);
+        let (publisher, subscription) = configured("when-behind = 'shed'\nage = 1e-9", depth(1), None);
         send_each(&publisher, 1..=8);
         assert!(!subscription.has_data());
         assert!(logged::said().iter().any(|line| line.contains("(8 so far)")), "{:?}", logged::said());
@@ -149,9 +150,19 @@ fn a_wait_logs_a_loss_that_it_finds() {
 #[test]
 fn an_ordinary_node_that_was_shed_gets_the_latched_state() {
     isolated(|| {
-        let (publisher, subscription) = configured(SHED, latched(2), None);
+        let (publisher, subscription) = configured("when-behind = 'shed'\nage = 1e-9", latched(2), None);
         send_each(&publisher, 1..=8);
         assert_eq!((take_all(&subscription), subscription.fates().lost), (vec![vec![7], vec![8]], 6));
+    });
+}
+
+#[test]
+fn a_late_joiner_counts_the_history_that_exceeds_its_bound_on_bytes() {
+    isolated(|| {
+        let (publisher, early) = configured("when-behind = 'shed'\nbytes = 2", latched(4), None);
+        send_each(&publisher, 1..=4);
+        let late = subscription(&node(early.context(), "late"), "/t", latched(4));
+        assert_eq!((take_all(&late), late.fates().lost), (vec![vec![3], vec![4]], 2));
     });
 }
 

@@ -6,8 +6,8 @@
 //! that was shed reads nothing more of that publisher, and the publisher keeps nothing for it, until the reader joins
 //! the publisher again.
 //!
-//! Only a program that uses the extensions can do that. So with bounds from the configuration file, the reader skips the
-//! unread samples and goes on by itself, until its user shows that it [knows of shedding](leave_rejoining_to_user).
+//! Only a program that uses the extensions can do that. So with bounds from the configuration file, the reader counts
+//! the samples beyond the bounds as lost and goes on, until its user shows that it [knows of shedding](leave_rejoining_to_user).
 
 use std::collections::HashMap;
 
@@ -85,7 +85,7 @@ impl BoundsCheck {
         while let Some(last) = self.last_in_excess(sources, samples, &sources[index], limits) {
             match sources.window.overflow {
                 Overflow::Shed => return shed(sources, streams, index),
-                Overflow::Lose => shed_and_rejoin(sources, streams, index, last),
+                Overflow::Lose => lose(sources, index, last),
                 Overflow::Skip | Overflow::ReadJournal => sources.pass(index, last, Fate::Replaced),
             }
         }
@@ -145,30 +145,24 @@ pub(super) fn has_left_window(sources: &Sources, source: &Source, sequence: u64)
 
 pub(super) fn shed(sources: &mut Sources, streams: &mut Streams, index: usize) {
     if let Some(last_sequence) = sources.shed(index) {
-        record_shed(sources, streams, index, last_sequence);
+        streams.record(StreamEvent { outcome: Outcome::Shed, publisher: Some(sources[index].gid()), last_sequence });
+        // Another thread may be waiting for this event.
+        sources.registry.doorbell().wake();
     }
 }
 
-/// Skips the samples up to `last`, and all later ones that a new reader would not get as history.
-fn shed_and_rejoin(sources: &mut Sources, streams: &mut Streams, index: usize, last: u64) {
-    let source = &sources[index];
-    if source.is_remote {
+/// Counts the samples up to `last` as lost.
+fn lose(sources: &mut Sources, index: usize, last: u64) {
+    if sources[index].is_remote {
         sources.setup.losses.expect_unwanted();
     }
-    record_shed(sources, streams, index, source.taken());
-    sources.pass_live(index, last.max(start_of_history(sources, source)), Fate::Lost(Cause::Bounds));
+    sources.pass(index, last, Fate::Lost(Cause::Bounds));
 }
 
 /// The last sample that a new reader would skip.
 fn start_of_history(sources: &Sources, source: &Source) -> u64 {
     let newest = sources.cell(source).zip(sources.head(source));
     newest.map_or(0, |(cell, head)| sources.setup.start_at(cell.qos(), head, sources.window.size))
-}
-
-fn record_shed(sources: &Sources, streams: &mut Streams, index: usize, last_sequence: u64) {
-    streams.record(StreamEvent { outcome: Outcome::Shed, publisher: Some(sources[index].gid()), last_sequence });
-    // Another thread may be waiting for this event.
-    sources.registry.doorbell().wake();
 }
 
 /// From now on, a reader that is shed stays so until its user joins the publisher again.
