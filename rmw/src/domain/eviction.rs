@@ -6,7 +6,7 @@
 use std::collections::{HashMap, VecDeque};
 use std::rc::Rc;
 
-use shoal_registry::{Registry, SlotId};
+use shoal_registry::{Kind, Registry, SlotId};
 use shoal_shm::eviction::Offers;
 use shoal_shm::offer::{EvictableBlock, Route};
 
@@ -122,17 +122,36 @@ impl<'a> Evictable<'a> {
 
     /// Evicts unread samples, until the file system has `wanted` free bytes.
     pub(super) fn evict_unread(&mut self, wanted: u64) {
-        while free_bytes(self.registry) < wanted {
-            let next = self.unread.iter_mut().max_by_key(|(_, queue)| (!queue.goes_last, queue.bytes));
-            let Some((&route, longest)) = next else { return };
-            let Some(oldest) = longest.samples.pop_front() else {
-                self.unread.remove(&route);
-                continue;
-            };
-            longest.bytes = longest.bytes.saturating_sub(oldest.offer.len);
-            if self.evict(&oldest) {
-                self.count_drop(route);
+        while !self.unread.is_empty() && free_bytes(self.registry) < wanted {
+            self.evict_oldest_of_longest();
+        }
+    }
+
+    /// Evicts unread messages until `is_enough`, but leaves each queue `length` bytes and its newest message. Requests
+    /// and responses stay, because somebody waits for each.
+    pub(super) fn shorten_queues(&mut self, length: u64, is_enough: &mut dyn FnMut() -> bool) {
+        let graph = self.registry.graph();
+        let is_publisher = |slot| graph.detail(slot).is_some_and(|detail| detail.kind == Kind::Publisher);
+        self.unread.retain(|route, queue| !queue.goes_last && SlotId::of_word(route.sender).is_some_and(is_publisher));
+        loop {
+            self.unread.retain(|_, queue| queue.bytes > length && queue.samples.len() > 1);
+            if self.unread.is_empty() || is_enough() {
+                return;
             }
+            self.evict_oldest_of_longest();
+        }
+    }
+
+    fn evict_oldest_of_longest(&mut self) {
+        let next = self.unread.iter_mut().max_by_key(|(_, queue)| (!queue.goes_last, queue.bytes));
+        let Some((&route, longest)) = next else { return };
+        let Some(oldest) = longest.samples.pop_front() else {
+            self.unread.remove(&route);
+            return;
+        };
+        longest.bytes = longest.bytes.saturating_sub(oldest.offer.len);
+        if self.evict(&oldest) {
+            self.count_drop(route);
         }
     }
 

@@ -147,6 +147,12 @@ impl<'a> RoomSearch<'a> {
         }
     }
 
+    /// Shortens the queues that have had more than `length` unread bytes for `unused_for` nanoseconds, until
+    /// `is_enough`. A publisher that sends shortens its queue itself when memory gets short, but an idle one cannot.
+    pub(crate) fn shorten_idle_queues(&self, unused_for: u64, length: u64, is_enough: &mut dyn FnMut() -> bool) {
+        Evictable::find(self.registry, self.peers, unused_for).shorten_queues(length, is_enough);
+    }
+
     /// Frees the memory of dead processes, and of this context's destroyed endpoints.
     fn free_ended(&self, unread: Unread) {
         self.registry.sweep_with(unread);

@@ -98,6 +98,11 @@ impl Allowance {
         if has_unread && needed > self.share && found.is_some_and(could_fit) {
             context.free_unneeded_memory(UNUSED);
             found = self.measure(context, growth);
+            if needed > self.share && needed <= self.ceiling {
+                let fits = &mut || context.registry().dir().space().is_none_or(|found| needed <= rule(found, owned));
+                context.room_for(0).shorten_idle_queues(UNUSED.as_nanos() as u64, needed, fits);
+                found = self.measure(context, growth);
+            }
         }
         self.granted = self.share.min(space::grant(found, needed.max(owned)));
         self.refused_at = (needed > self.share).then(mono_ns);

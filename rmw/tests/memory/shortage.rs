@@ -2,9 +2,10 @@
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::{Duration, Instant};
 
 use shoal_rmw::{EventKind, Node, Publisher, Qos, Status, Subscription};
-use shoal_test_support::{domain_root, listen, mount, privileged, say};
+use shoal_test_support::{domain_root, listen, mount, privileged, say, until};
 
 use crate::common::loans::{borrower, lender, send_loan, take_loan};
 use crate::common::queues::keep_all;
@@ -63,6 +64,27 @@ fn a_reader_that_never_takes_leaves_room_for_the_publishers_of_other_processes()
         let _viewer = subscription(&process(domain), "/image", depth(1000));
         film(&camera, 1..=30);
         send(&publisher(&process(domain), "/cloud", depth(5)), vec![1; SIZE / 2]);
+    });
+}
+
+#[test]
+fn the_backlog_of_an_idle_publisher_gives_way_to_a_shorter_queue() {
+    in_small_memory(|domain| {
+        let camera = publisher(&process(domain), "/image", depth(1));
+        let recorder = subscription(&process(domain), "/image", depth(1000));
+        for _ in 0..30 {
+            send(&camera, vec![1; MIB / 4]);
+        }
+        let sent_at = Instant::now();
+        until("the backlog is a second old", || sent_at.elapsed() > Duration::from_millis(1100));
+        let lidar = publisher(&process(domain), "/scan", keep_all());
+        let mapper = subscription(&process(domain), "/scan", keep_all());
+        for _ in 0..14 {
+            assert!(send(&lidar, vec![1; MIB / 4]) > 0);
+        }
+        assert_eq!(numbers(&mapper).len(), 14);
+        let recorded = numbers(&recorder).len() as u64;
+        assert!(recorded >= 13 && recorded + lost(&recorder) == 30, "{recorded}");
     });
 }
 
