@@ -2,11 +2,11 @@
 //! shows 0 there, for which they choose KEEP_ALL. With a publisher's true depth they would miss much of a burst.
 //!
 //! The plugin shows 0 to the recorder of rosbag2, too. It cannot tell any other recorder from an ordinary node, so it
-//! warns when a subscription that has copied a depth skips messages.
+//! warns once when a subscription skips messages whose node has first asked for the topic's publishers.
 //!
 //! Tests: `tests/ros/cases/other_programs.py`, and the depths in `tests/ros/cases/graph.py`.
 
-use std::collections::HashMap;
+use std::collections::HashSet;
 use std::ffi::CStr;
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -18,22 +18,22 @@ use shoal_rmw::{History, Kind, Qos, KEEP_ALL_DEPTH};
 const ROSBAG2_NAME: &CStr = c"rosbag2_recorder";
 const ROSBAG2_SERVICE: &str = "rosbag2_interfaces/srv/SplitBagfile";
 
-/// A node forgets the depths that it has read beyond this many topics. A recorder subscribes right after its query.
+/// A node forgets the topics that it has asked for beyond this many. A recorder subscribes right after its query.
 const MAX_TOPICS: usize = 1024;
 
 /// What a node has shown of being a recorder.
 pub struct RecorderSigns {
     is_rosbag2: AtomicBool,
-    /// `ros2 topic echo` reads the graph too, and its fixed depth may be equal by chance.
+    /// `ros2 topic echo` reads the graph too, but is no recorder.
     is_hidden: bool,
-    /// For each topic, the largest depth of a publisher that the node has read.
-    read_depths: Mutex<HashMap<String, u32>>,
+    /// The topics whose publishers the node has read.
+    read_topics: Mutex<HashSet<String>>,
 }
 
 impl RecorderSigns {
     pub fn new(node_name: &CStr) -> Self {
         let is_hidden = node_name.to_bytes().starts_with(b"_");
-        Self { is_rosbag2: AtomicBool::new(node_name == ROSBAG2_NAME), is_hidden, read_depths: Mutex::default() }
+        Self { is_rosbag2: AtomicBool::new(node_name == ROSBAG2_NAME), is_hidden, read_topics: Mutex::default() }
     }
 
     /// Notes that the node offers a service of this type.
@@ -49,13 +49,12 @@ impl RecorderSigns {
             }
             return;
         }
-        let Some(depth) = endpoints.iter().map(|endpoint| endpoint.qos.depth).max() else { return };
-        if kind == Kind::Publisher && !self.is_hidden {
-            let mut read_depths = self.read_depths.lock();
-            if read_depths.len() >= MAX_TOPICS {
-                read_depths.clear();
+        if kind == Kind::Publisher && !endpoints.is_empty() && !self.is_hidden {
+            let mut read_topics = self.read_topics.lock();
+            if read_topics.len() >= MAX_TOPICS {
+                read_topics.clear();
             }
-            read_depths.insert(topic.to_owned(), depth);
+            read_topics.insert(topic.to_owned());
         }
     }
 
@@ -67,7 +66,6 @@ impl RecorderSigns {
             qos.depth = KEEP_ALL_DEPTH;
             return true;
         }
-        // A depth of 1 asks for the newest message.
-        qos.history == History::KeepLast && qos.depth > 1 && self.read_depths.lock().remove(topic) == Some(qos.depth)
+        qos.history == History::KeepLast && self.read_topics.lock().remove(topic)
     }
 }

@@ -46,7 +46,10 @@ def a_subscription_with_the_default_qos_is_reliable_and_also_hears_best_effort_p
 def logger(me: Me, depth_is_from_graph: bool) -> list[int]:
     node = ros.start("mission_logger")
     publish = ros.numbers("frames", 10)
-    depth = node.get_publishers_info_by_topic("/frames")[0].qos_profile.depth if depth_is_from_graph else 10
+    ros.publisher(Int32, "frames", 100)
+    depth = 10
+    if depth_is_from_graph:
+        depth = min(info.qos_profile.depth for info in node.get_publishers_info_by_topic("/frames"))
     inbox = ros.Inbox(Int32, "frames", depth)
     for number in range(25):
         publish(number)
