@@ -50,8 +50,8 @@ pub(crate) struct BagWriter {
     pub(crate) recorded: Duration,
     /// The files from this number on are not removed, because they are the parts of the newest snapshot.
     pub(crate) protected_from: usize,
-    /// No file is removed because of its age.
-    pub(crate) keeps_old_files: bool,
+    /// The number of the file that was open at an incident that is not saved yet. Meanwhile no file expires.
+    incident: Option<usize>,
     /// A file was removed only because of the limit on bytes.
     pub(crate) was_cut_short: bool,
     /// The first file that somebody removed before it was closed. Closed files may be moved away, as uploaders do.
@@ -120,7 +120,7 @@ impl BagWriter {
             retention: None,
             recorded: Duration::ZERO,
             protected_from: usize::MAX,
-            keeps_old_files: false,
+            incident: None,
             removed_while_open: None,
             was_cut_short: false,
             is_always_complete: false,
@@ -171,13 +171,25 @@ impl BagWriter {
         self.removed + self.files.len() + usize::from(self.open.is_some())
     }
 
+    /// Notes whether an incident waits to be saved.
+    pub(crate) fn set_has_incident(&mut self, has_incident: bool) {
+        self.incident = has_incident.then(|| self.incident.unwrap_or(self.removed + self.files.len()));
+    }
+
+    /// Whether the files from the incident on have a third of the limit on bytes, and so push out earlier ones.
+    pub(crate) fn is_aftermath_full(&self) -> bool {
+        let Some((incident, limits)) = self.incident.zip(self.retention) else { return false };
+        let later = self.files.iter().skip(incident.saturating_sub(self.removed));
+        later.map(|file| file.written.bytes).sum::<u64>() >= limits.bytes / 3
+    }
+
     /// Takes the oldest files beyond the limits out of the bag, and returns their paths.
     fn forget_oldest(&mut self) -> Vec<PathBuf> {
         let Some(limits) = self.retention else { return Vec::new() };
         let mut bytes: u64 = self.files.iter().map(|file| file.written.bytes).sum();
         let mut forgotten = Vec::new();
         while let Some(oldest) = self.files.front().filter(|_| self.removed < self.protected_from) {
-            let is_expired = !self.keeps_old_files && self.recorded - oldest.closed_at > limits.age;
+            let is_expired = self.incident.is_none() && self.recorded - oldest.closed_at > limits.age;
             if self.files.len() < limits.files && !is_expired {
                 if bytes <= limits.bytes || self.files.len() == 1 {
                     break;

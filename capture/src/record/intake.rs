@@ -65,11 +65,11 @@ impl Intake {
         self.topics.iter().any(|topic| topic.name() == name)
     }
 
-    /// The topics of which the bag has no message, although the recorder is not paused and has a clock.
-    pub(super) fn silent_topics<'a>(&'a self, output: &'a Output) -> impl Iterator<Item = &'a str> {
+    /// Each topic, and whether the bag has a message of it. Empty while the recorder is paused or has no clock.
+    pub(super) fn recorded_topics<'a>(&'a self, output: &'a Output) -> impl Iterator<Item = (&'a str, bool)> {
         let is_recording = !self.is_paused && self.clock.now().is_some();
-        let silent = self.topics.iter().filter(move |topic| is_recording && !output.has_messages_of(topic.channel));
-        silent.map(RecordedTopic::name)
+        let topics = self.topics.iter().filter(move |_| is_recording);
+        topics.map(|topic| (topic.name(), output.has_messages_of(topic.channel)))
     }
 
     /// The subscriptions of the recorded topics.

@@ -35,7 +35,7 @@ const LOSS_PERIOD: Duration = Duration::from_millis(100);
 /// A sentence about the topics that have sent nothing to a passive recorder.
 fn unheard_topics(options: &RecordOptions, output: &Output) -> Option<String> {
     let silent = output.bag.topics_without_messages().filter(|name| options.is_passive_for(name));
-    describe_silent(silent)
+    describe_silent(silent, output.bag.was_cut_short)
 }
 
 /// Records topics to a bag.
@@ -306,8 +306,9 @@ impl Recorder {
                 black_box.note_failure();
             }
             // What follows a death must not push out what led to it.
-            self.output.bag.keeps_old_files = black_box.time_to_save().is_some();
-            let is_due = black_box.time_to_save().is_some_and(|time| time.is_zero() || requests.stop);
+            self.output.bag.set_has_incident(black_box.time_to_save().is_some());
+            let cannot_wait = requests.stop || self.output.bag.is_aftermath_full();
+            let is_due = black_box.time_to_save().is_some_and(|time| time.is_zero() || cannot_wait);
             if is_due || requests.snapshot {
                 if self.intake.is_paused {
                     on_event(Event::Warning("the black box is paused, so it lacks the newest messages".into()));
@@ -324,6 +325,7 @@ impl Recorder {
             }
             if is_due {
                 black_box.save_for_dead_nodes(&self.output.bag, on_event);
+                self.output.bag.set_has_incident(false);
             }
             if requests.snapshot {
                 self.control.set_save_failure(black_box.save_on_request(&self.output.bag, on_event).err());
@@ -378,7 +380,7 @@ impl Recorder {
             black_box.warn_of_hangs(&self.context, on_event);
             self.output.update_black_box(on_event)?;
         }
-        if let Some(text) = self.unseen.warning(self.intake.silent_topics(&self.output)) {
+        if let Some(text) = self.unseen.warning(&self.context, self.intake.recorded_topics(&self.output)) {
             on_event(Event::Warning(text));
         }
         on_event(Event::Progress(Progress {

@@ -2,7 +2,7 @@
 //! message through the middleware only for a subscription in another process, and do not count a passive one.
 
 use super::split_events;
-use shoal_rmw::{Detail, Kind};
+use shoal_rmw::{graph, Context, Detail, Kind};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 
@@ -20,6 +20,8 @@ const REASON: &str = "With --passive, lazy drivers and nodes with intra-process 
 pub(super) struct UnseenTopics {
     /// Since when each topic has been like that. `None`: the user has been warned.
     since: BTreeMap<String, Option<Instant>>,
+    /// Those publishers.
+    publishers: Vec<Detail>,
     warned: Option<Instant>,
 }
 
@@ -34,20 +36,27 @@ impl UnseenTopics {
             readers.get(publisher.name.as_str()).is_some_and(|ids| ids.iter().any(|id| *id != publisher.ctx_id))
         };
         let unread = graph.iter().filter(|entry| entry.kind == Kind::Publisher && !is_read(entry));
-        let names: BTreeSet<&String> = unread.map(|entry| &entry.name).filter(|name| !is_event(name)).collect();
+        self.publishers = unread.filter(|entry| !is_event(&entry.name)).cloned().collect();
+        let names: BTreeSet<&String> = self.publishers.iter().map(|entry| &entry.name).collect();
         self.since.retain(|name, _| names.contains(name));
         for name in names {
             self.since.entry(name.clone()).or_insert_with(|| Some(Instant::now()));
         }
     }
 
-    /// A warning of those `silent` topics of which the user has not been warned yet.
-    pub(super) fn warning<'a>(&mut self, silent: impl Iterator<Item = &'a str>) -> Option<String> {
+    /// A warning of the topics that have no message, or a publisher that has sent none. It names each topic once.
+    pub(super) fn warning<'a>(
+        &mut self,
+        context: &Context,
+        recorded: impl Iterator<Item = (&'a str, bool)>,
+    ) -> Option<String> {
         if self.warned.is_some_and(|time| time.elapsed() < PATIENCE) {
             return None;
         }
         let mut names = Vec::new();
-        for name in silent {
+        let silent = self.publishers.iter().filter(|publisher| !graph::has_sent(context, publisher));
+        let silent: BTreeSet<&str> = silent.map(|publisher| publisher.name.as_str()).collect();
+        for (name, _) in recorded.filter(|(name, has_messages)| !has_messages || silent.contains(name)) {
             if self.since.get_mut(name).and_then(|since| since.take_if(|time| time.elapsed() >= PATIENCE)).is_some() {
                 names.push(name);
             }
@@ -56,18 +65,19 @@ impl UnseenTopics {
             return None;
         }
         self.warned = Some(Instant::now());
-        Some(format!("the black box may not see {}: it has no message. {REASON}", names.join(", ")))
+        Some(format!("the black box may not see {}: a publisher has sent no message. {REASON}", names.join(", ")))
     }
 }
 
 /// A sentence about the `silent` topics of a passive recorder's bag.
-pub(super) fn describe_silent<'a>(silent: impl Iterator<Item = &'a str>) -> Option<String> {
+pub(super) fn describe_silent<'a>(silent: impl Iterator<Item = &'a str>, was_cut_short: bool) -> Option<String> {
     let names: Vec<&str> = silent.filter(|name| !is_event(name)).collect();
     if names.is_empty() {
         return None;
     }
     let more = if names.len() > MAX_NAMED { format!(" and {} more", names.len() - MAX_NAMED) } else { String::new() };
-    Some(format!("the bag has no message of {}{more}. {REASON}", names[..names.len().min(MAX_NAMED)].join(", ")))
+    let size = if was_cut_short { "Its size limit has removed older messages. " } else { "" };
+    Some(format!("the bag has no message of {}{more}. {size}{REASON}", names[..names.len().min(MAX_NAMED)].join(", ")))
 }
 
 /// Whether a topic is silent most of the time in every robot.

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use shoal_registry::{Capability, Detail, Gid, Kind, Qos, SlotId, SlotState, TypeHash};
-use shoal_shm::unread;
 use shoal_shm::wait::is_real_time;
+use shoal_shm::{ring, unread};
 
 use crate::domain::context::Context;
 use crate::domain::matching::{offer_is_enough, requested_is_met, Channel};
@@ -65,6 +65,11 @@ fn live<'a>(context: &'a Context, kinds: &'a [Kind]) -> Result<impl Iterator<Ite
 /// The context was shut down or belongs to a parent process.
 pub fn entries(context: &Context) -> Result<Vec<Detail>> {
     Ok(live(context, &Kind::ALL)?.collect())
+}
+
+/// Whether a publisher of any process has sent a message. The answer means nothing once it has left the graph.
+pub fn has_sent(context: &Context, publisher: &Detail) -> bool {
+    context.registry().graph().hot(publisher.slot.index).is_some_and(|hot| ring::newest(hot.head()) > 0)
 }
 
 /// How many messages a publisher, or requests a client, has dropped because shared memory was short. Its readers may

@@ -21,7 +21,7 @@ pub fn unseen_topics(host: &Host, home: &Domain) -> Vec<Finding> {
     }
     let finding = |(recorder, topics): (String, Vec<&str>)| {
         let what = format!(
-            "{recorder} is passive, and may not see {}: no other process subscribes, and no message comes",
+            "{recorder} is passive, and may not see {}: no other process subscribes, and a publisher sends nothing",
             topics.join(", ")
         );
         let advice = "lazy drivers and nodes with intra-process communication send only to a subscriber that they \

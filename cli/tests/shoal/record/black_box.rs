@@ -96,6 +96,22 @@ fn a_black_box_stays_within_its_size_and_keeps_the_latched_and_the_newest_messag
 }
 
 #[test]
+fn the_traffic_after_a_failure_does_not_push_out_what_led_to_it() {
+    let robot = Robot::new();
+    let (command, camera) = (robot.publisher("/cmd", Qos::default()), robot.publisher("/camera", Qos::default()));
+    let mut recorder = robot.record_on_command(&["--black-box", "1000", "--black-box-size", "2M"]);
+    publish(&command, 0..1);
+    recorder.0.signal(Signal::SIGURG as i32);
+    for number in 0..40 {
+        camera.publish(&Number(number, 100_000)).expect("publishing works");
+        recorder.flush();
+    }
+    recorder.finish();
+    let (reason, bag) = &saved(&robot)[0];
+    assert_eq!((reason.as_str(), numbers_in(bag, "/cmd")), ("node_died", vec![0]));
+}
+
+#[test]
 fn silence_expires_nothing_and_adds_no_files() {
     let robot = Robot::new();
     let publisher = robot.publisher("/t", Qos::default());

@@ -110,7 +110,9 @@ fn a_passive_black_box_and_the_doctor_name_the_topics_that_it_may_not_see() {
     let mut unseen = findings.filter(|it| it["cause"] == "passive").map(|it| it["what"].to_string());
     assert!(unseen.any(|what| what.contains("may not see /points:")), "{said}");
 
-    let _late = robot.publisher("/late", Qos::default());
+    // Only one of its publishers is seen.
+    let (seen, _late) = (robot.publisher("/late", latched(1)), robot.publisher("/late", Qos::default()));
+    publish(&seen, 0..1);
     let said = recorder.hear("may not see");
     assert!(said.contains("may not see /late:"), "{said}");
     recorder.stop();
