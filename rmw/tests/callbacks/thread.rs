@@ -1,10 +1,11 @@
 //! The thread that calls back: its signals, its sleep, its end, and a fork of its process.
 
 use std::sync::{Arc, OnceLock};
+use std::time::{Duration, Instant};
 
 use crate::common::callbacks::*;
 use crate::common::*;
-use shoal_rmw::Subscription;
+use shoal_rmw::{EventKind, Subscription};
 
 /// Sets a callback that notes which thread calls it.
 fn caller(subscription: &Subscription) -> Arc<OnceLock<i32>> {
@@ -32,6 +33,53 @@ fn the_callback_thread_has_a_name_takes_no_signals_sleeps_when_idle_and_ends() {
     assert!(stays_asleep(thread), "it wakes though nothing happens");
     a.shutdown().expect("the context leaves");
     until("its end", || !std::path::Path::new(&format!("/proc/self/task/{thread}")).exists());
+}
+
+/// Executors set callbacks while they hold entities that another thread may be destroying. A wake-up may cost them the
+/// CPU at that moment.
+#[test]
+fn setting_and_clearing_callbacks_wakes_no_thread() {
+    let domain = domain();
+    let (a, b) = (context(domain), context(domain));
+    let (near, far) = (node(&a, "s"), node(&b, "p"));
+    let publishers = ["/first", "/second"].map(|topic| publisher(&far, topic, depth(10)));
+    let [first, second] = ["/first", "/second"].map(|topic| subscription(&near, topic, depth(10)));
+    let event = second.event(EventKind::IncompatibleQos);
+    let thread = caller(&first);
+    send(&publishers[1], *b"unread");
+    send(&publishers[0], *b"x");
+    until("a call", || thread.get().is_some());
+    let sum = Sum::new();
+    let set_and_clear = || {
+        for callback in [sum.callback(), sum.callback(), None, sum.callback()] {
+            set(&second, callback.clone());
+            event.on_new(callback).expect("a callback can be set");
+        }
+    };
+    assert!(sleeps_through(*thread.get().expect("a call"), set_and_clear));
+    send(&publishers[1], *b"x");
+    sum.reaches(2);
+}
+
+#[test]
+fn a_message_that_arrives_while_a_callback_is_set_is_reported() {
+    let domain = domain();
+    let (a, b) = (context(domain), context(domain));
+    let publisher = publisher(&node(&b, "p"), "/t", depth(2000));
+    let subscription = subscription(&node(&a, "s"), "/t", depth(2000));
+    let sum = Sum::new();
+    for sent in 1..=2000 {
+        std::thread::scope(|scope| {
+            scope.spawn(|| send(&publisher, *b"x"));
+            let end = Instant::now() + Duration::from_nanos(sent as u64 * 50);
+            while Instant::now() < end {
+                std::hint::spin_loop();
+            }
+            set(&subscription, sum.callback());
+        });
+        sum.reaches(sent);
+        set(&subscription, None);
+    }
 }
 
 /// All signals except those that the thread can cause itself, those that cannot be blocked, and two that the C library

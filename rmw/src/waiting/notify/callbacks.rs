@@ -5,12 +5,27 @@
 use std::sync::Arc;
 
 use shoal_registry::{Registry, SlotId};
+use shoal_shm::doorbell::DoorbellId;
 
 use super::notifier::Notifier;
 use super::state::first_key;
 use super::thread;
-use crate::domain::callbacks::{wake_thread, CallbackKind, CallbackPlace, Callbacks, NewCallback};
+use crate::domain::callbacks::{wake_thread, CallbackKind, CallbackPlace, Callbacks, Key, NewCallback};
 use crate::values::error::{Error, Result};
+
+impl Notifier {
+    /// Whether the callback thread would find work in an entry that was just set. A message may have arrived from a
+    /// writer that did not yet know to wake that thread. See "Setting a callback" in the parent module.
+    fn needs_thread(&self, key: Key, registry: &Registry) -> bool {
+        let _parked = registry.park_at(DoorbellId::CALLBACKS);
+        let state = self.state.lock();
+        let Some(entry) = state.entries.get(&key).filter(|entry| entry.needs_count()) else { return false };
+        let source = entry.source.clone();
+        drop(state);
+        let arrived = source.count_arrivals().arrived;
+        source.next_moment().is_some() || source.needs_sweeps() || self.state.lock().is_due(key, arrived)
+    }
+}
 
 impl Callbacks for Notifier {
     fn place(&self, slot: SlotId, kind: CallbackKind) -> CallbackPlace {
@@ -43,9 +58,14 @@ impl Callbacks for Notifier {
         if let Some(backlog) = backlog {
             self.call(backlog);
         }
-        // A message may have arrived since the count, from a writer that did not yet know to wake the callback thread.
-        // So wake that thread now.
-        wake_thread(registry);
+        if registry.is_forked() {
+            // The callback has forked, and returned in the child.
+            return Ok(());
+        }
+        // In a lock-step run the thread has to tell the gate which endpoints have callbacks now.
+        if self.needs_thread(key, registry) || registry.turns().is_in_lock_step() {
+            wake_thread(registry);
+        }
         Ok(())
     }
 

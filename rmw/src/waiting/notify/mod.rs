@@ -27,6 +27,12 @@
 //! sender that makes the call itself does not ring. It counts after setting its mark, so it finds what it sent, or
 //! finds that this was already reported. If the sender cannot count at that moment, it rings after all.
 //!
+//! Setting a callback. The setting thread names the doorbell at the reader, parks there, and checks the entity, as the
+//! notifier's thread does before it sleeps. So by the argument above it finds a writer's arrival, or that writer rings.
+//! It wakes the thread only for a call that is still due, or if the thread has to limit its sleep. That matters beyond
+//! the cost: executors set callbacks while they hold parts of entities that another thread may be destroying, and a
+//! wake-up there often gives the CPU to that other thread.
+//!
 //! Rules.
 //! 1. The notifier holds no lock during a call. `busy` says what is being called: the callback's key, the number of its
 //!    setting, and the thread.

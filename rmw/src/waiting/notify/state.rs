@@ -46,7 +46,7 @@ pub(super) struct Entry {
 
 impl Entry {
     /// Whether a count could find something to report.
-    fn needs_count(&self) -> bool {
+    pub(super) fn needs_count(&self) -> bool {
         self.callback.is_some() && self.source.total_if_idle().is_none_or(|total| total > self.reported)
     }
 }
