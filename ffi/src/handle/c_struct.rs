@@ -74,6 +74,11 @@ unsafe fn check_ours_by_text(identifier: *const c_char, name: &str) -> Result<()
         return Ok(());
     }
     let maker = maker.to_string_lossy();
+    if !maker.starts_with("rmw_") {
+        let cause =
+            "most likely it was destroyed, perhaps by another thread; stop using an entity before destroying it";
+        return Err(Failure::foreign(format!("{name} does not name an RMW implementation as its maker: {cause}")));
+    }
     Err(Failure::foreign(format!("{name} was made by {maker}, not by rmw_shoal; do not mix RMW implementations")))
 }
 

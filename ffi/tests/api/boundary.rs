@@ -102,6 +102,19 @@ fn a_handle_of_another_implementation_is_refused_everywhere() {
 }
 
 #[test]
+fn a_handle_in_reused_memory_is_not_blamed_on_another_implementation() {
+    // SAFETY: the struct has only pointers, and the call reads only its identifier.
+    let code = unsafe {
+        let mut freed: sys::rmw_service_t = std::mem::zeroed();
+        freed.implementation_identifier = c"/talker/get_state".as_ptr();
+        sys::rmw_service_set_on_new_request_callback(&mut freed, None, std::ptr::null())
+    };
+    let error = take_error();
+    assert_eq!(code, sys::RMW_RET_INCORRECT_RMW_IMPLEMENTATION);
+    assert!(error.contains("destroyed") && !error.contains("mix"), "{error}");
+}
+
+#[test]
 fn a_panic_comes_back_as_an_error_everywhere() {
     for export in entry::exports() {
         panic_in(Some(export.name));
