@@ -5,6 +5,7 @@ use shoal_rmw::{describe_process, ignored, Context, ContextOptions};
 use super::init_options::{check as check_options, duplicate, release, DEFAULT_DOMAIN};
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::handle::{check_ours, ContextData, Handle, IDENTIFIER};
+use crate::programs::signal_thread::ShutdownCall;
 use crate::typesupport::find_type;
 use crate::{distribution, exit, log, sys, trace};
 
@@ -78,6 +79,7 @@ fn context_options(options: &sys::rmw_init_options_t, domain_id: usize) -> Resul
 
 fn shutdown(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
     let data = context.shared().initialized()?;
+    let _call = ShutdownCall::begin();
     exit::note_shutdown();
     data.context.shutdown()?;
     // Wait briefly, so that action servers can finish their current requests. rcl marks its context invalid when this

@@ -8,6 +8,7 @@ use shoal_rmw::{InterruptMode, Outcome, WaitPlan};
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::entry::wait_arrays::Arrays;
 use crate::handle::WaitSetData;
+use crate::programs::signal_thread;
 use crate::sys;
 
 exports! {
@@ -103,6 +104,9 @@ fn wait_with(
     arrays.keep_only(wait.ready());
     if set.outlasts_triggers {
         wait.outlast_triggers();
+    }
+    if outcome == Outcome::TimedOut && context.as_ref().is_some_and(|context| context.is_shut_down()) {
+        signal_thread::outlast(timeout);
     }
     set.ended(outcome);
     Ok(outcome)

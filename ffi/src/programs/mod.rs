@@ -3,3 +3,4 @@
 pub mod rclcpp;
 pub mod rclpy;
 pub mod recorders;
+pub mod signal_thread;

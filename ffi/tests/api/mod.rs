@@ -6,6 +6,7 @@ mod events;
 mod graph;
 mod life;
 mod loans;
+mod shutdown;
 mod symbols;
 mod talk;
 mod trace;

@@ -69,9 +69,14 @@ pub struct World {
 
 /// Initialized options for a domain of this test.
 pub fn options(enclave: Option<&CStr>) -> sys::rmw_init_options_t {
+    shoal_test_support::domain_root();
+    options_of_role(enclave)
+}
+
+/// Like [`options`], but with the `SHOAL_DIR` that the process has inherited.
+pub fn options_of_role(enclave: Option<&CStr>) -> sys::rmw_init_options_t {
     static NEXT: AtomicUsize = AtomicUsize::new(1);
     watchdog();
-    shoal_test_support::domain_root();
     // SAFETY: structs by value and out-parameters that live across the calls.
     unsafe {
         let allocator = sys::rcutils_get_default_allocator();

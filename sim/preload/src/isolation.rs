@@ -24,6 +24,22 @@ unsafe extern "C" fn opendir(path: *const c_char) -> usize {
     }
 }
 
+/// Hides the states of the process's own threads. After a shutdown the plugin waits while one of them is runnable. In a
+/// run that would only show whether the machine has already put a thread to sleep whose turn is over.
+#[no_mangle]
+unsafe extern "C" fn open64(path: *const c_char, flags: c_int, mode: u32) -> c_int {
+    const AT_FDCWD: isize = -100;
+    const ENOENT: isize = 2;
+    let is_state = |path: &[u8]| path.starts_with(b"/proc/self/task/") && path.ends_with(b"/stat");
+    // SAFETY: the path is NULL or a C string. The kernel ignores the mode unless the flags make the caller pass one.
+    unsafe {
+        if !path.is_null() && is_state(CStr::from_ptr(path).to_bytes()) {
+            return to_c(-ENOENT) as c_int;
+        }
+        to_c(call(number::OPENAT, [AT_FDCWD as usize, path as usize, flags as usize, mode as usize])) as c_int
+    }
+}
+
 /// LTTng, which ROS 2 loads, forks if its file in `/dev/shm` is missing. So the first run on a machine would differ from
 /// the later ones. Each process gets a private file instead.
 #[no_mangle]

@@ -17,7 +17,7 @@ import threading
 import time
 import uuid
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, suppress
 
 LIBC = ctypes.CDLL(None)
 
@@ -91,6 +91,8 @@ def children() -> None:
     child = os.posix_spawnp("sleep", ["sleep", "5"], os.environ)
     time.sleep(1)
     assert {int(name) for name in os.listdir("/proc") if name.isdigit()} == {os.getpid(), child}
+    with suppress(FileNotFoundError), open(f"/proc/self/task/{os.getpid()}/stat"):
+        raise AssertionError("the state of a thread is visible")
     with takes(55):
         os.kill(child, signal.SIGSTOP)
         assert os.WIFSTOPPED(os.waitpid(child, os.WUNTRACED)[1])

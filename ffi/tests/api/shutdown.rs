@@ -1,0 +1,143 @@
+//! A signal thread that still has work to do when `rmw_shutdown` returns, as those of rclcpp and rclpy have.
+
+use std::os::unix::process::ExitStatusExt;
+use std::ptr::null_mut;
+use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
+use std::sync::OnceLock;
+use std::time::{Duration, Instant};
+
+use crate::common::{options_of_role, soon, World};
+use rmw_shoal::sys;
+use shoal_test_fixtures::when_asleep;
+use shoal_test_support::{isolated, patience, role, run, watchdog, TempDir};
+
+/// For how long after a shutdown the plugin waits for the thread. A busy machine may need longer.
+const PROMISED: Duration = Duration::from_millis(250);
+
+static BEGAN: OnceLock<Instant> = OnceLock::new();
+static IS_DONE: AtomicBool = AtomicBool::new(false);
+
+fn shut_down(context: &AtomicPtr<sys::rmw_context_t>) {
+    BEGAN.get_or_init(Instant::now);
+    // SAFETY: an initialized context, which the test keeps.
+    assert_eq!(unsafe { sys::rmw_shutdown(context.load(Ordering::Relaxed)) }, sys::RMW_RET_OK);
+}
+
+/// Stays runnable, like a thread that has been preempted.
+fn finish_slowly() {
+    let end = Instant::now() + PROMISED / 5;
+    while Instant::now() < end {
+        std::hint::spin_loop();
+    }
+    IS_DONE.store(true, Ordering::Release);
+}
+
+fn was_given_its_time() -> bool {
+    IS_DONE.load(Ordering::Acquire) || BEGAN.get().is_some_and(|began| began.elapsed() >= PROMISED)
+}
+
+/// Waits for a silent subscription. Another thread shuts the context down meanwhile, and then runs `rest`.
+fn wait_until_shutdown(rest: impl FnOnce() + Send, after_wait: impl FnOnce()) {
+    let mut world = World::new();
+    let subscription = world.subscription(c"/silent");
+    let context = AtomicPtr::new(&raw mut *world.context);
+    // SAFETY: live handles, and an array that lives across the call.
+    let wait = || unsafe {
+        let mut readers = [(*subscription).data];
+        let mut array = sys::rmw_subscriptions_t { subscriber_count: 1, subscribers: readers.as_mut_ptr() };
+        let set = sys::rmw_create_wait_set(context.load(Ordering::Relaxed), 0);
+        let code = sys::rmw_wait(&mut array, null_mut(), null_mut(), null_mut(), null_mut(), set, &soon());
+        after_wait();
+        assert_eq!(code, sys::RMW_RET_TIMEOUT);
+        assert_eq!(sys::rmw_destroy_wait_set(set), sys::RMW_RET_OK);
+        assert_eq!(sys::rmw_destroy_subscription(world.node, subscription), sys::RMW_RET_OK);
+    };
+    when_asleep(wait, || {
+        shut_down(&context);
+        rest();
+    });
+}
+
+#[test]
+fn a_shutdown_ends_a_wait_only_once_the_client_library_knows_of_it() {
+    isolated(|| wait_until_shutdown(finish_slowly, || assert!(was_given_its_time())));
+}
+
+#[test]
+fn a_shutdown_ends_a_wait_although_its_thread_stays_busy() {
+    isolated(|| {
+        watchdog(60);
+        let stay_busy = || {
+            while !IS_DONE.load(Ordering::Acquire) {
+                std::hint::spin_loop();
+            }
+        };
+        wait_until_shutdown(stay_busy, || IS_DONE.store(true, Ordering::Release));
+    });
+}
+
+/// Exits while the thread that has shut the context down is still at work.
+fn exit_during_shutdown(destroy_static_object: extern "C" fn()) {
+    // SAFETY: the context is never freed, and the handler is a function of this program.
+    let context = unsafe {
+        let context = Box::leak(Box::new(sys::rmw_get_zero_initialized_context()));
+        assert_eq!(sys::rmw_init(&options_of_role(Some(c"/")), context), sys::RMW_RET_OK);
+        libc::signal(libc::SIGINT, libc::SIG_DFL);
+        // ROS creates its logger after the context, too.
+        libc::atexit(destroy_static_object);
+        AtomicPtr::new(context)
+    };
+    let (tell, told) = std::sync::mpsc::channel();
+    std::thread::spawn(move || {
+        shut_down(&context);
+        tell.send(()).expect("the main thread listens");
+        finish_slowly();
+    });
+    told.recv().expect("the shutdown");
+    std::process::exit(0);
+}
+
+fn press_ctrl_c() {
+    // SAFETY: takes no pointer.
+    unsafe { libc::raise(libc::SIGINT) };
+}
+
+#[test]
+fn static_objects_are_destroyed_only_after_the_thread_of_the_shutdown_is_done() {
+    let root = TempDir::in_shared_memory();
+    run(role("exits_with_a_static_object").env("SHOAL_DIR", root.path()));
+}
+
+#[test]
+#[ignore = "role"]
+fn exits_with_a_static_object() {
+    extern "C" fn destroy() {
+        if !was_given_its_time() {
+            std::process::abort();
+        }
+    }
+    exit_during_shutdown(destroy);
+}
+
+#[test]
+fn a_second_ctrl_c_ends_only_an_exit_that_hangs() {
+    let root = TempDir::in_shared_memory();
+    let ended = role("hangs_in_its_exit").env("SHOAL_DIR", root.path()).output().expect("the role starts");
+    assert_eq!(ended.status.signal(), Some(libc::SIGINT));
+    assert!(String::from_utf8_lossy(&ended.stdout).contains("has survived"));
+}
+
+#[test]
+#[ignore = "role"]
+fn hangs_in_its_exit() {
+    extern "C" fn destroy() {
+        press_ctrl_c();
+        println!("has survived");
+        let end = Instant::now() + patience();
+        while Instant::now() < end {
+            std::thread::sleep(Duration::from_millis(50));
+            press_ctrl_c();
+        }
+    }
+    exit_during_shutdown(destroy);
+}
