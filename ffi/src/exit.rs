@@ -2,17 +2,24 @@
 //! failure: many scripts succeed without one, and rclpy has one after an uncaught exception.
 
 use std::ffi::{c_int, c_void};
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, Weak};
 
 use shoal_rmw::{Context, FailureReport};
+
+use crate::programs::rclpy::handles_keyboard_interrupt;
+use crate::programs::signal_thread::{self, Candidates};
 
 /// No thread waits for the lock, because a forked child may inherit it locked. A context that is missing here counts as
 /// failed if it has no shutdown, and only then.
 static MEMBERSHIPS: Mutex<Memberships> = Mutex::new(Memberships::NONE);
 
-/// The thread of the last shutdown. 0: a context was initialized since.
-static SHUTDOWN_THREAD: AtomicUsize = AtomicUsize::new(0);
+/// Whether a context was shut down, and none was initialized since.
+static IS_SHUT_DOWN: AtomicBool = AtomicBool::new(false);
+
+/// Whether a Python program has shut a context down because of Ctrl-C, and has initialized none since. Its main thread
+/// often does that before rclpy's signal thread can.
+static WAS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 static HAS_HANDLER: AtomicBool = AtomicBool::new(false);
 
@@ -25,10 +32,12 @@ struct Memberships {
     contexts: Vec<Weak<Context>>,
     /// One for each of the last domains in which the process has created a node.
     reports: Vec<FailureReport>,
+    /// `None`: no node was created since the last context.
+    signal_threads: Option<Candidates>,
 }
 
 impl Memberships {
-    const NONE: Memberships = Memberships { pid: 0, contexts: Vec::new(), reports: Vec::new() };
+    const NONE: Memberships = Memberships { pid: 0, contexts: Vec::new(), reports: Vec::new(), signal_threads: None };
 
     /// Those of this process, without what it has inherited from its parent.
     fn try_lock() -> Option<MutexGuard<'static, Memberships>> {
@@ -52,16 +61,19 @@ pub fn watch(context: &Arc<Context>) {
         // SAFETY: the plugin is never unloaded, and the handler does not use its argument.
         unsafe { on_exit(note_exit, std::ptr::null_mut()) };
     }
-    SHUTDOWN_THREAD.store(0, Ordering::Relaxed);
+    IS_SHUT_DOWN.store(false, Ordering::Relaxed);
+    WAS_INTERRUPTED.store(false, Ordering::Relaxed);
     if let Some(mut memberships) = Memberships::try_lock() {
         memberships.contexts.retain(|known| known.strong_count() > 0);
         memberships.contexts.push(Arc::downgrade(context));
+        memberships.signal_threads = None;
     }
 }
 
 /// Makes a failure of the process count as the death of this node, even if the node is destroyed before.
 pub fn note_node(context: &Context, name: &str, namespace: &str) {
     let Some(mut memberships) = Memberships::try_lock() else { return };
+    memberships.signal_threads.get_or_insert_with(Candidates::list);
     let reports = &mut memberships.reports;
     let known = reports.iter().position(|report| report.is_for(context));
     let mut report = known.map_or_else(|| FailureReport::new(context), |index| reports.remove(index));
@@ -72,18 +84,16 @@ pub fn note_node(context: &Context, name: &str, namespace: &str) {
 
 /// Notes that the calling thread shuts a context down.
 pub fn note_shutdown() {
-    SHUTDOWN_THREAD.store(this_thread(), Ordering::Relaxed);
+    IS_SHUT_DOWN.store(true, Ordering::Relaxed);
+    WAS_INTERRUPTED.fetch_or(handles_keyboard_interrupt(), Ordering::Relaxed);
 }
 
-/// Whether another thread has stopped the thread that now exits, as the signal threads of rclpy and rclcpp do at Ctrl-C.
-/// Many programs then fail only because their context is gone.
-fn was_asked_to_stop() -> bool {
-    ![0, this_thread()].contains(&SHUTDOWN_THREAD.load(Ordering::Relaxed))
-}
-
-fn this_thread() -> usize {
-    // SAFETY: pthread_self takes no argument and cannot fail.
-    unsafe { libc::pthread_self() as usize }
+/// Whether Ctrl-C or SIGTERM has stopped the thread that now exits. Many programs then fail only because their context
+/// is gone, or report the interruption in their status.
+fn was_asked_to_stop(memberships: &Memberships) -> bool {
+    let may_handle_signals = |thread| memberships.signal_threads.as_ref().is_none_or(|known| known.contains(thread));
+    WAS_INTERRUPTED.load(Ordering::Relaxed)
+        || IS_SHUT_DOWN.load(Ordering::Relaxed) && signal_thread::other_thread().is_some_and(may_handle_signals)
 }
 
 extern "C" fn note_exit(status: c_int, _: *mut c_void) {
@@ -98,7 +108,7 @@ fn report_exit(status: c_int) {
         for context in memberships.contexts.iter().filter_map(Weak::upgrade) {
             context.note_successful_exit();
         }
-    } else if !was_asked_to_stop() {
+    } else if !was_asked_to_stop(&memberships) {
         for report in &memberships.reports {
             report.send();
         }

@@ -6,6 +6,7 @@ import multiprocessing
 import os
 import signal
 import sys
+import threading
 from collections.abc import Callable
 
 import rclpy
@@ -72,10 +73,30 @@ def status_after_shutdown(status: int) -> None:
     sys.exit(status)
 
 
+def status_after_shutdown_by_worker() -> None:
+    KEPT.append(start())
+    worker = threading.Thread(target=rclpy.try_shutdown)
+    worker.start()
+    worker.join()
+    sys.exit(3)
+
+
 def abort_after_shutdown() -> None:
     start().destroy_node()
     rclpy.shutdown()
     os.abort()
+
+
+def ctrl_c_before_signal_thread(status: int) -> None:
+    """Without rclpy's handler, the main thread is always the one that shuts down."""
+    node = start()
+    signal.signal(signal.SIGINT, signal.default_int_handler)
+    try:
+        spin(node, send(signal.SIGINT))
+    except KeyboardInterrupt:
+        sys.exit(status)
+    finally:
+        rclpy.try_shutdown()
 
 
 def in_child(target: Callable[[], object]) -> None:
@@ -91,6 +112,7 @@ ENDS: dict[str, Callable[[], object]] = {
     "exception_in_executor_thread": exception_in_executor_thread,
     "exception_in_child": lambda: in_child(lambda: spin(start(), fail)),
     "status_after_shutdown": lambda: status_after_shutdown(3),
+    "status_after_shutdown_by_worker": status_after_shutdown_by_worker,
     "exit_of_library": lambda: spin(start(), lambda: ctypes.CDLL(None).exit(1)),
     "immediate_exit": lambda: spin(start(), lambda: os._exit(1)),
     "abort": lambda: spin(start(), os.abort),
@@ -102,6 +124,7 @@ ENDS: dict[str, Callable[[], object]] = {
     "success_of_library": lambda: spin(start(), lambda: ctypes.CDLL(None).exit(0)),
     "ctrl_c": lambda: spin(start(), send(signal.SIGINT)),
     "ctrl_c_and_finally": lambda: spin_and_clean_up(send(signal.SIGINT)),
+    "ctrl_c_and_status": lambda: ctrl_c_before_signal_thread(130),
     "terminated": lambda: spin(start(), send(signal.SIGTERM)),
     "immediate_success": lambda: spin(start(), lambda: os._exit(0)),
     "child_returns": lambda: in_child(lambda: KEPT.append(start())),

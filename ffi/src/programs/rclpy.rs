@@ -1,10 +1,18 @@
-//! Detects whether the calling thread is a Python thread, whose wait sets and type supports need care in all versions of
-//! rclpy. Its callers have the reasons.
+//! Detects whether the calling thread is a Python thread, whose wait sets and type supports need care in all versions
+//! of rclpy, and whether it handles a Ctrl-C. The callers have the reasons.
+//!
+//! Tests of the latter: `tests/ros/cases/black_box.py`.
 
-use std::ffi::c_void;
+use std::ffi::{c_int, c_void};
+use std::ptr::null_mut;
 use std::sync::OnceLock;
 
+use crate::python::api::{symbol, Api, Object};
+
 type ThreadState = unsafe extern "C" fn() -> *mut c_void;
+
+/// A program may link its exceptions in a circle.
+const MAX_CHAINED_EXCEPTIONS: usize = 16;
 
 /// Whether the process has a Python interpreter, and that interpreter knows the calling thread.
 pub fn is_python_thread() -> bool {
@@ -21,4 +29,35 @@ fn look_up() -> Option<ThreadState> {
         let found = libc::dlsym(libc::RTLD_DEFAULT, c"PyGILState_GetThisThreadState".as_ptr());
         std::mem::transmute::<*mut c_void, Option<ThreadState>>(found)
     }
+}
+
+/// Whether the calling thread is in an `except` or `finally` block for a `KeyboardInterrupt`, or for an exception that
+/// was raised in such a block, as by `sys.exit`.
+pub fn handles_keyboard_interrupt() -> bool {
+    if !holds_interpreter_lock() {
+        return false;
+    }
+    let (Ok(class), Ok(none)) = (symbol("PyExc_KeyboardInterrupt\0"), symbol("_Py_NoneStruct\0")) else { return false };
+    let Ok(api) = Api::get() else { return false };
+    // SAFETY: this thread holds the GIL, `class` is the variable of CPython that points to the class, and each
+    // reference that the calls return is new or NULL.
+    unsafe {
+        let class = class.cast::<Object>().read();
+        let (mut kind, mut value, mut traceback) = (null_mut(), null_mut(), null_mut());
+        (api.PyErr_GetExcInfo)(&mut kind, &mut value, &mut traceback);
+        let [_kind, value, _traceback] = [kind, value, traceback].map(|object| api.own(object));
+        // Without an exception, the value may be `None`, which has no context.
+        let first = value.filter(|value| value.get() != none.as_ptr());
+        std::iter::successors(first, |exception| api.own((api.PyException_GetContext)(exception.get())))
+            .take(MAX_CHAINED_EXCEPTIONS)
+            .any(|exception| (api.PyErr_GivenExceptionMatches)(exception.get(), class) != 0)
+    }
+}
+
+fn holds_interpreter_lock() -> bool {
+    // SAFETY: the signature of this function since Python 3.4. Any thread may call it at any time.
+    is_python_thread()
+        && symbol("PyGILState_Check\0").is_ok_and(|check| unsafe {
+            std::mem::transmute::<*mut c_void, unsafe extern "C" fn() -> c_int>(check.as_ptr())() != 0
+        })
 }

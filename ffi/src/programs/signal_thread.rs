@@ -10,9 +10,10 @@
 //! An impatient user presses Ctrl-C twice, and the plugin's teardown is short enough for the second one to meet the
 //! exit. It would then wake the thread amid destroyed static objects, or kill a process that has already succeeded.
 //!
-//! Tests: `ffi/tests/api/shutdown.rs`.
+//! Tests: `ffi/tests/api/shutdown.rs`, and the ends in `tests/ros/cases/black_box.py`.
 
 use std::ffi::c_int;
+use std::fs::{read_dir, DirEntry};
 use std::sync::atomic::{AtomicBool, AtomicI32, AtomicU64, Ordering};
 use std::sync::OnceLock;
 use std::time::Duration;
@@ -111,6 +112,25 @@ extern "C" fn on_ctrl_c(signal: c_int) {
             libc::sigaction(signal, own_action, std::ptr::null_mut());
             libc::raise(signal);
         }
+    }
+}
+
+/// The threads that may be a signal thread. The client libraries start it before the first node of a context, while
+/// executors and programs usually start their workers later.
+pub struct Candidates(Option<Vec<libc::pid_t>>);
+
+impl Candidates {
+    /// Call this when the first node of a context is created.
+    pub fn list() -> Candidates {
+        let id = |entry: std::io::Result<DirEntry>| entry.ok()?.file_name().to_str()?.parse().ok();
+        let threads = read_dir("/proc/self/task").ok().map(|entries| entries.filter_map(id).collect::<Vec<_>>());
+        // The `/proc` of another PID namespace has other numbers.
+        Candidates(threads.filter(|threads| threads.contains(&this_thread())))
+    }
+
+    /// True for every thread if `/proc` could not list them.
+    pub fn contains(&self, thread: libc::pid_t) -> bool {
+        self.0.as_ref().is_none_or(|threads| threads.contains(&thread))
     }
 }
 

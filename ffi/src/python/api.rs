@@ -56,6 +56,9 @@ api! {
     PyByteArray_FromStringAndSize(*const u8, isize) -> Object;
     PyBytes_FromStringAndSize(*const u8, isize) -> Object;
     PyErr_Clear();
+    PyErr_GetExcInfo(*mut Object, *mut Object, *mut Object);
+    PyErr_GivenExceptionMatches(Object, Object) -> c_int;
+    PyException_GetContext(Object) -> Object;
     PyFloat_FromDouble(f64) -> Object;
     PyList_New(isize) -> Object;
     PyList_SetItem(Object, isize, Object) -> c_int;
@@ -75,7 +78,7 @@ api! {
 }
 
 /// Finds a symbol of CPython. `name` ends with NUL.
-fn symbol(name: &str) -> Result<NonNull<c_void>, Failure> {
+pub fn symbol(name: &str) -> Result<NonNull<c_void>, Failure> {
     // SAFETY: RTLD_DEFAULT is always a valid handle, and the name ends with NUL.
     NonNull::new(unsafe { libc::dlsym(libc::RTLD_DEFAULT, name.as_ptr().cast()) }).ok_or_else(|| {
         let name = name.trim_end_matches('\0');

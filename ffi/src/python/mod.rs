@@ -5,7 +5,7 @@
 //! are not written in Python. The CPU caches are cold when the next camera image arrives, so Python code would cost
 //! several times as much as the take.
 
-mod api;
+pub(crate) mod api;
 mod conversion;
 mod memory;
 mod recipe;

@@ -255,10 +255,11 @@ def check_ends(t: Trial, clean: list[str], failures: list[str]) -> None:
 
 @case(cores=0.5)
 def a_black_box_is_saved_for_each_way_of_failing_and_for_no_clean_end(t: Trial) -> None:
-    clean = ["returns", "returns_after_shutdown", "success_of_library", "ctrl_c", "ctrl_c_and_finally", "terminated"]
+    clean = ["returns", "returns_after_shutdown", "success_of_library", "ctrl_c", "ctrl_c_and_finally",
+             "ctrl_c_and_status", "terminated"]
     failures = ["exception", "exception_and_finally", "exception_before_spin", "exception_in_executor_thread",
-                "exception_in_child", "status_after_shutdown", "exit_of_library", "immediate_exit", "abort",
-                "segmentation_fault", "killed"]
+                "exception_in_child", "status_after_shutdown", "status_after_shutdown_by_worker", "exit_of_library",
+                "immediate_exit", "abort", "segmentation_fault", "killed"]
     check_ends(t, clean, failures)
 
 
