@@ -55,8 +55,8 @@ impl Callbacks for Notifier {
         drop(state);
         // Drop the old callback without our lock: it may own anything, and dropping that may call into this crate.
         drop(old);
-        if let Some(backlog) = backlog {
-            self.call(backlog);
+        if backlog.is_some_and(|backlog| self.call(backlog)) {
+            registry.doorbell().wake();
         }
         if registry.is_forked() {
             // The callback has forked, and returned in the child.
