@@ -42,6 +42,8 @@ pub(super) struct BlackBox {
     hangs: Hangs,
     /// When a supervisor first reported a failure since the last save.
     reported: Option<Instant>,
+    /// When the last bag was saved for dead nodes.
+    saved_for_deaths: Option<Instant>,
     /// What happened at the start. It has not been reported yet.
     events: Vec<Event>,
     archive: Archive,
@@ -94,6 +96,7 @@ impl BlackBox {
             departures: Departures::default(),
             hangs: Hangs::default(),
             reported: None,
+            saved_for_deaths: None,
             events: Vec::new(),
             archive: Archive::start(folder, options.saved, min_free)?,
             _locks: locks,
@@ -236,13 +239,23 @@ impl BlackBox {
 
     /// The time until the black box has to be saved because a node has died.
     pub(super) fn time_to_save(&self) -> Option<Duration> {
-        let noticed = self.deaths.since().into_iter().chain(self.reported).min();
-        noticed.map(|noticed| AFTERMATH.saturating_sub(noticed.elapsed()))
+        self.noticed().map(|noticed| AFTERMATH.saturating_sub(noticed.elapsed()))
+    }
+
+    fn noticed(&self) -> Option<Instant> {
+        self.deaths.since().into_iter().chain(self.reported).min()
+    }
+
+    /// Whether the unsaved deaths follow closely on a saved one. They are not saved early, because the bags of a cascade
+    /// would push out that of its cause.
+    pub(super) fn is_in_cascade(&self) -> bool {
+        self.noticed().zip(self.saved_for_deaths).is_some_and(|(noticed, saved)| noticed < saved + AFTERMATH)
     }
 
     /// Saves the closed files of `bag` for the nodes that have died.
     pub(super) fn save_for_dead_nodes(&mut self, bag: &BagWriter, on_event: OnEvent<'_>) {
         self.reported = None;
+        self.saved_for_deaths = Some(Instant::now());
         let nodes = self.deaths.take();
         let incident = Incident::now(Reason::NodeDied, &describe_deaths(&nodes, &self.departures.recent()));
         let cause = Cause::parse(&incident.text);

@@ -307,7 +307,7 @@ impl Recorder {
             }
             // What follows a death must not push out what led to it.
             self.output.bag.set_has_incident(black_box.time_to_save().is_some());
-            let cannot_wait = requests.stop || self.output.bag.is_aftermath_full();
+            let cannot_wait = requests.stop || (self.output.bag.is_aftermath_full() && !black_box.is_in_cascade());
             let is_due = black_box.time_to_save().is_some_and(|time| time.is_zero() || cannot_wait);
             if is_due || requests.snapshot {
                 if self.intake.is_paused {

@@ -65,7 +65,7 @@ impl UnseenTopics {
             return None;
         }
         self.warned = Some(Instant::now());
-        Some(format!("the black box may not see {}: a publisher has sent no message. {REASON}", names.join(", ")))
+        Some(format!("the black box may not see {}: it has no message of a publisher. {REASON}", names.join(", ")))
     }
 }
 
