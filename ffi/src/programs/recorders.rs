@@ -66,6 +66,7 @@ impl RecorderSigns {
             qos.depth = KEEP_ALL_DEPTH;
             return true;
         }
-        qos.history == History::KeepLast && self.read_topics.lock().remove(topic)
+        // A depth of 1 asks for the newest message.
+        qos.history == History::KeepLast && qos.depth > 1 && self.read_topics.lock().remove(topic)
     }
 }

@@ -29,6 +29,8 @@ struct Queue {
     bytes: u64,
     /// The samples are [`SampleNeed::Left`], and go only after those of all other queues.
     goes_last: bool,
+    /// See [`SampleNeeds::is_reliably_queued`].
+    is_reliable: bool,
 }
 
 /// The blocks that could be evicted at one moment.
@@ -85,6 +87,7 @@ impl<'a> Evictable<'a> {
         } else if let Some(sample) = sample.filter(|_| interest != SampleNeed::None) {
             let queue = self.unread.entry(sample.route).or_default();
             queue.goes_last |= interest == SampleNeed::Left;
+            queue.is_reliable |= interests.is_reliably_queued(sample.route);
             queue.bytes = queue.bytes.saturating_add(len);
             queue.samples.push_back(candidate);
         } else {
@@ -127,12 +130,13 @@ impl<'a> Evictable<'a> {
         }
     }
 
-    /// Evicts unread messages until `is_enough`, but leaves each queue `length` bytes and its newest message. Requests
-    /// and responses stay, because somebody waits for each.
+    /// Evicts unread messages until `is_enough`, but leaves each queue `length` bytes and its newest message. Requests,
+    /// responses and the queues of ordinary reliable readers stay, because somebody waits for each.
     pub(super) fn shorten_queues(&mut self, length: u64, is_enough: &mut dyn FnMut() -> bool) {
         let graph = self.registry.graph();
         let is_publisher = |slot| graph.detail(slot).is_some_and(|detail| detail.kind == Kind::Publisher);
-        self.unread.retain(|route, queue| !queue.goes_last && SlotId::of_word(route.sender).is_some_and(is_publisher));
+        self.unread
+            .retain(|route, queue| !queue.is_reliable && SlotId::of_word(route.sender).is_some_and(is_publisher));
         loop {
             self.unread.retain(|_, queue| queue.bytes > length && queue.samples.len() > 1);
             if self.unread.is_empty() || is_enough() {

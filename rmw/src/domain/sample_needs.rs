@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use shoal_registry::{
-    retention, Carries, Detail, Durability, Found, HotCell, Kind, ReaderFacts, Registry, Reliability, Retention,
-    SlotId, SlotState, TopicHash, WriterFacts,
+    retention, Carries, Detail, Durability, Found, History, HotCell, Kind, ReaderFacts, Registry, Reliability,
+    Retention, SlotId, SlotState, TopicHash, WriterFacts, KEEP_ALL_DEPTH,
 };
 use shoal_shm::credit::read_by;
 use shoal_shm::offer::{Route, Sample};
@@ -41,6 +41,8 @@ struct Wanted {
     lifespan: u64,
     /// A recorder may still subscribe, and would read the recent samples.
     awaits_recorder: bool,
+    /// A reliable reader is behind that has not asked for the longest possible queue, as recorders do.
+    is_reliably_queued: bool,
 }
 
 impl Wanted {
@@ -48,7 +50,7 @@ impl Wanted {
     fn all(is_promised: bool, is_wanted: bool) -> Self {
         let count = |is_kept| if is_kept { u64::MAX } else { 0 };
         let kept = Retention { promised: count(is_promised), left: count(is_promised), wanted: count(is_wanted) };
-        Self { kept, head: 0, lifespan: u64::MAX, awaits_recorder: false }
+        Self { kept, head: 0, lifespan: u64::MAX, awaits_recorder: false, is_reliably_queued: false }
     }
 }
 
@@ -81,6 +83,11 @@ impl<'a> SampleNeeds<'a> {
         } else {
             SampleNeed::None
         }
+    }
+
+    /// Whether a reliable reader with an ordinary depth waits for samples of a route that [`of`](Self::of) has seen.
+    pub(super) fn is_reliably_queued(&self, route: Route) -> bool {
+        self.known.get(&route).is_some_and(|wanted| wanted.is_reliably_queued)
     }
 
     fn find(&self, route: Route) -> Wanted {
@@ -121,12 +128,15 @@ impl<'a> SampleNeeds<'a> {
         let topic = TopicHash::of(&detail.name);
         self.registry.graph().readers_after_commit(topic);
         let (mut has_bridge, mut is_bridge_behind) = (false, false);
+        let mut is_reliably_queued = false;
         self.registry.graph().for_each_matching(&[readers], topic, cell.match_key(), &mut |reader| {
             let requested = reader.hot.qos();
             let is_bridge = requested.reliability() == Reliability::Reliable && requested.is_remote();
             has_bridge |= is_bridge;
             if !is_drained(reader.hot, class_bit(sender)) {
                 is_bridge_behind |= is_bridge;
+                let is_longest = requested.history() == History::KeepLast && requested.depth() == KEEP_ALL_DEPTH;
+                is_reliably_queued |= requested.reliability() == Reliability::Reliable && !is_longest;
                 let unread = self.released(sender, &reader).map_or(u64::MAX, |last| head.saturating_sub(last));
                 kept = kept.and(retention(&writer, &ReaderFacts::of(requested, unread)));
             }
@@ -137,7 +147,7 @@ impl<'a> SampleNeeds<'a> {
         }
         let has_lifespan = readers == Kind::Subscription && cell.qos().has_lifespan();
         let lifespan = u64::try_from(detail.qos.lifespan).ok().filter(|_| has_lifespan).unwrap_or(u64::MAX);
-        Some(Wanted { kept, head, lifespan, awaits_recorder: cell.qos().has_first_samples() })
+        Some(Wanted { kept, head, lifespan, awaits_recorder: cell.qos().has_first_samples(), is_reliably_queued })
     }
 
     /// `None`: the table of the sender's work queue cannot be read.

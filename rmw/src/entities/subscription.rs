@@ -173,6 +173,9 @@ impl Subscription {
 
     /// Makes the context's callback thread filter each sample when it arrives, or ends that.
     fn filter_in_background(&self, is_on: bool) -> Result<()> {
+        if is_on {
+            self.data_reader.warn_of_bounds_with_filter();
+        }
         let never_called: Callback = Arc::new(|_| {});
         match self.filtering.set(is_on.then_some(never_called), || Arc::new(BackgroundFilter(self.data_reader.clone())))
         {

@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use shoal_rmw::{EventKind, Node, Publisher, Qos, Status, Subscription};
+use shoal_rmw::{EventKind, Node, Publisher, Qos, Status, Subscription, KEEP_ALL_DEPTH};
 use shoal_test_support::{domain_root, listen, mount, privileged, say, until};
 
 use crate::common::loans::{borrower, lender, send_loan, take_loan};
@@ -67,16 +67,22 @@ fn a_reader_that_never_takes_leaves_room_for_the_publishers_of_other_processes()
     });
 }
 
+/// A subscription of this depth that has not taken the messages of an idle publisher for a second.
+fn stalled(domain: usize, length: u32, count: u8) -> (Arc<Publisher>, Arc<Subscription>) {
+    let camera = publisher(&process(domain), "/image", depth(1));
+    let subscription = subscription(&process(domain), "/image", depth(length));
+    for _ in 0..count {
+        send(&camera, vec![1; MIB / 4]);
+    }
+    let sent_at = Instant::now();
+    until("the backlog is a second old", || sent_at.elapsed() > Duration::from_millis(1100));
+    (camera, subscription)
+}
+
 #[test]
-fn the_backlog_of_an_idle_publisher_gives_way_to_a_shorter_queue() {
+fn the_backlog_of_a_stalled_recorder_gives_way_to_a_shorter_queue() {
     in_small_memory(|domain| {
-        let camera = publisher(&process(domain), "/image", depth(1));
-        let recorder = subscription(&process(domain), "/image", depth(1000));
-        for _ in 0..30 {
-            send(&camera, vec![1; MIB / 4]);
-        }
-        let sent_at = Instant::now();
-        until("the backlog is a second old", || sent_at.elapsed() > Duration::from_millis(1100));
+        let (_camera, recorder) = stalled(domain, KEEP_ALL_DEPTH, 30);
         let lidar = publisher(&process(domain), "/scan", keep_all());
         let mapper = subscription(&process(domain), "/scan", keep_all());
         for _ in 0..14 {
@@ -85,6 +91,19 @@ fn the_backlog_of_an_idle_publisher_gives_way_to_a_shorter_queue() {
         assert_eq!(numbers(&mapper).len(), 14);
         let recorded = numbers(&recorder).len() as u64;
         assert!(recorded >= 13 && recorded + lost(&recorder) == 30, "{recorded}");
+    });
+}
+
+#[test]
+fn the_backlog_of_a_reliable_worker_does_not_give_way_to_another_queue() {
+    in_small_memory(|domain| {
+        let (_camera, worker) = stalled(domain, 20, 20);
+        let lidar = publisher(&process(domain), "/scan", depth(1));
+        let _viewer = subscription(&process(domain), "/scan", depth(16));
+        for _ in 0..16 {
+            send(&lidar, vec![1; MIB / 4]);
+        }
+        assert_eq!((numbers(&worker).len(), lost(&worker)), (20, 0));
     });
 }
 

@@ -117,8 +117,18 @@ fn the_count_of_a_node_with_a_filter_that_was_shed_is_logged_as_a_bound() {
             configured("when-behind = 'shed'\nage = 1e-9", depth(1), Some(Arc::new(AcceptsAll)));
         send_each(&publisher, 1..=1);
         assert_eq!(take(&subscription), None);
-        until("the warning", || !logged::said().is_empty());
-        assert!(logged::said()[0].contains("(at most 1 so far)"), "{:?}", logged::said());
+        until("the warning", || logged::said().iter().any(|line| line.contains("(at most 1 so far)")));
+    });
+}
+
+#[test]
+fn a_filter_warns_of_the_bounds_that_do_not_limit_its_queue() {
+    isolated(|| {
+        logged::listen();
+        configured("", depth(1), Some(Arc::new(AcceptsAll)));
+        assert_eq!(logged::said(), Vec::<String>::new());
+        configured("age = 0.5", depth(1), Some(Arc::new(AcceptsAll)));
+        assert!(logged::said()[0].contains("/t has a content filter"), "{:?}", logged::said());
     });
 }
 
@@ -157,12 +167,12 @@ fn an_ordinary_node_that_was_shed_gets_the_latched_state() {
 }
 
 #[test]
-fn a_late_joiner_counts_the_history_that_exceeds_its_bound_on_bytes() {
+fn the_history_beyond_the_bounds_of_a_late_joiner_is_no_loss() {
     isolated(|| {
         let (publisher, early) = configured("when-behind = 'shed'\nbytes = 2", latched(4), None);
         send_each(&publisher, 1..=4);
         let late = subscription(&node(early.context(), "late"), "/t", latched(4));
-        assert_eq!((take_all(&late), late.fates().lost), (vec![vec![3], vec![4]], 2));
+        assert_eq!((take_all(&late), late.fates().lost), (vec![vec![3], vec![4]], 0));
     });
 }
 

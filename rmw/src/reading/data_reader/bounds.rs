@@ -41,6 +41,7 @@ pub(super) struct BoundsCheck {
     /// The bounds do not apply, because the reader consumes work queues. Their items wait for any consumer, so no
     /// consumer is ever too far behind.
     pub(super) is_suspended: bool,
+    has_warned_of_filter: bool,
     /// For each source a pair `(after, head)`: the samples above `after` and up to `head` fit into the bound on bytes.
     fitting: HashMap<SourceId, (u64, u64)>,
 }
@@ -48,6 +49,12 @@ pub(super) struct BoundsCheck {
 impl BoundsCheck {
     pub(super) fn is_set(&self) -> bool {
         self.limits.is_some()
+    }
+
+    /// Whether the user of a filter has yet to learn that some limits do not apply to its queue.
+    pub(super) fn take_filter_warning(&mut self) -> bool {
+        let is_affected = self.limits.is_some_and(|limits| limits.bytes.is_some() || limits.age.is_some());
+        is_affected && !std::mem::replace(&mut self.has_warned_of_filter, true)
     }
 
     /// Replaces the limits. `if_shed` applies to limits that shed. The caller then calls
@@ -156,7 +163,7 @@ fn lose(sources: &mut Sources, index: usize, last: u64) {
     if sources[index].is_remote {
         sources.setup.losses.expect_unwanted();
     }
-    sources.pass(index, last, Fate::Lost(Cause::Bounds));
+    sources.pass_live(index, last, Fate::Lost(Cause::Bounds));
 }
 
 /// The last sample that a new reader would skip.
