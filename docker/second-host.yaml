@@ -7,6 +7,8 @@ x-bridged: &bridged
     SHOAL_GROUP: "2000"
     SHOAL_NODES: "${SHOAL_NODES:-17}"
     SHOAL_MEETING: "gateway:7447"
+    # The two hosts are separate on purpose, so `remote` need not warn of that.
+    SHOAL_DIR: /dev/shm
   group_add: ["2000"]
   networks: [link]
   # On a machine whose CPUs are saturated, a debug build of the bridge falls minutes behind with an equal share.
