@@ -67,6 +67,22 @@ fn a_reader_that_never_takes_leaves_room_for_the_publishers_of_other_processes()
     });
 }
 
+#[test]
+fn busy_publishers_without_subscriptions_take_no_room_from_a_queue() {
+    in_small_memory(|domain| {
+        let unheard = ["/a", "/b"].map(|topic| publisher(&process(domain), topic, depth(10)));
+        let camera = publisher(&process(domain), "/image", depth(10));
+        let detector = subscription(&process(domain), "/image", depth(10));
+        for number in 1..=3 {
+            for publisher in &unheard {
+                send(publisher, vec![0; SIZE / 3]);
+            }
+            film(&camera, number..=number);
+        }
+        assert_eq!((numbers(&detector), lost(&detector)), (vec![1, 2, 3], 0));
+    });
+}
+
 /// A subscription of this depth that has not taken the messages of an idle publisher for a second.
 fn stalled(domain: usize, length: u32, count: u8) -> (Arc<Publisher>, Arc<Subscription>) {
     let camera = publisher(&process(domain), "/image", depth(1));
