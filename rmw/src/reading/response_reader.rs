@@ -285,8 +285,7 @@ impl ResponseReader {
         let service = &mut self.services[index];
         let skipped = head.saturating_sub(self.depth).saturating_sub(service.watermark);
         service.watermark += skipped;
-        // Only a client that has asked for a small depth expects that newer responses replace older ones.
-        if skipped > 0 && self.depth == u64::from(SERVICE_DEPTH) {
+        if skipped > 0 {
             self.losses.add(context.registry(), skipped, Cause::Overflow, true);
         }
         Ok((head > service.watermark).then_some(service.watermark + 1))

@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use shoal_registry::{History, Kind, KEEP_ALL_DEPTH, SERVICE_DEPTH};
+use shoal_registry::{History, Kind, KEEP_ALL_DEPTH};
 
 use super::source::Source;
 use crate::domain::matching::is_lossless;
@@ -87,15 +87,14 @@ impl Window {
         start..u64::MAX
     }
 
-    /// The fate of a sample for which there is no room. It is lost with KEEP_ALL, unless bounds replace that, and for a
-    /// service that has not asked for a small depth.
+    /// The fate of a sample for which there is no room. It is lost with KEEP_ALL, unless bounds replace that. A
+    /// request is always lost, because its client waits for the response.
     pub(crate) fn fate_of_surplus(&self) -> Fate {
         if self.overflow == Overflow::Lose {
             return Fate::Lost(Cause::Bounds);
         }
-        let keeps_all_requests = self.reads_requests && self.size == u64::from(SERVICE_DEPTH);
         let has_keep_last_bounds = self.is_bounded && self.overflow == Overflow::Skip;
-        if (self.keeps_all && !has_keep_last_bounds) || keeps_all_requests {
+        if (self.keeps_all && !has_keep_last_bounds) || self.reads_requests {
             return Fate::Lost(Cause::Overflow);
         }
         Fate::Replaced
