@@ -12,8 +12,7 @@ use crate::file::chunk::{Chunk, Stamp};
 use crate::topic::offer::TRANSFORMS;
 use shoal_rmw::{graph, Error, Gid, KeyFields, Kind, LagBounds, Origin, Result, Tap};
 
-/// How many messages a publisher keeps for the recorder until their size is known, and at least.
-const FIRST_DEPTH: u32 = 1024;
+/// How many messages a publisher keeps for the recorder at least.
 const MIN_DEPTH: u32 = 16;
 
 /// The recorder's view of a topic. It receives from all publishers, and no publisher waits for it.
@@ -264,9 +263,9 @@ impl RecordedTopic {
     /// Converts the byte limit into a message count, so publishers keep fewer messages if the messages are large.
     fn divide_buffer(&mut self) -> Result<()> {
         let Some(buffer) = self.buffer else { return Ok(()) };
-        let fitting = buffer.checked_div(self.largest as u64);
-        let messages =
-            Some(fitting.map_or(FIRST_DEPTH, |count| count.clamp(MIN_DEPTH.into(), MAX_DEPTH.into()) as u32));
+        // The first burst may consist of very short messages.
+        let fitting = buffer / self.largest.max(1) as u64;
+        let messages = Some(fitting.clamp(MIN_DEPTH.into(), MAX_DEPTH.into()) as u32);
         if self.kept != messages {
             self.tap.set_bounds(LagBounds { messages, ..LagBounds::default() })?;
             self.kept = messages;

@@ -64,6 +64,20 @@ fn first_messages_that_a_publisher_could_not_keep_are_counted_as_lost() {
 }
 
 #[test]
+fn the_first_burst_of_a_known_publisher_is_limited_only_by_the_buffer() {
+    let robot = Robot::new();
+    let publisher = robot.publisher("/t", Qos::default());
+    let mut recorder = robot.record_on_command(&["/t"]);
+    recorder.flush();
+    recorder.0.signal(Signal::SIGSTOP as i32);
+    assert!(recorder.0.stops());
+    publish(&publisher, 0..5000);
+    recorder.0.signal(Signal::SIGCONT as i32);
+    recorder.finish();
+    assert_eq!(numbers(&files(&robot.bag())[0], "/t").len(), 5000);
+}
+
+#[test]
 fn the_recorder_is_compatible_with_every_publisher_and_shows_only_its_subscriptions() {
     let robot = Robot::new();
     let publishers = [Qos::default(), latched(1)].map(|qos| robot.publisher("/t", qos));
