@@ -174,6 +174,9 @@ fn filter(space: &Space) {
     let context = space.run("context", || Context::new(options()));
     let node = &space.run("node", || Node::new(&context, "f", "/"));
     let publisher = space.run("publisher", || Publisher::new(node, "/rare", bytes_type(), depth(2)));
+    // The filter's thread would leave spare memory in the publisher's context.
+    let other_context = space.run("context", || Context::new(options()));
+    let node = &space.run("node", || Node::new(&other_context, "g", "/"));
     let subscription = space.run("filtered", || {
         let options = SubscriptionOptions { filter: Some(Arc::new(Rare)), ..SubscriptionOptions::default() };
         Subscription::new(node, "/rare", bytes_type(), depth(2), options)
