@@ -14,6 +14,9 @@ use std::time::Duration;
 /// The fewest send times from which jitter is computed.
 const JITTER_TIMES: usize = 4;
 
+/// A part of a measurement stands for the whole if their rates differ by less than this share.
+const RATE_TOLERANCE: f64 = 0.1;
+
 pub struct Counters {
     /// When the counters were read, in ns of CLOCK_MONOTONIC.
     pub at: u64,
@@ -172,11 +175,11 @@ impl Counters {
         }
     }
 
-    /// Uses the messages since `before` that the publisher's ring still has, or the newest few if those are too few.
-    pub fn jitter(&self, before: &Counters, sender: SlotId) -> Option<u64> {
-        let times = &self.senders.get(&sender)?.recent.times;
-        let recent = times.iter().take_while(|time| **time >= before.at).count();
-        times.get(..recent.max(JITTER_TIMES)).map(deviation_of_intervals)
+    /// `logged` are the sender's times by the events of its threads, which usually reach further back than its ring.
+    pub fn jitter(&self, before: &Counters, sender: SlotId, logged: &[u64]) -> Option<u64> {
+        let in_ring = &self.senders.get(&sender)?.recent.times;
+        let times = if logged.len() > in_ring.len() { logged } else { in_ring };
+        jitter_since(times, before.at, self.sent(before, sender).per_second)
     }
 
     pub fn received(&self, before: &Counters, receiver: SlotId) -> Received {
@@ -226,6 +229,17 @@ fn exact_rate((old, old_at): (&SendTimes, u64), (now, now_at): (&SendTimes, u64)
     (silence as f64 <= 2.0 * period).then(|| 1e9 / period)
 }
 
+/// The jitter of the messages since `start`, or of the newest few if those are too few. `None`: the times cover only a
+/// part of the measurement, and that part has another rate than the whole.
+fn jitter_since(times: &[u64], start: u64, per_second: f64) -> Option<u64> {
+    let recent = times.iter().take_while(|time| **time >= start).count();
+    let is_whole = recent < times.len();
+    let times = times.get(..recent.max(JITTER_TIMES))?;
+    let seconds = times[0].saturating_sub(times[times.len() - 1]) as f64 / 1e9;
+    let is_typical = (seconds * per_second / (times.len() - 1) as f64 - 1.0).abs() < RATE_TOLERANCE;
+    (is_whole || is_typical).then(|| deviation_of_intervals(times))
+}
+
 /// The standard deviation of the intervals between at least two times, which are sorted from new to old.
 fn deviation_of_intervals(times: &[u64]) -> u64 {
     let intervals = || times.windows(2).map(|pair| pair[0].saturating_sub(pair[1]) as f64);
@@ -245,6 +259,14 @@ mod tests {
         let rate = |old_at: u64, now_at: u64| exact_rate((&sent(5, 1000), old_at * ms), (&sent(8, 2200), now_at * ms));
         assert_eq!([rate(1001, 2599), rate(1399, 2201)], [Some(2.5); 2]);
         assert_eq!([rate(1001, 3100), rate(1900, 2201)], [None; 2], "it has stopped, or has just started");
+    }
+
+    #[test]
+    fn the_steady_end_of_a_stream_with_a_pause_gives_no_jitter() {
+        let times = [1000, 990, 980, 970, 660, 650, 0].map(|millis: u64| millis * 1_000_000);
+        assert_eq!(jitter_since(&times[..4], 1, 100.0), Some(0));
+        assert_eq!(jitter_since(&times[..4], 1, 70.0), None);
+        assert_eq!(jitter_since(&times, 1, 70.0), Some(120_000_000));
     }
 
     #[test]

@@ -371,7 +371,8 @@ impl<'a> Endpoint<'a> {
     /// for bursts, because the ring may hold only the short gaps of the last burst.
     pub fn jitter(self) -> Option<u64> {
         let is_stream = self.sent().per_second > 0.0 && !self.has_bursts();
-        self.domain.now.jitter(&self.domain.before, self.detail.slot).filter(|_| is_stream)
+        let logged = self.timing().map(|timing| timing.send_times(self.subject())).unwrap_or_default();
+        self.domain.now.jitter(&self.domain.before, self.detail.slot, &logged).filter(|_| is_stream)
     }
 
     /// How this publisher or client has spaced its messages. `None` before its second message.

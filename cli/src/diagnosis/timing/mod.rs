@@ -114,6 +114,8 @@ struct Thread {
     executor: usize,
     spans: Vec<Span>,
     sends: Vec<Event>,
+    /// No event of the thread is missing from this time on.
+    complete_since: u64,
     /// When the thread has last begun a wait that found nothing ready.
     last_wait: u64,
     /// For how long the thread's events are known, within the measurement.
@@ -121,6 +123,11 @@ struct Thread {
 }
 
 impl Thread {
+    /// When the thread has sent with this endpoint, oldest first.
+    fn send_times(&self, slot: u16) -> impl DoubleEndedIterator<Item = u64> + '_ {
+        self.sends.iter().filter(move |send| send.subject == slot).map(|send| send.time)
+    }
+
     fn serves(&self, slot: u16) -> bool {
         self.spans.iter().any(|span| span.work == Work::Callback(slot))
     }
@@ -167,7 +174,10 @@ impl Timing {
             let sends = log.runs.iter().flatten().filter(|event| event.step == Step::Send).copied().collect();
             let id = if let Life::Runs(id) = log.life { Some(id) } else { None };
             let last_wait = log.waits().filter(|wait| wait.step == Step::Wait).last().map_or(0, |wait| wait.time);
-            let mut thread = Thread { id, last_wait, waiting, executor, spans: Vec::new(), sends, observed: 0 };
+            let mut last_run = log.runs.last().into_iter().flatten().map(|event| event.time);
+            let complete_since = last_run.find(|time| *time > 0).unwrap_or(now);
+            let mut thread =
+                Thread { id, last_wait, waiting, executor, spans: Vec::new(), sends, complete_since, observed: 0 };
             for (number, run) in log.runs.iter().enumerate() {
                 // Of a thread that has ended, the last work has no end.
                 let end = (number + 1 == log.runs.len() && log.life != Life::Ended).then_some(now);
@@ -253,9 +263,24 @@ impl Timing {
         callbacks.filter(is_around).map(|span| span.work).collect()
     }
 
+    /// The thread that has last sent with this endpoint.
+    fn thread_of_sender(&self, slot: u16) -> Option<&Thread> {
+        let last_sends = self.threads.iter().filter_map(|thread| Some((thread.send_times(slot).next_back()?, thread)));
+        last_sends.max_by_key(|(time, _)| *time).map(|(_, thread)| thread)
+    }
+
+    /// The times of an endpoint's last messages, as far back as none is missing. The newest comes first.
+    pub fn send_times(&self, slot: u16) -> Vec<u64> {
+        let senders = || self.threads.iter().filter(|thread| thread.send_times(slot).next().is_some());
+        let since = senders().map(|thread| thread.complete_since).max().unwrap_or(0);
+        let mut times: Vec<u64> = senders().flat_map(|it| it.send_times(slot)).filter(|time| *time >= since).collect();
+        times.sort_unstable_by(|one, other| other.cmp(one));
+        times
+    }
+
     /// How long a round takes, if the thread of a publisher sends in each round, and never waits between two.
     pub fn round_without_wait(&self, slot: u16) -> Option<Durations> {
-        let thread = self.threads.iter().find(|thread| thread.sends.iter().any(|send| send.subject == slot))?;
+        let thread = self.thread_of_sender(slot)?;
         if thread.waiting != Waiting::Alone || thread.last_wait > self.from {
             return None;
         }
@@ -274,11 +299,8 @@ impl Timing {
 
     /// The usual time between two messages of a publisher, and the longest work in which its thread has sent none.
     pub fn interruption(&self, slot: u16) -> Option<(u64, Occupation)> {
-        let times_of = |thread: &Thread| {
-            Vec::from_iter(thread.sends.iter().filter(|send| send.subject == slot).map(|send| send.time))
-        };
-        let thread = self.threads.iter().max_by_key(|thread| times_of(thread).len())?;
-        let times = times_of(thread);
+        let thread = self.thread_of_sender(slot)?;
+        let times: Vec<u64> = thread.send_times(slot).collect();
         let usual = median(times.windows(2).map(|pair| pair[1].saturating_sub(pair[0])).collect())?;
         let is_between = |span: &&Span| {
             let has_sent = span.sends.iter().any(|send| send.subject == slot);
@@ -297,8 +319,7 @@ impl Timing {
     /// The work from which the thread that has last sent with this endpoint has not come back, unless that work has
     /// sent a stream by itself.
     pub fn holding_up(&self, slot: u16) -> Option<Occupation> {
-        let last_send = |thread: &Thread| thread.sends.iter().rfind(|send| send.subject == slot).map(|send| send.time);
-        let thread = self.threads.iter().max_by_key(|thread| last_send(thread)).filter(|it| last_send(it).is_some())?;
+        let thread = self.thread_of_sender(slot)?;
         let span = thread.spans.last().filter(|span| span.is_open && span.is_exact)?;
         let length = span.length();
         let sends = span.sends.iter().filter(|send| send.subject == slot).count();
@@ -400,6 +421,14 @@ mod tests {
             "wait@1 return@2 send9@3 wait@4 return@7 send9@8 wait@9 take1@10 poll@60 send9@61 wait@62 return@65";
         let (usual, work) = timing(&[&format!("{steps} send9@66 wait@67")]).interruption(9).expect("an interruption");
         assert_eq!((usual, work.work, work.longest), (5, Work::Callback(1), 50));
+    }
+
+    #[test]
+    fn the_send_times_of_all_threads_reach_back_to_the_last_missing_event() {
+        let runs = vec![events("send9@1 send9@2"), events("wait@10 send9@12 send8@13 send9@30")];
+        let other = ThreadLog { life: Life::Runs(2), runs: vec![events("send9@5 send9@20")] };
+        let timing = Timing::new(&[ThreadLog { life: Life::Runs(1), runs }, other], 0, 100);
+        assert_eq!(timing.send_times(9), [30, 20, 12]);
     }
 
     #[test]
