@@ -39,6 +39,11 @@ const FUNCTIONS: &[&str] = &[
 const REPLACED_FUNCTION: &str =
     "4rtps7History17remove_change_ntsEN9__gnu_cxx17__normal_iteratorIPKPNS1_13CacheChange_tESt6vectorIS6_SaIS6_EEEEb";
 
+/// The mangled name of the function that timestamps.cc replaces, and its parameters in Fast DDS 2 and 3.
+const WRITE_FUNCTION: &str = "_ZN8eprosima7fastdds3dds10DataWriter17write_w_timestampE";
+const WRITE_PARAMETERS: [&str; 2] =
+    ["PvRKNS_8fastrtps4rtps16InstanceHandle_tERKNS4_6Time_tE", "PKvRKNS0_4rtps16InstanceHandle_tERKNS1_6Time_tE"];
+
 fn main() {
     if let Err(message) = run() {
         println!("cargo::error={message}");
@@ -89,10 +94,13 @@ fn compile_cpp(includes: &[PathBuf]) -> Result<(), String> {
     let mut build = cxx_build::bridges(modules.map(|module| format!("{module}.rs")));
     // The comment on `remaining_bytes` in type_support.cc explains the flag.
     build.files(modules.map(|module| format!("{module}.cc"))).std("c++17").flag("-fno-access-control");
-    build.file("src/fast_dds/interposition/history.cc");
-    println!("cargo::rerun-if-changed=src/fast_dds/interposition/history.cc");
-    for scope in ["8fastrtps", "7fastdds"] {
-        let name = format!("_ZN8eprosima{scope}{REPLACED_FUNCTION}");
+    for file in ["src/fast_dds/interposition/history.cc", "src/fast_dds/interposition/timestamps.cc"] {
+        build.file(file);
+        println!("cargo::rerun-if-changed={file}");
+    }
+    let removals = ["8fastrtps", "7fastdds"].map(|scope| format!("_ZN8eprosima{scope}{REPLACED_FUNCTION}"));
+    let writes = WRITE_PARAMETERS.map(|parameters| format!("{WRITE_FUNCTION}{parameters}"));
+    for name in removals.into_iter().chain(writes) {
         println!("cargo::rustc-link-arg=-Wl,--undefined={name},--export-dynamic-symbol={name}");
     }
     for flag in ros_layout::include_flags(includes) {

@@ -22,7 +22,7 @@ from combinations import choices, planted
 from combinations.calls import CallRun
 from combinations.choices import Combination
 from combinations.comparison import judging
-from combinations.topics import FORWARDED_LOSS, FORWARDED_UNNAMED, TopicRun
+from combinations.topics import TopicRun
 from combinations.world import World
 from scenes import network
 from support import system
@@ -160,8 +160,6 @@ def run(task: Task, options: argparse.Namespace) -> str:
     finally:
         world.close()
     faults = EXPECTED_FAILURES.judge(f"combinations {name}", world.faults)
-    if FORWARDED_UNNAMED in faults and EXPECTED_FAILURES.excuse(FORWARDED_LOSS):
-        faults.remove(FORWARDED_UNNAMED)
     if faults:
         (options.logs / name).mkdir(parents=True, exist_ok=True)
         for log in folder.glob("*.log"):

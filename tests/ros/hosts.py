@@ -36,6 +36,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     for name in ("--logs", "--bridge", "--dds-bridge", "--dds-rmw", "--compare", "--rmw", "--router", "--ros2"):
         parser.add_argument(name, type=os.path.abspath, help=argparse.SUPPRESS)
     parser.add_argument("--patience", type=slowed, default="120", help="after how many seconds a wait fails (120)")
+    parser.add_argument("--tuned", action="store_true", help="let the programs use all that this kernel offers")
     for name, full, short, meaning in SIZES:
         default = full if IS_LONG else short
         parser.add_argument(name, type=int, default=default, metavar="N", help=f"{meaning} ({full}; short: {short})")

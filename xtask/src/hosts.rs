@@ -53,11 +53,11 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 /// The scenes with this word need Kilted or newer, so the stage `kilted` runs them.
 const WITH_KEYS: &str = "keys";
 
-/// The scenes of the gate: three ordinary ones, and those that show an expected failure.
+/// The scenes of the gate: four ordinary ones, and those that show an expected failure.
 fn sample() -> Vec<&'static str> {
     let entries = include_str!("../../.ci/expected-failures.txt").lines();
     let mut scenes: BTreeSet<&str> = entries.filter_map(|line| line.strip_prefix("case: hosts ")).collect();
-    scenes.extend(["answers", "killed", "dds-answers"]);
+    scenes.extend(["answers", "killed", "dds-answers", "dds-handover"]);
     scenes.into_iter().collect()
 }
 

@@ -8,9 +8,10 @@
 //! - `rejections`, `memory`: the quotas of peers
 //! - `member`, `inbox`: the bridge's own context and node in the domain, and the events for its loop
 //! - `endpoint`, `local`: the proxies of remote endpoints, and reading the messages of local publishers
+//! - `installed`: the type hashes that DDS does not announce
 //! - `files`: what a bridge leaves to its successor
 //! - `handover`: how an endpoint moves between a Zenoh bridge and a DDS bridge
-//! - `traffic`, `status`: what a bridge reports about itself
+//! - `traffic`, `losses`, `status`: what a bridge reports about itself
 //! - `options`, `settings`: the command line and the configuration file
 //! - `supervisor`, `program`: the two processes of a bridge
 #![forbid(unsafe_code)]
@@ -19,7 +20,9 @@ pub mod endpoint;
 pub mod files;
 pub mod handover;
 pub mod inbox;
+pub mod installed;
 pub mod local;
+pub mod losses;
 pub mod member;
 pub mod memory;
 pub mod names;

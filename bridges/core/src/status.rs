@@ -51,6 +51,9 @@ pub struct Neighbour {
     pub round_trip_seconds: Option<f64>,
     /// How far the peer's clock is ahead of this computer's clock. `None`: the peer is not a bridge.
     pub clock_ahead_seconds: Option<f64>,
+    /// What has recently held large messages back on this link, and what helps.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub limit: Option<String>,
 }
 
 /// What only a DDS bridge reports.
@@ -134,6 +137,9 @@ pub struct Status {
     pub remote_nodes: usize,
     /// The topics with messages that have crossed or were dropped, sorted by name.
     pub topics: Vec<TopicStatus>,
+    /// For a Zenoh bridge, the same as [`DdsStatus::troubles`].
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub troubles: BTreeMap<String, String>,
     /// What the rules keep from crossing.
     pub refused: BTreeSet<Refusal>,
     /// Refused connections, and whatever peers have sent in violation of quotas or rules.
@@ -147,6 +153,11 @@ impl Status {
         let status: Self = serde_json::from_slice(&read(STATUS)?).ok()?;
         let refused = read(REFUSED).and_then(|note| serde_json::from_slice(&note).ok());
         Some(Self { refused: refused.unwrap_or_default(), ..status })
+    }
+
+    /// The topics and services with trouble, for both kinds of bridges.
+    pub fn troubles(&self) -> &BTreeMap<String, String> {
+        self.dds.as_ref().map_or(&self.troubles, |dds| &dds.troubles)
     }
 
     /// The fields that every kind of bridge fills in the same way.
@@ -255,7 +266,9 @@ impl std::fmt::Display for Status {
             let tries = self.connect.iter().map(|endpoint| format!("tries {endpoint}"));
             writeln!(f, "  not connected: {}", listens.chain(tries).collect::<Vec<_>>().join(", "))?;
         }
-        for Neighbour { address, round_trip_seconds, clock_ahead_seconds, certificate, datagrams, .. } in &self.links {
+        for Neighbour { address, round_trip_seconds, clock_ahead_seconds, certificate, datagrams, limit, .. } in
+            &self.links
+        {
             let trip = round_trip_seconds.map(|trip| format!(", round trip {:.1} ms", trip * 1e3)).unwrap_or_default();
             let clock = clock_ahead_seconds.map(|ahead| format!(", its clock {ahead:+.3} s")).unwrap_or_default();
             let name = certificate.as_ref().map(|name| format!(" ({})", name.escape_debug())).unwrap_or_default();
@@ -264,6 +277,9 @@ impl std::fmt::Display for Status {
                 "  connected with {address}{name}{trip}{clock}{}",
                 if *datagrams { ", also over UDP" } else { "" }
             )?;
+            if let Some(limit) = limit {
+                writeln!(f, "    note: {}", limit.replace(char::is_control, "?"))?;
+            }
         }
         if !self.remotes.is_empty() {
             writeln!(f, "  reaches the bridges {}", self.remotes.join(", ").escape_debug())?;
@@ -277,7 +293,7 @@ impl std::fmt::Display for Status {
                 writeln!(f, "    {}: up to {length} bytes", topic.escape_debug())?;
             }
         }
-        for (name, trouble) in self.dds.iter().flat_map(|dds| &dds.troubles) {
+        for (name, trouble) in self.troubles() {
             writeln!(f, "  {}: {}", name.escape_debug(), trouble.escape_debug())?;
         }
         self.refused.iter().try_for_each(|refusal| writeln!(f, "  {refusal}"))

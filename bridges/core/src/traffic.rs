@@ -16,12 +16,15 @@ pub struct Traffic {
     pub bytes: u64,
     /// The number of messages that were published but did not cross.
     pub dropped: u64,
+    /// How many of the `messages` may not have arrived: their reader was silent until newer ones had replaced them.
+    #[serde(default)]
+    pub unknown: u64,
 }
 
 impl Traffic {
     /// One message of `length` bytes that has crossed.
     pub fn message(length: usize) -> Self {
-        Self { messages: 1, bytes: length as u64, dropped: 0 }
+        Self { messages: 1, bytes: length as u64, ..Self::default() }
     }
 
     /// Messages that did not cross.
@@ -32,13 +35,22 @@ impl Traffic {
     /// The average rates per second since the totals were `before`, which was `seconds` ago.
     pub fn since(self, before: Self, seconds: f64) -> Self {
         let rate = |of: fn(Self) -> u64| (of(self).saturating_sub(of(before)) as f64 / seconds).round() as u64;
-        Self { messages: rate(|all| all.messages), bytes: rate(|all| all.bytes), dropped: rate(|all| all.dropped) }
+        Self {
+            messages: rate(|all| all.messages),
+            bytes: rate(|all| all.bytes),
+            dropped: rate(|all| all.dropped),
+            unknown: rate(|all| all.unknown),
+        }
     }
 }
 
 impl std::fmt::Display for Traffic {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} messages, {} bytes, {} dropped", self.messages, self.bytes, self.dropped)
+        write!(f, "{} messages, {} bytes, {} dropped", self.messages, self.bytes, self.dropped)?;
+        if self.unknown > 0 {
+            write!(f, ", {} unacknowledged", self.unknown)?;
+        }
+        Ok(())
     }
 }
 
@@ -48,6 +60,7 @@ impl std::ops::AddAssign for Traffic {
         self.messages = self.messages.saturating_add(more.messages);
         self.bytes = self.bytes.saturating_add(more.bytes);
         self.dropped = self.dropped.saturating_add(more.dropped);
+        self.unknown = self.unknown.saturating_add(more.unknown);
     }
 }
 

@@ -24,6 +24,14 @@ const HEARD: Duration = Duration::from_secs(7);
 const MAX_ENTRIES: usize = 1 << 16;
 const MAX_ADDRESSES: usize = 16;
 
+/// What a reader has reported to a writer of the bridge, since the writer last asked.
+pub(crate) struct Report {
+    pub(crate) newest: Acknowledgement,
+    pub(crate) arrived: Time,
+    /// This or an earlier acknowledgement has asked for a retransmission.
+    pub(crate) has_requested: bool,
+}
+
 #[derive(Default)]
 pub(crate) struct Acknowledgements {
     /// For each remote writer: the last message that a reader of the bridge has got or will never get, and since when.
@@ -31,8 +39,8 @@ pub(crate) struct Acknowledgements {
     /// For each peer and each participant of the bridge: since when the peer knows writers of that participant.
     known: HashMap<(ParticipantId, ParticipantId), Time>,
     rediscovering: HashSet<ParticipantId>,
-    /// By a writer of the bridge and a remote reader, with the time of arrival.
-    newest: HashMap<(Guid, Guid), (Acknowledgement, Time)>,
+    /// By a writer of the bridge and a remote reader.
+    reports: HashMap<(Guid, Guid), Report>,
     /// From where the datagrams of each peer have come, and when the last one has.
     addresses: HashMap<ParticipantId, (HashSet<IpAddr>, Time)>,
 }
@@ -53,7 +61,7 @@ impl Acknowledgements {
     }
 
     pub(crate) fn note_received(&mut self, now: Time, received: Acknowledgement) {
-        if self.known.len().max(self.newest.len()) >= MAX_ENTRIES {
+        if self.known.len().max(self.reports.len()) >= MAX_ENTRIES {
             return;
         }
         if received.writer.0.ends_with(&ANNOUNCER) {
@@ -61,8 +69,10 @@ impl Acknowledgements {
             return;
         }
         let pair = (received.writer, received.reader);
-        if received.expected >= self.newest.get(&pair).map_or(1, |(before, _)| before.expected) {
-            self.newest.insert(pair, (received, now));
+        let before = self.reports.get(&pair);
+        if received.expected >= before.map_or(1, |before| before.newest.expected) {
+            let has_requested = !received.requested.is_empty() || before.is_some_and(|before| before.has_requested);
+            self.reports.insert(pair, Report { newest: received, arrived: now, has_requested });
         }
     }
 
@@ -75,8 +85,8 @@ impl Acknowledgements {
         }
     }
 
-    pub(crate) fn take_newest(&mut self, writer: Guid, reader: Guid) -> Option<Acknowledgement> {
-        self.newest.remove(&(writer, reader)).map(|(acknowledgement, _)| acknowledgement)
+    pub(crate) fn take_report(&mut self, writer: Guid, reader: Guid) -> Option<Report> {
+        self.reports.remove(&(writer, reader))
     }
 
     pub(crate) fn is_heard(&self, now: Time, peer: ParticipantId) -> bool {
@@ -101,7 +111,7 @@ impl Acknowledgements {
     /// `peers` are the participants in the graph.
     pub(crate) fn expire(&mut self, now: Time, peers: &HashSet<ParticipantId>) {
         self.passed.retain(|_, (_, since)| now - *since < LONGEST_EARLY);
-        self.newest.retain(|_, (_, since)| now - *since < LONGEST_EARLY);
+        self.reports.retain(|_, report| now - report.arrived < LONGEST_EARLY);
         self.addresses.retain(|peer, (_, since)| peers.contains(peer) || now - *since < LONGEST_EARLY);
         self.known.retain(|(peer, _), since| peers.contains(peer) || now - *since < LONGEST_EARLY);
     }

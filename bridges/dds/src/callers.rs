@@ -77,7 +77,7 @@ impl Caller for CycloneCaller {
         self.sequence += 1;
         let parts = [self.client_id, self.sequence.to_le_bytes()];
         request.insert_cyclone_header(std::array::from_fn(|index| parts.as_flattened()[index]));
-        self.requests.write(&request)?;
+        self.requests.write(&request, 0, &[])?;
         Ok(self.sequence)
     }
 }

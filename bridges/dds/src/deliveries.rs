@@ -1,16 +1,21 @@
 //! Follows how far the reliable readers of one writer have acknowledged its messages.
 //!
 //! A reader also acknowledges a message that the writer no longer has. So a message counts as lost if it is replaced
-//! while a reader asks for it, or while a reader is silent. Its last retransmission may have arrived all the same.
+//! while a reader asks for it, although its last retransmission may have arrived. If it is replaced while a reader is
+//! silent, its fate is unknown.
+//!
+//! The acknowledgements also show how good a reader's link is. A reader is *quick* if no queue delays a large message,
+//! and *lossless* if it is quick and has not asked for a retransmission lately.
 //!
 //! DDS has no congestion control. Behind a router that is too slow, each large message loses fragments, and their
 //! retransmissions displace each other. So a reader that loses every message is *throttled* for a while: a new message is
 //! *held* back from it until it has acknowledged the last one that it was sent. The next message replaces the held one.
 
+use crate::acknowledgements::Report;
 use crate::entity::Guid;
-use crate::send_queue::Acknowledgement;
 use shoal_bridge_core::time::Time;
-use std::collections::HashMap;
+use shoal_bridge_core::traffic::Traffic;
+use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
 use std::time::Duration;
 
@@ -24,8 +29,42 @@ const THROTTLE: Duration = Duration::from_secs(5);
 /// A held message is sent after all if no other has followed for this long.
 const LONGEST_HOLD: Duration = Duration::from_secs(1);
 
+/// A quick reader reports on a large message within this time, which includes the wait for a periodic heartbeat.
+const QUICK: Duration = Duration::from_millis(100);
+
+/// Linux keeps the packets of an incomplete datagram for this long. While they fill its table, it drops all datagrams
+/// of more than one packet.
+const REASSEMBLY_TIME: Duration = Duration::from_secs(30);
+
+/// What a reader has shown of its link.
+#[derive(Default)]
+struct Link {
+    /// A large message on which the reader has not reported, and when the bridge has finished sending it.
+    timed: Option<(u64, Time)>,
+    was_quick: bool,
+    lossy_until: Time,
+}
+
+impl Link {
+    fn hear(&mut self, report: &Report) {
+        // The requests of a new reader are for what it has missed during discovery.
+        if report.has_requested && self.was_quick {
+            self.lossy_until = report.arrived + REASSEMBLY_TIME;
+        }
+        let is_reported = |number: u64| number < report.newest.expected || report.newest.requested.contains(&number);
+        if let Some((_, sent)) = self.timed.take_if(|(number, _)| is_reported(*number)) {
+            self.was_quick = report.arrived - sent < QUICK;
+        }
+    }
+
+    fn is_quick(&self, now: Time) -> bool {
+        self.was_quick && self.timed.is_none_or(|(_, sent)| now - sent < QUICK)
+    }
+}
+
 #[derive(Default)]
 struct Reader {
+    link: Link,
     /// The last message before the reader has joined, or that was held back from it.
     joined_after: u64,
     /// The last message that was sent to the reader while it was throttled.
@@ -47,21 +86,27 @@ impl Reader {
         self.passed.unwrap_or(self.joined_after)
     }
 
-    fn hear(&mut self, now: Time, report: Acknowledgement) {
+    fn is_silent(&self, now: Time) -> bool {
+        now - self.heard > SILENCE
+    }
+
+    fn hear(&mut self, now: Time, report: Report) {
+        let expected = report.newest.expected;
         // Cyclone DDS asks for a first heartbeat in this way.
-        let is_greeting = report.expected == 1 && report.requested.is_empty();
+        let is_greeting = expected == 1 && report.newest.requested.is_empty();
         // A slow second path delivers old acknowledgements.
-        if !is_greeting && self.passed <= Some(report.expected - 1) {
-            self.passed = Some(report.expected - 1);
-            self.requested = report.requested;
+        if !is_greeting && self.passed <= Some(expected - 1) {
+            self.link.hear(&report);
+            self.passed = Some(expected - 1);
+            self.requested = report.newest.requested;
             self.heard = now;
         }
     }
 
-    /// The messages after `counted` that the reader lacks, and that are among those up to `replaced`.
+    /// The messages after `counted` that the reader lacks or may lack, and that are among those up to `replaced`.
     fn losses(&mut self, now: Time, counted: u64, replaced: u64) -> Vec<u64> {
         let first = counted.max(self.passed()) + 1;
-        if now - self.heard > SILENCE {
+        if self.is_silent(now) {
             return (first.max(self.joined_after + 1)..=replaced).collect();
         }
         let was_sent = |number: &u64| *number > self.joined_after || *number == self.last_sent;
@@ -95,7 +140,7 @@ pub(crate) struct Deliveries {
     /// How many messages were written, which is the number that the last one has on DDS.
     pub(crate) written: u64,
     readers: HashMap<Guid, Reader>,
-    /// The last message that was counted as lost.
+    /// The last message that was counted as lost or unknown.
     counted: u64,
 }
 
@@ -104,11 +149,12 @@ impl Deliveries {
         Self { depth, written: 0, readers: HashMap::new(), counted: 0 }
     }
 
-    /// Follows these readers from now on, each with its newest acknowledgement. Returns how many more messages are lost.
+    /// Follows these readers from now on, each with its report. Returns how many more messages are lost, or may be.
     /// `is_sending`: the heartbeats wait behind a message in the send queues.
-    pub(crate) fn review(&mut self, now: Time, reports: Vec<(Guid, Option<Acknowledgement>)>, is_sending: bool) -> u64 {
+    pub(crate) fn review(&mut self, now: Time, reports: Vec<(Guid, Option<Report>)>, is_sending: bool) -> Traffic {
         self.readers.retain(|known, _| reports.iter().any(|(guid, _)| guid == known));
-        let mut lost = Vec::new();
+        let mut lost = BTreeSet::new();
+        let mut unknown = BTreeSet::new();
         for (guid, report) in reports {
             let new = Reader { joined_after: self.written, heard: now, ..Reader::default() };
             let reader = self.readers.entry(guid).or_insert(new);
@@ -118,12 +164,31 @@ impl Deliveries {
             if let Some(report) = report {
                 reader.hear(now, report);
             }
-            lost.extend(reader.losses(now, self.counted, self.written.saturating_sub(self.depth)));
+            if let Some((_, sent)) =
+                reader.link.timed.as_mut().filter(|(number, _)| is_sending && *number == self.written)
+            {
+                *sent = now;
+            }
+            let fate = if reader.is_silent(now) { &mut unknown } else { &mut lost };
+            fate.extend(reader.losses(now, self.counted, self.written.saturating_sub(self.depth)));
         }
-        lost.sort_unstable();
-        lost.dedup();
-        self.counted = lost.last().copied().unwrap_or(self.counted);
-        lost.len() as u64
+        self.counted = lost.last().max(unknown.last()).copied().unwrap_or(self.counted);
+        Traffic { unknown: unknown.difference(&lost).count() as u64, ..Traffic::dropped(lost.len() as u64) }
+    }
+
+    /// Call this after a large message was written.
+    pub(crate) fn time_last_message(&mut self, now: Time) {
+        for reader in self.readers.values_mut() {
+            reader.link.timed.get_or_insert((self.written, now));
+        }
+    }
+
+    pub(crate) fn is_quick(&self, now: Time, reader: &Guid) -> bool {
+        self.readers.get(reader).is_some_and(|reader| reader.link.is_quick(now))
+    }
+
+    pub(crate) fn is_lossless(&self, now: Time, reader: &Guid) -> bool {
+        self.readers.get(reader).is_some_and(|reader| reader.link.is_quick(now) && now >= reader.link.lossy_until)
     }
 
     /// Call this before a large message is written.
@@ -165,21 +230,49 @@ impl Deliveries {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::send_queue::Acknowledgement;
     use crate::testing::at;
 
     const READER: Guid = Guid([3; 16]);
 
-    /// Writes one message to a writer of depth 2, and then hears an acknowledgement. Returns the lost messages.
-    fn step(deliveries: &mut Deliveries, millis: u64, report: Option<(u64, &[u64])>) -> u64 {
-        let lost = deliveries.review(at(millis), vec![(READER, None)], false);
+    /// Writes one message to a writer of depth 2, and then hears an acknowledgement.
+    fn write_and_hear(deliveries: &mut Deliveries, millis: u64, report: Option<(u64, &[u64])>) -> Traffic {
+        let mut fates = deliveries.review(at(millis), vec![(READER, None)], false);
         deliveries.written += 1;
-        let report = report.map(|(expected, requested)| Acknowledgement {
-            reader: READER,
-            writer: Guid([1; 16]),
-            expected,
-            requested: requested.to_vec(),
-        });
-        lost + deliveries.review(at(millis), vec![(READER, report)], false)
+        fates += deliveries.review(at(millis), vec![(READER, report.map(|it| report_at(millis, it)))], false);
+        fates
+    }
+
+    fn report_at(millis: u64, (expected, requested): (u64, &[u64])) -> Report {
+        let newest = Acknowledgement { reader: READER, writer: Guid([1; 16]), expected, requested: requested.to_vec() };
+        Report { newest, arrived: at(millis), has_requested: !requested.is_empty() }
+    }
+
+    /// Works like [`write_and_hear`], and returns the lost messages.
+    fn step(deliveries: &mut Deliveries, millis: u64, report: Option<(u64, &[u64])>) -> u64 {
+        write_and_hear(deliveries, millis, report).dropped
+    }
+
+    #[test]
+    fn a_reader_has_to_earn_long_datagrams_and_loses_them_for_a_while_with_one_request() {
+        let mut deliveries = Deliveries::new(10);
+        let mut link_after = |sent: u64, delay: u64, is_complete: bool| {
+            write_and_hear(&mut deliveries, sent, None);
+            deliveries.time_last_message(at(sent));
+            let last = deliveries.written;
+            let report = if is_complete { (last + 1, &[][..]) } else { (last, &[last][..]) };
+            let now = at(sent + delay);
+            assert!(delay < 100 || !deliveries.is_quick(now, &READER), "an overdue report ends the trust");
+            deliveries.review(now, vec![(READER, Some(report_at(sent + delay, report)))], false);
+            (deliveries.is_quick(now, &READER), deliveries.is_lossless(now, &READER))
+        };
+        assert_eq!(link_after(0, 300, true), (false, false));
+        assert_eq!(link_after(1000, 45, true), (true, true));
+        assert_eq!(link_after(2000, 5, false), (true, false));
+        assert_eq!(link_after(31_000, 5, true), (true, false));
+        assert_eq!(link_after(33_000, 5, true), (true, true));
+        assert_eq!(link_after(34_000, 300, true), (false, false));
+        assert!(!deliveries.is_lossless(at(0), &Guid([4; 16])), "a best-effort reader is not followed");
     }
 
     #[test]
@@ -217,10 +310,11 @@ mod tests {
     }
 
     #[test]
-    fn a_silent_reader_loses_all_that_is_replaced_but_a_pause_of_the_writer_is_no_silence() {
+    fn a_silent_reader_may_lack_all_that_is_replaced_but_a_pause_of_the_writer_is_no_silence() {
         let mut deliveries = Deliveries::new(2);
         step(&mut deliveries, 0, Some((2, &[])));
-        let lost = [60_000, 60_500, 61_000, 61_500, 62_500].map(|millis| step(&mut deliveries, millis, None));
-        assert_eq!(lost, [0, 0, 0, 0, 3]);
+        let fates =
+            [60_000, 60_500, 61_000, 61_500, 62_500].map(|millis| write_and_hear(&mut deliveries, millis, None));
+        assert_eq!(fates.map(|it| (it.dropped, it.unknown)), [(0, 0), (0, 0), (0, 0), (0, 0), (0, 3)]);
     }
 }

@@ -1,7 +1,7 @@
 //! Tells the user when a publisher behaves differently across the bridge than on plain DDS.
 
-use crate::losses::{self, RECENT};
 use shoal_bridge_core::local::outbound::BACKLOG_WARNING;
+use shoal_bridge_core::losses::{self, RECENT};
 use shoal_bridge_core::time::Time;
 use std::collections::HashMap;
 
@@ -10,7 +10,6 @@ pub(crate) const LOG_TOPIC: &str = "/rosout";
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
 pub(crate) enum Deviation {
-    LongerLifespan,
     LongerLocalLifespan,
     HistoryInQueue,
     UnnoticedRestart,
@@ -24,18 +23,14 @@ pub(crate) enum Deviation {
 impl Deviation {
     fn text(self) -> &'static str {
         match self {
-            Self::LongerLifespan => {
-                "a message has reached DDS late, and its lifespan begins again there. So a DDS reader may get it at up \
-                 to twice that age. Check the stamp in the reader"
-            }
             Self::LongerLocalLifespan => {
                 "a message has come from DDS late, and its lifespan or max-age begins again here. So a slow \
                  subscription may take it at up to twice that age. Check the stamp in the subscription, and that the \
                  clocks agree"
             }
             Self::HistoryInQueue => {
-                "a late joiner's history has come while another subscription had unread messages, and may replace \
-                 them. Add the publisher's depth to that subscription's depth"
+                "more than 64 MiB or 4,096 messages of history have come for late joiners while another subscription \
+                 had unread messages, and may replace them. Let that subscription take its messages sooner"
             }
             Self::UnnoticedRestart => {
                 "a latched DDS publisher has sent message numbers that it has used before, and subscriptions skip \

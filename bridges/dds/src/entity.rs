@@ -1,6 +1,7 @@
 //! The identities of endpoints, messages and requests on DDS.
 
 use serde::{Deserialize, Serialize};
+use shoal_bridge_core::handover::Key;
 use std::time::Duration;
 
 /// A best-effort reader, and a volatile reader of Cyclone DDS, miss the messages that a writer has sent before the reader
@@ -65,7 +66,8 @@ pub(crate) fn peer_name(participant: ParticipantId) -> String {
 #[derive(Clone, Copy, PartialEq)]
 pub(crate) enum Ignored {
     Refused,
-    LeftToZenoh,
+    /// With the key of the publisher, if the bridge can tell which of its messages Zenoh has delivered.
+    LeftToZenoh(Option<Key>),
 }
 
 /// The origin of a received message.

@@ -6,7 +6,7 @@ use shoal_bridge_core::local::graph::{is_bridge_node, slots_for_proxies, TypeHas
 use shoal_bridge_core::member::Site;
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rules::Refusal;
-use shoal_rmw::{remote_identity, Detail, Gid, Kind};
+use shoal_rmw::{is_lossless, remote_identity, Detail, Gid, Kind};
 use std::collections::{BTreeSet, HashSet};
 
 /// The history depth of the mirrors of services and clients, which has to hold a burst of calls on a link that loses
@@ -48,6 +48,10 @@ pub(crate) struct Exports {
     pub(crate) slots: usize,
     /// What other bridges show in the domain, if another robot's DDS bridge is in reach.
     pub(crate) shown: HashSet<Key>,
+    /// The lossless endpoints among those. Their messages must come from one bridge.
+    pub(crate) lossless: HashSet<Key>,
+    /// Another bridge of the domain has `--forward`.
+    pub(crate) has_forwarder: bool,
     /// The topics and services that keep their names in spite of a namespace.
     pub(crate) not_namespaced: BTreeSet<String>,
 }
@@ -59,6 +63,7 @@ impl Exports {
         let others = entries.iter().filter(|entry| entry.ctx_id != own_context);
         if !dds_sites.is_empty() {
             exports.shown = shown_keys(others.clone());
+            exports.lossless = shown_keys(others.clone().filter(|it| it.kind == Kind::Node || is_lossless(&it.qos)));
         }
         exports.slots = slots_for_proxies(entries, own_context);
         let is_forwarded = |identity| options.dds.forward && !dds_sites.contains(&identity);

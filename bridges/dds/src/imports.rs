@@ -5,18 +5,22 @@ use crate::discovery::{is_ros_name, Graph};
 use crate::entity::{Guid, Ignored, ParticipantId, ANNOUNCEMENT_DELAY};
 use crate::exports::Exports;
 use crate::keys;
+use crate::relief::Relief;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::handover::{self, site_key, Key, OVERLAP, SITE_BITS};
+use shoal_bridge_core::installed::service_hash;
 use shoal_bridge_core::member::Site;
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rejections::Excess;
 use shoal_bridge_core::rules::Refusal;
 use shoal_bridge_core::time::Time;
 use shoal_bridge_core::view::full_name;
+use shoal_message::idl;
 use shoal_rmw::Kind;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-/// The name of a DDS bridge's own node. On DDS the bridge's site follows, in hexadecimal.
+/// The name of a DDS bridge's own node. On DDS the bridge's site follows, in hexadecimal. A leading zero says that the
+/// bridge passes source timestamps on, which earlier releases do not.
 pub(crate) const DDS_NODE: &str = "_shoal_bridge_dds";
 
 /// The node of the endpoints that belong to no ROS node. ROS uses the same name for them.
@@ -43,6 +47,8 @@ pub(crate) struct NodeKey {
 pub(crate) struct Import {
     pub(crate) node: NodeKey,
     pub(crate) endpoint: Endpoint,
+    /// A bridge of this domain passes the endpoint's messages on.
+    pub(crate) is_forwarded: bool,
     /// `None`: the endpoint is not behind another robot's DDS bridge.
     pub(crate) key: Option<Key>,
 }
@@ -56,12 +62,21 @@ pub(crate) struct Imports {
     pub(crate) ignored: HashMap<String, HashMap<Guid, Ignored>>,
     /// The participants that are DDS bridges, with their sites.
     pub(crate) bridges: HashMap<ParticipantId, Site>,
-    /// The endpoints that a Zenoh bridge shows.
+    /// Those that pass source timestamps on. Only then can both bridges carry a topic without duplicates.
+    pub(crate) exact_bridges: HashSet<ParticipantId>,
+    /// The endpoints that only a Zenoh bridge shows.
     pub(crate) left_to_zenoh: HashMap<Guid, Key>,
+    /// The publishers that both bridges show.
+    pub(crate) in_both: HashMap<Guid, Key>,
     /// The endpoints that wait for a Zenoh bridge, and until when.
     pub(crate) handovers: HashMap<Guid, Time>,
     /// The endpoints whose nodes are not announced, and since when.
     pub(crate) unannounced: HashMap<Guid, Time>,
+    /// The subscriptions that get messages without a proxy, with their names in the domain. They wait for their nodes,
+    /// or are left to a Zenoh link that is silent.
+    pub(crate) expected_readers: HashMap<Guid, Endpoint>,
+    /// The participants whose publishers have no type hash, and have got that of the local endpoints.
+    pub(crate) unchecked: HashSet<ParticipantId>,
     pub(crate) excesses: HashSet<(ParticipantId, Excess)>,
     /// How many nodes and endpoints each participant has in the domain.
     counts: HashMap<ParticipantId, usize>,
@@ -76,6 +91,12 @@ pub(crate) fn bridges(graph: &Graph) -> HashMap<ParticipantId, Site> {
     sites.map(|(id, site)| (id, site & SITE_BITS)).collect()
 }
 
+fn exact_bridges(graph: &Graph) -> HashSet<ParticipantId> {
+    let is_exact = |node: &AnnouncedNode| node.name.strip_prefix(DDS_NODE).is_some_and(|id| id.starts_with("_0"));
+    let exact = graph.announcements.iter().filter(|(_, said)| said.iter().flat_map(|it| &it.nodes).any(is_exact));
+    exact.map(|(id, _)| *id).collect()
+}
+
 /// The inputs of one decision.
 pub(crate) struct Situation<'a> {
     pub(crate) now: Time,
@@ -83,6 +104,7 @@ pub(crate) struct Situation<'a> {
     pub(crate) site: Site,
     pub(crate) graph: &'a Graph,
     pub(crate) exports: &'a Exports,
+    pub(crate) relief: &'a Relief,
     /// The previous decision.
     pub(crate) before: &'a Imports,
 }
@@ -94,7 +116,7 @@ impl Imports {
     pub(crate) fn of(situation: &Situation<'_>) -> Self {
         let Situation { options, site, graph, exports, before, .. } = *situation;
         let bridges = bridges(graph);
-        let mut imports = Self { bridges: bridges.clone(), ..Self::default() };
+        let mut imports = Self { bridges: bridges.clone(), exact_bridges: exact_bridges(graph), ..Self::default() };
         let is_own = |participant: &ParticipantId| bridges.get(participant) == Some(&(site & SITE_BITS));
         // Another bridge's nodes are never forwarded, so that no set of bridges can make a loop.
         let admit = |participant, namespace: &str, name: &str, twin| -> NodeVerdict {
@@ -121,7 +143,10 @@ impl Imports {
             let node = match owners.get(guid).map(|index| nodes[*index].clone()).or_else(earlier) {
                 _ if is_own(&participant) => None,
                 Some(node) => Some(node),
-                None if imports.waits_for_announcement(*guid, situation) => continue,
+                None if imports.waits_for_announcement(*guid, situation) => {
+                    imports.expect_reader(*guid, endpoint, situation);
+                    continue;
+                }
                 None => Some(admit(participant, "/", BARE_NODE, 0)),
             };
             let ignored = node.map_or(Some(Ignored::Refused), |node| imports.add(*guid, endpoint, node, situation));
@@ -153,6 +178,17 @@ impl Imports {
         *now - since < ANNOUNCEMENT_DELAY
     }
 
+    /// DDS already sends to a new reader. So its messages cross before the domain can show it under its node.
+    fn expect_reader(&mut self, guid: Guid, remote: &Endpoint, situation: &Situation<'_>) {
+        let has_room = self.expected_readers.len() < situation.options.link.quotas.entities;
+        if remote.kind != Kind::Subscription || !has_room || self.bridges.contains_key(&guid.participant()) {
+            return;
+        }
+        if let Ok(Some(name)) = situation.options.view.admit_endpoint(remote.kind, &remote.name, "") {
+            self.expected_readers.insert(guid, with_hash(guid, Endpoint { name, ..remote.clone() }, situation));
+        }
+    }
+
     fn key(&self, node: &NodeKey, kind: Kind, name: &str) -> Option<Key> {
         Some(handover::key(*self.bridges.get(&node.participant)?, kind, &full_name(&node.namespace, &node.name), name))
     }
@@ -162,6 +198,31 @@ impl Imports {
         let end = before.handovers.get(&guid).copied().unwrap_or(*now + OVERLAP);
         self.handovers.insert(guid, end);
         *now < end
+    }
+
+    /// Decides on an endpoint that a Zenoh bridge shows. `None`: this bridge shows it too.
+    fn leave_to_zenoh(
+        &mut self,
+        guid: Guid,
+        key: Key,
+        endpoint: Endpoint,
+        situation: &Situation<'_>,
+    ) -> Option<Ignored> {
+        let Situation { exports, relief, before, .. } = *situation;
+        let is_topic = matches!(endpoint.kind, Kind::Publisher | Kind::Subscription);
+        let may_share = is_topic && self.exact_bridges.contains(&guid.participant());
+        let may_relieve = may_share && endpoint.kind == Kind::Publisher && !exports.lossless.contains(&key);
+        let is_needed = may_relieve && relief.writers.contains(&guid);
+        if is_needed || may_share && before.endpoints.contains_key(&guid) && self.waits_for_zenoh(guid, situation) {
+            self.in_both.extend(may_relieve.then_some((guid, key)));
+            return None;
+        }
+        let is_silent = self.bridges.get(&guid.participant()).is_some_and(|site| relief.silent_sites.contains(site));
+        if may_share && endpoint.kind == Kind::Subscription && is_silent {
+            self.expected_readers.insert(guid, with_hash(guid, endpoint, situation));
+        }
+        self.left_to_zenoh.insert(guid, key);
+        Some(Ignored::LeftToZenoh(may_relieve.then_some(key)))
     }
 
     /// Adds an endpoint if it crosses. Returns why not, unless it may do so soon.
@@ -182,10 +243,9 @@ impl Imports {
         let key = self.key(&node, remote.kind, &name);
         let was_shown = before.endpoints.contains_key(&guid);
         if let Some(key) = key.filter(|key| exports.shown.contains(key)) {
-            // The other robot sends through DDS until it has noticed the Zenoh bridge too.
-            if !(was_shown && remote.kind == Kind::Publisher && self.waits_for_zenoh(guid, situation)) {
-                self.left_to_zenoh.insert(guid, key);
-                return Some(Ignored::LeftToZenoh);
+            let ignored = self.leave_to_zenoh(guid, key, Endpoint { name: name.clone(), ..remote.clone() }, situation);
+            if ignored.is_some() {
+                return ignored;
             }
         } else if !was_shown && !before.left_to_zenoh.contains_key(&guid) {
             // Zenoh may only be slower in announcing a new endpoint.
@@ -196,15 +256,13 @@ impl Imports {
                 return None;
             }
         }
-        let mut endpoint = Endpoint { name, ..remote.clone() };
-        if !endpoint.type_hash.is_known() {
-            // The domain matches by the hash, so an endpoint without one gets the hash that the local endpoints use.
-            let local = exports.hashes.get(&endpoint.name, &endpoint.type_name);
-            let earlier = before.endpoints.get(&guid).map(|import| import.endpoint.type_hash);
-            endpoint.type_hash = local.or(earlier).unwrap_or_default();
+        let endpoint = with_hash(guid, Endpoint { name, ..remote.clone() }, situation);
+        if remote.kind == Kind::Publisher && endpoint.type_hash != remote.type_hash {
+            self.unchecked.insert(node.participant);
         }
+        let is_forwarded = node.is_forwarded || exports.has_forwarder && remote.kind == Kind::Publisher;
         let crosses = self.add_node(node.clone(), situation) && self.count(node.participant, situation);
-        self.endpoints.extend(crosses.then_some((guid, Import { node, endpoint, key })));
+        self.endpoints.extend(crosses.then_some((guid, Import { node, endpoint, is_forwarded, key })));
         (!crosses).then_some(Ignored::Refused)
     }
 
@@ -259,6 +317,19 @@ impl Imports {
     }
 }
 
+/// The domain matches by the hash, so an endpoint without one gets the hash that the local endpoints use. A service or
+/// client never has one on DDS. Until a local endpoint appears, it gets the hash of the installed package.
+fn with_hash(guid: Guid, mut endpoint: Endpoint, Situation { exports, before, .. }: &Situation<'_>) -> Endpoint {
+    if !endpoint.type_hash.is_known() {
+        let local = exports.hashes.get(&endpoint.name, &endpoint.type_name);
+        let earlier = before.endpoints.get(&guid).map(|import| import.endpoint.type_hash);
+        let is_call = matches!(endpoint.kind, Kind::Service | Kind::Client);
+        let installed = || is_call.then(|| service_hash(&idl::prefixes(), &endpoint.type_name)).flatten();
+        endpoint.type_hash = local.or(earlier).or_else(installed).unwrap_or_default();
+    }
+    endpoint
+}
+
 fn has_valid_name(AnnouncedNode { namespace, name, .. }: &AnnouncedNode) -> bool {
     !name.contains('/') && !namespace.is_empty() && is_ros_name(&full_name(namespace, name))
 }
@@ -276,7 +347,7 @@ mod tests {
             let participant = ParticipantId([1, vendor, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0]);
             let endpoint = endpoint(kind, Qos::DEFAULT);
             let node = imports.fallback_node(participant, &endpoint, &Exports::default()).expect("a node");
-            let import = Import { node, endpoint, key: None };
+            let import = Import { node, endpoint, is_forwarded: false, key: None };
             imports.endpoints.insert(participant.guid([0, 0, 1, entity_kind]), import);
         }
         imports.troubles().into_values().collect()

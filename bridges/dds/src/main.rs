@@ -2,7 +2,7 @@
 //!
 //! Each local node and endpoint gets a *mirror* on DDS, and each node and endpoint on DDS gets a *proxy* in the
 //! domain. A module imports only from the modules that come earlier in this list.
-//! - `entity`, `payload`, `announcement`, `environment`, `ledger`, `losses`, `deviations`: plain data
+//! - `entity`, `payload`, `announcement`, `environment`, `ledger`, `deviations`: plain data
 //! - `send_queue`: the order in which datagrams leave
 //! - `acknowledgements`, `deliveries`: what the bridge learns from datagrams
 //! - `writer`, `fast_dds`: what the bridge needs from DDS, and the installed `rmw_fastrtps_cpp`
@@ -12,6 +12,7 @@
 //! - `owed`, `sent`: what the bridge records about calls for its successor
 //! - `requests`, `calls`, `callers`: services, called from DDS and called from the domain
 //! - `exports`, `imports`: which mirrors and which proxies should exist
+//! - `relief`: what DDS carries while a Zenoh link is silent
 //! - `interrupted`: the calls and messages that a restart of the bridge may have cost
 //! - `participants`, `nodes`: the bridge's DDS participants, and which of them has each node
 //! - `routes`, `mirrors`, `proxies`, `session`: create and remove them
@@ -48,14 +49,14 @@ cfg_if::cfg_if! {
         mod inward;
         mod keys;
         mod ledger;
-        mod losses;
         mod mirrors;
         mod nodes;
         mod outward;
         mod owed;
         mod participants;
         mod payload;
-        mod requests;
+        mod relief;
+mod requests;
         mod routes;
         mod send_queue;
         mod sent;

@@ -74,7 +74,7 @@ impl Participants {
     fn open_place(&self, index: usize) -> Result<Place> {
         let participant = self.factory.create()?;
         let namespace = if index == 0 { "/".into() } else { format!("/_{index}") };
-        let own_node = participant.create_node(&namespace, &format!("{DDS_NODE}_{:x}", self.site))?;
+        let own_node = participant.create_node(&namespace, &format!("{DDS_NODE}_0{:x}", self.site))?;
         let id = own_participant(&own_node)?;
         let silence = Some(Silence::of(id));
         if self.places.iter().any(|place| place.id == id) {

@@ -14,6 +14,10 @@ use shoal_bridge_core::view::View;
 use shoal_rmw::{Context, Kind, Node};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
+use std::time::Duration;
+
+/// When DDS takes a subscription over, it repeats the messages of this time, which Zenoh may not have delivered.
+const REPEATED: Duration = Duration::from_millis(1500);
 
 pub(crate) struct Proxies {
     context: Arc<Context>,
@@ -25,6 +29,8 @@ pub(crate) struct Proxies {
     nodes: HashMap<NodeKey, Arc<Node>>,
     /// The imports that could not be created, usually because the registry or shared memory was full.
     failed: HashSet<Guid>,
+    /// The endpoints that only Zenoh serves, and since when.
+    left_since: HashMap<Guid, Time>,
 }
 
 impl Proxies {
@@ -37,6 +43,7 @@ impl Proxies {
             handover: Handover::new(context, Carrier::Dds),
             nodes: HashMap::new(),
             failed: HashSet::new(),
+            left_since: HashMap::new(),
         }
     }
 
@@ -47,8 +54,8 @@ impl Proxies {
     pub(crate) fn update(&mut self, mut imports: Imports, routes: &mut Routes) {
         routes.inward.ignore(std::mem::take(&mut imports.ignored));
         let before = std::mem::take(&mut self.imports);
-        report_handovers("DDS to Zenoh", &before, &imports);
-        report_handovers("Zenoh to DDS", &imports, &before);
+        self.imports.exact_bridges.clone_from(&imports.exact_bridges);
+        report_handovers(&before, &imports);
         for key in imports.nodes.difference(&before.nodes) {
             if let Err(reason) = self.node(key) {
                 log::warn!("cannot show the node {:?} in the domain: {reason}", key.name);
@@ -70,8 +77,34 @@ impl Proxies {
         for (guid, import) in gone {
             self.remove(*guid, &import.endpoint, routes);
         }
+        self.follow_expected_readers(&before, &imports, routes);
         self.nodes.retain(|node, _| imports.nodes.contains(node));
+        let unserved = imports.left_to_zenoh.keys().filter(|guid| !imports.expected_readers.contains_key(guid));
+        self.left_since =
+            unserved.map(|guid| (*guid, self.left_since.get(guid).copied().unwrap_or_else(now))).collect();
         self.imports = imports;
+    }
+
+    /// `None`: the reader's node is not shown.
+    fn add_reader(&self, guid: Guid, node: Option<&Arc<Node>>, reader: &Endpoint, routes: &mut Routes) -> Result<()> {
+        let left = self.left_since.get(&guid).filter(|_| self.imports.exact_bridges.contains(&guid.participant()));
+        let since = left.map(|left| (now() - REPEATED).max(*left));
+        routes.outward.add_reader(guid, node, reader, self.view.to_network(reader.kind, &reader.name), since)
+    }
+
+    /// The proxy of an expected reader has replaced its hidden relay by now, if the reader has got one.
+    fn follow_expected_readers(&self, before: &Imports, imports: &Imports, routes: &mut Routes) {
+        for (guid, reader) in &before.expected_readers {
+            if !imports.expected_readers.contains_key(guid) && !imports.endpoints.contains_key(guid) {
+                routes.outward.remove_reader(*guid, &reader.name);
+            }
+        }
+        for (guid, reader) in &imports.expected_readers {
+            if !before.expected_readers.contains_key(guid) {
+                // After a failure, the messages cross as soon as the reader has its proxy.
+                let _ = self.add_reader(*guid, None, reader, routes);
+            }
+        }
     }
 
     /// Tries again to create the proxies that have failed.
@@ -151,15 +184,14 @@ impl Proxies {
         Ok(self.nodes[key].clone())
     }
 
-    fn add(&mut self, guid: Guid, Import { node: node_key, endpoint, key }: &Import, routes: &mut Routes) {
-        let added = self.node(node_key).and_then(|node| match endpoint.kind {
+    fn add(&mut self, guid: Guid, Import { node, endpoint, is_forwarded, key }: &Import, routes: &mut Routes) {
+        let added = self.node(node).and_then(|node| match endpoint.kind {
             Kind::Publisher => {
-                let last = key.and_then(|key| self.handover.last_message(now(), key, history(&endpoint.qos) > 0));
-                routes.inward.add_writer(now(), guid, &node, endpoint, node_key.is_forwarded, last)
+                let key = key.filter(|_| self.imports.exact_bridges.contains(&guid.participant()));
+                let names = key.and_then(|key| self.handover.message_names(key, history(&endpoint.qos) > 0));
+                routes.inward.add_writer(now(), guid, &node, endpoint, *is_forwarded, names)
             }
-            Kind::Subscription => {
-                routes.outward.add_reader(guid, &node, endpoint, self.view.to_network(endpoint.kind, &endpoint.name))
-            }
+            Kind::Subscription => self.add_reader(guid, Some(&node), endpoint, routes),
             Kind::Service => routes.calls.add_service(now(), guid, &node, endpoint),
             Kind::Client => routes.requests.add_client(guid, &node, endpoint),
             Kind::Node => Ok(()),
@@ -185,18 +217,25 @@ impl Proxies {
     }
 }
 
-/// Logs the publishers that have proxies in `shown`, and are left to Zenoh in `left`.
-fn report_handovers(direction: &str, shown: &Imports, left: &Imports) {
-    let moved = left.left_to_zenoh.keys().filter_map(|guid| shown.endpoints.get(guid));
-    let topics = moved.filter(|import| import.endpoint.kind == Kind::Publisher).map(|import| &import.endpoint.name);
-    let topics: BTreeSet<_> = topics.collect();
-    if let Some(first) = topics.first() {
-        log::warn!(
-            "{} topics of another robot, such as {first:?}, move from {direction}. Messages that were on their way, \
-             or were published while a link was down, may be lost without being counted. Latched messages may arrive \
-             again",
-            topics.len()
-        );
+/// Logs the topics that move between the bridges, as far as their messages may suffer.
+fn report_handovers(before: &Imports, imports: &Imports) {
+    let directions = [(before, imports, "DDS to Zenoh"), (imports, before, "Zenoh to DDS")];
+    for (shown, left, direction) in directions {
+        let moved = left.left_to_zenoh.keys().filter_map(|guid| Some((guid, &shown.endpoints.get(guid)?.endpoint)));
+        let moved: Vec<_> = moved.filter(|(_, endpoint)| endpoint.kind == Kind::Publisher).collect();
+        let topics: BTreeSet<_> = moved.iter().map(|(_, endpoint)| &endpoint.name).collect();
+        let Some(first) = topics.first() else { continue };
+        let text = format!("{} topics of another robot, such as {first:?}, move from {direction}", topics.len());
+        if moved.iter().any(|(guid, _)| !shown.exact_bridges.contains(&guid.participant())) {
+            log::warn!("{text}. Messages may be lost without being counted, or arrive again. Upgrade that robot");
+        } else if std::ptr::eq(shown, imports) {
+            log::warn!(
+                "{text}. If a publisher has sent more than its depth meanwhile, or is KEEP_ALL, messages may be lost \
+                 without being counted. A subscription that has just started may get those of the last 1.5 s"
+            );
+        } else {
+            log::info!("{text}");
+        }
     }
 }
 

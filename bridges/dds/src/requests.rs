@@ -7,13 +7,13 @@
 use crate::entity::{peer_name, Guid, ParticipantId, RequestId};
 use crate::error::Result;
 use crate::events::{Event, Inbox};
-use crate::losses;
 use crate::owed::{Owed, Reply, Step};
 use crate::payload::Payload;
 use crate::writer::Responder;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::local::action::{self, presume_accepted};
 use shoal_bridge_core::local::client::{EarlyRequests, ProxyClient};
+use shoal_bridge_core::losses;
 use shoal_bridge_core::rejections::{Excess, Rejections};
 use shoal_bridge_core::time::Time;
 use shoal_rmw::{Gid, Kind, Node};

@@ -14,15 +14,17 @@ use crate::interrupted::{loss_of, Interrupted};
 use crate::inward::Inward;
 use crate::keys;
 use crate::ledger::Ledger;
-use crate::losses;
 use crate::mirrors::Mirrors;
 use crate::outward::Outward;
 use crate::owed::Owed;
 use crate::participants::Participants;
 use crate::proxies::Proxies;
+use crate::relief::{self, Relief};
 use crate::requests::Requests;
 use crate::routes::Routes;
 use shoal_bridge_core::endpoint::Endpoint;
+use shoal_bridge_core::local::graph::is_bridge_node;
+use shoal_bridge_core::losses;
 use shoal_bridge_core::member::Member;
 use shoal_bridge_core::memory::MemoryQuotas;
 use shoal_bridge_core::options::Options;
@@ -30,7 +32,7 @@ use shoal_bridge_core::rejections::Rejections;
 use shoal_bridge_core::rules::Refusal;
 use shoal_bridge_core::status::{DdsStatus, Status};
 use shoal_bridge_core::time::{least, now, Time};
-use shoal_rmw::{Detail, Kind, LossCause, Qos};
+use shoal_rmw::{read_note, Detail, Kind, LossCause, Qos};
 use std::collections::HashSet;
 use std::net::Ipv4Addr;
 use std::sync::mpsc::Receiver;
@@ -49,6 +51,12 @@ const STARTUP_POLL: Duration = Duration::from_millis(5);
 /// A latched publisher that is faster than the bridge would otherwise keep it off DDS forever.
 const LONGEST_STARTUP: Duration = Duration::from_secs(30);
 
+const UNCHECKED_TYPES: &str = "its publishers have no type hashes, so the bridge takes their types for those of this \
+                               computer. A type that has changed since ROS 2 Humble can give wrong values";
+
+/// The note of a bridge with `--forward`. The other DDS bridges of the domain then keep histories for it.
+const FORWARDS: &str = "forwards";
+
 /// A participant stays unknown on DDS until its latched writers have their histories. A reader that matched earlier would
 /// get these old messages as new ones, even if it is volatile.
 struct Startup {
@@ -66,6 +74,8 @@ impl Startup {
 /// The fields are dropped in this order: first the threads, then the endpoints, and then the nodes.
 pub(crate) struct Session {
     startup: Option<Startup>,
+    relief: Relief,
+    relief_due: Time,
     routes: Routes,
     mirrors: Mirrors,
     proxies: Proxies,
@@ -90,6 +100,9 @@ impl Session {
         had_predecessor: bool,
     ) -> Result<Self> {
         let (inbox, events) = Inbox::new(member.wake_up.clone());
+        if options.dds.forward {
+            member.context.write_note(FORWARDS, &[1])?;
+        }
         let exports = Exports::of(&member.entries()?, options, member.context.id(), &HashSet::new());
         let nodes = exports.wanted.iter().filter(|(_, export)| matches!(export, Export::Node { .. })).count();
         let mut interrupted = Interrupted::default();
@@ -110,6 +123,8 @@ impl Session {
         let owed = Owed::open(member.context.clone(), options.view.domain_id, now());
         Ok(Self {
             startup: Some(Startup::begin()),
+            relief: Relief::default(),
+            relief_due: Time::default(),
             routes: Routes {
                 outward: Outward::new(
                     &member.node,
@@ -144,7 +159,7 @@ impl Session {
         })
     }
 
-    /// Handles the events of other threads. Returns whether the DDS graph has changed, and when there is more to do.
+    /// Handles the events of other threads. Returns whether a [`sync`](Self::sync) is due, and when there is more to do.
     pub(crate) fn handle_events(&mut self) -> (bool, Option<Time>) {
         let Routes { outward, inward, requests, calls } = &mut self.routes;
         let (mut has_new_graph, mut handled) = (false, 0);
@@ -170,7 +185,19 @@ impl Session {
         }
         let more = (handled == EVENTS_AT_ONCE).then(now);
         let due = least([more, calls.retry_responses(now()), inward.renew_leases(now())]);
-        (has_new_graph, least([due, self.finish_startup()]))
+        let Imports { left_to_zenoh, in_both, .. } = &self.proxies.imports;
+        let is_beside_zenoh = !left_to_zenoh.is_empty() || !in_both.is_empty();
+        if is_beside_zenoh && self.relief_due <= now() {
+            has_new_graph |= self.review_relief();
+        }
+        (has_new_graph, least([due, self.finish_startup(), is_beside_zenoh.then_some(self.relief_due)]))
+    }
+
+    /// Returns whether the relief has changed.
+    fn review_relief(&mut self) -> bool {
+        self.relief_due = now() + relief::INTERVAL;
+        let relief = Relief::find(now(), &self.proxies.handover, &self.proxies.imports, &self.routes.inward);
+        std::mem::replace(&mut self.relief, relief) != self.relief
     }
 
     /// Shows the bridge on DDS as soon as that is safe. Returns when to check again.
@@ -260,14 +287,21 @@ impl Session {
         self.proxies.handover.follow(&entries);
         let dds_sites = bridges(&self.graph).into_values().collect();
         self.exports = Exports::of(&entries, options, member.context.id(), &dds_sites);
+        let mut others = entries.iter().filter(|entry| is_bridge_node(entry) && entry.ctx_id != member.context.id());
+        self.exports.has_forwarder = others.any(|it| read_note(member.context.dir(), it.ctx_id, FORWARDS).is_some());
         self.routes.outward.hide(std::mem::take(&mut self.exports.hidden));
         self.warn_of_humble(options);
+        self.review_relief();
         // Proxies come first: a new reader gets latched messages at once, and their proxy needs the reader's hash.
         let (graph, exports, before) = (&self.graph, &self.exports, &self.proxies.imports);
         let start = now();
-        let imports = Imports::of(&Situation { now: start, options, site: member.site, graph, exports, before });
+        let (site, relief) = (member.site, &self.relief);
+        let imports = Imports::of(&Situation { now: start, options, site, graph, exports, relief, before });
         for (participant, excess) in imports.excesses.difference(&before.excesses) {
             self.rejections.exceed(&peer_name(*participant), *excess);
+        }
+        for peer in imports.unchecked.difference(&before.unchecked) {
+            log::warn!("{}: {UNCHECKED_TYPES}", peer_name(*peer));
         }
         report_interruptions(&mut self.interrupted, before, &imports, exports);
         let known = before.troubles();

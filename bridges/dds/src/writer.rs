@@ -6,6 +6,7 @@ use crate::payload::Payload;
 use crate::send_queue::Audience;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::time::Time;
+use shoal_bridge_core::traffic::Traffic;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -22,13 +23,15 @@ pub(crate) enum Route {
 }
 
 pub(crate) trait Writer: Send {
-    /// A reliable KEEP_ALL writer whose history is full blocks for up to 100 ms, and then fails.
-    fn write(&mut self, message: &Payload) -> Result<()>;
+    /// `timestamp` is the source timestamp, or zero for the current time. `readers` are the DDS readers that the bridge
+    /// knows. A reliable KEEP_ALL writer whose history is full blocks for up to 100 ms, and then fails.
+    fn write(&mut self, message: &Payload, timestamp: i64, readers: &[Guid]) -> Result<()>;
     fn route(&self, reader: &Guid) -> Route;
     /// An address of the reader, if the last message was sent to none of them, because their links are far behind.
     fn skipped_host(&self, reader: &Guid) -> Option<IpAddr>;
-    /// Reads the acknowledgements of these readers, and returns how many more messages are [lost](crate::deliveries).
-    fn review_deliveries(&mut self, now: Time, reliable_readers: &[Guid]) -> u64;
+    /// Reads the acknowledgements of these readers, and returns how many more messages are [lost](crate::deliveries), or
+    /// may be.
+    fn review_deliveries(&mut self, now: Time, reliable_readers: &[Guid]) -> Traffic;
     /// Holds the next message back from the [throttled](crate::deliveries) ones among all `readers`. Returns whether one
     /// of them loses an earlier message.
     fn throttle(&mut self, now: Time, readers: Vec<Guid>) -> bool;

@@ -48,6 +48,8 @@ pub(crate) struct Delivery {
     pub(crate) earlier: Tally,
     /// The last message that was dropped before an entry, and is counted. The entry itself may have found no room.
     last_dropped: u64,
+    /// The count of [losses before the sending bridge](crate::upstream) up to which the subscriptions know of them.
+    lost_upstream: u64,
     /// The dropped messages that no result of `deliver` has included yet.
     unreported: u64,
     /// Translates sequence numbers. Each pair has a number of the proxy, and the offset to the remote publisher's
@@ -72,7 +74,9 @@ impl Delivery {
         let before = sequence.saturating_sub(matches!(entry.item, Item::Message { .. }).into());
         if dropped > 0 {
             // These losses are counted first, so that the proxy knows which ones are part of the history.
-            let uncounted = self.after(self.last_dropped, dropped, before);
+            let next =
+                if let Item::Message { source_timestamp, .. } = entry.item { source_timestamp } else { i64::MAX };
+            let uncounted = sink.missing_everywhere(self.after(self.last_dropped, dropped, before), next);
             self.unreported = self.unreported.saturating_add(self.count_lost(sink, uncounted, before, false));
             self.last_dropped = before;
         }
@@ -91,7 +95,8 @@ impl Delivery {
                     }
                     Some(Err(Unpublished::NoRoom)) if must_arrive => return None,
                     Some(Err(_)) if self.purpose.lease.is_some() => return None,
-                    Some(Err(_)) | None => Traffic::dropped(1),
+                    Some(Err(_)) => Traffic::dropped(1),
+                    None => Traffic::dropped(sink.missing_everywhere(1, source_timestamp.saturating_add(1))),
                 };
             }
             _ => {}
@@ -109,6 +114,14 @@ impl Delivery {
         }
         self.position = Some(entry.position);
         Some(traffic)
+    }
+
+    /// Counts those of the [losses before the sending bridge](crate::upstream) that are new.
+    pub(crate) fn count_lost_upstream(&mut self, sink: &mut impl Sink, lost: &Range<u64>) -> Traffic {
+        let new = lost.end.saturating_sub(lost.start.max(self.lost_upstream));
+        self.lost_upstream = self.lost_upstream.max(lost.end);
+        sink.count_lost(new);
+        Traffic::dropped(new)
     }
 
     /// The publisher's last message that was published or counted as lost. `None`: there is none yet.

@@ -57,6 +57,10 @@ pub trait Sink {
         relayed: Relayed,
         age: Duration,
     ) -> Result<u64, Unpublished>;
+    /// Of so many missing messages before this source timestamp: how many have not come another way either.
+    fn missing_everywhere(&mut self, count: u64, _before: i64) -> u64 {
+        count
+    }
     /// Tells the subscriptions that so many messages will never come.
     fn count_lost(&mut self, count: u64);
     /// Tells that to the subscriptions that ask for history, except those that existed at the time `counted_at`.

@@ -17,6 +17,7 @@ use serde::{Deserialize, Serialize};
 pub use shoal_bridge_core::member::Site;
 use shoal_bridge_core::time::Time;
 use shoal_rmw::{Demand, Gid};
+use std::ops::Range;
 use std::time::Duration;
 
 /// The version of this protocol in Zenoh keys and liveliness tokens. Bridges with different versions fall back to the
@@ -101,6 +102,10 @@ pub struct Timing {
     pub ages: Vec<Duration>,
     /// The receiver may take these entries although earlier ones are missing.
     pub may_skip: bool,
+    /// If the publisher is the proxy of another bridge: its count of lost messages that the receiver has confirmed or
+    /// need not know, and its count now. This follows the frame's extension.
+    #[serde(skip)]
+    pub lost_upstream: Range<u64>,
 }
 
 /// The clock and the limits of a receiver.
@@ -228,9 +233,12 @@ impl Frame {
         let mut bytes = postcard::to_extend(self, Vec::new()).unwrap_or_default();
         let Some(extension) = &self.extension else { return bytes };
         bytes = postcard::to_extend(extension, bytes).unwrap_or_default();
-        match &self.says {
-            FrameBody::Accept(Accept { held, .. }) if !held.is_empty() => {
+        match (&self.says, extension) {
+            (FrameBody::Accept(Accept { held, .. }), _) if !held.is_empty() => {
                 postcard::to_extend(held, bytes).unwrap_or_default()
+            }
+            (_, Extension::Entries(Timing { lost_upstream, .. })) if !lost_upstream.is_empty() => {
+                postcard::to_extend(lost_upstream, bytes).unwrap_or_default()
             }
             _ => bytes,
         }
@@ -240,9 +248,12 @@ impl Frame {
     pub fn parse(bytes: &[u8]) -> Option<Self> {
         let (mut frame, rest): (Self, _) = postcard::take_from_bytes(bytes).ok()?;
         if let Ok((extension, rest)) = postcard::take_from_bytes(rest) {
-            frame.extension = Some(extension);
-            if let FrameBody::Accept(accept) = &mut frame.says {
-                accept.held = postcard::from_bytes(rest).unwrap_or_default();
+            match (&mut frame.says, frame.extension.insert(extension)) {
+                (FrameBody::Accept(accept), _) => accept.held = postcard::from_bytes(rest).unwrap_or_default(),
+                (_, Extension::Entries(timing)) => {
+                    timing.lost_upstream = postcard::from_bytes(rest).unwrap_or_default()
+                }
+                _ => {}
             }
         }
         Some(frame)

@@ -9,6 +9,7 @@
 //! - `sieve`: which messages the content filters and their depths let cross
 //! - `sender`: [`FeedSender`](sender::FeedSender)
 //! - `delivery`: publishes the entries in the domain
+//! - `upstream`: the losses before a forwarding bridge
 //! - `held`: long messages that have arrived, and could not be published yet
 //! - `receiver`: [`FeedReceiver`](receiver::FeedReceiver)
 #![forbid(unsafe_code)]
@@ -23,5 +24,6 @@ pub mod sender;
 mod sieve;
 #[cfg(test)]
 mod tests;
+mod upstream;
 mod window;
 mod work;

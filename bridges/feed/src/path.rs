@@ -34,6 +34,8 @@ pub struct LinkState {
     pub has_datagrams: bool,
     /// The stream is stalled, and all short frames go as datagrams. So they do not wait in a queue.
     pub has_detour: bool,
+    /// What has recently held large messages back, and what helps.
+    pub limit: Option<&'static str>,
 }
 
 /// The measurements of the way to one remote computer.

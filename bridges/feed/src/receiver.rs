@@ -234,6 +234,9 @@ impl<S: Sink> FeedReceiver<S> {
             self.due = least([self.due, self.asked.map(|asked| asked + ASK_SOON)]);
             return traffic;
         }
+        if let (Some(timing), Some(sink)) = (timing, &mut self.sink) {
+            traffic += self.delivery.count_lost_upstream(sink, &timing.lost_upstream);
+        }
         let may_skip = timing.is_some_and(|timing| timing.may_skip);
         self.was_late = false;
         self.receipt_lane = if may_skip { Lane::Datagram } else { Lane::Urgent };

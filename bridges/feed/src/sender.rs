@@ -4,6 +4,7 @@ use crate::ends::{Lane, Transmit, SHORT};
 use crate::frame::{Accept, Entry, Extension, FrameBody, Id, Item, Offer, Position, Receipt, Terms, Timing, READERS};
 use crate::path::Path;
 use crate::sieve::{KeyOf, Sieve};
+use crate::upstream::Upstream;
 use crate::window::{Sent, Window, BATCH};
 use crate::work::{Work, POLL};
 use shoal_bridge_core::local::cursor::{Cursor, End, Limits};
@@ -28,6 +29,9 @@ const DETOUR_PAUSE: Duration = Duration::from_millis(80);
 /// During a detour, no message is added to a frame with so many bytes. A frame that is too long for a datagram would
 /// wait in TCP, and be overtaken.
 const DETOUR_BATCH: usize = 400;
+
+/// A replaced message of this age is outdated, and not merely part of a burst.
+const STALE: Duration = Duration::from_millis(500);
 
 /// At most this many messages of one publisher are read before the other publishers get their turn.
 const MAX_MESSAGES_PER_TURN: usize = 256;
@@ -85,6 +89,7 @@ pub struct FeedSender {
     arrived: Option<Position>,
     /// The last message that each lagging subscription has taken. See [`Receipt::behind`].
     behind: HashMap<Id, u64>,
+    upstream: Upstream,
     sieve: Sieve,
     /// The receiver's limits and clock. `None`: the receiver runs a release that does not report them.
     terms: Option<Terms>,
@@ -92,6 +97,7 @@ pub struct FeedSender {
     held: Vec<u64>,
     too_long: Vec<TooLong>,
     has_lost_receiver: bool,
+    has_sent_stale: bool,
     heartbeat: Option<Heartbeat>,
     work: Option<Work>,
     /// The publisher has sent nothing yet, so it may still become a work queue.
@@ -118,11 +124,13 @@ impl FeedSender {
             lane: Lane::Short,
             arrived: None,
             behind: HashMap::new(),
+            upstream: Upstream::default(),
             sieve: Sieve::new(history(&qos) > 0),
             terms: None,
             held: Vec::new(),
             too_long: Vec::new(),
             has_lost_receiver: false,
+            has_sent_stale: false,
             heartbeat: Heartbeat::new(&qos),
             work: None,
             is_unused: true,
@@ -156,6 +164,12 @@ impl FeedSender {
         std::mem::take(&mut self.has_lost_receiver)
     }
 
+    /// Whether an old message was sent since the last call that [some subscription](Limits::shallowest) would not get
+    /// on its own.
+    pub fn take_sent_stale(&mut self) -> bool {
+        std::mem::take(&mut self.has_sent_stale)
+    }
+
     /// How far a subscription has taken the messages, and how far they have arrived. `None`: that is not known yet.
     pub fn progress(&self, reader: Id) -> Option<(u64, u64)> {
         let arrived = self.arrived?.sequence;
@@ -186,6 +200,11 @@ impl FeedSender {
             return by_depth;
         }
         by_depth.min(self.sieve.unwanted_after(0))
+    }
+
+    /// Whether the sender waits for an answer to its offer, or for the receipt of a frame.
+    pub fn is_unanswered(&self) -> bool {
+        !self.is_open || !self.window.is_empty()
     }
 
     /// Whether the publisher has left, and the receiver has everything.
@@ -260,6 +279,7 @@ impl FeedSender {
             self.begin_at(bound, step.stream);
             self.behind = step.join_points.keys().map(|reader| (*reader, self.cursor.sequence)).collect();
         }
+        self.upstream.begin_round();
         self.window.begin_round(step.now, self.terms.is_some_and(|terms| terms.was_late));
         if let Some(heartbeat) = &mut self.heartbeat {
             heartbeat.restart();
@@ -319,6 +339,7 @@ impl FeedSender {
             self.reminder = None;
             self.pause = PAUSE;
         }
+        self.upstream.confirm(receipt.position.number);
         self.sieve.forget_to(receipt.position.sequence);
         self.arrived = Some(receipt.position);
         self.behind = receipt.behind.into_iter().collect();
@@ -363,7 +384,8 @@ impl FeedSender {
         let has_age_limit = step.limits.max_age.or(span(self.qos.lifespan)).is_some() || step.limits.needs_ages;
         let expires = has_age_limit || self.heartbeat.is_some();
         let clock_due = step.path.stale_at().filter(|_| expires && self.terms.is_some() && self.window.is_empty());
-        let asks = reminds && self.awaits_a_receipt() || clock_due.is_some_and(|due| due <= step.now);
+        let has_losses = self.upstream.has_unsent(step.stream);
+        let asks = has_losses || reminds && self.awaits_a_receipt() || clock_due.is_some_and(|due| due <= step.now);
         if batch.entries.is_empty() && asks {
             self.add(&mut batch, self.cursor.sequence, Item::Nothing);
         }
@@ -436,6 +458,9 @@ impl FeedSender {
                 None => self.cursor.message(stream, &step.limits, &mut batch.payload)?,
             };
             let Some(message) = message else { continue };
+            let newer = stream.head().saturating_sub(message.sequence);
+            let is_replaced = step.limits.shallowest.is_some_and(|depth| newer >= depth);
+            self.has_sent_stale |= is_replaced && message.age > STALE && message.sequence > self.cursor.bound;
             let length = batch.payload.len() - before;
             if !self.add_message(batch, message, length) {
                 // Only the last message of a frame can go without its bytes.
@@ -491,7 +516,9 @@ impl FeedSender {
         let is_datagram = may_skip && may_be_lost && !is_long && !self.window.has_long_frames();
         let longest_delay =
             limits.newest.filter(|_| !ages.is_empty()).map(|_| self.window.longest_delay(payload.len()));
-        let timing = clock.map(|sent| Timing { sent, longest_delay, max_age: limits.max_age, ages, may_skip });
+        let lost_upstream = self.upstream.send(self.number, step.stream);
+        let max_age = limits.max_age;
+        let timing = clock.map(|sent| Timing { sent, longest_delay, max_age, ages, may_skip, lost_upstream });
         self.window.add(step.now, Sent { number: self.number, traffic, bytes: payload.len(), may_be_lost, is_long });
         let (says, lane) = (FrameBody::Entries(entries), if is_datagram { Lane::Datagram } else { self.lane });
         Transmit { round: self.round, says, extension: timing.map(Extension::Entries), payload, lane }

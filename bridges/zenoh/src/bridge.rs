@@ -16,6 +16,7 @@ use crate::link::outbox::Outbox;
 use crate::link::session::Router;
 use crate::outward::calls::Calls;
 use crate::outward::senders::Senders;
+use crate::outward::silence::Silence;
 use crate::routes::entity::Entity;
 use crate::routes::exports::Exports;
 use crate::routes::inbox::{Event, Inbox};
@@ -27,6 +28,7 @@ use shoal_bridge_core::files::left_behind;
 use shoal_bridge_core::handover::{Carrier, Handover, Key};
 use shoal_bridge_core::local::graph::slots_for_proxies;
 use shoal_bridge_core::local::leases::Leases;
+use shoal_bridge_core::losses;
 use shoal_bridge_core::member::{Member, Stop, ZENOH_NODE};
 use shoal_bridge_core::memory::MemoryQuotas;
 use shoal_bridge_core::options::{LinkOptions, Options};
@@ -107,6 +109,7 @@ pub struct Bridge {
     events: Receiver<Event>,
     inbox: Inbox,
     handover: Handover,
+    silence: Silence,
     member: Member,
     outbox: Outbox,
     callers: Callers,
@@ -164,6 +167,7 @@ impl Bridge {
             events,
             inbox,
             handover: Handover::new(&member.context, Carrier::Zenoh),
+            silence: Silence::default(),
             member,
             memory: MemoryQuotas::new(space, quotas.memory, quotas.message, links.rejections.clone()),
             outbox: Outbox { session: session.clone(), links, domain, site },
@@ -229,7 +233,8 @@ impl Bridge {
             }
             let calling = self.forward_calls()?;
             let receiving = self.feeds.poll(&self.outbox, &self.network.sites);
-            let timers = least([sending, calling, receiving, self.renew_leases(), self.samples.retry(now())]);
+            let watching = self.announce_silent_sites();
+            let timers = least([sending, calling, receiving, watching, self.renew_leases(), self.samples.retry(now())]);
             let timers = timers.map(|due| Instant::now() + TICK.min(due - now()));
             let moments = [routes, timers, self.network.deferred, self.is_due.then_some(self.next_sync)];
             self.sleep(moments.into_iter().flatten().fold(self.next_tick, Instant::min))?;
@@ -263,6 +268,20 @@ impl Bridge {
         }
         self.calls.save_if_due(taken);
         Ok(self.calls.due())
+    }
+
+    /// Tells a DDS bridge of the domain which sites do not answer. Returns when to check again.
+    fn announce_silent_sites(&mut self) -> Option<Time> {
+        if !self.handover.has_others() {
+            return None;
+        }
+        if now() < self.silence.next {
+            return Some(self.silence.next);
+        }
+        // No feed has this ID, so the remote bridge answers `Closed`.
+        let ask = |site| self.outbox.answer(site, 0, 0, frame::FrameBody::Ask);
+        self.handover.announce(self.silence.review(now(), self.senders.awaited_sites(), ask));
+        self.silence.is_waiting().then_some(self.silence.next)
     }
 
     /// Checks without waiting whether the graph of the domain has changed.
@@ -354,6 +373,7 @@ impl Bridge {
             not_namespaced: self.exports.not_namespaced.clone(),
             rejections: self.outbox.links.rejections.all(),
             links: self.clocks.measure(&self.outbox.session, &self.outbox.links),
+            troubles: losses::recent(now()),
             remotes: self.network.sites.names(),
             remote_nodes: self.network.nodes.count(),
             ..Status::new(&self.options, &mut self.arrived, &mut self.senders.counters)

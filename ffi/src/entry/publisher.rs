@@ -2,7 +2,7 @@
 
 use std::ffi::c_char;
 
-use shoal_rmw::{Gid, Kind, Publisher, Qos};
+use shoal_rmw::{Gid, Kind, Outcome, Publisher, Qos};
 
 use super::endpoints;
 use super::gid::to_gid;
@@ -39,8 +39,8 @@ exports! {
     /// Asserts that the publisher is alive. With automatic liveliness this is not needed: its process being alive is
     /// enough.
     fn rmw_publisher_assert_liveliness(publisher: *const sys::rmw_publisher_t) -> sys::rmw_ret_t = assert_liveliness;
-    /// Waits until every subscription has received all published messages. This returns at once, because a message is
-    /// in the subscriptions' shared memory when its publish returns.
+    /// Waits until every reliable subscription has received all published messages. On this computer, a message is in
+    /// the subscriptions' shared memory when its publish returns. So this waits only for other computers.
     fn rmw_publisher_wait_for_all_acked(
         publisher: *const sys::rmw_publisher_t,
         wait_timeout: sys::rmw_time_t,
@@ -124,7 +124,10 @@ fn assert_liveliness(publisher: In<sys::rmw_publisher_t>) -> Result<(), Failure>
     Ok(publisher.handle()?.publisher.get()?.assert_liveliness()?)
 }
 
-fn wait_for_all_acked(publisher: In<sys::rmw_publisher_t>, _timeout: sys::rmw_time_t) -> Result<(), Failure> {
-    publisher.handle()?;
+fn wait_for_all_acked(publisher: In<sys::rmw_publisher_t>, timeout: sys::rmw_time_t) -> Result<(), Failure> {
+    let outcome = publisher.handle()?.publisher.get()?.wait_for_arrival(super::wait::finite(timeout))?;
+    if outcome != Outcome::Ready {
+        return Err(Failure::timed_out());
+    }
     Ok(())
 }

@@ -114,7 +114,11 @@ fn wait_with(
 
 /// Converts a timeout. `None` means no timeout: the argument is NULL, or does not fit into 63 bits of nanoseconds.
 pub(super) fn duration(timeout: In<sys::rmw_time_t>) -> Option<Duration> {
-    let time = timeout.get_or_null()?;
+    finite(*timeout.get_or_null()?)
+}
+
+/// `None`: the time does not fit into 63 bits of nanoseconds.
+pub(super) fn finite(time: sys::rmw_time_t) -> Option<Duration> {
     let nanoseconds = time.sec.checked_mul(1_000_000_000)?.checked_add(time.nsec)?;
     (nanoseconds < i64::MAX as u64).then(|| Duration::from_nanos(nanoseconds))
 }

@@ -210,6 +210,15 @@ impl Publisher {
         &self.data_writer
     }
 
+    /// Waits until each reliable subscription can take what was sent before this call, for at most `budget` (`None`:
+    /// for ever). A subscription of this computer always can, so this waits only for the bridges' acknowledgements.
+    ///
+    /// # Errors
+    /// The context was shut down or belongs to a parent process.
+    pub fn wait_for_arrival(&self, budget: Option<std::time::Duration>) -> Result<shoal_shm::wait::Outcome> {
+        self.data_writer.wait_for_arrival(budget)
+    }
+
     /// Asserts that the publisher is alive. An AUTOMATIC publisher does not need this: it is alive as long as its
     /// process is.
     ///

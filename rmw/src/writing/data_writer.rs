@@ -516,6 +516,11 @@ impl DataWriter {
         }
     }
 
+    /// From the next sample on, keeps so many more samples for each reader that is behind.
+    pub(crate) fn keep_copies(&self, count: u32) {
+        self.state.lock().readers.copies = count;
+    }
+
     /// Ends a day after the samples that were sent so far. The stream continues.
     pub(crate) fn end_day(&self) -> Result<()> {
         let _using = self.context.using()?;

@@ -133,6 +133,8 @@ pub(crate) struct Readers {
     /// The samples that are kept until they have arrived on other computers. This is created when the first reliable
     /// subscription on another computer matches.
     backlog: Option<Box<Backlog>>,
+    /// How many of the newest samples are copies that some readers skip, and do not count against their depth.
+    pub(super) copies: u32,
     /// The chunks that the publisher's own user reads after sending them, as pairs of the loan's number and the chunk's
     /// id.
     pub(super) read_by_user: Vec<(u64, u64)>,
@@ -276,6 +278,16 @@ impl Readers {
         backlog.add(size, least.and_then(|least| head.checked_sub(least)))
     }
 
+    /// Whether the samples up to `target` have arrived on the computers of all reliable remote readers. A bridge also
+    /// reports a replaced sample as arrived, but the one at the `head` is never replaced.
+    pub(crate) fn have_arrived(&mut self, context: &Context, info: &WriterInfo, target: u64, head: u64) -> bool {
+        let mut remote = self.list.iter_mut().filter(|reader| reader.joined && reader.remote.is_some());
+        remote.all(|reader| {
+            let has_taken = reader.acknowledged(context, info.slot.word()).is_none_or(|last| last >= target);
+            has_taken || reader.acknowledged(context, arrived_key(info.slot)).is_none_or(|last| last >= head)
+        })
+    }
+
     /// Makes the readers that have not read everything up to `head` poll again, and wakes them. The caller keeps the
     /// data writer from committing meanwhile.
     pub(crate) fn request_recheck(&mut self, registry: &Registry, bit: u64, head: u64) {
@@ -411,7 +423,8 @@ impl Readers {
             if let Some(depth) = reader.filter_depth.filter(|_| !is_drained(words.cell(reader.cell), info.bit())) {
                 reader.count_unfiltered(context, info, depth, ring, share);
             }
-            reader.wanted = retention(facts, &reader.facts).wanted.min(limit.into()).max(1) as u32;
+            let wanted = retention(facts, &reader.facts).wanted.saturating_add(self.copies.into());
+            reader.wanted = wanted.min(limit.into()).max(1) as u32;
         }
     }
 

@@ -45,6 +45,38 @@ fn a_new_relay_is_behind_until_it_is_confirmed() {
 }
 
 #[test]
+fn a_publisher_waits_until_its_messages_have_arrived_for_reliable_remote_subscriptions() {
+    let domain = domain();
+    let near = node(&context(domain), "near");
+    let (publisher, _local) = (publisher(&near, "/t", depth(1)), subscription(&near, "/t", depth(1)));
+    let _best_effort = relay(&context(domain), Qos { reliability: Reliability::BestEffort, ..depth(1) });
+    let arrival = || publisher.wait_for_arrival(Some(std::time::Duration::ZERO)).expect("the context lives");
+    send_some(&publisher, 1);
+    assert_eq!(arrival(), Outcome::Ready);
+    let (relay, progress) = relay(&context(domain), depth(1));
+    let head = send_some(&publisher, 3);
+    relay.confirm(progress.slot, 0, head - 1);
+    assert_eq!(arrival(), Outcome::TimedOut);
+    relay.confirm(progress.slot, 0, head);
+    assert_eq!(arrival(), Outcome::Ready);
+}
+
+#[test]
+fn messages_that_another_thread_replaces_have_not_arrived() {
+    let domain = domain();
+    let publisher = publisher(&node(&context(domain), "near"), "/t", depth(1));
+    let (relay, progress) = relay(&context(domain), depth(1));
+    send_some(&publisher, 1);
+    std::thread::scope(|scope| {
+        let wait = scope.spawn(|| publisher.wait_for_arrival(Some(std::time::Duration::from_millis(200))));
+        while !wait.is_finished() {
+            relay.confirm(progress.slot, 0, send_some(&publisher, 1) - 1);
+        }
+        assert_eq!(wait.join().expect("no panic").expect("the context lives"), Outcome::TimedOut);
+    });
+}
+
+#[test]
 fn for_best_effort_it_keeps_the_depth() {
     let domain = domain();
     let publisher = publisher(&node(&context(domain), "near"), "/t", depth(1));

@@ -49,6 +49,19 @@ fn numbers(subscription: &Subscription) -> Vec<u8> {
 }
 
 #[test]
+fn a_message_that_two_bridges_publish_takes_one_place_in_the_queue() {
+    let domain = domain();
+    let reader = subscription(&node(&context(domain), "r"), "/t", depth(10));
+    let bridges = [(); 2].map(|()| publisher(&remote(&context(domain)), "/t", depth(10)));
+    for number in 1..=10 {
+        for bridge in &bridges {
+            pass(bridge, 9, number, false);
+        }
+    }
+    assert_eq!(numbers(&reader), Vec::from_iter(1..=10));
+}
+
+#[test]
 fn a_latched_message_that_is_passed_on_twice_comes_once() {
     let domain = domain();
     let reader = subscription(&node(&context(domain), "r"), "/map", latched(5));

@@ -5,7 +5,6 @@ import time
 from typing import Any
 
 from scenes.network import Host
-from support.expected_failures import EXPECTED_FAILURES
 
 from . import model, payload, readers, troubles
 from .bystander import Bystander
@@ -21,12 +20,6 @@ STOPPED_RUN_SECONDS = 0.5
 
 #: A best-effort reader of Fast DDS can add this to its count of lost messages when it has missed fragments.
 OVERFLOWED_COUNT = 2**31 - 1
-
-#: Titles in the list of expected failures.
-FORWARDED_LOSS = "a forwarding bridge does not pass on losses"
-NEW_DDS_READER = "a new DDS reader misses a short-lived publisher"
-
-FORWARDED_UNNAMED = "messages were lost before the forwarding bridge, but `shoal why` names no loss"
 
 
 class TopicRun:
@@ -126,9 +119,6 @@ class TopicRun:
         sent: list[int] = []
         with self.source.lasting_publisher():
             self.world.repeat(greet, has_arrived, "no short message reaches the reader")
-            may_miss_reader = not self.combination.has_lasting_publisher and self.combination.place == "dds"
-            if may_miss_reader and not self.source.node.call("is_matched") and EXPECTED_FAILURES.excuse(NEW_DDS_READER):
-                self.world.wait(lambda: not self.source.node.call("is_matched") and "the source sees no reader")
 
     def _trouble(self) -> None:
         combination = self.combination
@@ -206,8 +196,7 @@ class TopicRun:
             owed = ledger.owed(arrivals, lost)
             # DDS does not carry a count of losses to a reader.
             is_out_of_reach = self.combination.place == "dds"
-            is_excused = self.combination.is_forwarded and FORWARDED_LOSS in EXPECTED_FAILURES
-            if owed and ledger.to_count(arrivals) and (is_out_of_reach or is_excused):
+            if owed and ledger.to_count(arrivals) and is_out_of_reach:
                 owed = ledger.owed(arrivals, lost + self.world.dropped_by_bridges(TOPIC))
             return owed and f"at the {reader.name}, {owed}"
 
@@ -273,17 +262,9 @@ class TopicRun:
 
     def _expect_losses(self, host: Host, allowed: tuple[str, ...], truth: str, *node: str) -> Any:
         """Works like `Verdicts.expect`, and the answer has to name a loss."""
-        world, combination = self.world, self.combination
         answer = self.verdicts.expect(host, allowed, truth, *node)
-        if names_loss(answer):
-            return answer
-        is_passed_on = not combination.reader_is_on_dds and self.reader.lost() > 0
-        if not combination.is_forwarded or is_passed_on:
+        if not names_loss(answer):
             raise Fault(f"{truth}, but `shoal why` names no loss: {answer['answer']}")
-        world.wait(lambda: not world.dropped_by_bridges(TOPIC) and f"{truth}, but no bridge counts a loss")
-        if world.is_logged(TOPIC, "exceeds its quota", world.robot):
-            self.verdicts.expect(world.robot, allowed, truth)
-        world.faults.append(FORWARDED_UNNAMED)
         return answer
 
     def _check_counts(self, answer: Any) -> None:

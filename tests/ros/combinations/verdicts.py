@@ -3,7 +3,6 @@ import json
 from typing import Any
 
 from scenes.network import Host
-from support.expected_failures import EXPECTED_FAILURES
 
 from .model import Fault
 from .world import World
@@ -15,9 +14,6 @@ DO_NOT_ARRIVE = ("no",)
 
 #: The causes of the findings that report missing messages.
 LOSS_CAUSES = ("lost", "memory", "quota", "dds-bridge", "slow-reader")
-
-#: The title in the list of expected failures.
-LATE_ACKNOWLEDGEMENTS = "the DDS bridge counts delivered messages as lost"
 
 
 class Verdicts:
@@ -37,7 +33,7 @@ class Verdicts:
         answer = self.ask(host, *node)
         if "yes-but" in allowed and self._cannot_know(answer):
             return answer
-        if answer["verdict"] not in allowed and not ("yes" in allowed and is_excused_loss(answer)):
+        if answer["verdict"] not in allowed:
             raise Fault(f"{truth}, but `shoal why` on the {host.name} answers {answer['verdict']}: {answer['answer']}")
         return answer
 
@@ -52,11 +48,6 @@ class Verdicts:
 
 def names_loss(answer: Any) -> bool:
     return any(finding["cause"] in LOSS_CAUSES for finding in answer["findings"])
-
-
-def is_excused_loss(answer: Any) -> bool:
-    has_symptom = answer["verdict"] == "partly" and "before a reliable DDS reader acknowledged" in answer["answer"]
-    return has_symptom and EXPECTED_FAILURES.excuse(LATE_ACKNOWLEDGEMENTS)
 
 
 def endpoint(answer: Any, node: str, kind: str) -> Any:

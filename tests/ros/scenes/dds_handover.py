@@ -3,7 +3,6 @@ import itertools
 import time
 
 from support.case import case
-from support.expected_failures import EXPECTED_FAILURES
 from support.process import Process
 
 from .dds import LATCHED, Agent, connect, running_link, send, start_bridge
@@ -11,11 +10,11 @@ from .dds_proxies import endpoints
 from .network import Link
 from .stage import PORT, Stage
 
-#: The title in the list of expected failures.
-LOSSY_HANDOVER = "a handover between the bridges loses or repeats messages"
-
 #: DDS has to take over from a silent Zenoh link within this many seconds, which is half of `--link-timeout`.
 LONGEST_SILENCE = 5
+
+MISSIONS = [7, 8, 9]
+HISTORY = LATCHED | {"depth": 10}
 
 
 class Flow:
@@ -100,13 +99,6 @@ class Flow:
         return sum(topic["messages"] for topic in topics if topic["name"] == self.topic)
 
 
-def excuse_races(stage: Stage, failures: list[str]) -> None:
-    """For a handover in which only chance decides whether a message is in transit."""
-    for failure in failures:
-        stage.say(failure)
-        stage.check(EXPECTED_FAILURES.excuse(LOSSY_HANDOVER), failure)
-
-
 def robots_on_dds(stage: Stage) -> tuple[Agent, Agent, Link]:
     hosts = [stage.host("a"), stage.host("b")]
     link = running_link(stage, *hosts)
@@ -122,7 +114,7 @@ def silent_zenoh(stage: Stage) -> None:
     a, b, link = robots_on_dds(stage)
     pose = Flow(a, b, "/pose")
     stage.join(link)
-    excuse_races(stage, pose.follow_handover(to_dds=False))
+    stage.wrong += pose.follow_handover(to_dds=False)
     # The clock starts before the last packet, so that a busy machine cannot shorten the measured time.
     start = time.monotonic()
     pose.send()
@@ -134,7 +126,6 @@ def silent_zenoh(stage: Stage) -> None:
     stage.check(silence < LONGEST_SILENCE, f"nothing has arrived for {silence:.0f} s, although DDS works")
     stage.wrong += pose.follow_handover(to_dds=True)
     pose.check_outside_handovers()
-    stage.wrong = EXPECTED_FAILURES.judge("hosts dds-silent-zenoh", stage.wrong)
     stage.note(f"DDS has taken over after {silence:.1f} s")
 
 
@@ -142,18 +133,19 @@ def silent_zenoh(stage: Stage) -> None:
 def handover(stage: Stage) -> None:
     """A filtered Zenoh link takes nothing from DDS, and DDS takes over from a stopped and from a killed Zenoh bridge.
 
-    Each message arrives once, also a latched one. A message in transit may be counted as lost instead.
+    Each message arrives once, also a latched history. A message in transit may be counted as lost instead.
     """
     a, b, link = robots_on_dds(stage)
     numbers = itertools.count(1)
     a.do("serve", "/double")
     pose, battery = Flow(a, b, "/pose"), Flow(a, b, "/battery")
-    connect(a, b, "/mission", LATCHED)
-    send(a, b, "/mission", 7)
+    connect(a, b, "/mission", HISTORY)
+    for mission in MISSIONS:
+        send(a, b, "/mission", mission)
 
     def check_handover(moving: list[Flow], to_dds: bool) -> None:
         for flow in moving:
-            excuse_races(stage, flow.follow_handover(to_dds))
+            stage.wrong += flow.follow_handover(to_dds)
         # Both bridges show an endpoint for a moment, so each try has its own number.
         stage.wait(lambda: not b.do("call", "/double", next(numbers), 2) and "/double does not answer")
         b.expect(1, "publishers_of", "/mission")
@@ -176,10 +168,10 @@ def handover(stage: Stage) -> None:
         end(bridges[ending])
         check_handover([pose, battery], to_dds=True)
         stop(bridges[1 - ending])
-    b.do("subscribe", "/mission", LATCHED)
-    b.until(lambda received: bool(received[1]), "received", "/mission")
+    b.do("subscribe", "/mission", HISTORY)
+    b.until(lambda received: MISSIONS[-1] in received[1], "received", "/mission")
     pose.send()
-    stage.equal(b.do("received", "/mission"), [[7], [7]], "the missions of an early and a late subscription")
+    stage.equal(b.do("received", "/mission"), [MISSIONS] * 2, "the missions of an early and a late subscription")
     for flow in (pose, battery):
         flow.check_outside_handovers()
     stage.note("a filtered link takes nothing away; DDS takes over from a stopped and a killed bridge; one history")

@@ -8,7 +8,6 @@ from typing import Any, Sequence
 
 from support import system
 from support.case import case
-from support.expected_failures import EXPECTED_FAILURES
 from support.timing import PATIENCE, slowed, wait
 
 from .dds import LATCHED, Agent, connect, robot_and_laptop, start_bridge
@@ -44,7 +43,6 @@ def new_reader(stage: Stage) -> None:
     robot.configure(f"nft table ip announcements {{ {chain} ; }}")
     has_arrived = all(gets_next_message(local, remote, f"/state{number}", worker) for number in range(ROUNDS))
     stage.check(has_arrived, "a reader that has got a history misses the message of the next publisher")
-    stage.wrong = EXPECTED_FAILURES.judge("hosts dds-new-reader", stage.wrong)
 
 
 def gets_next_message(local: Agent, remote: Agent, topic: str, worker: int) -> bool:
@@ -90,4 +88,3 @@ def service_once(stage: Stage) -> None:
     count = len({endpoint["gid"] for endpoint in shown})
     first = "without" if shown[0]["hash"].startswith("RIHS00") else "with"
     stage.check(count == 1, f"the domain has shown the service {count} times, first {first} a type hash")
-    stage.wrong = EXPECTED_FAILURES.judge("hosts dds-service-once", stage.wrong)

@@ -47,7 +47,7 @@ def check_best_effort_viewer(local: Agent, remote: Agent) -> None:
     def missing() -> str:
         local.do("publish_bytes", "/scan", 100, CAMERA)
         answer = why(local, "/scan")
-        return "" if "only a best-effort subscription itself can tell" in answer else f"`shoal why` answers {answer}"
+        return "" if "does not confirm best-effort messages" in answer else f"`shoal why` answers {answer}"
     local.stage.wait(missing)
 
 

@@ -22,6 +22,8 @@ from .router import Conditions
 #: Where a bridge or a router listens. Nodes of rmw_zenoh_cpp look for their router there.
 PORT = 7447
 
+STOCK_LINUX = Path(__file__).with_name("stock_linux.c")
+
 
 class Stage(Trial):
     def __init__(self, work: str, options: argparse.Namespace) -> None:
@@ -33,11 +35,14 @@ class Stage(Trial):
         self.domain = 0
         # Only nodes get an RMW preloaded, and only those of a prefix that is made from wheels.
         self.preloads = bool(os.environ.pop("LD_PRELOAD", None))
+        self.shim = "" if options.tuned else os.path.join(work, "stock_linux.so")
 
     def perform(self, body: Callable[[Any], None]) -> None:
         print(f"seed {self.seed}; the output of each process is in {self.options.logs}")
         shutil.rmtree(self.options.logs, ignore_errors=True)
         os.makedirs(self.options.logs)
+        if not self.options.tuned:
+            subprocess.run(["cc", "-Wall", "-Werror", "-shared", "-fPIC", STOCK_LINUX, "-o", self.shim], check=True)
         network.isolate()
         try:
             body(self)
@@ -121,12 +126,12 @@ class Stage(Trial):
     def start(self, host: Host, name: str, line: list[str], more: dict[str, str] | None = None,
               descriptors: Sequence[int] = ()) -> Process:
         log = Path(self.options.logs, f"{len(self.processes):03}-{host.name}-{name}")
-        variables = self.variables(host) | (more or {})
+        variables = self.variables(host) | {"LD_PRELOAD": self.shim} | (more or {})
         self.processes.append(Process.start(host.inside(*line), variables, log, self.options.patience, descriptors))
         return self.processes[-1]
 
     def start_on_rmw(self, host: Host, name: str, line: list[str], more: dict[str, str] | None = None) -> Process:
-        preload = ["env", f"LD_PRELOAD={self.library(host)}"] if self.preloads else []
+        preload = ["env", f"LD_PRELOAD={self.library(host)} {self.shim}"] if self.preloads else []
         return self.start(host, name, preload + line, more)
 
     def node(self, host: Host, role: str, *arguments: Any, more: dict[str, str] | None = None) -> Process:

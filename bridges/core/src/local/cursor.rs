@@ -10,6 +10,8 @@ use std::time::Duration;
 pub struct Limits {
     /// Only this many of the newest messages cross. `None`: all messages that the publisher still has cross.
     pub newest: Option<u64>,
+    /// How many messages the subscription with the least depth wants, if it shares them with a deeper one.
+    pub shallowest: Option<u64>,
     /// A message that is at most this old crosses even if it is not among the `newest`, so that a burst is complete.
     pub burst: Option<Duration>,
     /// Older messages do not cross.

@@ -2,7 +2,7 @@
 
 use crate::time::slept_since_boot;
 use shoal_rmw::{Ending, Peeked, PublisherProgress, Relay, RelayedQueue, Replaced, Result};
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 use std::time::{Duration, UNIX_EPOCH};
 
 /// A smaller difference between the two clocks is not taken for a suspend.
@@ -22,6 +22,11 @@ pub trait Stream {
     fn asserted_ago(&self) -> Option<Duration>;
     /// Appends the first of these messages that the publisher still has.
     fn peek(&self, messages: RangeInclusive<u64>, out: &mut Vec<u8>) -> Result<Option<Peeked>>;
+    /// For the proxy of another bridge: how many messages it had lost on their way here when the first subscription
+    /// joined, and how many it has lost by now.
+    fn lost_upstream(&self) -> Range<u64> {
+        0..0
+    }
     /// Whether the publisher keeps the newest messages of each key.
     fn is_keyed(&self) -> bool {
         false
@@ -90,6 +95,10 @@ impl Stream for Ring<'_> {
         let unexplained = by_wall.unwrap_or_default().saturating_sub(found.age);
         let slept = if unexplained > SHORTEST_SUSPEND { unexplained.min(slept_since_boot()) } else { Duration::ZERO };
         Ok(Some(Peeked { age: found.age + slept, ..found }))
+    }
+
+    fn lost_upstream(&self) -> Range<u64> {
+        self.progress.lost_before..self.progress.lost
     }
 
     fn is_keyed(&self) -> bool {

@@ -1,6 +1,7 @@
 //! DDS writers and readers. An endpoint whose name does not begin with `/` uses that name on DDS as it is.
 
 use super::interposition::sockets::{self, ACKNOWLEDGEMENTS};
+use super::interposition::timestamps::with_timestamp;
 use super::interposition::type_support;
 use super::listener::Listener;
 use super::native::use_short_fragments;
@@ -12,16 +13,21 @@ use crate::entity::{Guid, SampleInfo};
 use crate::error::Result;
 use crate::keys;
 use crate::payload::Payload;
-use crate::send_queue::{Audience, Receipt};
+use crate::send_queue::{Audience, GoodLinks, Receipt, PIECE};
 use crate::writer::{Route, Writer};
 use parking_lot::Mutex;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::time::{now, Time};
+use shoal_bridge_core::traffic::Traffic;
 use shoal_rmw::{Durability, History, KeyFields};
 use std::ffi::c_void;
 use std::net::IpAddr;
 use std::ptr::{from_mut, from_ref, null_mut};
 use std::sync::Arc;
+
+/// A longer message may overflow a reader's socket, which has 212,992 bytes by default. A periodic heartbeat would
+/// repair it too late for a camera of depth 1.
+const LONGEST_WITHOUT_HEARTBEAT: usize = 100_000;
 
 type Callback = Box<dyn Fn() + Send + Sync>;
 
@@ -99,18 +105,40 @@ impl DdsWriter {
             plugin.check(plugin.0.rmw_event_set_callback(&mut event, Some(call_back), from_ref(callback).cast()))
         }
     }
+
+    /// How a message of this length may go to these readers. A host gets long datagrams only if all its readers can.
+    fn good_links(&self, now: Time, length: usize, readers: &[Guid]) -> GoodLinks {
+        let mut good = GoodLinks::default();
+        let (lossless, others): (Vec<_>, Vec<_>) = readers.iter().partition(|it| self.deliveries.is_lossless(now, it));
+        let peers = ACKNOWLEDGEMENTS.lock();
+        let hosts = |reader: &Guid| peers.addresses(reader.participant()).into_iter().flatten();
+        good.lossless_hosts.extend(lossless.iter().flat_map(hosts));
+        for host in others.iter().flat_map(hosts) {
+            good.lossless_hosts.remove(host);
+        }
+        if length > LONGEST_WITHOUT_HEARTBEAT {
+            good.quick_readers.extend(readers.iter().filter(|reader| self.deliveries.is_quick(now, reader)));
+        }
+        good
+    }
 }
 
 impl Writer for DdsWriter {
-    fn write(&mut self, message: &Payload) -> Result<()> {
+    fn write(&mut self, message: &Payload, timestamp: i64, readers: &[Guid]) -> Result<()> {
         let plugin = self.node.plugin;
+        let is_large = message.0.len() > PIECE;
+        let good_links = if is_large { self.good_links(now(), message.0.len(), readers) } else { GoodLinks::default() };
+        let receipt = Receipt::for_topic(self.deliveries.written + 1, good_links);
         // SAFETY: the publisher is valid, and the messages of its type support are `Payload`s.
         let publish = || unsafe { plugin.0.rmw_publish(self.handle.get(), from_ref(message).cast(), null_mut()) };
-        let (code, receipt) =
-            sockets::with_receipt(Receipt::for_topic(), || type_support::with_keys(&self.keys, publish));
+        let publish = || with_timestamp(timestamp, publish);
+        let (code, receipt) = sockets::with_receipt(receipt, || type_support::with_keys(&self.keys, publish));
         plugin.check(code)?;
         self.last_message = receipt;
         self.deliveries.written += 1;
+        if is_large {
+            self.deliveries.time_last_message(now());
+        }
         Ok(())
     }
 
@@ -129,14 +157,14 @@ impl Writer for DdsWriter {
         self.last_message.skipped_host(ACKNOWLEDGEMENTS.lock().addresses(reader.participant()))
     }
 
-    fn review_deliveries(&mut self, now: Time, reliable_readers: &[Guid]) -> u64 {
+    fn review_deliveries(&mut self, now: Time, reliable_readers: &[Guid]) -> Traffic {
         let visible = reliable_readers.iter().filter(|reader| self.route(reader) == Route::Visible);
-        let reports = visible.map(|reader| (*reader, ACKNOWLEDGEMENTS.lock().take_newest(self.guid, *reader)));
-        let lost = self.deliveries.review(now, reports.collect(), self.is_sending());
+        let reports = visible.map(|reader| (*reader, ACKNOWLEDGEMENTS.lock().take_report(self.guid, *reader)));
+        let fates = self.deliveries.review(now, reports.collect(), self.is_sending());
         for reader in self.deliveries.release(now) {
             self.add_to_reservations(reader, true);
         }
-        lost
+        fates
     }
 
     fn throttle(&mut self, now: Time, mut readers: Vec<Guid>) -> bool {
@@ -201,7 +229,7 @@ impl Drop for DdsWriter {
         let plugin = self.node.plugin;
         // SAFETY: the publisher is valid, and belongs to this node.
         plugin.destroyed(unsafe { plugin.0.rmw_destroy_publisher(self.node.handle.get(), self.handle.get()) });
-        sockets::forget_withheld(&self.guid);
+        sockets::forget_writer(&self.guid);
     }
 }
 

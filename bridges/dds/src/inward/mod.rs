@@ -8,6 +8,7 @@
 //! joins later is a *follower*: its mirror asks for no history, and it gets its messages through an earlier mirror.
 //!
 //! - `carriers`: decides which copy of a message is published
+//! - `copies`: how many more messages the ring keeps, because some subscriptions skip them
 //! - `counted`: decides which subscriptions count a loss
 //! - `incarnation`: notices that a writer has restarted under the same GUID
 //! - `forwarded`: the history of a latched writer that other bridges pass on
@@ -15,6 +16,7 @@
 //! - `topic`: the proxies of one topic, and the messages that wait for a proxy
 
 mod carriers;
+mod copies;
 mod counted;
 mod forwarded;
 mod incarnation;
@@ -34,14 +36,14 @@ use incarnation::Incarnation;
 use parking_lot::Mutex;
 use proxy::{Admission, Proxy};
 use shoal_bridge_core::endpoint::Endpoint;
-use shoal_bridge_core::handover::LastMessage;
+use shoal_bridge_core::handover::{Key, MessageNames};
 use shoal_bridge_core::local::leases::Leases;
 use shoal_bridge_core::memory::MemoryQuotas;
 use shoal_bridge_core::policy::{Policy, TopicSetting};
 use shoal_bridge_core::time::{now, span, Time};
 use shoal_bridge_core::traffic::Counters;
 use shoal_rmw::{kept, qos_compatible, Durability, Gid, History, Kind, Liveliness, Node, Qos, Reliability};
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use topic::Topic;
 
@@ -196,7 +198,7 @@ impl Inward {
         self.review_companion(topic);
     }
 
-    /// `endpoint` has the name in the domain. `is_forwarded`: `node` counts as a local node.
+    /// `endpoint` has the name in the domain. `is_forwarded`: another bridge passes the messages on.
     pub(crate) fn add_writer(
         &mut self,
         now: Time,
@@ -204,7 +206,7 @@ impl Inward {
         node: &Arc<Node>,
         endpoint: &Endpoint,
         is_forwarded: bool,
-        last_message: Option<LastMessage>,
+        names: Option<MessageNames>,
     ) -> Result<()> {
         let Endpoint { name, qos, .. } = endpoint;
         let max_age = Policy::of(&self.settings, name, None).max_age;
@@ -214,7 +216,7 @@ impl Inward {
             peer: peer_name(guid.participant()),
             max_age,
             is_forwarded,
-            last_message,
+            names,
         };
         let incarnation = Incarnation::new(guid, is_latched(qos), &self.ledger, now.0);
         let proxy = Proxy::new(node, endpoint, incarnation, admission)?;
@@ -247,6 +249,11 @@ impl Inward {
         for (name, topic) in &self.topics {
             topic.lock().ignore(writers.remove(name).unwrap_or_default());
         }
+    }
+
+    /// See [`Topic::drop_delivered`].
+    pub(crate) fn drop_delivered(&self, now: Time, keep: impl Fn(Key, &mut HashSet<i64>)) -> HashSet<Guid> {
+        self.topics.values().flat_map(|topic| topic.lock().drop_delivered(now, &keep)).collect()
     }
 
     /// Drops the messages that wait for the proxy of a writer.

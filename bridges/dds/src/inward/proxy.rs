@@ -6,17 +6,18 @@
 //! joiner would get, the proxy can repeat that message without the writer.
 
 use super::carriers::{is_latched, Carriers, Delivery};
+use super::copies::Copies;
 use super::counted::Counted;
 use super::forwarded::{depth_for, Forwarded, MAX_DEPTH};
 use super::incarnation::Incarnation;
 use crate::deviations::{Deviation, Deviations, LOG_TOPIC};
 use crate::entity::SampleInfo;
 use crate::error::Result;
-use crate::losses::Losses;
 use crate::payload::Payload;
 use shoal_bridge_core::endpoint::Endpoint;
-use shoal_bridge_core::handover::LastMessage;
+use shoal_bridge_core::handover::MessageNames;
 use shoal_bridge_core::local::publisher::{Affected, ProxyPublisher};
+use shoal_bridge_core::losses::Losses;
 use shoal_bridge_core::memory::{Account, MemoryQuotas};
 use shoal_bridge_core::time::{span, wall, Time};
 use shoal_bridge_core::traffic::{Counter, Traffic};
@@ -24,7 +25,6 @@ use shoal_bridge_core::transit::Transit;
 use shoal_rmw::{kept, qos_compatible, Gid, Node, Qos, Relayed, Reliability};
 use std::sync::Arc;
 use std::time::Duration;
-use xxhash_rust::xxh3::xxh3_64;
 
 const UNPUBLISHED: &str = "they exceeded a quota, or found no room in shared memory or in a KEEP_ALL subscription";
 
@@ -45,10 +45,10 @@ pub(super) struct Admission {
     /// The writer's participant, as the quotas name it.
     pub(super) peer: String,
     pub(super) max_age: Option<Duration>,
-    /// The proxy counts as a local publisher, so that other bridges forward it. It repeats no message.
+    /// Another bridge passes the messages on, so the proxy repeats none.
     pub(super) is_forwarded: bool,
     /// `None`: no Zenoh bridge could carry this writer.
-    pub(super) last_message: Option<LastMessage>,
+    pub(super) names: Option<MessageNames>,
 }
 
 impl Admission {
@@ -80,17 +80,12 @@ pub(super) struct Proxy {
     volatile_subscriptions: Vec<Gid>,
     /// The depth of the deepest subscription.
     deepest: u32,
-    /// Each with its depth.
-    latched_subscriptions: Vec<(Gid, u64)>,
+    copies: Copies,
     best_effort_subscriptions: Vec<Gid>,
     /// A message that a best-effort reader has received before the carriers, and when.
     awaited: Option<(u64, Time)>,
     /// The last message that was published only for best-effort subscriptions.
     last_ahead: u64,
-    /// The last message that was published is for volatile subscriptions, too.
-    was_live: bool,
-    /// The last message that was published had not been published before.
-    was_new: bool,
     /// Since when a latched writer has sent only messages that are older than its newest one.
     repeats_since: Option<Time>,
     losses: Losses,
@@ -126,11 +121,9 @@ impl Proxy {
             volatile_subscriptions: Vec::new(),
             best_effort_subscriptions: Vec::new(),
             deepest: 0,
-            latched_subscriptions: Vec::new(),
+            copies: Copies::default(),
             awaited: None,
             last_ahead: 0,
-            was_live: false,
-            was_new: false,
             repeats_since: None,
             losses: Losses::default(),
             deviations: Deviations::default(),
@@ -163,8 +156,6 @@ impl Proxy {
         self.local.set_deepest_subscription(self.deepest);
         let volatile = matching.iter().filter(|(_, qos)| !is_latched(qos));
         self.volatile_subscriptions = volatile.map(|(gid, _)| *gid).collect();
-        let latched = matching.iter().filter(|(_, qos)| is_latched(qos));
-        self.latched_subscriptions = latched.map(|(gid, qos)| (*gid, qos.depth.into())).collect();
         let best_effort = matching.iter().filter(|(_, qos)| qos.reliability == Reliability::BestEffort);
         self.best_effort_subscriptions = best_effort.map(|(gid, _)| *gid).collect();
         self.awaited = None;
@@ -206,7 +197,7 @@ impl Proxy {
         if self.local.has_waiting() {
             return;
         }
-        self.check_volatile_queues(now, false);
+        self.make_room(now, self.newest.as_ref().map(|(_, message)| message.0.len()));
         if let Some((relayed, message)) = &self.newest {
             let history = message.outgoing(Some(Relayed { is_history: true, ..*relayed }));
             self.local.publish_or_keep(now, &history, Affected::JoinedAfter(self.counted.newest_join));
@@ -215,9 +206,6 @@ impl Proxy {
 
     /// Publishes a message that the DDS reader of the subscription `reader` has received, unless it is a duplicate.
     pub(super) fn receive(&mut self, now: Time, reader: Gid, info: SampleInfo, message: Payload) {
-        if self.admission.last_message.as_ref().is_some_and(|last| last.is_taken_over(now)) {
-            return;
-        }
         let sequence = info.sequence;
         let is_volatile = self.carriers.is_volatile(reader, sequence);
         self.count_interruption(now, sequence, is_volatile);
@@ -268,6 +256,7 @@ impl Proxy {
         // A reliable writer with keys leaves out the messages that newer ones of the same keys have replaced.
         let has_replaced = info.writer.has_key() && self.qos().reliability == Reliability::Reliable;
         let lost = if has_replaced { 0 } else { lost };
+        let lost = self.admission.names.as_ref().map_or(lost, |names| names.lost(now, lost, source_timestamp));
         let (repeated, affected) = self.counted.repeated_before(sequence, lost);
         let mut undelivered = self.local.give_up(repeated, affected);
         undelivered += self.local.count_lost(lost - repeated);
@@ -284,8 +273,11 @@ impl Proxy {
         }
         let origin = self.incarnation.origin();
         let mut relayed = Relayed { origin, sequence: sequence as u32, is_history: !is_live, source_timestamp };
-        if let Some(last) = &mut self.admission.last_message {
-            relayed = if is_new { last.note(now, relayed, || xxh3_64(&message.0)) } else { last.repeat(relayed) };
+        if let Some(names) = &mut self.admission.names {
+            let Some(named) = names.name(now, &self.local.endpoint().name, relayed) else {
+                return self.count_lost(now, 1, "a newer message has come through Zenoh before them");
+            };
+            relayed = named;
         }
         if self.forwarded.is_some() && !is_late {
             return self.forward(now, sequence, relayed, message);
@@ -293,8 +285,8 @@ impl Proxy {
         let traffic = if is_late {
             Traffic::dropped(1)
         } else {
-            self.check_volatile_queues(now, is_live);
-            self.check_latched_queues(now, reader, sequence, is_new);
+            let is_copy = !is_new || !is_live && self.carriers.has_volatile();
+            self.make_room(now, is_copy.then_some(message.0.len()));
             let affected = self.counted.affected(sequence, delivery, self.carriers.has_volatile());
             let traffic = self.local.publish_or_keep(now, &message.outgoing(Some(relayed)), affected);
             if affected == Affected::All && !is_live && traffic.messages == 0 && !self.local.has_waiting() {
@@ -327,8 +319,9 @@ impl Proxy {
         if sequence <= last.max(self.last_ahead) || !self.best_effort_subscriptions.contains(&reader) {
             return;
         }
-        // Latched subscriptions and other bridges would take such a copy for history.
-        let can_go_ahead = last > 0 && self.latched_subscriptions.is_empty() && !self.admission.is_forwarded;
+        // Latched subscriptions and other bridges would take such a copy for history, and Zenoh may bring it again.
+        let has_bridge = self.admission.is_forwarded || self.admission.names.as_ref().is_some_and(|it| it.is_shared());
+        let can_go_ahead = last > 0 && !self.carriers.has_latched() && !has_bridge;
         let has_reliable = self.volatile_subscriptions.len() > self.best_effort_subscriptions.len();
         if !can_go_ahead || !has_reliable || sequence == last + 1 {
             self.awaited.get_or_insert((sequence, now));
@@ -339,37 +332,27 @@ impl Proxy {
         if !self.admission.max_age.is_some_and(is_old) {
             let origin = self.incarnation.origin();
             let relayed = Relayed { origin, sequence: sequence as u32, is_history: false, source_timestamp };
+            self.make_room(now, Some(message.0.len()));
             // After a failure, these subscriptions get the reliable carrier's copy.
             let _ = self.local.publish(now, &message.outgoing(Some(relayed.ahead())));
         }
     }
 
-    /// Call this before a message is published. Volatile subscriptions skip a history, but it counts against their depth.
-    fn check_volatile_queues(&mut self, now: Time, is_live: bool) {
-        if self.was_live && !is_live {
-            let lags = self.local.publisher().stream().lag().unwrap_or_default();
-            if lags.iter().any(|lag| lag.messages != Some(0) && self.volatile_subscriptions.contains(&lag.gid)) {
-                self.report(now, Deviation::HistoryInQueue);
+    /// Call this before a message is published. `copy` is its length, if some subscriptions skip it.
+    fn make_room(&mut self, now: Time, copy: Option<usize>) {
+        let before = self.copies.count();
+        match copy {
+            None => self.copies.add_original(self.deepest),
+            Some(length) if self.copies.add_copy(length) => {}
+            Some(_) => {
+                let lags = self.local.publisher().stream().lag().unwrap_or_default();
+                if lags.iter().any(|lag| lag.messages.is_none_or(|unread| unread > before.into())) {
+                    self.report(now, Deviation::HistoryInQueue);
+                }
             }
         }
-        self.was_live = is_live;
-    }
-
-    /// The same for the earlier latched subscriptions. They can lose only messages that the history does not repeat.
-    fn check_latched_queues(&mut self, now: Time, joiner: Gid, sequence: u64, is_new: bool) {
-        if !std::mem::replace(&mut self.was_new, is_new) || is_new {
-            return;
-        }
-        let last = self.carriers.last;
-        let repeated = (last - sequence).saturating_add(1);
-        let loses = |depth: u64, unread: u64| repeated < depth.min(unread) && unread > depth - repeated;
-        let unread = |gid: Gid| {
-            let lags = self.local.publisher().stream().lag().unwrap_or_default();
-            lags.iter().find(|lag| lag.gid == gid).map_or(0, |lag| lag.messages.unwrap_or(last))
-        };
-        let mut others = self.latched_subscriptions.iter().filter(|(gid, _)| *gid != joiner);
-        if others.any(|&(gid, depth)| loses(depth, last) && loses(depth, unread(gid))) {
-            self.report(now, Deviation::HistoryInQueue);
+        if self.copies.count() != before {
+            self.local.publisher().as_proxy().keep_copies(self.copies.count());
         }
     }
 

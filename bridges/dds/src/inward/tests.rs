@@ -290,46 +290,45 @@ fn a_history_beyond_the_quota_is_lost_once_for_each_subscription() {
 }
 
 #[test]
-fn a_history_that_may_replace_unread_messages_of_a_volatile_subscription_is_reported() {
-    for is_unread in [false, true] {
-        let mut bridge = Bridge::new(depth(1));
+fn the_history_for_a_late_joiner_replaces_no_unread_message_of_another_subscription() {
+    for (qos, expected) in
+        [(depth(1), &[4][..]), (depth(4), &[1, 2, 3, 4]), (latched(1), &[4]), (latched(3), &[2, 3, 4])]
+    {
+        let mut bridge = Bridge::new(qos);
         let topic = bridge.inward.topic("/t");
-        topic.lock().add_reader(bridge.subscription.gid(), depth(1));
-        let writer = endpoint(Kind::Publisher, latched(1));
+        let writer = endpoint(Kind::Publisher, latched(3));
         bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false, None).expect("a proxy");
-        bridge.receive_one(1, 1, payload(1));
-        if !is_unread {
-            assert_eq!(bridge.receive(&[]), [1]);
+        for number in 1..=4 {
+            bridge.receive_one(number.into(), number.into(), payload(number));
         }
-        let joiner = Gid([2; 16]);
-        topic.lock().add_reader(joiner, latched(1));
-        let info = SampleInfo { writer: WRITER, sequence: 1, source_timestamp: 1 };
-        topic.lock().receive(at(1), joiner, info, payload(1));
-        assert_eq!(bridge.has_reported(1, Deviation::HistoryInQueue), is_unread);
+        for joiner in [Gid([2; 16]), Gid([3; 16])] {
+            topic.lock().add_reader(joiner, latched(2));
+            for number in 3..=4 {
+                let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
+                topic.lock().receive(at(1), joiner, info, payload(number));
+            }
+        }
+        assert_eq!(bridge.receive(&[]), expected, "{qos:?}");
+        assert_eq!(bridge.lost(), [0, 0]);
     }
 }
 
 #[test]
-fn a_history_that_replaces_unread_messages_of_a_latched_subscription_is_reported() {
-    for depth in [1, 3, 4] {
-        let mut bridge = Bridge::new(latched(depth));
-        let topic = bridge.inward.topic("/t");
-        topic.lock().add_reader(bridge.subscription.gid(), latched(depth));
-        bridge.discover_writer();
-        for number in 1..=3 {
-            bridge.receive_one(number.into(), number.into(), payload(number));
-        }
-        let joiner = Gid([2; 16]);
-        topic.lock().add_reader(joiner, latched(1));
-        topic.lock().receive(
-            at(1),
-            joiner,
-            SampleInfo { writer: WRITER, sequence: 3, source_timestamp: 3 },
-            payload(3),
-        );
-        let has_lost = bridge.receive(&[]).len() < depth.min(3) as usize;
-        assert_eq!(bridge.has_reported(1, Deviation::HistoryInQueue), has_lost, "depth {depth}");
+fn early_copies_replace_no_unread_message_of_a_reliable_or_a_best_effort_subscription() {
+    let mut bridge = Bridge::new(depth(5));
+    let best_effort = Qos { reliability: Reliability::BestEffort, ..depth(4) };
+    let watcher = subscription(&bridge.local, "/t", best_effort);
+    let topic = bridge.inward.topic("/t");
+    topic.lock().add_reader(watcher.gid(), best_effort);
+    bridge.discover_writer();
+    assert_eq!((bridge.receive(&[(1, 1)]), take_all(&watcher).concat()), (vec![1], vec![1]));
+    bridge.receive_one(2, 2, payload(2));
+    for number in 4..=6 {
+        let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
+        topic.lock().receive(at(1), watcher.gid(), info, payload(number));
     }
+    assert_eq!(bridge.receive(&[(3, 3), (4, 4), (5, 5), (6, 6)]), [2, 3, 4, 5, 6]);
+    assert_eq!(take_all(&watcher).concat(), [2, 4, 5, 6]);
 }
 
 #[test]

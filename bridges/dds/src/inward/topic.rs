@@ -3,13 +3,13 @@
 use super::carriers::is_latched;
 use super::proxy::Proxy;
 use crate::entity::{Guid, Ignored, SampleInfo};
-use crate::losses::Losses;
 use crate::payload::Payload;
-use shoal_bridge_core::handover::OVERLAP;
+use shoal_bridge_core::handover::{Key, OVERLAP, PATIENCE};
+use shoal_bridge_core::losses::Losses;
 use shoal_bridge_core::time::Time;
 use shoal_bridge_core::traffic::{Counter, Traffic};
 use shoal_rmw::{Gid, Qos};
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
 /// Limits for the messages that arrive before their writer has a proxy: their number, their bytes and their age. A
@@ -38,7 +38,8 @@ pub(super) struct Topic {
     readers: Vec<(Gid, Qos)>,
     /// The writers that get no proxy.
     ignored: HashMap<Guid, Ignored>,
-    /// For each reader, the newest message of each writer that is left to Zenoh. Zenoh may fail before it delivers that.
+    /// For each reader, the newest message of each writer that is left to Zenoh without a key. Zenoh may fail before it
+    /// delivers that. The messages of the other such writers stay in `early` until Zenoh has delivered them.
     spare: HashMap<(Guid, Gid), Early>,
     early: VecDeque<Early>,
     early_bytes: usize,
@@ -127,11 +128,13 @@ impl Topic {
         if let Some(proxy) = self.proxies.get_mut(&info.writer) {
             return proxy.receive(now, reader, info, message);
         }
-        if let Some(why) = self.ignored.get(&info.writer) {
-            if *why == Ignored::LeftToZenoh {
+        match self.ignored.get(&info.writer) {
+            Some(Ignored::Refused) => return,
+            Some(Ignored::LeftToZenoh(None)) => {
                 self.spare.insert((info.writer, reader), Early { arrived: now, reader, info, message });
+                return;
             }
-            return;
+            Some(Ignored::LeftToZenoh(Some(_))) | None => {}
         }
         while self.early.len() >= MAX_EARLY || self.early_bytes > MAX_EARLY_BYTES {
             let Some(oldest) = self.early.pop_front() else { break };
@@ -158,6 +161,25 @@ impl Topic {
             offered.lease = offered.lease.min(requested.lease);
         }
         writers
+    }
+
+    /// Drops the messages that Zenoh has delivered. `keep` gets the source timestamps of a publisher's messages, and
+    /// keeps those of the others. Returns the writers of the messages that Zenoh should have delivered by now.
+    pub(super) fn drop_delivered(&mut self, now: Time, keep: impl Fn(Key, &mut HashSet<i64>)) -> HashSet<Guid> {
+        let mut waiting: HashMap<Guid, HashSet<i64>> = HashMap::new();
+        for Early { info, .. } in &self.early {
+            waiting.entry(info.writer).or_default().insert(info.source_timestamp);
+        }
+        waiting.retain(|writer, timestamps| {
+            let Some(Ignored::LeftToZenoh(Some(key))) = self.ignored.get(writer) else { return false };
+            keep(*key, timestamps);
+            true
+        });
+        self.take_early(|Early { info, .. }| {
+            waiting.get(&info.writer).is_some_and(|undelivered| !undelivered.contains(&info.source_timestamp))
+        });
+        let overdue = self.early.iter().filter(|early| now - early.arrived > PATIENCE);
+        overdue.map(|early| early.info.writer).filter(|writer| waiting.contains_key(writer)).collect()
     }
 
     /// Sets the writers that get no proxy, and drops their messages.

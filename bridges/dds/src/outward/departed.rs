@@ -1,9 +1,11 @@
 //! The writers of publishers that have left. Such a writer stays until it has delivered its last messages.
 
 use super::mirror::Mirror;
+use super::publication::Shared;
 use super::watchers::is_latched;
 use crate::entity::{Guid, ANNOUNCEMENT_DELAY};
-use crate::losses;
+use crate::writer::Route;
+use shoal_bridge_core::losses::{self, Losses};
 use shoal_bridge_core::time::Time;
 use std::sync::Arc;
 use std::time::Duration;
@@ -18,6 +20,9 @@ const SHORTEST_LINGER: Duration = Duration::from_millis(200);
 /// Fast DDS counts a message as acknowledged when the lease of its reader ends. A writer that has waited this long may
 /// have waited for that, also if the bridge sees no acknowledgements.
 const SUSPECT_WAIT: Duration = Duration::from_secs(10);
+
+/// A reader that leaves sooner after the last message has ended by itself, before it could acknowledge.
+const ACKNOWLEDGEMENT_TIME: Duration = Duration::from_millis(300);
 
 /// A stalled reader keeps at most this many writers of one topic.
 const MAX_WRITERS: usize = 64;
@@ -45,13 +50,16 @@ struct Entry {
     closes_at: Option<Time>,
     /// The readers whose acknowledgement of the last message the bridge has not seen yet.
     awaited: Vec<Guid>,
+    /// The bridge cannot see the acknowledgements of some reader.
+    has_unseen_reader: bool,
     /// When DDS has last waited for an acknowledgement.
     last_waiting: Time,
+    losses: Losses,
 }
 
 impl Entry {
     /// Reads the acknowledgements, and returns whether DDS has all that it waits for.
-    fn review(&mut self, now: Time) -> bool {
+    fn review(&mut self, now: Time, shared: &Shared) -> bool {
         let mut writer = self.mirror.writer.lock();
         let is_acknowledged = writer.is_acknowledged();
         if !is_acknowledged {
@@ -60,14 +68,24 @@ impl Entry {
         if writer.is_sending() {
             self.last_sending = now;
         }
-        writer.review_deliveries(now, &self.awaited);
+        shared.count_undelivered(now, &mut self.losses, writer.review_deliveries(now, &self.awaited));
         self.awaited.retain(|reader| writer.unacknowledged(reader) != Some(0));
         is_acknowledged
     }
 
-    /// Whether a reader seems to have left without the last message. DDS reports that just after it stops waiting.
-    fn has_lost_reader(&self) -> bool {
-        !self.awaited.is_empty() && self.mirror.writer.lock().last_match().is_some_and(|matched| matched > self.ended)
+    fn lacks_acknowledgement(&self) -> bool {
+        !self.awaited.is_empty() || self.has_unseen_reader
+    }
+
+    /// DDS reports that a reader has left just after it stops waiting for that reader.
+    fn has_reader_left(&self) -> bool {
+        self.mirror.writer.lock().last_match().is_some_and(|matched| matched > self.ended)
+    }
+
+    /// Whether DDS may have stopped waiting because the lease of a reader has ended.
+    fn may_have_lost(&self, has_reader_left: bool) -> bool {
+        let waited = self.last_waiting - self.last_sending;
+        waited >= SUSPECT_WAIT || has_reader_left && self.lacks_acknowledgement() && waited >= ACKNOWLEDGEMENT_TIME
     }
 }
 
@@ -86,7 +104,18 @@ impl Departed {
         let closes_at = (position.is_none() && is_latched(&mirror.endpoint)).then(|| now + ANNOUNCEMENT_DELAY);
         let is_followed = |reader: &Guid| mirror.writer.lock().unacknowledged(reader).is_some();
         let awaited = readers.iter().copied().filter(is_followed).collect();
-        let entry = Entry { mirror, ended: now, last_sending: now, position, closes_at, awaited, last_waiting: now };
+        let has_unseen_reader = readers.iter().any(|reader| mirror.writer.lock().route(reader) != Route::Visible);
+        let entry = Entry {
+            mirror,
+            ended: now,
+            last_sending: now,
+            position,
+            closes_at,
+            awaited,
+            has_unseen_reader,
+            last_waiting: now,
+            losses: Losses::default(),
+        };
         self.entries.push(entry);
     }
 
@@ -131,35 +160,37 @@ impl Departed {
     }
 
     /// Drops all writers, because the topic's last reader has left.
-    pub(super) fn give_up(&mut self, now: Time, topic: &str) {
+    pub(super) fn give_up(&mut self, now: Time, shared: &Shared) {
+        let topic = &shared.topic;
         let may_have_lost = |mut entry: Entry| {
-            entry.review(now);
-            !entry.awaited.is_empty() || entry.last_waiting >= entry.last_sending + SUSPECT_WAIT
+            entry.review(now, shared);
+            entry.may_have_lost(true)
         };
         if self.entries.drain(..).any(may_have_lost) {
             losses::warn(now, topic, UNACKNOWLEDGED);
         }
     }
 
-    /// Drops the writers that are done. `topic` is the name in the domain.
-    pub(super) fn expire(&mut self, now: Time, topic: &str) {
+    /// Drops the writers that are done.
+    pub(super) fn expire(&mut self, now: Time, shared: &Shared) {
+        let topic = &shared.topic;
         self.report_late_reader(now, topic);
         let mut surplus = self.entries.len().saturating_sub(MAX_WRITERS);
         let mut has_given_up = false;
         self.entries.retain_mut(|entry| {
-            let is_acknowledged = entry.review(now);
+            let is_acknowledged = entry.review(now, shared);
             let idle = now - entry.last_sending;
             let is_overdue = idle >= LINGER || (surplus > 0 && now - entry.mirror.created >= 10 * SHORTEST_LINGER);
             surplus = surplus.saturating_sub(1);
             if is_overdue {
-                has_given_up |= !is_acknowledged || entry.has_lost_reader();
+                has_given_up |= !is_acknowledged || entry.may_have_lost(entry.has_reader_left());
                 return false;
             }
-            let may_lose_reader = !entry.awaited.is_empty() && now - entry.last_waiting < SHORTEST_LINGER;
+            let may_lose_reader = entry.lacks_acknowledgement() && now - entry.last_waiting < SHORTEST_LINGER;
             if idle < SHORTEST_LINGER || entry.position.is_some() || !is_acknowledged || may_lose_reader {
                 return true;
             }
-            has_given_up |= idle >= SUSPECT_WAIT || entry.has_lost_reader();
+            has_given_up |= entry.may_have_lost(entry.has_reader_left());
             false
         });
         if has_given_up {

@@ -151,20 +151,30 @@ impl Outward {
         self.mirrors.hide(publishers);
     }
 
-    /// `endpoint` has the name in the domain, and `dds_name` is the name on DDS.
+    /// `endpoint` has the name in the domain, and `dds_name` is the name on DDS. A reader whose `node` is not known yet
+    /// gets a hidden relay, which the next call replaces. `since`: the reader also needs the messages since that time.
     pub(crate) fn add_reader(
         &mut self,
         guid: Guid,
-        node: &Arc<Node>,
+        node: Option<&Arc<Node>>,
         endpoint: &Endpoint,
         dds_name: String,
+        since: Option<Time>,
     ) -> Result<()> {
         let name = &endpoint.name;
-        let relay = Relay::new(node, name, &endpoint.type_info(), Qos { depth: RELAY_DEPTH, ..endpoint.qos })?;
+        let qos = Qos { depth: RELAY_DEPTH, ..endpoint.qos };
+        let relay = match node {
+            Some(node) => Relay::new(node, name, &endpoint.type_info(), qos)?,
+            None => Relay::hidden(&self.own_node, name, &endpoint.type_info(), qos)?,
+        };
         let reader = Endpoint { name: dds_name, ..endpoint.clone() };
         let fallback = Box::new(Fallback { factory: self.fallback_writers(name), reader });
         let fallback = (!self.rules.depend_on_node(name)).then_some(fallback);
-        self.topic(name).add(ReaderId::Dds(guid), relay, fallback);
+        let topic = self.topic(name);
+        if let Some(since) = since {
+            topic.go_back(since);
+        }
+        topic.add(ReaderId::Dds(guid), relay, fallback);
         Ok(())
     }
 

@@ -4,11 +4,10 @@ use super::backlog::Backlog;
 use super::departed::Departed;
 use super::mirror::Mirror;
 use super::reader_id::ReaderId;
-use crate::deviations::{Deviation, Deviations, LOG_TOPIC};
+use crate::deviations::{Deviation, Deviations};
 use crate::entity::{Guid, WRITER_DISCOVERY};
 use crate::error::Result;
 use crate::ledger::{Ledger, Section};
-use crate::losses::{self, Losses};
 use crate::payload::Payload;
 use crate::send_queue::PIECE;
 use crate::writer::{Route, Writer};
@@ -16,11 +15,12 @@ use shoal_bridge_core::local::cursor::{Cursor, Limits};
 use shoal_bridge_core::local::leases::Heartbeat;
 use shoal_bridge_core::local::outbound::{LocalPublisher, Relays, Sending};
 use shoal_bridge_core::local::stream::Ring;
+use shoal_bridge_core::losses::{self, Losses};
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::Budget;
-use shoal_bridge_core::time::{least, span, Time};
+use shoal_bridge_core::time::{least, span, wall, Time};
 use shoal_bridge_core::traffic::{Counter, Traffic};
-use shoal_rmw::{is_lossless, kept, Durability, Liveliness, Qos, Relay, Reliability};
+use shoal_rmw::{is_lossless, kept, Durability, Liveliness, Peeked, Qos, Relay, Reliability};
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -43,12 +43,21 @@ const CONGESTION_POLL: Duration = Duration::from_millis(1);
 /// How often a writer with unacknowledged messages checks for acknowledgements.
 const ACKNOWLEDGEMENT_POLL: Duration = Duration::from_millis(50);
 
-const UNACKNOWLEDGED: &str = "newer ones have replaced them before a reliable DDS reader acknowledged them. Its link \
-                              loses packets, is too slow, or is down";
+/// Two clocks count as the same if they differ by less.
+const CLOCK_TOLERANCE: Duration = Duration::from_millis(100);
+
+const REQUESTED: &str =
+    "newer ones have replaced them while a reliable DDS reader was still asking for them. Its link \
+                         loses packets, or is too slow";
+
+const UNANSWERED: &str =
+    "newer ones have replaced them before a reliable DDS reader acknowledged them. It is stopped, \
+                          or its link is down";
 
 const THROTTLED: &str =
     "a reliable DDS reader has lost several in a row, and is now sent only one at a time. Its link \
-                         is too slow for the topic, or drops large datagrams";
+                         is too slow for the topic, or lost packets have filled its computer's table of IP fragments. \
+                         Against that, run `sysctl net.ipv4.ipfrag_time=3 net.ipv4.ipfrag_high_thresh=134217728` there";
 
 /// The state that all publishers of a topic share.
 pub(super) struct Shared {
@@ -58,6 +67,15 @@ pub(super) struct Shared {
     pub(super) counter: Counter,
     pub(super) buffer: Payload,
     pub(super) ledger: Ledger,
+}
+
+impl Shared {
+    /// Counts and reports the result of [`Writer::review_deliveries`].
+    pub(super) fn count_undelivered(&self, now: Time, losses: &mut Losses, fates: Traffic) {
+        self.counter.add(fates);
+        losses.report_unknown(now, &self.topic, fates.unknown, UNANSWERED);
+        losses.report(now, &self.topic, fates.dropped, REQUESTED);
+    }
 }
 
 pub(super) struct Publication {
@@ -74,6 +92,8 @@ pub(super) struct Publication {
     first_burst: Option<(Time, u64)>,
     /// What the ledger has: see [`record_progress`](Self::record_progress). `None`: the ledger was not read yet.
     recorded: Option<u64>,
+    /// The time from which on the messages before the first relay cross: see [`go_back`](Self::go_back).
+    since: Option<Time>,
     backlog: Backlog,
     losses: Losses,
     pub(super) deviations: Deviations,
@@ -89,6 +109,7 @@ impl Sending<ReaderId> for Publication {
             heartbeat: Heartbeat::new(&publisher.qos).filter(|_| publisher.qos.liveliness != Liveliness::Automatic),
             first_burst: None,
             recorded: None,
+            since: None,
             backlog: Backlog::default(),
             losses: Losses::default(),
             deviations: Deviations::default(),
@@ -105,6 +126,17 @@ fn depth(qos: &Qos) -> u64 {
     kept(qos.history, qos.depth).max(1).into()
 }
 
+/// A reader checks a lifespan by the timestamp. So a message with a lifespan gets its age by this computer's clock, if
+/// its timestamp is from a clock that differs: that of another computer, or this one's before it was set.
+fn timestamp_on_dds(message: &Peeked, writer: &Qos) -> i64 {
+    let by_this_clock = ((wall() - message.age.as_secs_f64()) * 1e9) as i64;
+    let differs = u128::from(by_this_clock.abs_diff(message.source_timestamp)) > CLOCK_TOLERANCE.as_nanos();
+    if differs && span(writer.lifespan).is_some() {
+        return by_this_clock;
+    }
+    message.source_timestamp
+}
+
 impl Publication {
     /// Records that a relay has matched the publisher.
     pub(super) fn add_relay(&mut self, id: ReaderId, relay: &Relay) {
@@ -116,6 +148,16 @@ impl Publication {
             self.cursor.leave_history();
             let progress = &self.publisher.progress;
             self.cursor.add_history(progress.head, history(&self.publisher.qos), progress.has_key_history());
+        }
+    }
+
+    /// Makes a new publication begin with the messages since this time, as far as they are within the publisher's depth.
+    /// A latched publisher's are in the writer anyway, and a lossless stream must not repeat messages.
+    pub(super) fn go_back(&mut self, since: Time) {
+        let qos = &self.publisher.qos;
+        if history(qos) == 0 && !is_lossless(qos) {
+            self.since = Some(since);
+            self.cursor.add_history(self.publisher.progress.head, depth(qos), false);
         }
     }
 
@@ -178,9 +220,7 @@ impl Publication {
     /// Counts the messages that the reliable readers will not get.
     fn review_deliveries(&mut self, now: Time, writer: &mut dyn Writer, relays: &Relays<ReaderId>, shared: &Shared) {
         let readers = self.readers_with(relays, |qos| qos.reliability == Reliability::Reliable);
-        let lost = writer.review_deliveries(now, &readers);
-        shared.counter.add(Traffic::dropped(lost));
-        self.losses.report(now, &shared.topic, lost, UNACKNOWLEDGED);
+        shared.count_undelivered(now, &mut self.losses, writer.review_deliveries(now, &readers));
     }
 
     /// Tells the publisher that each reader has taken what it has acknowledged. Returns when to do so again.
@@ -193,7 +233,9 @@ impl Publication {
             if open > 0 {
                 due = Some(now + ACKNOWLEDGEMENT_POLL);
             }
-            Some((sent.saturating_sub(open), sent))
+            // The publisher need not keep what the writer has replaced.
+            let kept = self.mirror.as_ref().map_or(0, |mirror| open.min(depth(&mirror.endpoint.qos)));
+            Some((sent.saturating_sub(open), sent.saturating_sub(kept)))
         });
         due
     }
@@ -312,7 +354,8 @@ impl Publication {
 
     fn limits(&self, now: Time, mirror: &Mirror, budget: &Budget) -> Limits {
         let (policy, writer_qos) = (budget.policy, &mirror.endpoint.qos);
-        let limits = Limits { max_age: policy.max_age, ..Limits::default() };
+        let since = self.since.filter(|_| self.cursor.sequence < self.cursor.bound);
+        let limits = Limits { max_age: least([policy.max_age, since.map(|since| now - since)]), ..Limits::default() };
         if policy.drops() && policy.is_limited() {
             return Limits { newest: Some(history(&self.publisher.qos).max(1)), ..limits };
         }
@@ -333,7 +376,8 @@ impl Publication {
         shared: &mut Shared,
     ) -> Result<Option<Time>> {
         let mut writer = mirror.writer.lock();
-        let has_readers = self.dds_readers().next().is_some();
+        let readers: Vec<Guid> = self.dds_readers().copied().collect();
+        let has_readers = !readers.is_empty();
         // Without readers, a latched message only goes into the writer's history.
         let uses_network = has_readers || history(&self.publisher.qos) == 0;
         if let Some(free) = shared.budget.spent_until(now).filter(|_| uses_network) {
@@ -353,18 +397,15 @@ impl Publication {
         if !volatile_readers.is_empty() {
             writer.withhold_next(volatile_readers);
         }
-        if topic != LOG_TOPIC && span(mirror.endpoint.qos.lifespan).is_some_and(|lifespan| message.age > lifespan / 4) {
-            self.deviations.report(now, topic, Deviation::LongerLifespan);
-        }
         let may_throttle = length > PIECE && history(&self.publisher.qos) == 0;
-        if may_throttle && writer.throttle(now, self.dds_readers().copied().collect()) {
+        if may_throttle && writer.throttle(now, readers.clone()) {
             shared.counter.add(Traffic::dropped(1));
             self.losses.report(now, topic, 1, THROTTLED);
         }
         if !message.is_history && message.sequence > self.cursor.bound {
             self.backlog.reserve(now, &mut **writer, &message, &self.publisher.join_points, relays);
         }
-        match writer.write(&shared.buffer) {
+        match writer.write(&shared.buffer, timestamp_on_dds(&message, &mirror.endpoint.qos), &readers) {
             Ok(()) => {
                 // A reader that acknowledges asks for a skipped message.
                 let unconfirmed = self.dds_readers().filter(|reader| writer.unacknowledged(reader).is_none());

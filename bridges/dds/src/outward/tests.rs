@@ -9,13 +9,14 @@ use crate::testing::{at, endpoint, ledger, nodes, payload};
 use crate::writer::{Route, Writer};
 use parking_lot::Mutex;
 use shoal_bridge_core::local::outbound::NOTABLE_WAIT;
+use shoal_bridge_core::losses;
+use shoal_bridge_core::policy::Budget;
 use shoal_bridge_core::time::now;
-use shoal_bridge_core::traffic::Counter;
+use shoal_bridge_core::traffic::{Counter, Traffic};
 use shoal_rmw::{Kind, Publisher, Relayed, Reliability};
 use shoal_test_fixtures::callbacks::until;
 use shoal_test_fixtures::{bytes_type, depth, latched, publisher, send};
 use std::net::IpAddr;
-use std::time::Duration;
 
 const READER: Guid = Guid([3; 16]);
 
@@ -35,6 +36,7 @@ struct Network {
     is_unacknowledged: bool,
     /// DDS has stopped waiting for the reader.
     has_lease_ended: bool,
+    last_timestamp: i64,
     /// The name of the thread that has written last.
     thread: Option<String>,
 }
@@ -42,8 +44,9 @@ struct Network {
 type Recorder = Arc<Mutex<Network>>;
 
 impl Writer for Recorder {
-    fn write(&mut self, message: &Payload) -> Result<()> {
+    fn write(&mut self, message: &Payload, timestamp: i64, _: &[Guid]) -> Result<()> {
         let mut network = self.lock();
+        network.last_timestamp = timestamp;
         network.written.push(message.body()[0]);
         network.thread = std::thread::current().name().map(str::to_owned);
         Ok(())
@@ -57,8 +60,8 @@ impl Writer for Recorder {
         None
     }
 
-    fn review_deliveries(&mut self, _: Time, _: &[Guid]) -> u64 {
-        0
+    fn review_deliveries(&mut self, _: Time, _: &[Guid]) -> Traffic {
+        Traffic::default()
     }
 
     fn throttle(&mut self, _: Time, _: Vec<Guid>) -> bool {
@@ -116,6 +119,16 @@ fn factory(network: &Recorder) -> WriterFactory {
     Arc::new(move |_| Ok(Box::new(network.clone())))
 }
 
+fn shared(topic: &str) -> publication::Shared {
+    publication::Shared {
+        topic: topic.to_owned(),
+        budget: Budget::new(Policy::default()),
+        counter: Counter::default(),
+        buffer: Payload::default(),
+        ledger: ledger(&nodes().1),
+    }
+}
+
 fn send_all(publisher: &Publisher, bodies: impl IntoIterator<Item = u8>) {
     for body in bodies {
         send(publisher, [body]);
@@ -146,7 +159,9 @@ impl Running {
     }
 
     fn add_reader(&mut self, guid: Guid, qos: Qos) {
-        self.outward.add_reader(guid, &self.remote, &endpoint(Kind::Subscription, qos), "/t".into()).expect("added");
+        self.outward
+            .add_reader(guid, Some(&self.remote), &endpoint(Kind::Subscription, qos), "/t".into(), None)
+            .expect("added");
     }
 
     /// What the writer has once it has caught up.
@@ -218,7 +233,7 @@ fn a_topic_has_a_thread_only_while_it_carries_messages() {
     for number in 0..500_u16 {
         let reader = Endpoint { name: format!("/idle{number}"), ..endpoint(Kind::Subscription, Qos::DEFAULT) };
         let guid = Guid(u128::from(number).to_le_bytes());
-        running.outward.add_reader(guid, &running.remote, &reader, reader.name.clone()).expect("added");
+        running.outward.add_reader(guid, Some(&running.remote), &reader, reader.name.clone(), None).expect("added");
     }
     running.add_writer();
     running.add_reader(READER, Qos::DEFAULT);
@@ -372,8 +387,8 @@ fn the_writer_of_an_ended_publisher_stays_until_its_messages_are_acknowledged() 
                 Mirror::new(&factory(&network), endpoint(Kind::Publisher, depth(1)), &Policy::default(), at(millis));
             departed.add(at(millis), mirror.expect("a writer"), &[READER], None);
         }
-        departed.expire(at(millis), "/ended");
-        (!departed.is_empty(), crate::losses::recent(at(millis)).contains_key("/ended"))
+        departed.expire(at(millis), &shared("/ended"));
+        (!departed.is_empty(), losses::recent(at(millis)).contains_key("/ended"))
     };
     network.lock().is_unacknowledged = true;
     assert_eq!([writers_at(0, true), writers_at(8000, false)], [(true, false); 2]);
@@ -411,20 +426,33 @@ fn the_history_of_a_publisher_that_has_left_gets_no_second_writer() {
 }
 
 #[test]
-fn a_lifespan_that_begins_again_for_an_old_message_is_reported() {
-    const LIFESPAN: Duration = Duration::from_secs(20);
-    let is_reported = |stepped: &Stepped| {
-        let publication = &stepped.topic.outbound.publications[&stepped.publisher.gid()];
-        publication.deviations.is_recent(at(0), Deviation::LongerLifespan)
+fn a_reader_that_zenoh_has_served_gets_the_messages_that_the_publisher_has_kept_for_zenoh() {
+    let mut stepped = Stepped::new(READER, depth(3));
+    stepped.handle.remove(ReaderId::Dds(READER));
+    stepped.step(0, &[]);
+    let _zenoh = Relay::new(&stepped.remote, "/t", &bytes_type(), depth(3)).expect("a relay");
+    send_all(&stepped.publisher, 1..=5);
+    stepped.handle.go_back(at(0));
+    stepped.add_reader(READER, depth(3));
+    assert_eq!(stepped.step(3_600_000, &[]), [3, 4, 5]);
+    stepped.handle.go_back(at(0));
+    stepped.add_reader(Guid([4; 16]), depth(3));
+    assert_eq!(stepped.step(3_600_000, &[6]), [3, 4, 5, 6], "the writer has sent them to all readers");
+}
+
+#[test]
+fn a_message_keeps_its_timestamp_unless_another_clock_would_end_its_lifespan() {
+    let timestamp_on_dds = |lifespan| {
+        let mut stepped = Stepped::new(READER, Qos { lifespan, ..depth(1) });
+        let relayed = shoal_rmw::Relayed { origin: 1, sequence: 1, is_history: false, source_timestamp: 77 };
+        stepped.publisher.publish(&Payload(vec![0, 1, 0, 0, 5]).outgoing(Some(relayed))).expect("published");
+        assert_eq!(stepped.step(0, &[]), [5]);
+        let timestamp = stepped.network.lock().last_timestamp;
+        timestamp
     };
-    let mut stepped = Stepped::new(READER, Qos { lifespan: LIFESPAN.as_nanos() as i64, ..latched(1) });
-    assert_eq!(stepped.step(0, &[1]), [1]);
-    assert!(!is_reported(&stepped));
-    send_all(&stepped.publisher, [2]);
-    let sent = now();
-    shoal_test_support::until("the message has aged", || now() - sent > LIFESPAN / 4);
-    assert_eq!(stepped.step(0, &[]), [1, 2]);
-    assert!(is_reported(&stepped));
+    let start = shoal_bridge_core::time::wall();
+    assert_eq!(timestamp_on_dds(Qos::INFINITE), 77);
+    assert!(timestamp_on_dds(3_600_000_000_000) as f64 / 1e9 > start - 1.0);
 }
 
 #[test]
@@ -519,43 +547,48 @@ fn a_latched_reader_that_matches_the_writer_of_an_ended_publisher_is_reported() 
     for matched in [at(0), at(AFTER_OTHER_TESTS + 1)] {
         network.lock().last_match = Some(matched);
         departed.has_new_reader = true;
-        departed.expire(at(AFTER_OTHER_TESTS + 2), "/late");
-        assert_eq!(crate::losses::recent(ended).contains_key("/late"), matched > ended);
+        departed.expire(at(AFTER_OTHER_TESTS + 2), &shared("/late"));
+        assert_eq!(losses::recent(ended).contains_key("/late"), matched > ended);
     }
 }
 
 #[test]
 fn a_reader_that_leaves_without_the_last_message_of_an_ended_publisher_is_reported() {
     let journal = Some(departed::JournalPosition { journal: 1, sequence: 1 });
-    for (topic, is_lost, position) in [("/left", true, None), ("/journal", true, journal), ("/done", false, None)] {
+    let cases = [("/left", true, None), ("/journal", true, journal), ("/done", false, None), ("/opaque", true, None)];
+    for (topic, is_lost, position) in cases {
         let later = |millis| at(AFTER_OTHER_TESTS + millis);
         let network = Recorder::default();
         let mut departed = departed::Departed::default();
         let mirror = Mirror::new(&factory(&network), endpoint(Kind::Publisher, depth(1)), &Policy::default(), later(0));
+        let is_opaque = topic == "/opaque";
+        network.lock().route = if is_opaque { Route::Opaque } else { Route::Visible };
         network.lock().is_unacknowledged = true;
         departed.add(later(0), mirror.expect("a writer"), &[READER], position);
-        departed.expire(later(3000), topic);
-        *network.lock() = Network { is_unacknowledged: is_lost, has_lease_ended: true, ..Network::default() };
-        departed.expire(later(3020), topic);
+        departed.expire(later(3000), &shared(topic));
+        *network.lock() =
+            Network { is_unacknowledged: is_lost && !is_opaque, has_lease_ended: true, ..Network::default() };
+        departed.expire(later(3020), &shared(topic));
         network.lock().last_match = Some(later(3021));
-        departed.expire(later(if position.is_some() { 30_000 } else { 3300 }), topic);
+        departed.expire(later(if position.is_some() { 30_000 } else { 3300 }), &shared(topic));
         assert!(departed.is_empty(), "{topic}");
-        assert_eq!(crate::losses::recent(later(0)).contains_key(topic), is_lost, "{topic}");
+        assert_eq!(losses::recent(later(0)).contains_key(topic), is_lost, "{topic}");
     }
 }
 
 #[test]
 fn the_last_reader_of_a_topic_that_leaves_without_the_last_message_is_reported() {
-    for is_lost in [false, true] {
+    // The second reader ends by itself, before the next heartbeat.
+    for (is_unacknowledged, waited, is_lost) in [(false, 2000, false), (true, 30, false), (true, 2000, true)] {
         let mut stepped = Stepped::new(READER, depth(1));
-        stepped.network.lock().is_unacknowledged = is_lost;
+        stepped.network.lock().is_unacknowledged = is_unacknowledged;
         stepped.step(AFTER_OTHER_TESTS, &[1]);
         // This ends the publisher of `/t`.
         stepped.publisher = publisher(&stepped.local, "/other", depth(1));
         stepped.step(AFTER_OTHER_TESTS + 1, &[]);
         drop(stepped.handle);
-        stepped.topic.update(at(AFTER_OTHER_TESTS + 2)).expect("updated");
-        let losses = crate::losses::recent(at(AFTER_OTHER_TESTS));
+        stepped.topic.update(at(AFTER_OTHER_TESTS + waited)).expect("updated");
+        let losses = losses::recent(at(AFTER_OTHER_TESTS));
         assert_eq!(losses.get("/t").is_some_and(|text| text.contains("the last messages")), is_lost);
     }
 }
@@ -567,10 +600,9 @@ fn with_a_rule_about_nodes_the_message_of_a_publisher_that_has_left_unseen_is_re
     let rules = Rules { allow: Vec::new(), deny: vec!["node:/planner,direction=out".parse().expect("a rule")] };
     let mut outward = Outward::new(&remote, factory(&network), rules, Vec::new(), ledger(&remote)).expect("threads");
     let reader = Endpoint { name: "/unseen".into(), ..endpoint(Kind::Subscription, Qos::DEFAULT) };
-    outward.add_reader(READER, &remote, &reader, reader.name.clone()).expect("added");
+    outward.add_reader(READER, Some(&remote), &reader, reader.name.clone(), None).expect("added");
     send_all(&publisher(&local, "/unseen", depth(1)), [1]);
-    let is_reported =
-        || crate::losses::recent(at(0)).get("/unseen").is_some_and(|text| text.contains("a rule may deny"));
+    let is_reported = || losses::recent(at(0)).get("/unseen").is_some_and(|text| text.contains("a rule may deny"));
     until("the loss is reported", is_reported);
     assert!(network.lock().written.is_empty());
 }

@@ -7,11 +7,11 @@ use super::reader_id::ReaderId;
 use crate::entity::Guid;
 use crate::error::Result;
 use crate::ledger::Ledger;
-use crate::losses;
 use crate::payload::Payload;
 use crate::writer::WriterFactory;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::local::outbound::Outbound;
+use shoal_bridge_core::losses;
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::{Budget, Policy};
 use shoal_bridge_core::time::{least, Time};
@@ -39,6 +39,8 @@ pub(super) struct Fallback {
 enum Change {
     /// The fallback is `None` if a rule might deny the node of such a publisher.
     Add(ReaderId, Relay, Option<Box<Fallback>>),
+    /// The publishers that only the next relay matches begin with their messages since this time.
+    GoBack(Time),
     Remove(ReaderId),
     /// The writer of this publisher belongs to a participant that was replaced.
     Withdraw(Gid),
@@ -60,6 +62,11 @@ impl TopicHandle {
     pub(super) fn add(&mut self, id: ReaderId, relay: Relay, fallback: Option<Box<Fallback>>) {
         self.readers.insert(id);
         self.send(Change::Add(id, relay, fallback));
+    }
+
+    /// Call this before [`add`](Self::add), if the reader also needs the messages since this time.
+    pub(super) fn go_back(&self, since: Time) {
+        self.send(Change::GoBack(since));
     }
 
     /// Returns false if that was the last relay.
@@ -118,6 +125,8 @@ pub(super) struct Topic {
     /// publisher may reach the topic only afterwards, and then reports it as a new one.
     retired: HashMap<Gid, Time>,
     tokens: Vec<Arc<()>>,
+    /// See [`Change::GoBack`].
+    since: Option<Time>,
 }
 
 impl Topic {
@@ -150,6 +159,7 @@ impl Topic {
             departed: Departed::default(),
             retired: HashMap::new(),
             tokens: Vec::new(),
+            since: None,
         };
         (handle, topic)
     }
@@ -179,7 +189,7 @@ impl Topic {
         // A writer that was just found may have come with a watcher, whose history has to be written first.
         self.apply_changes()?;
         if self.has_ended {
-            self.departed.give_up(now, &self.shared.topic);
+            self.departed.give_up(now, &self.shared);
         }
         Ok(())
     }
@@ -195,7 +205,11 @@ impl Topic {
                     }
                     // A publisher is read from where its oldest relay has joined.
                     self.poll()?;
+                    if let Some(since) = self.since.take() {
+                        self.go_back(id, since);
+                    }
                 }
+                Ok(Change::GoBack(since)) => self.since = Some(since),
                 Ok(Change::Remove(id)) => self.remove_relay(id),
                 Ok(Change::ForgetJournals) => self.departed.forget_journals(),
                 Ok(Change::Withdraw(publisher)) => {
@@ -215,6 +229,14 @@ impl Topic {
     fn poll(&mut self) -> Result<()> {
         self.outbound.poll(|id, relay, publication| publication.add_relay(id, relay))?;
         Ok(())
+    }
+
+    fn go_back(&mut self, relay: ReaderId, since: Time) {
+        for publication in self.outbound.publications.values_mut() {
+            if publication.publisher.join_points.keys().eq([&relay]) && !publication.has_written {
+                publication.go_back(since);
+            }
+        }
     }
 
     fn remove_relay(&mut self, id: ReaderId) {
@@ -264,7 +286,7 @@ impl Topic {
         self.retire_publications(now);
         self.departed
             .close_histories(now, || self.outbound.relays.keys().filter_map(ReaderId::guid).copied().collect());
-        self.departed.expire(now, &self.shared.topic);
+        self.departed.expire(now, &self.shared);
         if !self.tokens.is_empty() && !self.lacks_history() {
             self.tokens.clear();
         }

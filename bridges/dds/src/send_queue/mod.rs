@@ -7,24 +7,33 @@
 //! - `rtps`: what a datagram contains, and where it can be cut
 //! - `withheld`: the histories that volatile readers must not get
 //! - `reserved`: the messages that are only for the readers of their time
+//! - `receipt`: how one message may be sent, and where it has gone
+//! - `joined`, `heartbeats`: what only good links get
 //! - `path`: the queue for one host
 
+mod heartbeats;
+mod joined;
 mod path;
+mod receipt;
 mod reserved;
 mod rtps;
 #[cfg(test)]
 mod tests;
 mod withheld;
 
-pub(crate) use path::{Socket, PIECE};
+pub(crate) use path::{Load, Socket, PIECE};
+pub(crate) use receipt::{GoodLinks, Receipt};
 pub(crate) use reserved::Audience;
 pub(crate) use rtps::{acknowledgements, sender, Acknowledgement};
 
-use crate::entity::{Guid, ParticipantId};
+use crate::entity::ParticipantId;
+use heartbeats::{Heartbeats, Target};
+use joined::Joined;
 use path::{Backlog, Path};
+use receipt::Destination;
 use reserved::Reserved;
 use shoal_bridge_core::time::Time;
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 use withheld::{Verdict, Withheld};
@@ -38,7 +47,7 @@ const MAX_DELAY: Duration = Duration::from_secs(1);
 /// A path that has not been used for this long is closed.
 const IDLE_PATH: Duration = Duration::from_secs(30);
 
-/// Each path has a socket. Further hosts get their datagrams directly from Fast DDS.
+/// Each path to another computer has a socket. Further hosts get their datagrams directly from Fast DDS.
 const MAX_PATHS: usize = 256;
 
 /// How Fast DDS wanted to send a datagram.
@@ -50,50 +59,32 @@ pub(crate) enum Via {
     Socket(ParticipantId, i32),
 }
 
-type PathKey = (Via, IpAddr);
-
-/// Where one message of a writer has gone.
-#[derive(Default)]
-pub(crate) struct Receipt {
-    destinations: Vec<Destination>,
-    may_skip: bool,
-}
-
-struct Destination {
-    path: PathKey,
-    writer: Guid,
-    is_skipped: bool,
-}
-
-impl Receipt {
-    /// For the message of a topic, which a host may miss if its link is far behind.
-    pub(crate) fn for_topic() -> Self {
-        Self { destinations: Vec::new(), may_skip: true }
-    }
-
-    /// One of the addresses of a peer, if the message was sent to none of them, because their links are far behind. If
-    /// the addresses are not known, any host that was skipped.
-    pub(crate) fn skipped_host(&self, addresses: Option<&HashSet<IpAddr>>) -> Option<IpAddr> {
-        let hosts = |is_skipped| {
-            self.destinations.iter().filter(move |it| it.is_skipped == is_skipped).map(|destination| destination.path.1)
-        };
-        let Some(addresses) = addresses else { return hosts(true).next() };
-        if hosts(false).any(|host| addresses.contains(&host)) {
-            return None;
-        }
-        hosts(true).find(|host| addresses.contains(host))
-    }
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+struct PathKey {
+    via: Via,
+    host: IpAddr,
+    /// On this computer each port has its own path, because each has its own receive buffer.
+    local_port: Option<u16>,
 }
 
 pub(crate) struct SendQueues<S> {
     paths: HashMap<PathKey, Path<S>>,
     pub(crate) withheld: Withheld,
     pub(crate) reserved: Reserved,
+    pub(crate) heartbeats: Heartbeats,
+    /// The user's settings limit the size of datagrams, and the peers probably cannot receive longer ones.
+    pub(crate) has_size_limit: bool,
 }
 
 impl<S> Default for SendQueues<S> {
     fn default() -> Self {
-        Self { paths: HashMap::new(), withheld: Withheld::default(), reserved: Reserved::default() }
+        Self {
+            paths: HashMap::new(),
+            withheld: Withheld::default(),
+            reserved: Reserved::default(),
+            heartbeats: Heartbeats::default(),
+            has_size_limit: false,
+        }
     }
 }
 
@@ -115,49 +106,93 @@ impl<S: Socket> SendQueues<S> {
         now: Time,
         open: impl FnOnce() -> Option<S>,
     ) -> bool {
-        let key = (datagram.via, datagram.to.ip());
+        let Datagram { via, to, bytes } = datagram;
+        let port = to.port();
+        let key = PathKey { via, host: to.ip(), local_port: to.ip().is_loopback().then_some(port) };
         if !self.paths.contains_key(&key) {
-            self.paths.retain(|_, path| !path.is_idle() || now - path.last_used < IDLE_PATH);
-            if self.paths.len() < MAX_PATHS {
-                self.paths.extend(open().map(|socket| (key, Path::new(socket, now))));
-            }
+            self.add_path(key, now, open);
         }
         let Some(path) = self.paths.get_mut(&key) else { return false };
-        let writer = rtps::writer(datagram.bytes);
-        if let Some(Verdict { gaps, is_for_excluded_reader }) = self.withheld.judge(&writer, datagram.bytes) {
-            path.send(writer, datagram.to.port(), &gaps, now);
+        let writer = rtps::writer(bytes);
+        let renumbered = self.heartbeats.renumber(&writer, bytes);
+        let bytes = renumbered.as_deref().unwrap_or(bytes);
+        if let Some(Verdict { gaps, is_for_excluded_reader }) = self.withheld.judge(&writer, bytes) {
+            path.send(writer, port, &gaps, now);
             if is_for_excluded_reader || receipt.is_some() {
                 return true;
             }
         }
-        let port = datagram.to.port();
-        if let Some(Receipt { destinations, may_skip }) = receipt {
+        let mut joined = None;
+        if let Some(Receipt { destinations, sequence, good_links }) = receipt {
             // The first datagram decides for the whole message.
-            if destinations.iter().all(|known| known.path != key) {
-                let is_skipped = *may_skip && path.backlog(&writer, now).age > MAX_DELAY;
-                destinations.push(Destination { path: key, writer, is_skipped });
-            }
-            if destinations.iter().any(|known| known.path == key && known.is_skipped) {
+            let index = destinations.iter().position(|it| it.path == key && it.port == port).unwrap_or_else(|| {
+                let is_skipped = sequence.is_some() && path.backlog(&writer, now).age > MAX_DELAY;
+                let is_lossless = key.local_port.is_some() || good_links.lossless_hosts.contains(&key.host);
+                let joined = (is_lossless && !path.is_slow(now) && !self.has_size_limit).then(Joined::default);
+                destinations.push(Destination { path: key, port, writer, is_skipped, joined });
+                destinations.len() - 1
+            });
+            if destinations[index].is_skipped {
                 return true;
             }
+            joined = destinations[index].joined.as_mut();
+        } else {
+            self.heartbeats.note_repair((writer, key, port), bytes, now);
         }
-        if let Some(replacements) = self.reserved.replace(&writer, datagram.bytes, now) {
+        if let Some(replacements) = self.reserved.replace(&writer, bytes, now) {
             for replacement in replacements {
                 path.send(writer, port, &replacement, now);
             }
+        } else if let Some(joined) = joined {
+            joined.add(bytes, |long| path.send_uncut(writer, port, long, now));
         } else {
-            path.send(writer, port, datagram.bytes, now);
+            path.send(writer, port, bytes, now);
         }
         true
     }
 
+    fn add_path(&mut self, key: PathKey, now: Time, open: impl FnOnce() -> Option<S>) {
+        self.paths.retain(|_, path| !path.is_idle() || now - path.last_used < IDLE_PATH);
+        let remote_paths = self.paths.keys().filter(|known| known.local_port.is_none()).count();
+        if key.local_port.is_some() || remote_paths < MAX_PATHS {
+            self.paths.extend(open().map(|socket| (key, Path::new(socket, now))));
+        }
+    }
+
+    /// Sends what remains of a message when Fast DDS has written it.
+    pub(crate) fn finish(&mut self, receipt: &mut Receipt, now: Time) {
+        let readers = std::mem::take(&mut receipt.good_links.quick_readers);
+        let sequence = receipt.sequence.filter(|_| !readers.is_empty());
+        if let (Some(sequence), Some(first)) = (sequence, receipt.destinations.first()) {
+            self.heartbeats.note_message(first.writer, readers, sequence);
+        }
+        for destination in receipt.destinations.iter_mut().filter(|it| !it.is_skipped) {
+            let Destination { path: key, port, writer, .. } = *destination;
+            if let (Some(mut joined), Some(path)) = (destination.joined.take(), self.paths.get_mut(&key)) {
+                joined.flush(|long| path.send_uncut(writer, port, long, now));
+            }
+            if sequence.is_some() {
+                self.send_heartbeat((writer, key, port), now);
+            }
+        }
+    }
+
+    fn send_heartbeat(&mut self, (writer, key, port): Target, now: Time) {
+        if let (Some(heartbeat), Some(path)) = (self.heartbeats.next(&writer), self.paths.get_mut(&key)) {
+            path.send(writer, port, &heartbeat, now);
+        }
+    }
+
     pub(crate) fn is_idle(&self) -> bool {
-        self.paths.values().all(Path::is_idle)
+        !self.heartbeats.has_repairs() && self.paths.values().all(Path::is_idle)
     }
 
     /// Moves queued datagrams into the sockets. Call this each millisecond until all is [idle](Self::is_idle), and when
     /// one of the [full sockets](Self::full_sockets) has room.
     pub(crate) fn fill_sockets(&mut self, now: Time) {
+        for repaired in self.heartbeats.take_repaired(now) {
+            self.send_heartbeat(repaired, now);
+        }
         for path in self.paths.values_mut().filter(|path| !path.is_idle()) {
             path.fill_socket(now);
         }

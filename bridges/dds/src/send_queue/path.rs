@@ -3,8 +3,9 @@
 //! The kernel sends in order, so a command cannot overtake what the socket already holds. A path therefore gives the
 //! socket only what the link carries in [`WINDOW_TIME`], and queues the rest. The writers share the link equally, by
 //! bytes, so the few bytes of a command come before the next datagram of a camera. And a long datagram is cut into
-//! [pieces](PIECE).
+//! [pieces](PIECE), unless the link is known to be good.
 
+use super::joined::MAX_DATAGRAM;
 use super::rtps::{self, Part};
 use crate::entity::Guid;
 use shoal_bridge_core::time::Time;
@@ -23,6 +24,9 @@ pub(crate) const PIECE: usize = 8000;
 /// If the socket has sent nothing for this long, the path lets the kernel queue or drop the datagrams.
 const STALL: Duration = Duration::from_secs(1);
 
+/// A link counts as slow for this long after it has carried less than the longest datagram in [`WINDOW_TIME`].
+const SLOW_TIME: Duration = Duration::from_secs(30);
+
 /// A path drops what exceeds this, as a network would.
 const MAX_QUEUED_BYTES: usize = 1 << 30;
 
@@ -30,8 +34,16 @@ const MAX_QUEUED_BYTES: usize = 1 << 30;
 pub(crate) trait Socket {
     /// Never blocks. Returns false if the socket's buffer is full.
     fn send(&self, port: u16, datagram: &[u8]) -> bool;
-    /// The bytes that the kernel has not yet handed to the link.
-    fn unsent(&self) -> usize;
+    fn load(&self) -> Load;
+}
+
+/// What the kernel holds of a socket's datagrams.
+#[derive(Clone, Copy)]
+pub(crate) struct Load {
+    /// The bytes that the link has not carried, or that a receiver on this computer has not taken.
+    pub(crate) waiting: usize,
+    /// The size of that receiver's buffer.
+    pub(crate) capacity: Option<usize>,
 }
 
 struct Queued {
@@ -73,6 +85,7 @@ pub(super) struct Path<S> {
     /// When the socket was last filled, and its unsent bytes after that.
     filled: (Time, usize),
     last_progress: Time,
+    slow_until: Time,
     pub(super) last_used: Time,
     /// The socket has refused a datagram that was within the window.
     pub(super) is_socket_full: bool,
@@ -89,6 +102,7 @@ impl<S: Socket> Path<S> {
             window: 0,
             filled: (now, 0),
             last_progress: now,
+            slow_until: Time::default(),
             last_used: now,
             is_socket_full: false,
         }
@@ -98,6 +112,16 @@ impl<S: Socket> Path<S> {
         self.queue.is_empty()
     }
 
+    /// Whether a long datagram would delay the other writers.
+    pub(super) fn is_slow(&self, now: Time) -> bool {
+        now < self.slow_until
+    }
+
+    fn has_room(&self, load: Load) -> bool {
+        let limit = load.capacity.map_or(MIN_WINDOW + self.window, |capacity| capacity.saturating_sub(MAX_DATAGRAM));
+        load.waiting == 0 || load.waiting < limit
+    }
+
     pub(super) fn backlog(&self, writer: &Guid, now: Time) -> Backlog {
         let Some(flow) = self.flows.get(writer) else { return Backlog::default() };
         Backlog { bytes: flow.bytes, age: flow.times.front().map_or(Duration::ZERO, |oldest| now - *oldest) }
@@ -105,7 +129,6 @@ impl<S: Socket> Path<S> {
 
     /// Sends a datagram, or queues it.
     pub(super) fn send(&mut self, writer: Guid, port: u16, datagram: &[u8], now: Time) {
-        self.last_used = now;
         if datagram.len() <= PIECE {
             return self.send_uncut(writer, port, datagram, now);
         }
@@ -114,13 +137,14 @@ impl<S: Socket> Path<S> {
         }
     }
 
-    fn send_uncut(&mut self, writer: Guid, port: u16, datagram: &[u8], now: Time) {
+    pub(super) fn send_uncut(&mut self, writer: Guid, port: u16, datagram: &[u8], now: Time) {
+        self.last_used = now;
         if self.is_idle() {
-            let unsent = self.socket.unsent();
-            if unsent < MIN_WINDOW + self.window && self.socket.send(port, datagram) {
+            let load = self.socket.load();
+            if self.has_room(load) && self.socket.send(port, datagram) {
                 return;
             }
-            self.filled = (now, unsent);
+            self.filled = (now, load.waiting);
             self.last_progress = now;
         }
         if self.queued_bytes + datagram.len() > MAX_QUEUED_BYTES {
@@ -145,11 +169,12 @@ impl<S: Socket> Path<S> {
 
     /// Moves datagrams from the queue into the socket. Call this each millisecond while the path is not idle.
     pub(super) fn fill_socket(&mut self, now: Time) {
-        let mut unsent = self.socket.unsent();
-        self.measure_link(unsent, now);
+        let mut load = self.socket.load();
+        self.measure_link(load, now);
         let is_stalled = now - self.last_progress > STALL;
         self.is_socket_full = false;
-        while let Some(next) = self.queue.first_entry().filter(|_| is_stalled || unsent < MIN_WINDOW + self.window) {
+        while is_stalled || self.has_room(load) {
+            let Some(next) = self.queue.first_entry() else { break };
             if !self.socket.send(next.get().port, &next.get().datagram) {
                 self.is_socket_full = true;
                 break;
@@ -157,13 +182,14 @@ impl<S: Socket> Path<S> {
             self.turn = next.key().0;
             let sent = next.remove();
             self.forget(&sent);
-            unsent = self.socket.unsent();
+            load = self.socket.load();
         }
-        self.filled = (now, unsent);
+        self.filled = (now, load.waiting);
     }
 
     /// Updates the window, as a moving average over [`WINDOW_TIME`].
-    fn measure_link(&mut self, unsent: usize, now: Time) {
+    fn measure_link(&mut self, load: Load, now: Time) {
+        let unsent = load.waiting;
         let (filled_at, unsent_then) = self.filled;
         let carried = unsent_then.saturating_sub(unsent);
         if carried > 0 || unsent == 0 {
@@ -171,6 +197,11 @@ impl<S: Socket> Path<S> {
         }
         let windows = (now - filled_at).div_duration_f64(WINDOW_TIME);
         self.window = (self.window as f64 * (1.0 - windows).max(0.0) + carried as f64 / windows.max(1.0)) as usize;
+        if self.window >= MAX_DATAGRAM {
+            self.slow_until = now;
+        } else if unsent > 0 && load.capacity.is_none() {
+            self.slow_until = now + SLOW_TIME;
+        }
     }
 
     fn forget(&mut self, sent: &Queued) {

@@ -87,6 +87,17 @@ pub(super) fn cut(datagram: &[u8], size: usize) -> Vec<Vec<u8>> {
     pieces
 }
 
+/// Splits a datagram before its first fragment. The *preamble* has the header, the destination and the timestamp. `None`:
+/// the datagram has no fragment, or something after it that another datagram could not follow.
+pub(super) fn split_preamble(datagram: &[u8]) -> Option<(&[u8], &[u8])> {
+    let is_context = |submessage: &&[u8]| matches!(submessage[0], INFO_DST | INFO_TS);
+    let preamble: usize = whole_submessages(datagram).take_while(is_context).map(<[u8]>::len).sum();
+    let mut rest = whole_submessages(datagram).skip_while(is_context).peekable();
+    let begins_with_fragment = rest.peek()?[0] == DATA_FRAG;
+    let can_be_followed = |it: &[u8]| it[0] != INFO_DST && it[2..4] != [0, 0] && it.len() % 4 == 0;
+    (begins_with_fragment && rest.all(can_be_followed)).then(|| datagram.split_at(HEADER + preamble))
+}
+
 /// The datagrams of readers, and encrypted datagrams, have the GUID of their participant with an entity ID of zero.
 pub(super) fn writer(datagram: &[u8]) -> Guid {
     let entity = submessages(datagram).find_map(|(kind, body)| match kind {
@@ -212,6 +223,39 @@ pub(super) fn gaps(model: &[u8], writer: &Guid, readers: &[Guid], messages: &Ran
         datagram.extend([0; 4]);
     }
     datagram
+}
+
+/// A datagram in which a writer of Fast DDS tells readers that it has written the messages up to `last`. The readers learn
+/// from other heartbeats which of them the writer no longer has.
+pub(super) fn heartbeats(writer: &Guid, readers: &[Guid], last: u64, count: u32) -> Vec<u8> {
+    let mut datagram = [&b"RTPS\x02\x02\x01\x0f"[..], &writer.participant().0].concat();
+    for reader in readers {
+        datagram.extend([INFO_DST, 0, 0, 12]);
+        datagram.extend(reader.participant().0);
+        datagram.extend([HEARTBEAT, 0, 0, 28]);
+        datagram.extend(&reader.0[12..]);
+        datagram.extend(&writer.0[12..]);
+        datagram.extend(1_u64.to_be_bytes());
+        datagram.extend(last.to_be_bytes());
+        datagram.extend(count.to_be_bytes());
+    }
+    datagram
+}
+
+/// A copy of a datagram whose heartbeats have the counts that `next_count` returns. `None`: it has no heartbeat.
+pub(super) fn with_heartbeat_counts(datagram: &[u8], mut next_count: impl FnMut() -> u32) -> Option<Vec<u8>> {
+    const COUNT: std::ops::Range<usize> = 28..32;
+    let mut copy = None;
+    let mut offset = HEADER;
+    for submessage in whole_submessages(datagram) {
+        if submessage[0] == HEARTBEAT && submessage.len() >= COUNT.end {
+            let count = next_count();
+            let bytes = if submessage[1] & 1 == 1 { count.to_le_bytes() } else { count.to_be_bytes() };
+            copy.get_or_insert_with(|| datagram.to_vec())[offset..][COUNT].copy_from_slice(&bytes);
+        }
+        offset += submessage.len();
+    }
+    copy
 }
 
 #[cfg(test)]

@@ -2,6 +2,7 @@
 
 use super::rtps::tests::{fragment, full_datagram, heartbeat};
 use super::*;
+use crate::entity::Guid;
 use std::cell::RefCell;
 use std::collections::VecDeque;
 use std::rc::Rc;
@@ -16,19 +17,22 @@ struct Link {
     /// Each datagram in the socket, with its unsent bytes.
     buffer: VecDeque<(Vec<u8>, usize)>,
     arrived: Vec<Vec<u8>>,
+    /// The buffer belongs to a receiver on this computer, and has this size.
+    capacity: Option<usize>,
 }
 
 impl Socket for Rc<RefCell<Link>> {
     fn send(&self, _: u16, datagram: &[u8]) -> bool {
-        let has_room = self.unsent() < SOCKET_BUFFER;
+        let has_room = self.load().waiting < SOCKET_BUFFER;
         if has_room {
             self.borrow_mut().buffer.push_back((datagram.to_vec(), datagram.len()));
         }
-        has_room
+        has_room || self.borrow().capacity.is_some()
     }
 
-    fn unsent(&self) -> usize {
-        self.borrow().buffer.iter().map(|(_, unsent)| unsent).sum()
+    fn load(&self) -> Load {
+        let link = self.borrow();
+        Load { waiting: link.buffer.iter().map(|(_, unsent)| unsent).sum(), capacity: link.capacity }
     }
 }
 
@@ -68,13 +72,30 @@ impl Network {
     }
 
     fn write_image(&mut self, hosts: &[usize], sequence: u8, fragments: u8) -> Receipt {
-        let mut receipt = Receipt::for_topic();
+        let mut receipt = Receipt::for_topic(sequence.into(), GoodLinks::default());
         for number in 1..=fragments {
             for host in hosts {
                 self.send(*host, &fragment(CAMERA, sequence, number, 64_000), Some(&mut receipt));
             }
         }
         receipt
+    }
+
+    /// Writes 32 fragments of 8 kB, each in its own datagram.
+    fn write_fragments(&mut self, hosts: &[usize], sequence: u8, good_links: GoodLinks) {
+        let mut receipt = Receipt::for_topic(sequence.into(), good_links);
+        for datagram in [1, 9, 17, 25].iter().flat_map(|first| rtps::cut(&full_datagram(CAMERA, sequence, *first), 0)) {
+            for host in hosts {
+                self.send(*host, &datagram, Some(&mut receipt));
+            }
+        }
+        self.queues.finish(&mut receipt, self.now);
+    }
+
+    /// Runs until all is sent, and takes what a host has received.
+    fn drain(&mut self, host: usize) -> Vec<Vec<u8>> {
+        self.steps_until(|network| network.queues.is_idle() && network.links[host].load().waiting == 0);
+        std::mem::take(&mut self.links[host].borrow_mut().arrived)
     }
 
     fn step(&mut self) {
@@ -175,7 +196,7 @@ fn a_slow_host_misses_whole_messages_and_a_fast_host_gets_all() {
         }
         assert!(!network.queues.is_congested(&receipt, network.now));
     }
-    network.steps_until(|network| network.queues.is_idle() && network.links[0].unsent() == 0);
+    network.steps_until(|network| network.queues.is_idle() && network.links[0].load().waiting == 0);
     assert!(skipped > 25);
     assert_eq!([network.arrived(0), network.arrived(1)], [4 * (50 - skipped), 4 * 50]);
 }
@@ -189,7 +210,7 @@ fn a_withheld_history_leaves_only_when_a_latched_reader_asks_for_it() {
         [(Guid([1; 16]), true, false), (addressed, false, false), (Guid([1; 16]), false, true)]
     {
         network.queues.withheld.add(writer, 1, vec![volatile]);
-        network.send(0, &history, is_first.then(Receipt::for_topic).as_mut());
+        network.send(0, &history, is_first.then(|| Receipt::for_topic(1, GoodLinks::default())).as_mut());
         network.send(0, &live, None);
         network.steps_until(|network| network.links[0].borrow().arrived.contains(&live));
         let arrived = std::mem::take(&mut network.links[0].borrow_mut().arrived);
@@ -243,4 +264,50 @@ fn a_reserved_message_is_addressed_to_each_included_reader_and_the_others_get_a_
     assert_eq!([rtps::messages(&arrived[1]), rtps::messages(&arrived[2])], [[(1, first)], [(1, second)]]);
     assert_eq!(arrived[3..], [rtps::gaps(&old, &writer, &[excluded], &(1..=1)), new]);
     assert_eq!(network.queues.reserved.replace(&writer, &old, network.now + reserved::RESERVATION_TIME), None);
+}
+
+#[test]
+fn only_a_lossless_host_on_a_fast_link_gets_long_datagrams_and_all_get_the_same_fragments() {
+    let mut network = Network::new(&[1000, 1000, 20]);
+    let lossless_hosts = [0, 2].map(|host| IpAddr::from([10, 0, 0, host])).into();
+    network.write_fragments(&[0, 1, 2], 1, GoodLinks::default());
+    assert_eq!([0, 1, 2].map(|host| network.drain(host).len()), [32; 3]);
+    network.write_fragments(&[0, 1, 2], 2, GoodLinks { lossless_hosts, ..GoodLinks::default() });
+    let [joined, lossy, slow] = [0, 1, 2].map(|host| network.drain(host));
+    assert_eq!([joined.len(), lossy.len(), slow.len()], [4, 32, 32]);
+    assert!(joined.iter().flat_map(|long| rtps::cut(long, 0)).eq(lossy));
+}
+
+#[test]
+fn a_quick_reader_gets_a_heartbeat_after_the_message_and_its_first_repairs_and_the_counts_keep_rising() {
+    let mut network = Network::new(&[1000]);
+    let repair = rtps::cut(&full_datagram(CAMERA, 1, 1), 0).remove(0);
+    let (writer, reader) = (rtps::writer(&repair), Guid([5; 16]));
+    let count = |datagram: &[u8]| u32::from_be_bytes(*datagram.last_chunk().expect("a heartbeat"));
+    network.write_fragments(&[0], 1, GoodLinks { quick_readers: vec![reader], ..GoodLinks::default() });
+    let arrived = network.drain(0);
+    let first = count(&arrived[32]);
+    assert_eq!(arrived[32..], [rtps::heartbeats(&writer, &[reader], 1, first)]);
+    network.send(0, &heartbeat(CAMERA), None);
+    assert_eq!(count(&network.drain(0)[0]), first + 1);
+    let added = [(); 5].map(|()| {
+        network.send(0, &repair, None);
+        network.drain(0).get(1).map(|heartbeat| count(heartbeat) - first)
+    });
+    assert_eq!(added, [Some(2), Some(3), Some(4), None, None]);
+}
+
+#[test]
+fn a_receiver_on_this_computer_loses_nothing_in_a_pause_and_keeps_no_queue_when_it_has_stopped() {
+    let mut network = Network::new(&[0]);
+    network.links[0].borrow_mut().capacity = Some(SOCKET_BUFFER);
+    network.write_image(&[0], 1, 20);
+    for _ in 0..100 {
+        network.step();
+    }
+    network.links[0].borrow_mut().bytes_per_step = 1 << 20;
+    assert_eq!(network.drain(0).len(), 20);
+    network.links[0].borrow_mut().bytes_per_step = 0;
+    network.write_image(&[0], 2, 20);
+    assert!(network.steps_until(|network| network.queues.is_idle()) < 1100);
 }

@@ -320,7 +320,7 @@ impl Bridge {
         let account = Account::new(&self.memory, &peer, &endpoint.qos);
         let mut proxy = Proxy::new(ProxyPublisher::new(node, endpoint.endpoint(), account, max_age)?);
         let is_latched = history(&endpoint.qos) > 0;
-        proxy.last_message = entity.handover_key().and_then(|key| self.handover.last_message(now(), key, is_latched));
+        proxy.names = entity.handover_key().and_then(|key| self.handover.message_names(key, is_latched));
         if endpoint.qos.liveliness == Liveliness::Automatic {
             self.leases.add(key.to_owned(), &endpoint.qos);
         }

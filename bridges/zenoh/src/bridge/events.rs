@@ -86,6 +86,7 @@ impl Bridge {
     /// Handles a frame. All bridges of this domain receive it, and only the bridge that shows the sender's nodes
     /// answers.
     fn hear(&mut self, frame: Frame) {
+        self.silence.note_frame(frame.from);
         let is_elsewhere = self.network.nodes.is_site_elsewhere(self.member.context.id(), frame.from);
         if is_elsewhere || self.network.sites.name(frame.from).is_none() {
             return;

@@ -4,7 +4,6 @@ use shoal_bridge_core::endpoint::HEADER;
 use shoal_rmw::{Encapsulation, Error, Outgoing, Relayed, Result};
 use std::io::{Read, Seek, SeekFrom};
 use std::time::Duration;
-use xxhash_rust::xxh3::Xxh3Default;
 use zenoh::bytes::ZBytes;
 
 /// A serialized message with its header. It is copied once, into shared memory.
@@ -35,18 +34,6 @@ impl<'a> Arrived<'a> {
     /// Makes the message count as this one of its publisher, sent so long ago.
     pub(crate) fn with_origin(self, relayed: Relayed, age: Duration) -> Self {
         Self { relayed: Some(relayed), age, ..self }
-    }
-
-    /// The XXH3 of the message with its header.
-    pub(crate) fn hash(&self) -> u64 {
-        let mut hasher = Xxh3Default::new();
-        let mut start = 0;
-        for slice in self.payload.slices() {
-            let offset = |position: usize| position.saturating_sub(start).min(slice.len());
-            hasher.update(&slice[offset(self.at)..offset(self.at + self.length)]);
-            start += slice.len();
-        }
-        hasher.digest()
     }
 }
 

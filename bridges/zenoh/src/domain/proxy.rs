@@ -1,7 +1,7 @@
 //! The proxy publisher, which publishes the messages of a remote publisher in the domain.
 
 use super::message::Arrived;
-use shoal_bridge_core::handover::LastMessage;
+use shoal_bridge_core::handover::MessageNames;
 use shoal_bridge_core::local::outbound::{BACKLOG_WARNING, NOTABLE_WAIT};
 use shoal_bridge_core::local::publisher::{ProxyPublisher, Unpublished};
 use shoal_bridge_core::time::{now, span, Time};
@@ -32,12 +32,12 @@ pub(crate) struct Proxy {
     /// When a volatile subscription has last joined others.
     newest_join: Option<Time>,
     /// `None`: no DDS bridge could carry this publisher.
-    pub(crate) last_message: Option<LastMessage>,
+    pub(crate) names: Option<MessageNames>,
 }
 
 impl Proxy {
     pub(crate) fn new(local: ProxyPublisher) -> Self {
-        Self { local, newest_join: None, last_message: None }
+        Self { local, newest_join: None, names: None }
     }
 
     /// The age that a message gets in the domain. A lifespan needs the true age, and so does a volatile subscription
@@ -79,6 +79,8 @@ impl Sink for Proxy {
         if lease.is_some() {
             // A work queue cannot have a lifespan.
             self.local.remove_max_age();
+            // Each of its items has to reach a consumer, whatever DDS has delivered.
+            self.names = None;
         }
         // This call makes subscriptions report their progress from the first message on.
         self.behind();
@@ -104,8 +106,15 @@ impl Sink for Proxy {
             self.local.report_too_long(at.len());
             return Err(Unpublished::Refused);
         };
-        let relayed = self.last_message.as_mut().map_or(relayed, |last| last.note(now(), relayed, || message.hash()));
+        let relayed = match &mut self.names {
+            Some(names) => names.name(now(), &self.local.endpoint().name, relayed).ok_or(Unpublished::Refused)?,
+            None => relayed,
+        };
         self.local.publish(now(), &message.with_origin(relayed, age))
+    }
+
+    fn missing_everywhere(&mut self, count: u64, before: i64) -> u64 {
+        self.names.as_ref().map_or(count, |names| names.lost(now(), count, before))
     }
 
     fn count_lost(&mut self, count: u64) {

@@ -8,6 +8,7 @@ use super::batch::Batch;
 use super::datagrams::{Datagrams, Port, Received};
 use super::failure::{because, closed, explain};
 use super::handshake::Handshake;
+use super::limits::Limits;
 use super::links::{Link, Links};
 use super::pacer::Pacer;
 use super::pieces::mask_of;
@@ -62,12 +63,6 @@ const FLUSH_TIME: Duration = Duration::from_secs(2);
 /// How long Zenoh has to notice that its writes fail, before its input ends too.
 const WRITE_FAILURE_TIME: Duration = Duration::from_millis(100);
 
-/// A link that has sent so many segments again counts as one that loses packets.
-const MANY_RETRANSMISSIONS: u32 = 500;
-
-const WITHOUT_BBR: &str = "a link loses packets, and without BBR, TCP then uses only a part of it. Run `sudo modprobe \
-                           tcp_bbr` on the host, and start the bridge again";
-
 /// The other end of a stream.
 pub(super) struct Peer {
     pub(super) address: SocketAddr,
@@ -104,6 +99,7 @@ struct State<'a> {
     /// The link. `None` during the handshake.
     link: Option<Arc<Link>>,
     datagrams: Option<Datagrams>,
+    limits: Limits,
     /// When the peer last declared something, or the handshake was done.
     last_declared: Instant,
     /// When a packet was last queued for the network stream.
@@ -172,6 +168,7 @@ impl<'a> Connection<'a> {
             handshake: Handshake::default(),
             link: None,
             datagrams: None,
+            limits: Limits::default(),
             last_declared: begun,
             last_queued: begun,
             has_declared: None,
@@ -405,14 +402,24 @@ impl<'a> Connection<'a> {
         }
     }
 
-    fn check_tcp(&self, socket: &OwnedFd) -> Option<tcp::Info> {
-        let info = tcp::info(socket)?;
-        tcp::limit_pauses(socket, info.round_trip);
-        let lacks_bbr = || SockRef::from(socket).tcp_congestion().is_ok_and(|name| !name.starts_with(b"bbr"));
-        if info.retransmitted > MANY_RETRANSMISSIONS && lacks_bbr() {
-            self.setup.links.warn_once(WITHOUT_BBR.into());
+    /// Asks TCP about the link, and tells the datagrams whether they have to take over.
+    fn measure(&self, state: &mut State<'a>, now: Instant) -> LinkState {
+        let mut link = LinkState::default();
+        let socket = self.setup.peer.socket.as_ref();
+        let info = socket.and_then(tcp::info);
+        if let (Some(socket), Some(info)) = (socket, &info) {
+            tcp::limit_pauses(socket, info.round_trip);
+            let has_bbr = SockRef::from(socket).tcp_congestion().is_ok_and(|name| name.starts_with(b"bbr"));
+            link.limit = state.limits.review(now, info, has_bbr, self.queue.lock().wait_of_calls(now));
+            link.round_trip = info.round_trip;
         }
-        Some(info)
+        if let Some(datagrams) = &mut state.datagrams {
+            datagrams.is_tcp_stalled = info.is_some_and(|info| info.is_stalled);
+            datagrams.probe();
+            link.has_datagrams = datagrams.are_used();
+            link.has_detour = datagrams.are_detour();
+        }
+        link
     }
 
     fn check(&self, state: &mut State<'a>, now: Instant) -> io::Result<()> {
@@ -420,15 +427,10 @@ impl<'a> Connection<'a> {
             let is_late = now - self.begun > self.setup.options.timeout;
             return if is_late { Err(ErrorKind::TimedOut.into()) } else { Ok(()) };
         };
-        let info = self.setup.peer.socket.as_ref().and_then(|socket| self.check_tcp(socket));
-        let mut link_state = LinkState::default();
-        if let Some(datagrams) = &mut state.datagrams {
-            datagrams.is_tcp_stalled = info.as_ref().is_some_and(|info| info.is_stalled);
-            datagrams.probe();
-            link_state.has_datagrams = datagrams.are_used();
-            link_state.has_detour = datagrams.are_detour();
+        let link_state = self.measure(state, now);
+        if let Some(limit) = link_state.limit {
+            self.setup.links.warn_once(format!("{}: {limit}", self.setup.peer.name()));
         }
-        link_state.round_trip = info.map(|info| info.round_trip).unwrap_or_default();
         self.setup.links.set_state(&link, link_state);
         // Send a keep-alive. Zenoh sends none while it has other traffic, but that traffic may not reach this stream:
         // the gateway may send it as UDP datagrams, hold it until it can be checked, or drop it as not allowed.

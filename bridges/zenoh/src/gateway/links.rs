@@ -49,8 +49,8 @@ impl Link {
         (queue.bytes, queue.dropped)
     }
 
-    pub(crate) fn has_datagrams(&self) -> bool {
-        self.state.lock().has_datagrams
+    pub(crate) fn state(&self) -> LinkState {
+        *self.state.lock()
     }
 }
 
@@ -125,7 +125,7 @@ impl Links {
     /// The state of a link that leads to a site.
     pub(crate) fn state(&self, site: Site) -> LinkState {
         let link = self.all().into_iter().find(|link| link.sites.lock().contains(&site));
-        link.map(|link| *link.state.lock()).unwrap_or_default()
+        link.map(|link| link.state()).unwrap_or_default()
     }
 
     /// The sum of `counts` over all sites behind the link to `site`. If several links lead there, the least sum. If

@@ -20,6 +20,7 @@ mod datagrams;
 mod failure;
 mod handshake;
 mod keys;
+mod limits;
 pub(crate) mod links;
 mod local;
 mod pacer;

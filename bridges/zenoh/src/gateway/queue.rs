@@ -147,6 +147,11 @@ impl Queue {
         Some(Popped { batch, is_bulk })
     }
 
+    /// For how long the oldest request or response has waited.
+    pub(super) fn wait_of_calls(&self, now: Instant) -> Duration {
+        self.lines[SERVICES].packets.front().map_or(Duration::ZERO, |(since, _)| now - *since)
+    }
+
     /// The bytes of a priority that wait, and belong to no feed.
     pub(super) fn backlog(&self, priority: Priority) -> usize {
         self.lines[priority as usize].backlog

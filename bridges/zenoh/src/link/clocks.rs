@@ -73,8 +73,9 @@ impl Clocks {
                 ask(session, link.session, shared);
             }
             let ((queued_bytes, dropped_packets), measured) = (link.congestion(), shared.lock().neighbour.clone());
-            let (certificate, datagrams) = (link.certificate.clone(), link.has_datagrams());
-            all.push(Neighbour { certificate, datagrams, queued_bytes, dropped_packets, ..measured });
+            let (certificate, datagrams) = (link.certificate.clone(), link.state().has_datagrams);
+            let limit = link.state().limit.map(str::to_owned);
+            all.push(Neighbour { certificate, datagrams, limit, queued_bytes, dropped_packets, ..measured });
         }
         all.sort_by(|one, other| one.address.cmp(&other.address));
         all

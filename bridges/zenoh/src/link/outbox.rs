@@ -60,6 +60,9 @@ impl Outbox {
     /// Sends a frame.
     pub(crate) fn send(&self, to: Site, feed: Id, transmit: Transmit, priorities: Priorities) {
         let Transmit { round, says, extension, payload, lane } = transmit;
+        // Datagrams go first, which a topic of low priority must not.
+        let is_low = priorities.short as u8 > Priority::Data as u8 && matches!(says, FrameBody::Entries(_));
+        let lane = if is_low { Lane::Short } else { lane };
         let frame = Frame { from: self.site, feed, round, says, extension };
         let put = self.session.put(frame::address(self.domain, to), payload).attachment(frame.to_bytes());
         let put = put.allowed_destination(Locality::Remote).congestion_control(CongestionControl::Block);

@@ -15,13 +15,17 @@ use shoal_bridge_core::time::{span, Time};
 use shoal_bridge_core::traffic::Traffic;
 use shoal_bridge_feed::path::Path;
 use shoal_bridge_feed::sender::{FeedSender, Step, TooLong};
-use shoal_rmw::{is_lossless, kept, Context, History, KeyFields, Relay, Reliability};
+use shoal_rmw::{is_lossless, kept, Context, History, KeyFields, Qos, Relay, Reliability};
 use std::hash::{BuildHasher, RandomState};
 use std::sync::Arc;
 use std::time::Duration;
 
 /// After this time a publisher that was refused is offered again.
 const REFUSAL: Duration = Duration::from_secs(10);
+
+const SHARED_QUEUE: &str =
+    "old messages cross for a subscription with a deep queue, such as a recorder, and the other \
+                            subscriptions of its computer get them too. Set max-age if they are commands";
 
 /// One topic at one site.
 pub(super) struct Destination {
@@ -67,6 +71,8 @@ pub(super) struct Publication {
     released: u64,
     /// The key fields of the type were looked up for the feed.
     has_sought_keys: bool,
+    /// How many messages have exceeded the receiver's quota that no receipt has counted yet.
+    too_long: u64,
 }
 
 impl Sending<Id> for Publication {
@@ -80,6 +86,7 @@ impl Sending<Id> for Publication {
             must_confirm: false,
             released: 0,
             has_sought_keys: false,
+            too_long: 0,
         }
     }
 
@@ -150,6 +157,10 @@ impl Publication {
         }
     }
 
+    pub(super) fn is_unanswered(&self) -> bool {
+        matches!(&self.transport, Transport::Feed(_, feed) if feed.is_unanswered())
+    }
+
     /// Handles a frame from the receiver of the feed. Returns the message and byte counts that it confirms.
     pub(super) fn hear(&mut self, now: Time, frame: Frame, relays: &Relays<Id>, path: &mut Path) -> Traffic {
         self.must_confirm = true;
@@ -168,6 +179,13 @@ impl Publication {
             _ => {}
         }
         Traffic::default()
+    }
+
+    /// How many of the messages that a receipt counts as dropped were not too long. Those have their own report.
+    pub(super) fn without_too_long(&mut self, dropped: u64) -> u64 {
+        let too_long = self.too_long.min(dropped);
+        self.too_long -= too_long;
+        dropped - too_long
     }
 
     /// Whether `send` has to be called in each pass of the main loop: the transport is not chosen yet, or messages for
@@ -218,12 +236,16 @@ impl Publication {
                     turn.outbox.send(site, *id, frame, priorities);
                 }
                 for TooLong { length, longest } in feed.take_too_long() {
+                    self.too_long += 1;
                     turn.outbox.links.rejections.withhold_message(
                         &destination.peer,
                         longest,
                         &destination.name,
                         length,
                     );
+                }
+                if feed.take_sent_stale() {
+                    turn.outbox.links.warn_once(format!("{:?}: {SHARED_QUEUE}", destination.name));
                 }
                 if feed.take_lost_receiver() {
                     log::warn!(
@@ -283,8 +305,15 @@ impl Publication {
         let offered = Some(&self.local.qos).filter(|_| is_reliable && !policy.drops());
         let deepest = requested().chain(offered).map(|qos| kept(qos.history, qos.depth)).max();
         let newest = history(&self.local.qos).max(deepest.filter(|_| !policy.is_limited()).unwrap_or(1).into());
+        let newest = (!is_complete).then_some(newest);
+        let wanted_alone = |qos: &Qos| {
+            let offered = offered.filter(|_| qos.reliability == Reliability::Reliable);
+            offered.into_iter().chain([qos]).map(|qos| u64::from(kept(qos.history, qos.depth))).max()
+        };
+        let shallowest = requested().filter_map(wanted_alone).min();
         Limits {
-            newest: (!is_complete).then_some(newest),
+            newest,
+            shallowest: shallowest.filter(|_| requested().filter_map(wanted_alone).max() != shallowest),
             max_age: policy.max_age,
             burst: None,
             is_best_effort: !is_reliable,
@@ -326,6 +355,12 @@ impl Publication {
         }
         let stream = Ring { progress: &self.local.progress, relay };
         let is_awaited = self.local.relays(turn.relays).any(|relay| history(relay.qos()) > 0);
+        if is_awaited && kept > 0 && turn.budget.policy.is_limited() {
+            turn.outbox.links.warn_once(format!(
+                "{:?}: a subscription on rmw_zenoh_cpp fetches the history, which rate= and bytes= do not limit",
+                destination.name
+            ));
+        }
         Ok(Transport::Samples(Box::new(SampleSender::new(
             turn,
             (&destination.key, sender),

@@ -77,8 +77,9 @@ pub(super) fn send(
             .target(QueryTarget::AllComplete)
             .consolidation(ConsolidationMode::None)
             .allowed_destination(Locality::Remote)
-            // A cancel is always short, and must not wait for the long request or response of another call.
-            .priority(if key.contains(CANCEL) { Priority::DataHigh } else { Priority::Data })
+            // A cancel is always short, and must not wait for the long request or response of another call. It
+            // shares no priority with reliable feeds, whose datagrams would overtake it.
+            .priority(if key.contains(CANCEL) { Priority::RealTime } else { Priority::Data })
             .timeout(if key.contains(GET_RESULT) { RESULT } else { LONGEST_CALL })
             .callback(move |reply| query.answer(reply))
             .wait()

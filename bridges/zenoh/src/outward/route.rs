@@ -7,6 +7,7 @@ use crate::format::frame::{Frame, Id, Site};
 use crate::link::outbox::Outbox;
 use crate::routes::exports::Exports;
 use shoal_bridge_core::local::outbound::{Outbound, Sending};
+use shoal_bridge_core::losses::Losses;
 use shoal_bridge_core::policy::{Budget, Policy};
 use shoal_bridge_core::time::{least, now, Time};
 use shoal_bridge_core::traffic::Counter;
@@ -36,6 +37,7 @@ pub(super) struct Route {
     /// The progress that an earlier bridge has recorded in the ledger, a file for its successor.
     inherited: Page,
     counter: Counter,
+    losses: Losses,
     due: Option<Time>,
     is_held_up: bool,
 }
@@ -50,6 +52,7 @@ impl Route {
             budget: None,
             inherited,
             counter,
+            losses: Losses::default(),
             due: None,
             is_held_up: false,
         }
@@ -120,6 +123,10 @@ impl Route {
         self.outbound.publications.values().filter_map(Publication::feed)
     }
 
+    pub(super) fn is_unanswered(&self) -> bool {
+        self.outbound.publications.values().any(Publication::is_unanswered)
+    }
+
     pub(super) fn has_feed(&self, feed: Id) -> bool {
         self.feeds().any(|own| own == feed)
     }
@@ -129,8 +136,21 @@ impl Route {
         if let Some(publication) =
             self.outbound.publications.values_mut().find(|publication| publication.feed() == Some(frame.feed))
         {
-            self.counter.add(publication.hear(now, frame, &self.outbound.relays, path));
+            let confirmed = publication.hear(now, frame, &self.outbound.relays, path);
+            let replaced = publication.without_too_long(confirmed.dropped);
+            self.counter.add(confirmed);
+            self.report_replaced(now, replaced, path);
             self.due = Some(now);
+        }
+    }
+
+    /// Reports the messages that the link has not carried in time, unless the user has set a limit that drops them.
+    fn report_replaced(&mut self, now: Time, count: u64, path: &Path) {
+        let Destination { name, peer, .. } = &self.destination;
+        if self.budget.as_ref().is_some_and(|it| !it.policy.is_limited() && it.policy.max_age.is_none()) {
+            let cause = path.link.limit.unwrap_or("the link was too slow for them, or down");
+            let reason = format_args!("they were replaced or had expired before they could go to {peer}: {cause}");
+            self.losses.report(now, name, count, reason);
         }
     }
 

@@ -12,7 +12,7 @@ use shoal_bridge_core::policy::{Policy, TopicSetting};
 use shoal_bridge_core::time::{least, Time};
 use shoal_bridge_core::traffic::Counters;
 use shoal_rmw::{Context, Relay, Result, Waitable};
-use std::collections::{HashMap, HashSet};
+use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -117,6 +117,11 @@ impl Senders {
     pub(crate) fn forward(&mut self, outbox: &Outbox, exports: &Exports) -> Result<Option<Time>> {
         let mut routes = self.routes.values_mut();
         routes.try_fold(None, |next, route| Ok(least([next, route.forward(outbox, exports, &mut self.paths)?])))
+    }
+
+    /// The sites for whose answers a feed waits.
+    pub(crate) fn awaited_sites(&self) -> BTreeSet<Site> {
+        self.routes.values().filter(|route| route.is_unanswered()).filter_map(|route| route.destination.site).collect()
     }
 
     /// Forgets the feeds and the sites that have ended.

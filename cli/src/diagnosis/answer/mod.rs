@@ -10,7 +10,7 @@ pub use question::Question;
 
 use super::cause::absent::other_shm;
 use super::cause::bridge::{obstacles, quotas};
-use super::cause::dds::bridge_troubles;
+use super::cause::bridge_report::bridge_troubles;
 use super::cause::survey::{domain_findings, has_evidence, troubles};
 use super::cause::topic::{Topic, TopicKind};
 use super::cause::{action, apart, ended, lifecycle, network, process, rivals, upstream};

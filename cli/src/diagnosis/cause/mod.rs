@@ -8,7 +8,7 @@
 //! - `network`: other computers need a bridge
 //! - `removed`: somebody has removed files of a domain
 //! - `bridge`: a bridge blocks or renames the topic
-//! - `dds`: a DDS bridge cannot carry the topic, or has lost messages
+//! - `bridge_report`: a bridge cannot carry the topic, or has lost messages
 //! - `quiet`, `delivery`, `calls`: explain the state of a publisher, a reader and a client
 //! - `busy`: the work that holds up a thread
 //! - `losses`: where messages were lost
@@ -31,10 +31,10 @@ pub mod action;
 pub mod alike;
 pub mod apart;
 pub mod bridge;
+pub mod bridge_report;
 pub mod busy;
 pub mod calls;
 pub mod clock;
-pub mod dds;
 pub mod delivery;
 pub mod ended;
 pub mod lifecycle;

@@ -45,7 +45,7 @@ mod tests {
     #[test]
     fn links_rates_and_drops_are_told() {
         let topic = |dropped| {
-            let traffic = Traffic { messages: 20, bytes: 300, dropped };
+            let traffic = Traffic { messages: 20, bytes: 300, dropped, unknown: 0 };
             TopicStatus { name: "/t".into(), direction: "out".into(), traffic: Traffic::default(), per_second: traffic }
         };
         let link = Neighbour { address: "tcp/a:1".into(), round_trip_seconds: Some(0.0123), ..Neighbour::default() };

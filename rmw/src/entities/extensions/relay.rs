@@ -186,6 +186,12 @@ impl AsProxy<'_> {
         self.0.data_writer().limit_history(messages);
     }
 
+    /// From the next message on, keeps so many more messages for each subscription that is behind. They stand for the
+    /// messages that some subscriptions skip, because they have them already or do not want a history.
+    pub fn keep_copies(&self, count: u32) {
+        self.0.data_writer().keep_copies(count);
+    }
+
     /// Whether the QoS word of any matched subscription has this property.
     pub fn any_subscription(&self, has_property: fn(HotQos) -> bool) -> bool {
         self.0.data_writer().any_reader(has_property)

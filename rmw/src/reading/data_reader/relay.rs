@@ -63,6 +63,11 @@ pub struct PublisherProgress {
     pub is_keyed: bool,
     /// The publisher has left the graph.
     pub has_left: bool,
+    /// For the proxy of another bridge: how many messages it has lost on their way here, and how many of them before the
+    /// relay joined.
+    pub lost: u64,
+    /// See [`lost`](Self::lost).
+    pub lost_before: u64,
     days: Option<Days>,
 }
 
@@ -77,7 +82,11 @@ impl PublisherProgress {
         let head = sources.head(source).or(last).unwrap_or(source.watermark());
         let days = sources.registry.endings().days_after(slot, context_id, 0);
         let (gid, journal) = (source.gid(), source.journal_id());
-        Self { slot, gid, journal, base, bound, days_before, head, ending, is_keyed: source.is_keyed, has_left, days }
+        let record = sources.registry.graph().record(slot).filter(|_| source.is_remote);
+        let lost_before = source.remote_losses.counted();
+        let lost = record.map_or(lost_before, |record| record.lost_on_the_way());
+        let is_keyed = source.is_keyed;
+        Self { slot, gid, journal, base, bound, days_before, head, ending, is_keyed, has_left, lost, lost_before, days }
     }
 
     /// The last sample of a day. Days count from 1. `None`: the day has not ended.
@@ -94,6 +103,7 @@ impl PublisherProgress {
     pub fn update(&mut self, later: PublisherProgress) {
         self.head = self.head.max(later.head);
         self.has_left = later.has_left;
+        self.lost = self.lost.max(later.lost);
         self.is_keyed |= later.is_keyed;
         self.ending = self.ending.or(later.ending);
         self.days = later.days.or(self.days);

@@ -3,12 +3,15 @@
 //! After a bridge has restarted or a link was down, the latched messages of a remote publisher arrive a second time,
 //! from a new local publisher. The reader skips the messages that it has taken before. A best-effort reader
 //! also takes the [early copies](Relayed::ahead) of messages, and then skips the later ones.
+//!
+//! The samples that a reader skips in these ways are *copies*. They do not count against its depth.
 
 use shoal_registry::Reliability;
 use shoal_shm::ring::SlotMeta;
 
 use super::fate::Fate;
 use super::samples::Samples;
+use super::setup::ReaderSetup;
 use super::sources::Sources;
 use crate::values::relayed::{Related, Relayed};
 use crate::values::start::Start;
@@ -37,20 +40,86 @@ impl RelayedSeen {
         while sources.is_behind(&sources[index]) {
             let sequence = sources[index].watermark() + 1;
             let Ok(Some(meta)) = samples.meta(sources, &sources[index], sequence) else { break };
-            let Related::Relayed(next) = Related::of_sample(&meta) else { break };
-            let original = self.early_copy(next);
-            let is_for_others = original.is_some() && sources.setup.qos.reliability != Reliability::BestEffort;
-            let next = original.unwrap_or(next);
-            let is_older = next.is_history || meta.sent_at.saturating_add(AGE_ERROR_NS) < sources.setup.joined_at;
-            if is_for_others || is_older && sources.setup.start == Start::Now {
-                sources.pass(index, sequence, Fate::Unowed);
-            } else if self.has(&next) {
-                sources.pass(index, sequence, Fate::Duplicate);
-            } else {
-                break;
-            }
+            let Some(fate) = self.fate_if_copy(&sources.setup, &meta, &mut None) else { break };
+            sources.pass(index, sequence, fate);
         }
         sources[index].watermark() != before
+    }
+
+    /// `None`: the reader wants the sample. `previous` is the last unread sample before it that the reader wants, and
+    /// becomes this one then.
+    fn fate_if_copy(&self, setup: &ReaderSetup, meta: &SlotMeta, previous: &mut Option<Relayed>) -> Option<Fate> {
+        let Related::Relayed(marked) = Related::of_sample(meta) else { return None };
+        let original = self.early_copy(marked);
+        let is_for_others = original.is_some() && setup.qos.reliability != Reliability::BestEffort;
+        let message = original.unwrap_or(marked);
+        let is_older = message.is_history || meta.sent_at.saturating_add(AGE_ERROR_NS) < setup.joined_at;
+        if is_for_others || is_older && setup.start == Start::Now {
+            return Some(Fate::Unowed);
+        }
+        let is_unread =
+            previous.is_some_and(|it| it.origin == message.origin && is_up_to(message.sequence, it.sequence));
+        if is_unread || self.has(&message) {
+            return Some(Fate::Duplicate);
+        }
+        *previous = Some(message);
+        None
+    }
+
+    /// Skips the samples of the publisher at `index` that exceed the reader's window, without counting copies against
+    /// that window. Returns how many samples stay that the reader wants.
+    #[cold]
+    pub(super) fn skip_beyond_reach(&self, sources: &mut Sources, samples: &mut Samples, index: usize) -> u64 {
+        let Some(head) = sources.head(&sources[index]) else { return 0 };
+        let reach = sources.window.reach();
+        let unread = (sources[index].watermark() + 1..=head).rev();
+        let in_ring = unread.take_while(|sequence| samples.slot_of(sources, &sources[index], *sequence).is_some());
+        let first = in_ring.last().unwrap_or(head.saturating_add(1));
+        let gone = (first - 1).min(head.saturating_sub(reach));
+        if gone > sources[index].watermark() {
+            sources.skip_to(index, gone);
+        }
+        let mut fate_of = |sources: &Sources, sequence, previous: &mut Option<Relayed>| {
+            self.fate_if_copy(&sources.setup, &samples.slot_of(sources, &sources[index], sequence)?, previous)
+        };
+        let unread = sources[index].watermark() + 1..=head;
+        let mut previous = None;
+        let mut wanted = unread.clone().filter(|it| fate_of(sources, *it, &mut previous).is_none()).count() as u64;
+        previous = None;
+        for sequence in unread {
+            match fate_of(sources, sequence, &mut previous) {
+                Some(fate) => sources.pass(index, sequence, fate),
+                None if wanted <= reach => break,
+                None => {
+                    sources.skip_to(index, sequence);
+                    wanted -= 1;
+                }
+            }
+        }
+        wanted
+    }
+
+    /// How many of the unread samples that the reader wants are copies of such a sample of another publisher. Two bridges
+    /// may publish the same message.
+    #[cold]
+    pub(super) fn count_twins(&self, sources: &Sources, samples: &mut Samples) -> u64 {
+        let remote = || sources.ready().iter().map(|index| &sources[*index]).filter(|it| sources.may_have_copies(it));
+        if remote().count() < 2 {
+            return 0;
+        }
+        let mut names = Vec::new();
+        for source in remote() {
+            let mut previous = None;
+            for sequence in source.watermark() + 1..=sources.head(source).unwrap_or(0) {
+                let Some(meta) = samples.slot_of(sources, source, sequence) else { continue };
+                let is_wanted = self.fate_if_copy(&sources.setup, &meta, &mut previous).is_none();
+                if let (true, Related::Relayed(relayed)) = (is_wanted, Related::of_sample(&meta)) {
+                    names.push((relayed.origin, relayed.sequence));
+                }
+            }
+        }
+        names.sort_unstable();
+        names.windows(2).filter(|pair| pair[0] == pair[1]).count() as u64
     }
 
     /// Remembers a sample that the user or a filter has got, if the sample came from another computer.
@@ -94,7 +163,11 @@ impl RelayedSeen {
     }
 
     fn has(&self, relayed: &Relayed) -> bool {
-        // Sequence numbers wrap around.
-        self.last_of(relayed.origin).is_some_and(|last| relayed.sequence.wrapping_sub(last) as i32 <= 0)
+        self.last_of(relayed.origin).is_some_and(|last| is_up_to(relayed.sequence, last))
     }
+}
+
+/// Sequence numbers wrap around.
+fn is_up_to(sequence: u32, last: u32) -> bool {
+    sequence.wrapping_sub(last) as i32 <= 0
 }

@@ -25,6 +25,11 @@ impl RemoteLosses {
         Self { live, history, missing_history, ahead: 0 }
     }
 
+    /// The losses of live messages that the reader has counted, or that came before it joined.
+    pub(crate) fn counted(&self) -> u64 {
+        self.live
+    }
+
     /// How many losses the reader has to count since the last call.
     pub(crate) fn take_new(&mut self, record: Record<'_>, setup: &ReaderSetup) -> u64 {
         let live = record.lost_on_the_way().saturating_sub(self.live);

@@ -19,7 +19,7 @@ use std::cell::Cell;
 use std::ops::Deref;
 use std::sync::Arc;
 
-use shoal_registry::{Found, HotCell, KnownSlot};
+use shoal_registry::{Found, HotCell, KnownSlot, KEEP_ALL_DEPTH};
 
 use super::fate::Fate;
 use super::hooks::Hooks;
@@ -145,6 +145,13 @@ impl Sources {
         self.list.find_keyed();
     }
 
+    /// Whether the source's samples may include [copies](super::relayed) that have to be left out of the window. A filter,
+    /// bounds and keys have their own limits, and a queue of KEEP_ALL is too long to be searched.
+    pub(super) fn may_have_copies(&self, source: &Source) -> bool {
+        let window = &self.window;
+        source.is_remote && !source.is_keyed && !window.is_bounded && window.reach() < KEEP_ALL_DEPTH.into()
+    }
+
     /// Whether the reader chooses the source's next sample by key. The user of a relay does that itself.
     #[inline]
     pub(super) fn reads_by_key(&self, source: &Source) -> bool {
@@ -228,7 +235,8 @@ impl Sources {
     }
 
     /// Skips the samples that are older than the window, and lists the sources that have samples above their
-    /// watermarks in [`ready`](Self::ready).
+    /// watermarks in [`ready`](Self::ready). The caller applies the window to those that
+    /// [may have copies](Self::may_have_copies).
     #[inline(always)]
     pub(super) fn find_ready(&mut self) -> Unread {
         let mut found = Unread { total: 0, is_any_gone: false };
@@ -259,7 +267,8 @@ impl Sources {
     fn skip_beyond_reach(&mut self, index: usize, head: u64) -> u64 {
         let source = &self.list[index];
         let is_too_far = head - source.watermark > self.window.reach() && !self.reads_by_key(source);
-        if is_too_far && !self.window.would_shed(source) && !self.window.reads_whole_journal(source) {
+        let is_exempt = self.window.would_shed(source) || self.window.reads_whole_journal(source);
+        if is_too_far && !is_exempt && !self.may_have_copies(source) {
             self.skip_to(index, head - self.window.reach());
         }
         head - self.list[index].watermark

@@ -115,7 +115,8 @@ impl ReaderState {
     pub(super) fn skip_replaced(&mut self) {
         if matches!(self.delivery, Delivery::Direct) {
             self.queue.poll_and_count();
-            self.queue.sources.find_ready();
+            let unread = self.queue.sources.find_ready().total;
+            self.queue.leave_out_copies(unread);
         }
     }
 

@@ -215,7 +215,7 @@ impl SampleQueue {
         let Unread { total, is_any_gone } = self.sources.find_ready();
         let index = match *self.sources.ready() {
             [] => return None,
-            [only] => only,
+            [only] if total == 1 || !self.sources.has_remote => only,
             _ => self.oldest_within_depth(total)?,
         };
         Some(Next { index, sequence: self.sources[index].watermark() + 1, is_last: total == 1 && !is_any_gone })
@@ -225,6 +225,7 @@ impl SampleQueue {
     /// that exceed the depth.
     #[inline(never)]
     fn oldest_within_depth(&mut self, total: u64) -> Option<usize> {
+        let total = self.leave_out_copies(total);
         let by_key = if self.sources.has_keys { self.unread_by_key() } else { 0 };
         let surplus = total.saturating_sub(by_key).saturating_sub(self.sources.window.depth);
         if surplus > 0 && self.sources.window.skips_beyond_depth() {
@@ -232,6 +233,7 @@ impl SampleQueue {
                 // A sample that cannot be mapped has an unknown age, so it may be one of the newest.
                 if time != SendTime::Unmappable {
                     queue.sources.skip_to(index, queue.sources[index].watermark() + 1);
+                    queue.skip_relayed(index);
                     queue.sources.ledger.warn_if_left_out(&queue.sources, index, queue.sources.window.depth);
                 }
                 Ok(time != SendTime::Unmappable)
@@ -243,6 +245,28 @@ impl SampleQueue {
         }
         let SampleQueue { sources, samples, .. } = self;
         sources.ready().iter().copied().min_by_key(|index| samples.next_send_time(sources, &sources[*index]))
+    }
+
+    /// Applies the window to the [ready](Sources::ready) sources that may have copies. Returns how many of the `total`
+    /// unread samples count against the depth.
+    pub(super) fn leave_out_copies(&mut self, total: u64) -> u64 {
+        let SampleQueue { sources, samples, relayed, .. } = self;
+        if !sources.has_remote || total <= sources.window.size.min(sources.window.depth) {
+            return total;
+        }
+        let mut wanted = 0u64;
+        for position in 0..sources.ready().len() {
+            let index = sources.ready()[position];
+            let source = &sources[index];
+            let unread = if sources.may_have_copies(source) {
+                relayed.skip_beyond_reach(sources, samples, index)
+            } else {
+                sources.head(source).map_or(0, |head| head.saturating_sub(source.watermark()))
+            };
+            wanted = wanted.saturating_add(unread);
+        }
+        sources.find_ready();
+        wanted.saturating_sub(relayed.count_twins(sources, samples))
     }
 
     /// Calls `pass` up to `count` times, each time with the source whose next sample is the oldest, among the

@@ -69,22 +69,54 @@ impl DataWriter {
     /// Waits until each matched reliable reader has taken what was sent before the call, for at most `budget` (`None`:
     /// for ever). Returns [`Outcome::Ready`], or why the wait ended and which readers are still behind.
     pub(crate) fn flush(&self, budget: Option<Duration>) -> Result<(Outcome, Vec<ReaderLag>)> {
-        let end = budget.and_then(|budget| Instant::now().checked_add(budget));
         self.ask_progress()?;
         let target = self.state.lock().writer.head();
+        let mut late = Vec::new();
+        let outcome = self.wait_for_readers(target, budget, || {
+            late = self.late(target)?;
+            Ok(late.is_empty())
+        })?;
+        Ok((outcome, late))
+    }
+
+    /// Waits until what was sent before the call has arrived on the computers of the reliable remote readers.
+    pub(crate) fn wait_for_arrival(&self, budget: Option<Duration>) -> Result<Outcome> {
+        let target = self.state.lock_to_run().writer.head();
+        let has_arrived = || {
+            let _using = self.context.using()?;
+            let mut state = self.state.lock_to_run();
+            let head = state.writer.head();
+            state.readers.refresh_if_moved(self.context.registry(), &self.info);
+            Ok(state.readers.have_arrived(&self.context, &self.info, target, head))
+        };
+        if has_arrived()? {
+            return Ok(Outcome::Ready);
+        }
+        self.wait_for_readers(target, budget, has_arrived)
+    }
+
+    /// Checks `is_done` whenever a reader has read up to `target`, and at least every [`BLOCKED_SWEEP_PERIOD`].
+    fn wait_for_readers(
+        &self,
+        target: u64,
+        budget: Option<Duration>,
+        mut is_done: impl FnMut() -> Result<bool>,
+    ) -> Result<Outcome> {
+        let end = budget.and_then(|budget| Instant::now().checked_add(budget));
         let registry = self.context.registry();
-        let ended = loop {
+        let outcome = loop {
             self.wake_at_sequence(target.max(1))?;
             let parked = registry.park();
             // This check comes after the wake-up request and the announcement that this thread will sleep, so a reader
             // that acknowledges later finds both, and wakes this thread.
-            let late = self.late(target)?;
-            let over = end.is_some_and(|end| end <= Instant::now());
-            match (late.is_empty(), interruption().raised, over) {
-                (true, _, _) => break (Outcome::Ready, late),
-                (false, true, _) => break (Outcome::Interrupted, late),
-                (false, false, true) => break (Outcome::TimedOut, late),
-                (false, false, false) => {}
+            if is_done()? {
+                break Outcome::Ready;
+            }
+            if interruption().raised {
+                break Outcome::Interrupted;
+            }
+            if end.is_some_and(|end| end <= Instant::now()) {
+                break Outcome::TimedOut;
             }
             let left = end.map_or(BLOCKED_SWEEP_PERIOD, |end| end.saturating_duration_since(Instant::now()));
             // The loop checks again, whatever has ended the sleep.
@@ -94,7 +126,7 @@ impl DataWriter {
         };
         let _using = self.context.using()?;
         cancel_wake_up(self.state.lock().mode.wake_at(), self.hot().wake_at());
-        Ok(ended)
+        Ok(outcome)
     }
 
     /// Asks the readers for a wake-up when they have read up to `target`.

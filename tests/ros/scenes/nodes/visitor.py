@@ -76,6 +76,7 @@ def parameters(node: Any) -> dict[str, Any]:
 def graph(node: Any, namespace: str) -> dict[str, Any]:
     """What `ros2 node info` and `ros2 topic info --verbose` ask for."""
     robot = ("robot", namespace)
+    spin_until(lambda: robot in node.get_node_names_and_namespaces(), "the robot's node")
     found = {"robots": node.get_node_names_and_namespaces().count(robot),
              "services": sorted(node.get_service_names_and_types_by_node(*robot))}
     for role in ("publisher", "subscription"):

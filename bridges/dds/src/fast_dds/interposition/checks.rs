@@ -26,6 +26,7 @@ pub(crate) struct Setup {
     pub(crate) has_shared_memory: bool,
     pub(crate) has_writer_profile: bool,
     receive_buffer: usize,
+    sees_local_buffers: bool,
 }
 
 impl Setup {
@@ -45,6 +46,7 @@ impl Setup {
             has_shared_memory: maps.contains("/dev/shm/fastrtps_") || maps.contains("/dev/shm/fastdds_"),
             has_writer_profile: has_setting(&["<data_writer", "<publisher"]),
             receive_buffer: sockets::granted_receive_buffer(),
+            sees_local_buffers: sockets::sees_local_buffers(),
         }
     }
 
@@ -83,6 +85,13 @@ impl Setup {
                 self.receive_buffer / 1000
             ));
         }
+        if !self.sees_local_buffers {
+            caveats.push(
+                "large best-effort messages can overflow the receive buffer of a DDS node on this computer, because \
+                 the kernel does not show how full it is. Run `modprobe udp_diag`, or use reliable QoS"
+                    .into(),
+            );
+        }
         if !self.is_history_fixed {
             caveats.push(
                 "this build of Fast DDS can get stuck on a large message that its writer withdraws. The bridge then \
@@ -108,11 +117,13 @@ mod tests {
             has_shared_memory: false,
             has_writer_profile: false,
             receive_buffer: RECEIVE_BUFFER,
+            sees_local_buffers: true,
         };
         assert!(usual.caveats().is_empty());
         for (setup, words) in [
             (Setup { library: "libfastdds.so.3.20".into(), ..usual.clone() }, "not tested with libfastdds.so.3.20"),
             (Setup { is_history_fixed: false, ..usual.clone() }, "can get stuck"),
+            (Setup { sees_local_buffers: false, ..usual.clone() }, "udp_diag"),
             (Setup { is_secured: true, ..usual.clone() }, "DDS security"),
             (Setup { receive_buffer: 212_992, ..usual.clone() }, "receive buffer of 212 kB"),
         ] {

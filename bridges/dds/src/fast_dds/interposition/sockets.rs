@@ -3,10 +3,11 @@
 //! The RMW API has no setting for a participant's transport, and the user's XML profiles have to keep working. So
 //! sockets.cc replaces `sendto` and `sendmsg` in this process. It also shows this module the datagrams that arrive.
 
+use super::loopback;
 use crate::acknowledgements::Acknowledgements;
 use crate::entity::{Guid, ParticipantId};
 use crate::error::{Error, Result};
-use crate::send_queue::{acknowledgements, sender, Audience, Datagram, Receipt, SendQueues, Socket, Via};
+use crate::send_queue::{acknowledgements, sender, Audience, Datagram, Load, Receipt, SendQueues, Socket, Via};
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::{poll, PollFd, PollFlags};
@@ -59,6 +60,9 @@ impl Sockets {
     }
 }
 
+/// The settings of Fast DDS that limit the size of datagrams.
+const SIZE_SETTINGS: [&str; 3] = ["maxMessageSize", "max_msg_size", "max_message_size"];
+
 static SOCKETS: LazyLock<Mutex<Sockets>> = LazyLock::new(Mutex::default);
 static HAS_BACKLOG: Condvar = Condvar::new();
 
@@ -77,6 +81,8 @@ pub(crate) fn start() -> Result<()> {
     if !ffi::replaces_send_functions() {
         return Err(Error::Linked);
     }
+    let settings = crate::environment::fast_dds_settings();
+    SOCKETS.lock().queues.has_size_limit = SIZE_SETTINGS.iter().any(|name| settings.contains(name));
     std::thread::Builder::new().name("send-queues".into()).spawn(send_backlogs)?;
     Ok(())
 }
@@ -105,6 +111,12 @@ fn enlarge_receive_buffer(socket: &impl AsFd) -> nix::Result<usize> {
 pub(super) fn granted_receive_buffer() -> usize {
     let socket = UdpSocket::bind("0.0.0.0:0").ok();
     socket.and_then(|socket| enlarge_receive_buffer(&socket).ok()).unwrap_or(0)
+}
+
+/// Whether the send queues see how full the sockets of this computer's DDS processes are.
+pub(super) fn sees_local_buffers() -> bool {
+    let _only_caller = SOCKETS.lock();
+    loopback::is_supported()
 }
 
 fn prepare_receiving(socket: i32) {
@@ -182,6 +194,9 @@ struct HostSocket {
 impl HostSocket {
     /// Opens a socket with the same local address as the socket `original` of Fast DDS.
     fn open(original: i32, host: SocketAddr) -> Option<Self> {
+        if host.is_ipv4() && host.ip().is_loopback() {
+            return Some(Self { socket: loopback::SENDER.clone()?, host });
+        }
         let mut local = local_address(original)?;
         if host.ip().is_multicast() {
             // Fast DDS has a socket for each interface's multicast, and only that socket knows the interface.
@@ -202,11 +217,14 @@ impl Socket for HostSocket {
         send_directly(self.socket.as_raw_fd(), to, datagram) != Err(Errno::EAGAIN)
     }
 
-    fn unsent(&self) -> usize {
+    fn load(&self) -> Load {
+        if let (SocketAddr::V4(receiver), true) = (self.host, self.host.ip().is_loopback()) {
+            return loopback::receive_buffer(receiver).unwrap_or(Load { waiting: 0, capacity: None });
+        }
         let mut bytes: libc::c_int = 0;
         // SAFETY: the socket is open, and this request writes one `int`.
         unsafe { libc::ioctl(self.socket.as_raw_fd(), libc::TIOCOUTQ, &mut bytes) };
-        bytes.try_into().unwrap_or(0)
+        Load { waiting: bytes.try_into().unwrap_or(0), capacity: None }
     }
 }
 
@@ -214,7 +232,13 @@ impl Socket for HostSocket {
 pub(crate) fn with_receipt<R>(receipt: Receipt, write: impl FnOnce() -> R) -> (R, Receipt) {
     RECEIPT.set(Some(receipt));
     let result = write();
-    (result, RECEIPT.take().unwrap_or_default())
+    let mut receipt = RECEIPT.take().unwrap_or_default();
+    let mut sockets = SOCKETS.lock();
+    sockets.queues.finish(&mut receipt, now());
+    if !sockets.queues.is_idle() {
+        HAS_BACKLOG.notify_one();
+    }
+    (result, receipt)
 }
 
 /// Keeps the message with this number, which the writer is about to send, from these readers.
@@ -237,10 +261,11 @@ pub(crate) fn add_to_reservations(writer: &Guid, reader: Guid, is_included: bool
 }
 
 /// Call this after the writer was destroyed.
-pub(crate) fn forget_withheld(writer: &Guid) {
+pub(crate) fn forget_writer(writer: &Guid) {
     let queues = &mut SOCKETS.lock().queues;
     queues.withheld.remove(writer);
     queues.reserved.remove(writer);
+    queues.heartbeats.remove(writer);
 }
 
 /// Whether the writer of this message should pause.

@@ -1,7 +1,7 @@
 //! Reports lost messages, in the log and for `shoal why`.
 
+use crate::time::Time;
 use parking_lot::Mutex;
-use shoal_bridge_core::time::Time;
 use shoal_rmw::LossCause;
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use std::time::Duration;
 const LOG_PERIOD: Duration = Duration::from_secs(60);
 
 /// The status names a loss for this long.
-pub(crate) const RECENT: Duration = Duration::from_secs(300);
+pub const RECENT: Duration = Duration::from_secs(300);
 
 /// The last loss of each topic. Like the log, this belongs to the process.
 static LAST_LOSSES: Mutex<BTreeMap<String, Loss>> = Mutex::new(BTreeMap::new());
@@ -23,19 +23,31 @@ struct Loss {
 
 /// The losses of one publisher or one topic.
 #[derive(Default)]
-pub(crate) struct Losses {
+pub struct Losses {
     total: u64,
+    unknown: u64,
     logged: Option<Time>,
 }
 
 impl Losses {
     /// Logs the first loss at once, and later ones with the total. `topic` is the name in the domain.
-    pub(crate) fn report(&mut self, now: Time, topic: &str, count: u64, reason: impl std::fmt::Display) {
+    pub fn report(&mut self, now: Time, topic: &str, count: u64, reason: impl std::fmt::Display) {
         if count == 0 {
             return;
         }
         self.total = self.total.saturating_add(count);
-        let text = format!("lost messages ({} so far): {reason}", self.total);
+        self.show(now, topic, format!("lost messages ({} so far): {reason}", self.total));
+    }
+
+    /// Works like [`report`](Self::report) for messages that may have arrived.
+    pub fn report_unknown(&mut self, now: Time, topic: &str, count: u64, reason: &str) {
+        if count > 0 {
+            self.unknown = self.unknown.saturating_add(count);
+            self.show(now, topic, format!("possibly lost messages ({} so far): {reason}", self.unknown));
+        }
+    }
+
+    fn show(&mut self, now: Time, topic: &str, text: String) {
         if self.logged.is_none_or(|logged| now - logged >= LOG_PERIOD) {
             self.logged = Some(now);
             log::warn!("{topic:?}: {text}");
@@ -45,25 +57,25 @@ impl Losses {
 }
 
 /// Reports a loss whose size is not known. `name` is that of a topic or service in the domain.
-pub(crate) fn warn(now: Time, name: &str, text: &str) {
+pub fn warn(now: Time, name: &str, text: &str) {
     warn_of(LossCause::OnTheWay, now, name, text);
 }
 
 /// Works like [`warn`], with another cause.
-pub(crate) fn warn_of(cause: LossCause, now: Time, name: &str, text: &str) {
+pub fn warn_of(cause: LossCause, now: Time, name: &str, text: &str) {
     log::warn!("{name:?}: {text}");
     LAST_LOSSES.lock().insert(name.to_owned(), Loss { time: now, text: text.to_owned(), cause });
 }
 
 /// The recent losses, by the names of their topics.
-pub(crate) fn recent(now: Time) -> BTreeMap<String, String> {
+pub fn recent(now: Time) -> BTreeMap<String, String> {
     let mut losses = LAST_LOSSES.lock();
     losses.retain(|_, loss| now - loss.time < RECENT);
     losses.iter().map(|(topic, loss)| (topic.clone(), loss.text.clone())).collect()
 }
 
 /// The causes of those `troubles` that are recent losses.
-pub(crate) fn causes(troubles: &BTreeMap<String, String>) -> BTreeMap<String, String> {
+pub fn causes(troubles: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let losses = LAST_LOSSES.lock();
     let reported = losses.iter().filter(|(topic, loss)| troubles.get(*topic) == Some(&loss.text));
     reported.map(|(topic, loss)| (topic.clone(), loss.cause.word().to_owned())).collect()
@@ -72,7 +84,10 @@ pub(crate) fn causes(troubles: &BTreeMap<String, String>) -> BTreeMap<String, St
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::testing::at;
+
+    fn at(millis: u64) -> Time {
+        Time::default() + Duration::from_millis(millis)
+    }
 
     #[test]
     fn a_loss_is_logged_once_a_minute_and_named_in_the_status_for_a_while() {

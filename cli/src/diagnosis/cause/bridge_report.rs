@@ -1,4 +1,4 @@
-//! Findings for what a DDS bridge reports about a topic or service: that it cannot cross, or has lost messages.
+//! Findings for what a bridge reports about a topic or service: that it cannot cross, or has lost messages.
 
 use super::Cause;
 use crate::diagnosis::finding::{wrong, Finding, Verdict};
@@ -11,9 +11,11 @@ pub fn bridge_troubles(domain: &Domain, name: &str) -> Vec<Finding> {
 }
 
 fn trouble(status: &Status, name: &str) -> Option<Finding> {
-    let dds = status.dds.as_ref()?;
-    let text = dds.troubles.get(name)?;
-    let text: String = text.chars().map(|letter| if letter.is_control() { '?' } else { letter }).collect();
+    let text = status.troubles().get(name)?.replace(char::is_control, "?");
+    let Some(dds) = &status.dds else {
+        let advice = "see `shoal bridge --status`, and \"Limits\" in docs/deploy/zenoh-bridge.md";
+        return Some(wrong(format!("the Zenoh bridge reports for {name}: {text}"), advice).cause(Cause::Lost).on(name));
+    };
     let advice = "see `shoal bridge --status`, and \"Lost messages\" and \"Limits\" in docs/deploy/dds-bridge.md";
     let finding = wrong(format!("the DDS bridge reports for {name}: {text}"), advice).cause(Cause::DdsBridge).on(name);
     let is_over = dds.loss_causes.get(name).is_some_and(|cause| cause == LossCause::Interruption.word());
@@ -32,5 +34,7 @@ mod tests {
         let said = |name| trouble(&status, name).map(|finding| finding.what);
         assert_eq!(said("/scan").as_deref(), Some("the DDS bridge reports for /scan: its type has a key?"));
         assert_eq!(said("/map"), None);
+        let zenoh: Status = serde_json::from_value(json!({"troubles": {"/scan": "lost"}})).expect("a status");
+        assert_eq!(trouble(&zenoh, "/scan").expect("a finding").what, "the Zenoh bridge reports for /scan: lost");
     }
 }

@@ -1,0 +1,276 @@
+//! The newest messages of one remote publisher, as the two bridges of a domain have published them.
+//!
+//! The bridges number a publisher's messages differently, but both know a message's source timestamp. The bridge that
+//! gets a message first *names* it with its own origin and number. The other one publishes its copy under that name, so
+//! each subscription takes only one of them.
+
+use super::{Carrier, PATIENCE};
+use crate::time::Time;
+use serde::{Deserialize, Serialize};
+use shoal_rmw::Relayed;
+use std::collections::VecDeque;
+use std::time::Duration;
+
+/// How many messages a log remembers.
+pub(super) const LENGTH: usize = 160;
+
+/// A bridge counts as active for this long after it has named a message. An older log may be that of a publisher whose
+/// clock was ahead of its successor's.
+const ACTIVE: Duration = Duration::from_secs(5);
+
+/// The numbers of outdated copies lie in a range of this size before the number of the next named message.
+const OUTDATED_NUMBERS: u32 = 1 << 30;
+
+#[derive(Clone, Copy, Serialize, Deserialize)]
+struct Named {
+    timestamp: i64,
+    origin: u32,
+    sequence: u32,
+    carrier: Carrier,
+    is_history: bool,
+}
+
+#[derive(Clone, Copy, Default, Serialize, Deserialize)]
+struct Progress {
+    /// How many messages the other bridge has named or counted as lost, which this one has not reached yet.
+    behind: u64,
+    /// When the other bridge has named the first message since this one has last got any.
+    silent_since: Option<Time>,
+    named_at: Option<Time>,
+}
+
+/// What to do with a message.
+#[derive(Debug, PartialEq)]
+pub(super) enum Verdict {
+    Publish(Relayed),
+    /// The message is part of a history that is longer than the log, so subscriptions may have it already.
+    PublishAgain(Relayed),
+    /// The other bridge has published a newer message, but not this one.
+    Lost,
+}
+
+#[derive(Default, Serialize, Deserialize)]
+pub(super) struct Log {
+    progress: [Progress; 2],
+    /// The oldest is first.
+    messages: VecDeque<Named>,
+}
+
+impl Log {
+    /// Decides how the bridge `own` publishes a message.
+    pub(super) fn name(&mut self, now: Time, own: Carrier, message: Relayed) -> Verdict {
+        let Relayed { origin, sequence, is_history, source_timestamp: timestamp } = message;
+        self.progress[own as usize].silent_since = None;
+        // With a coarse clock, two live messages of one bridge may have the same timestamp.
+        let is_it = |named: &&Named| {
+            let has_same_name = named.origin == origin && named.sequence == sequence;
+            let is_copy = named.carrier != own || is_history && named.origin != origin;
+            named.timestamp == timestamp && (has_same_name || is_copy)
+        };
+        if let Some(named) = self.messages.iter().rev().find(is_it).copied() {
+            let behind = &mut self.progress[own as usize].behind;
+            *behind = behind.saturating_sub((named.carrier != own).into());
+            // A volatile subscription has got the other bridge's message, or has started after it.
+            let is_history = is_history || named.carrier != own && !named.is_history;
+            return Verdict::Publish(Relayed { origin: named.origin, sequence: named.sequence, is_history, ..message });
+        }
+        if let Some(next) = self.overtaker(now, own, timestamp) {
+            if !is_history && self.excuse(own, 1, timestamp) == 0 {
+                return Verdict::Lost;
+            }
+            // Only a late joiner takes this copy.
+            let sequence = next.sequence.wrapping_sub(OUTDATED_NUMBERS).wrapping_add(sequence % OUTDATED_NUMBERS);
+            return Verdict::Publish(Relayed { origin: next.origin, sequence, is_history: true, ..message });
+        }
+        if self.messages.len() >= LENGTH {
+            let oldest = self.messages[0];
+            if is_history && timestamp < oldest.timestamp {
+                let is_known_copy = oldest.carrier == own && oldest.origin == origin;
+                return if is_known_copy { Verdict::Publish(message) } else { Verdict::PublishAgain(message) };
+            }
+            self.messages.pop_front();
+        }
+        self.messages.push_back(Named { timestamp, origin, sequence, carrier: own, is_history });
+        self.progress[own as usize] = Progress { behind: 0, silent_since: None, named_at: Some(now) };
+        let other = &mut self.progress[own.other() as usize];
+        other.behind = other.behind.saturating_add(1);
+        other.silent_since.get_or_insert(now);
+        Verdict::Publish(message)
+    }
+
+    /// The oldest message after this timestamp, if the other bridge has named one and is active.
+    fn overtaker(&self, now: Time, own: Carrier, timestamp: i64) -> Option<Named> {
+        let is_ahead = self.is_active(now, own.other()) && self.last_timestamp(own.other()) > Some(timestamp);
+        self.named_by(own.other()).find(|named| is_ahead && named.timestamp > timestamp)
+    }
+
+    /// The bridge `own` has missed `count` messages before this timestamp. Returns how many of them the other bridge has
+    /// published or counted as lost. The caller counts the rest.
+    pub(super) fn excuse(&mut self, own: Carrier, count: u64, before: i64) -> u64 {
+        let later = self.named_by(own.other()).filter(|named| named.timestamp >= before).count() as u64;
+        let behind = &mut self.progress[own as usize].behind;
+        let excused = count.min(behind.saturating_sub(later));
+        *behind -= excused;
+        let other = &mut self.progress[own.other() as usize];
+        other.behind = other.behind.saturating_add(count - excused);
+        excused
+    }
+
+    /// Whether a bridge has got this message or a later one.
+    pub(super) fn has_passed(&self, carrier: Carrier, timestamp: i64) -> bool {
+        self.last_timestamp(carrier) >= Some(timestamp) || self.messages.iter().any(|it| it.timestamp == timestamp)
+    }
+
+    /// Whether only the other bridge gets messages.
+    pub(super) fn is_silent(&self, now: Time, carrier: Carrier) -> bool {
+        let since = self.progress[carrier as usize].silent_since;
+        since.is_some_and(|since| now - since > PATIENCE) && self.is_active(now, carrier.other())
+    }
+
+    fn is_active(&self, now: Time, carrier: Carrier) -> bool {
+        self.progress[carrier as usize].named_at.is_some_and(|at| now - at < ACTIVE)
+    }
+
+    /// `None` also if the node has several publishers of the topic, whose messages have no common order.
+    fn last_timestamp(&self, carrier: Carrier) -> Option<i64> {
+        let last = self.named_by(carrier).next_back()?;
+        self.named_by(carrier).all(|named| named.origin == last.origin).then_some(last.timestamp)
+    }
+
+    fn named_by(&self, carrier: Carrier) -> impl DoubleEndedIterator<Item = Named> + '_ {
+        self.messages.iter().copied().filter(move |named| named.carrier == carrier)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use Carrier::{Dds, Zenoh};
+
+    /// The bridges, and one subscription.
+    #[derive(Default)]
+    struct Robot {
+        log: Log,
+        now: Time,
+        /// The last number that the subscription has taken of each origin.
+        seen: [Option<u32>; 2],
+        taken: Vec<i64>,
+        lost: u64,
+        repeated: u64,
+    }
+
+    impl Robot {
+        /// A message's timestamp is its number on Zenoh. On DDS, the number is 1,000 higher.
+        fn receive(&mut self, carrier: Carrier, timestamps: impl IntoIterator<Item = i64>, is_history: bool) {
+            for timestamp in timestamps {
+                let origin = carrier as u32;
+                let sequence = timestamp as u32 + 1000 * origin;
+                let message = Relayed { origin, sequence, is_history, source_timestamp: timestamp };
+                match self.log.name(self.now, carrier, message) {
+                    Verdict::Publish(copy) => self.take(copy),
+                    Verdict::PublishAgain(_) => self.repeated += 1,
+                    Verdict::Lost => self.lost += 1,
+                }
+            }
+        }
+
+        fn take(&mut self, copy: Relayed) {
+            let seen = &mut self.seen[copy.origin as usize];
+            if seen.is_none_or(|last| copy.sequence.wrapping_sub(last) as i32 > 0) {
+                *seen = Some(copy.sequence);
+                self.taken.push(copy.source_timestamp);
+            }
+        }
+
+        fn miss(&mut self, carrier: Carrier, count: u64, before: i64) {
+            self.lost += count - self.log.excuse(carrier, count, before);
+        }
+    }
+
+    #[test]
+    fn each_message_arrives_once_whichever_bridge_is_ahead() {
+        let mut robot = Robot::default();
+        robot.receive(Zenoh, 1..=5, false);
+        robot.receive(Dds, 3..=9, false);
+        robot.receive(Zenoh, 6..=12, false);
+        robot.receive(Dds, 10..=12, false);
+        assert_eq!((robot.taken, robot.lost), (Vec::from_iter(1..=12), 0));
+    }
+
+    #[test]
+    fn only_the_messages_that_neither_bridge_has_published_count_as_lost() {
+        let mut robot = Robot::default();
+        robot.receive(Zenoh, 1..=5, false);
+        robot.receive(Dds, 31..=80, false);
+        robot.miss(Zenoh, 65, 71);
+        robot.receive(Zenoh, 71..=81, false);
+        assert_eq!((robot.taken.len(), robot.lost), (56, 25));
+    }
+
+    #[test]
+    fn an_overtaken_message_counts_as_lost_once_and_does_not_arrive_out_of_order() {
+        let mut robot = Robot::default();
+        robot.receive(Dds, [1], false);
+        robot.receive(Zenoh, [4], false);
+        robot.miss(Zenoh, 1, 6);
+        robot.receive(Zenoh, [6], false);
+        robot.receive(Dds, 2..=7, false);
+        assert_eq!((robot.taken, robot.lost), (vec![1, 4, 6, 7], 3));
+    }
+
+    #[test]
+    fn a_backlog_that_is_longer_than_the_log_is_not_repeated() {
+        let mut robot = Robot::default();
+        robot.receive(Dds, 1..=500, false);
+        robot.receive(Zenoh, 1..=501, false);
+        assert_eq!((robot.taken, robot.lost), (Vec::from_iter(1..=501), 0));
+    }
+
+    #[test]
+    fn a_history_arrives_once_and_the_part_beyond_the_log_is_reported() {
+        let mut robot = Robot::default();
+        robot.receive(Dds, 1..=200, true);
+        robot.now = robot.now + 100 * ACTIVE;
+        robot.receive(Dds, 1..=200, true);
+        robot.receive(Zenoh, 1..=201, true);
+        assert_eq!((robot.taken, robot.repeated), (Vec::from_iter(1..=201), 200 - LENGTH as u64));
+    }
+
+    #[test]
+    fn a_publisher_whose_clock_is_behind_that_of_an_earlier_one_gets_through() {
+        let mut robot = Robot::default();
+        robot.receive(Dds, [900], false);
+        robot.now = robot.now + ACTIVE;
+        robot.receive(Zenoh, 1..=2, false);
+        assert_eq!(robot.taken, [900, 1, 2]);
+    }
+
+    #[test]
+    fn a_subscription_that_starts_between_the_two_copies_of_a_message_gets_neither() {
+        let mut robot = Robot::default();
+        robot.receive(Zenoh, [1], false);
+        let copy = Relayed { origin: 1, sequence: 1001, is_history: false, source_timestamp: 1 };
+        let expected = Relayed { origin: 0, sequence: 1, is_history: true, source_timestamp: 1 };
+        assert_eq!(robot.log.name(robot.now, Dds, copy), Verdict::Publish(expected));
+    }
+
+    #[test]
+    fn one_publisher_of_a_node_does_not_overtake_another() {
+        let mut log = Log::default();
+        let message = |origin, source_timestamp| Relayed { origin, sequence: 1, is_history: false, source_timestamp };
+        log.name(Time(0), Zenoh, message(1, 10));
+        log.name(Time(0), Zenoh, message(2, 30));
+        assert!(!log.has_passed(Zenoh, 20));
+        assert_eq!(log.name(Time(0), Dds, message(3, 20)), Verdict::Publish(message(3, 20)));
+    }
+
+    #[test]
+    fn a_bridge_is_silent_from_a_missed_message_until_its_next_one() {
+        let mut robot = Robot::default();
+        robot.receive(Dds, [1], false);
+        let is_silent = |robot: &Robot, later| robot.log.is_silent(Time::default() + later, Zenoh);
+        assert_eq!([PATIENCE, 2 * PATIENCE, ACTIVE].map(|later| is_silent(&robot, later)), [false, true, false]);
+        robot.receive(Zenoh, [1], false);
+        assert!(!is_silent(&robot, 2 * PATIENCE));
+    }
+}

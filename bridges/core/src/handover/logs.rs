@@ -1,0 +1,146 @@
+//! The file in which the bridges of a domain keep the [`Log`] of each remote publisher.
+//!
+//! The file is a hash table of pages. A page has the publisher's key, the time of its last use, and the log. A bridge
+//! locks the file, reads a page, and replaces it with one write. So a bridge that is killed leaves the old page or the
+//! new one, and the kernel releases its lock. A bridge records a message before it publishes. If it dies in between, volatile
+//! subscriptions miss that message. The bridge that takes over warns that messages may be lost.
+
+use super::log::Log;
+use super::Key;
+use crate::files;
+use crate::time::Time;
+use nix::fcntl::{Flock, FlockArg};
+use parking_lot::Mutex;
+use std::fs::File;
+use std::os::unix::fs::FileExt;
+use std::time::{Duration, Instant};
+
+const PAGE: usize = 4096;
+const PAGES: u64 = 1024;
+const HEADER: usize = 16;
+
+/// A key uses one of so many pages. If other keys have them all, it replaces the one that was unused longest.
+const PROBES: u64 = 16;
+
+/// A bridge waits this long for the other one, which may be stopped. Without the lock, a message may arrive twice.
+const LONGEST_WAIT: Duration = Duration::from_millis(20);
+const PAUSE: Duration = Duration::from_micros(50);
+
+pub(super) struct Logs {
+    file: File,
+    /// The file's lock does not exclude the threads of one process. The value: the last wait for that lock has failed.
+    threads: Mutex<bool>,
+}
+
+impl Logs {
+    pub(super) fn new(file: File) -> Self {
+        Self { file, threads: Mutex::new(false) }
+    }
+
+    pub(super) fn read(&self, key: Key) -> Log {
+        let mut is_stuck = self.threads.lock();
+        let _lock = self.lock(&mut is_stuck);
+        self.find(key).1
+    }
+
+    pub(super) fn change<T>(&self, now: Time, key: Key, change: impl FnOnce(&mut Log) -> T) -> T {
+        let mut is_stuck = self.threads.lock();
+        let _lock = self.lock(&mut is_stuck);
+        let (offset, mut log) = self.find(key);
+        let result = change(&mut log);
+        let mut page = [0; PAGE];
+        page[..HEADER].copy_from_slice([key, now.0].map(u64::to_le_bytes).as_flattened());
+        if postcard::to_slice(&log, &mut page[HEADER..]).is_ok() {
+            // If the file system is full, the other bridge finds nothing.
+            let _ = self.file.write_all_at(&page, offset);
+        }
+        result
+    }
+
+    fn lock(&self, is_stuck: &mut bool) -> Option<Flock<File>> {
+        let mut file = self.file.try_clone().ok()?;
+        let start = Instant::now();
+        loop {
+            match Flock::lock(file, FlockArg::LockExclusiveNonblock) {
+                Ok(lock) => {
+                    *is_stuck = false;
+                    return Some(lock);
+                }
+                Err((unlocked, _)) => file = unlocked,
+            }
+            if *is_stuck || start.elapsed() > LONGEST_WAIT {
+                *is_stuck = true;
+                return None;
+            }
+            std::thread::sleep(PAUSE);
+        }
+    }
+
+    /// The offset of a key's page, and its log.
+    fn find(&self, key: Key) -> (u64, Log) {
+        let mut oldest = (u64::MAX, 0);
+        for probe in 0..PROBES {
+            let offset = (key % PAGES + probe) % PAGES * PAGE as u64;
+            let mut page = [0; PAGE];
+            // Beyond the end of the file, the page stays empty.
+            let _ = self.file.read_exact_at(&mut page, offset);
+            let mut header = files::words(&page);
+            let (owner, used_at) = (header.next(), header.next().unwrap_or(0));
+            if owner == Some(key) {
+                return (offset, postcard::from_bytes(&page[HEADER..]).unwrap_or_default());
+            }
+            oldest = oldest.min((used_at, offset));
+            if owner == Some(0) {
+                break;
+            }
+        }
+        (oldest.1, Log::default())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::log::LENGTH;
+    use super::super::Carrier;
+    use super::*;
+    use shoal_rmw::Relayed;
+    use shoal_test_fixtures::{context, domain};
+
+    fn two_bridges() -> [Logs; 2] {
+        let context = context(domain());
+        [(); 2].map(|()| Logs::new(files::open_or_create(&context, "logs").expect("a file").0))
+    }
+
+    fn name(logs: &Logs, now: u64, key: Key, source_timestamp: i64) {
+        let message = Relayed { origin: u32::MAX, sequence: u32::MAX, is_history: false, source_timestamp };
+        logs.change(Time(now), key, |log| log.name(Time(now), Carrier::Zenoh, message));
+    }
+
+    #[test]
+    fn a_full_log_with_the_longest_numbers_fits_into_its_page() {
+        let [one, other] = two_bridges();
+        for timestamp in i64::MAX - 2 * LENGTH as i64..=i64::MAX {
+            name(&one, u64::MAX, 7, timestamp);
+        }
+        assert!(other.read(7).has_passed(Carrier::Zenoh, i64::MAX));
+    }
+
+    #[test]
+    fn keys_of_one_place_replace_only_the_one_that_was_unused_longest() {
+        let [one, other] = two_bridges();
+        let keys = Vec::from_iter((1..=PROBES + 1).map(|number| number * PAGES));
+        for key in &keys {
+            name(&one, *key, *key, 5);
+        }
+        let known = keys.iter().filter(|key| other.read(**key).has_passed(Carrier::Zenoh, 5));
+        assert!(known.eq(&keys[1..]));
+    }
+
+    #[test]
+    fn a_bridge_that_is_stopped_with_the_lock_does_not_stop_the_other() {
+        let [one, stopped] = two_bridges();
+        let _lock = stopped.lock(&mut false).expect("the lock is free");
+        name(&one, 1, 7, 5);
+        assert!(one.read(7).has_passed(Carrier::Zenoh, 5));
+    }
+}

@@ -1,0 +1,220 @@
+//! Hands the endpoints of another robot over between the Zenoh bridge and the DDS bridge of a domain.
+//!
+//! The DDS bridge shows only the endpoints that no Zenoh bridge shows. In a note it lists the endpoints that it can
+//! reach, and a Zenoh bridge gives those up as soon as its link is lost.
+//!
+//! For a while both bridges may carry a publisher: during a handover, and while the Zenoh link is silent.
+//!
+//! - `log`: gives both copies of a message one name, and counts each loss once
+//! - `logs`: the file of these logs
+
+mod log;
+mod logs;
+
+use self::log::{Verdict, LENGTH};
+use crate::files;
+use crate::local::graph::is_bridge_node;
+use crate::member::{Site, ZENOH_NODE};
+use crate::time::Time;
+use crate::view::full_name;
+use logs::Logs;
+use serde::{Deserialize, Serialize};
+use shoal_rmw::{read_note, remote_identity, Context, Detail, Kind, Relayed};
+use std::collections::{BTreeSet, HashMap, HashSet};
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::Arc;
+use std::time::Duration;
+use xxhash_rust::xxh3::xxh3_64;
+
+/// The registry stores only these bits of a site.
+pub const SITE_BITS: Site = Site::MAX >> 2;
+
+/// After Zenoh has taken over a topic, DDS carries it for this long too. The other robot may notice the link later.
+pub const OVERLAP: Duration = Duration::from_secs(1);
+
+/// Zenoh may deliver a message this much later than DDS. Otherwise DDS carries the topic.
+pub const PATIENCE: Duration = Duration::from_millis(300);
+
+const FILE: &str = "message-names";
+
+/// Identifies a remote node or endpoint in both bridges.
+pub type Key = u64;
+
+/// `node` is the full name of the node, and `name` that of the topic or service. Both are names in the domain. An empty
+/// name stands for any.
+pub fn key(site: Site, kind: Kind, node: &str, name: &str) -> Key {
+    xxh3_64(format!("{:x} {} {node} {name}", site & SITE_BITS, kind as u8).as_bytes())
+}
+
+/// Stands for any node of a site.
+pub fn site_key(site: Site) -> Key {
+    key(site, Kind::Node, "", "")
+}
+
+/// The keys of the proxies among these entries.
+pub fn shown_keys<'a>(entries: impl Iterator<Item = &'a Detail> + Clone) -> HashSet<Key> {
+    let nodes = entries.clone().filter(|entry| entry.kind == Kind::Node);
+    let describe = |node: &Detail| Some((node.slot, (remote_identity(node)?, full_name(&node.type_name, &node.name))));
+    let nodes: HashMap<_, _> = nodes.filter_map(describe).collect();
+    let mut keys = HashSet::new();
+    for entry in entries {
+        let Some((site, node)) = nodes.get(&entry.node.unwrap_or(entry.slot)) else { continue };
+        let name = if entry.kind == Kind::Node { "" } else { &entry.name };
+        keys.extend([key(*site, entry.kind, node, name), key(*site, entry.kind, "", name)]);
+    }
+    keys
+}
+
+/// A kind of bridge.
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub enum Carrier {
+    /// `shoal bridge`.
+    Zenoh = 0,
+    /// `shoal bridge --dds`.
+    Dds = 1,
+}
+
+impl Carrier {
+    fn other(self) -> Self {
+        match self {
+            Self::Zenoh => Self::Dds,
+            Self::Dds => Self::Zenoh,
+        }
+    }
+
+    /// The name of the note in which the bridge [announces](Handover::announce).
+    fn note(self) -> &'static str {
+        match self {
+            Self::Zenoh => "silent",
+            Self::Dds => "reachable",
+        }
+    }
+}
+
+/// One bridge's part in the handovers.
+pub struct Handover {
+    context: Arc<Context>,
+    own: Carrier,
+    /// `None`: there was no room for the file.
+    logs: Option<Arc<Logs>>,
+    /// The contexts of the bridges of the other kind.
+    others: Vec<u64>,
+    has_others: Arc<AtomicBool>,
+    announced: Option<BTreeSet<u64>>,
+}
+
+impl Handover {
+    /// `context` is that of the bridge.
+    pub fn new(context: &Arc<Context>, own: Carrier) -> Self {
+        let logs = match files::open_or_create(context, FILE) {
+            Ok((file, _)) => Some(Arc::new(Logs::new(file))),
+            Err(reason) => {
+                ::log::warn!("a message may arrive twice when a topic moves between Zenoh and DDS: {FILE}: {reason}");
+                None
+            }
+        };
+        Self { context: context.clone(), own, logs, others: Vec::new(), has_others: Arc::default(), announced: None }
+    }
+
+    /// Finds the bridges of the other kind in the graph.
+    pub fn follow(&mut self, entries: &[Detail]) {
+        let is_other =
+            |node: &&Detail| is_bridge_node(node) && (node.name == ZENOH_NODE) != (self.own == Carrier::Zenoh);
+        self.others = entries.iter().filter(is_other).map(|node| node.ctx_id).collect();
+        self.has_others.store(self.has_others(), Ordering::Relaxed);
+    }
+
+    /// Whether the domain has a bridge of the other kind.
+    pub fn has_others(&self) -> bool {
+        !self.others.is_empty()
+    }
+
+    /// A DDS bridge announces the keys of the endpoints that it can reach. A Zenoh bridge announces the sites that do
+    /// not answer it.
+    pub fn announce(&mut self, words: BTreeSet<u64>) {
+        let bytes = || Vec::from_iter(words.iter().flat_map(|word| word.to_le_bytes()));
+        if self.announced.as_ref() != Some(&words) && self.context.write_note(self.own.note(), &bytes()).is_ok() {
+            self.announced = Some(words);
+        }
+    }
+
+    fn notes_of_others(&self) -> impl Iterator<Item = Option<Vec<u64>>> + '_ {
+        let read = |other: &u64| read_note(self.context.dir(), *other, self.own.other().note());
+        self.others.iter().map(move |other| Some(files::words(&read(other)?).collect()))
+    }
+
+    /// What the DDS bridges have [announced](Self::announce).
+    pub fn reachable_by_others(&self) -> HashSet<Key> {
+        self.notes_of_others().flatten().flatten().collect()
+    }
+
+    /// What the Zenoh bridges have [announced](Self::announce). `None`: it is unknown what they deliver, because one of
+    /// them is of an earlier release, or the logs have no file.
+    pub fn silent_sites(&self) -> Option<HashSet<Site>> {
+        let notes: Vec<_> = self.notes_of_others().collect::<Option<_>>().filter(|_| self.logs.is_some())?;
+        Some(notes.into_iter().flatten().map(|site| site & SITE_BITS).collect())
+    }
+
+    /// Keeps the source timestamps of those messages of a publisher that the other bridge has not reached yet.
+    pub fn keep_undelivered(&self, publisher: Key, timestamps: &mut HashSet<i64>) {
+        let Some(log) = self.logs.as_ref().map(|logs| logs.read(publisher)) else { return };
+        timestamps.retain(|timestamp| !log.has_passed(self.own.other(), *timestamp));
+    }
+
+    /// Whether only this bridge gets the messages of a publisher.
+    pub fn is_other_silent(&self, now: Time, publisher: Key) -> bool {
+        self.logs.as_ref().is_some_and(|logs| logs.read(publisher).is_silent(now, self.own.other()))
+    }
+
+    /// The names for the messages of a publisher whose proxy is being created.
+    pub fn message_names(&self, publisher: Key, is_latched: bool) -> Option<MessageNames> {
+        let (logs, has_others) = (self.logs.clone()?, self.has_others.clone());
+        Some(MessageNames { logs, publisher, own: self.own, has_others, is_latched, has_warned: false })
+    }
+}
+
+/// Makes each message of one remote publisher arrive once, or count as lost once, although two bridges may carry it.
+pub struct MessageNames {
+    logs: Arc<Logs>,
+    publisher: Key,
+    own: Carrier,
+    has_others: Arc<AtomicBool>,
+    is_latched: bool,
+    has_warned: bool,
+}
+
+impl MessageNames {
+    /// Whether the domain has a bridge of the other kind, which may carry the publisher too.
+    pub fn is_shared(&self) -> bool {
+        self.has_others.load(Ordering::Relaxed)
+    }
+
+    /// Returns how to publish a message of this topic. `None`: the message is lost, because the other bridge has
+    /// published a newer one.
+    pub fn name(&mut self, now: Time, topic: &str, message: Relayed) -> Option<Relayed> {
+        // A history is needed even if the other bridge starts later.
+        if !self.is_latched && !self.is_shared() {
+            return Some(message);
+        }
+        match self.logs.change(now, self.publisher, |log| log.name(now, self.own, message)) {
+            Verdict::Publish(named) => Some(named),
+            Verdict::PublishAgain(named) => {
+                if self.is_shared() && !std::mem::replace(&mut self.has_warned, true) {
+                    let text = format!("the history before its newest {LENGTH} messages may arrive a second time");
+                    crate::losses::warn(now, topic, &format!("it has moved between Zenoh and DDS, and {text}"));
+                }
+                Some(named)
+            }
+            Verdict::Lost => None,
+        }
+    }
+
+    /// This bridge has missed `count` messages before this source timestamp. Returns how many of them it has to count
+    /// as lost, because the other bridge has neither published nor counted them.
+    pub fn lost(&self, now: Time, count: u64, before: i64) -> u64 {
+        if count == 0 || !self.is_shared() {
+            return count;
+        }
+        count - self.logs.change(now, self.publisher, |log| log.excuse(self.own, count, before))
+    }
+}

@@ -1,0 +1,42 @@
+"""A DDS node on the computer of the bridge."""
+import copy
+import signal
+
+from support import system
+from support.case import case
+
+from .dds import Agent, robot_and_laptop, start_bridge
+from .stage import Stage
+
+#: Five times a socket's default buffer.
+IMAGE = 1 << 20
+
+IMAGES = 5
+
+
+@case("dds-local-viewer")
+def local_viewer(stage: Stage) -> None:
+    """A viewer that is off the CPU when a best-effort image is published gets that image."""
+    def sent() -> int:
+        topics = [topic for status in stage.status(robot) for topic in status["topics"]]
+        return sum(topic["messages"] for topic in topics if topic["name"] == "/image")
+
+    robot, _, _ = robot_and_laptop(stage)
+    start_bridge(stage, robot)
+    robot_on_dds = copy.copy(robot)
+    robot_on_dds.foreign = True
+    camera, viewer = Agent(stage, robot, "camera"), Agent(stage, robot_on_dds, "viewer")
+    viewer.do("watch", "/image", {"reliable": False})
+
+    def has_short_message(received: list[list[int]]) -> bool:
+        camera.do("publish_bytes", "/image", 100)
+        return bool(received[0])
+    viewer.until(has_short_message, "received", "/image")
+    for count in range(1, IMAGES + 1):
+        before = sent()
+        viewer.program.signal(signal.SIGSTOP)
+        system.wait_for_state(viewer.program.pid, "T")
+        camera.do("publish_bytes", "/image", IMAGE)
+        stage.wait(lambda: sent() == before and "the bridge has not written the image")
+        viewer.program.signal(signal.SIGCONT)
+        viewer.until(lambda received: received[0].count(IMAGE) == count, "received", "/image")
