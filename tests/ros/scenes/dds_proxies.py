@@ -1,5 +1,4 @@
 """When and how often the DDS bridge shows a new DDS endpoint in the domain."""
-import contextlib
 import json
 import os
 import signal
@@ -8,16 +7,16 @@ from typing import Any, Sequence
 
 from support import system
 from support.case import case
-from support.timing import PATIENCE, slowed, wait
+from support.timing import PATIENCE
 
-from .dds import LATCHED, Agent, connect, robot_and_laptop, start_bridge
+from .dds import LATCHED, Agent, connect, crossed, robot_and_laptop, start_bridge
 from .stage import Stage
 
 #: Drops the messages in which ROS announces the node of an endpoint. The discovery of DDS itself uses even ports, and
 #: acknowledgements are shorter.
 DROP_ANNOUNCEMENTS = "udp dport & 1 == 1 udp length > 200 drop"
 
-#: The bridge waits two seconds for an announcement. On a busy machine, one round may take longer.
+#: The bridge waits two seconds for an announcement. On a busy machine, a round may take longer.
 ROUNDS = 5
 
 
@@ -41,11 +40,12 @@ def new_reader(stage: Stage) -> None:
     [worker] = stage.workers()
     chain = f"chain input {{ type filter hook input priority 0 ; {DROP_ANNOUNCEMENTS} ; }}"
     robot.configure(f"nft table ip announcements {{ {chain} ; }}")
-    has_arrived = all(gets_next_message(local, remote, f"/state{number}", worker) for number in range(ROUNDS))
-    stage.check(has_arrived, "a reader that has got a history misses the message of the next publisher")
+    was_early = any(check_next_message(local, remote, f"/state{number}", worker) for number in range(ROUNDS))
+    stage.check(was_early, "the bridge reads for a new reader only after the domain shows that reader")
 
 
-def gets_next_message(local: Agent, remote: Agent, topic: str, worker: int) -> bool:
+def check_next_message(local: Agent, remote: Agent, topic: str, worker: int) -> bool:
+    """Returns whether the next publisher has ended before the domain showed the reader."""
     def publish_and_end(number: int) -> None:
         """The bridge is stopped meanwhile, so it never sees the publisher alive."""
         os.kill(worker, signal.SIGSTOP)
@@ -55,23 +55,21 @@ def gets_next_message(local: Agent, remote: Agent, topic: str, worker: int) -> b
         local.do("unadvertise", topic)
         os.kill(worker, signal.SIGCONT)
 
-    def received() -> list[int]:
-        return remote.do("received", topic)[0]
+    def is_reader_unknown() -> str:
+        """The status counts messages only once the bridge has found a reader in the DDS graph."""
+        local.do("publish", topic, 1)
+        return "" if topic in crossed(local.stage, local.host) else "the bridge does not know the reader"
 
     local.do("advertise", topic, LATCHED)
     local.do("publish", topic, 1)
     remote.do("subscribe", topic, LATCHED | {"depth": 10})
     remote.expect([[1]], "received", topic)
+    local.stage.wait(is_reader_unknown)
     local.do("unadvertise", topic)
     publish_and_end(2)
-    # The same steps have to work once the domain shows the reader.
-    local.stage.wait(lambda: not endpoints(local, topic, "subscription") and "the domain does not show the reader")
-    publish_and_end(3)
-    local.stage.wait(lambda: 3 not in received() and "a reader that the domain shows misses a message")
-    # The messages of two publishers have no order.
-    with contextlib.suppress(TimeoutError):
-        wait(lambda: 2 not in received(), slowed(2))
-    return 2 in received()
+    is_early = not endpoints(local, topic, "subscription")
+    remote.until(lambda received: 2 in received[0], "received", topic)
+    return is_early
 
 
 @case("dds-service-once")
