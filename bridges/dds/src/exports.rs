@@ -6,6 +6,7 @@ use shoal_bridge_core::local::graph::{is_bridge_node, slots_for_proxies, TypeHas
 use shoal_bridge_core::member::Site;
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rules::Refusal;
+use shoal_bridge_core::view::full_name;
 use shoal_rmw::{is_lossless, remote_identity, Detail, Gid, Kind};
 use std::collections::{BTreeSet, HashSet};
 
@@ -50,6 +51,8 @@ pub(crate) struct Exports {
     pub(crate) shown: HashSet<Key>,
     /// The lossless endpoints among those. Their messages must come from one bridge.
     pub(crate) lossless: HashSet<Key>,
+    /// The full names of the nodes of other networks that the bridge shows on DDS.
+    pub(crate) forwarded_nodes: HashSet<String>,
     /// Another bridge of the domain has `--forward`.
     pub(crate) has_forwarder: bool,
     /// The topics and services that keep their names in spite of a namespace.
@@ -70,9 +73,11 @@ impl Exports {
         let candidates =
             others.filter(|entry| !is_bridge_node(entry) && remote_identity(entry).is_none_or(is_forwarded));
         exports.hidden = entries.iter().filter(|entry| entry.kind == Kind::Publisher).map(|entry| entry.gid).collect();
+        let bridges: HashSet<u64> = entries.iter().filter(|it| is_bridge_node(it)).map(|it| it.ctx_id).collect();
         for (entry, node) in view.outwards(candidates, &mut exports.refused) {
             let Detail { kind, name, type_name, type_hash, mut qos, gid, .. } = entry.clone();
             if kind == Kind::Node {
+                exports.forwarded_nodes.extend(bridges.contains(&entry.ctx_id).then(|| full_name(&type_name, &name)));
                 exports.wanted.push((gid, Export::Node { namespace: view.namespace.to_network(&type_name), name }));
                 continue;
             }

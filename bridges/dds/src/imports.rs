@@ -279,6 +279,14 @@ impl Imports {
         fits
     }
 
+    /// A node that this bridge forwards, and that another robot's DDS bridge shows too.
+    pub(crate) fn forwarded_twice(&self, exports: &Exports) -> Option<String> {
+        let behind_bridges = self.nodes.iter().filter(|node| self.bridges.contains_key(&node.participant));
+        behind_bridges
+            .map(|node| full_name(&node.namespace, &node.name))
+            .find(|it| exports.forwarded_nodes.contains(it))
+    }
+
     /// The topics and services that appear in the domain but do not work, each with the reason.
     pub(crate) fn troubles(&self) -> BTreeMap<&str, &'static str> {
         let (mut troubles, mut vendors) = (BTreeMap::new(), HashMap::new());

@@ -54,6 +54,8 @@ const LONGEST_STARTUP: Duration = Duration::from_secs(30);
 const UNCHECKED_TYPES: &str = "its publishers have no type hashes, so the bridge takes their types for those of this \
                                computer. A type that has changed since ROS 2 Humble can give wrong values";
 
+const TWO_FORWARDERS: &str = "If that is the same node, its messages arrive twice: give --forward to only one bridge";
+
 /// The note of a bridge with `--forward`. The other DDS bridges of the domain then keep histories for it.
 const FORWARDS: &str = "forwards";
 
@@ -76,6 +78,7 @@ pub(crate) struct Session {
     startup: Option<Startup>,
     relief: Relief,
     relief_due: Time,
+    has_warned_of_forwarder: bool,
     routes: Routes,
     mirrors: Mirrors,
     proxies: Proxies,
@@ -125,6 +128,7 @@ impl Session {
             startup: Some(Startup::begin()),
             relief: Relief::default(),
             relief_due: Time::default(),
+            has_warned_of_forwarder: false,
             routes: Routes {
                 outward: Outward::new(
                     &member.node,
@@ -302,6 +306,12 @@ impl Session {
         }
         for peer in imports.unchecked.difference(&before.unchecked) {
             log::warn!("{}: {UNCHECKED_TYPES}", peer_name(*peer));
+        }
+        if let Some(node) = imports.forwarded_twice(exports).filter(|_| !self.has_warned_of_forwarder) {
+            self.has_warned_of_forwarder = true;
+            log::warn!(
+                "this bridge forwards the node {node:?}, and another bridge shows it on DDS too. {TWO_FORWARDERS}"
+            );
         }
         report_interruptions(&mut self.interrupted, before, &imports, exports);
         let known = before.troubles();

@@ -3,7 +3,7 @@ import itertools
 
 from support.case import case
 
-from .dds import LATCHED, Agent, connect, robot_and_laptop, send, start_bridge
+from .dds import LATCHED, Agent, connect, robot_and_laptop, running_link, send, start_bridge
 from .stage import Stage
 
 
@@ -61,3 +61,18 @@ def check_no_outdated_value(local: Agent, remote: Agent) -> None:
     local.do("subscribe", "/mode", LATCHED | {"depth": 10})
     local.until(lambda got: 2 in got[0], "received", "/mode")
     local.stage.check(local.do("received", "/mode") == [[2]], "a late joiner has got an outdated value")
+
+
+@case("dds-forward-twice")
+def forward_twice(stage: Stage) -> None:
+    """Two bridges that forward one node to the same DDS network say so."""
+    robots, console = [stage.host("one"), stage.host("other")], stage.host("console")
+    running_link(stage, *robots)
+    links = [stage.link(robot, console) for robot in robots]
+    stage.bridge(console, flags=[f"--listen={stage.address(link, console)}" for link in links])
+    for robot, link in zip(robots, links):
+        stage.bridge(robot, connect=link)
+    bridges = [start_bridge(stage, robot, ["--forward"]) for robot in robots]
+    Agent(stage, console, "console")
+    for bridge in bridges:
+        stage.wait(lambda: "its messages arrive twice" not in bridge.errors() and f"{bridge.log} has no warning")

@@ -60,7 +60,7 @@ impl Handover<'_> {
             if is_oldest && is_unknown && info.sequence - 1 > last {
                 log::warn!(
                     "{} requests to {service:?} may get no response: they were sent before this bridge started, and their \
-                     client no longer has them",
+                     client no longer has them. Another bridge of this domain may have carried them",
                     info.sequence - 1 - last
                 );
             }

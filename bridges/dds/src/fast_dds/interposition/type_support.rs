@@ -90,7 +90,9 @@ pub(crate) fn with_keys<R>(keys: &Option<Arc<KeyFields>>, call: impl FnOnce() ->
 /// The key fields of a message. The result is empty if the message is not valid.
 fn serialized_key(message: &Payload, is_big_endian: bool, max_alignment: usize) -> Vec<u8> {
     let encoding = KeyEncoding { order: if is_big_endian { ByteOrder::Big } else { ByteOrder::Little }, max_alignment };
-    CURRENT_KEYS.with_borrow(|keys| keys.as_ref()?.serialize(message.bytes(), encoding)).unwrap_or_default()
+    CURRENT_KEYS
+        .with_borrow(|keys| crate::keys::serialize(keys.as_ref()?, message.bytes(), encoding))
+        .unwrap_or_default()
 }
 
 /// The greatest length of the key fields, or 0 if there is no bound.
