@@ -124,14 +124,9 @@ impl<'a> Evictable<'a> {
         others.fold(0, |sum, (_, queue)| sum.saturating_add(queue.expendable))
     }
 
-    /// The bytes that a publisher's queue may count as free, although they are in use: all that nobody will read, unless
-    /// the queue is [expendable](SampleNeed::Expendable). They are evicted only when an allocation fails.
-    pub(crate) fn reusable_by(&self, publisher: SlotId) -> u64 {
-        let queue = self.unread.get(&Route { sender: publisher.word(), addressee: 0 });
-        if queue.is_some_and(|queue| queue.expendable == 0) {
-            return self.reusable;
-        }
-        0
+    /// The bytes that nobody will read, in blocks that are not idle. They are evicted when an allocation fails.
+    pub(crate) fn reusable_bytes(&self) -> u64 {
+        self.reusable
     }
 
     /// The bytes that may be free soon.

@@ -115,7 +115,7 @@ impl Allowance {
         if has_unread && needed > self.share && found.is_some_and(could_fit) {
             let evictable = context.room_for(0).free_unneeded(UNUSED);
             // The queue's own spare blocks are part of `owned`.
-            let reusable = ring_of.map_or(0, |publisher| evictable.reusable_by(publisher)).saturating_sub(growth.spare);
+            let reusable = evictable.reusable_bytes().saturating_sub(growth.spare);
             found = self.measure(context, growth, reusable);
             let expendable = ring_of.map_or(0, |publisher| evictable.expendable_of_others(publisher));
             self.share_without_expendable =

@@ -81,6 +81,12 @@ fn the_buffers_of_busy_publishers_take_no_room_from_a_queue() {
             assert_eq!(numbers(&mapper), [number]);
             film(&camera, number..=number);
         }
+        let (orders, worker) = (publisher(&process(domain), "/orders", keep_all()), process(domain));
+        let worker = subscription(&worker, "/orders", keep_all());
+        for number in 1..=4 {
+            send(&orders, vec![number; MIB / 4]);
+        }
+        assert_eq!(numbers(&worker), [1, 2, 3, 4]);
         assert_eq!((numbers(&detector), lost(&detector)), (vec![1, 2, 3], 0));
     });
 }
