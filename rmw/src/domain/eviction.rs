@@ -3,7 +3,7 @@
 //! Each context [offers](shoal_shm::offer) its large blocks. This module chooses among them: first the blocks that
 //! nobody will read, the longest unused first; then unread samples, always the oldest one of the longest queue.
 
-use std::collections::{HashMap, VecDeque};
+use std::collections::{HashMap, HashSet, VecDeque};
 use std::rc::Rc;
 
 use shoal_registry::{Registry, SlotId};
@@ -38,10 +38,8 @@ pub(crate) struct Evictable<'a> {
     registry: &'a Registry,
     /// A block is *idle* if it was last used at this time or before, in ns of CLOCK_MONOTONIC.
     idle_since: u64,
-    /// The idle blocks that nobody will read, the longest unused first.
+    /// The blocks that nobody will read, if they are idle or their sender has no reader. The longest unused is first.
     unneeded: Vec<Candidate>,
-    /// The bytes of the other blocks that nobody will read. Their owners will probably use them again.
-    reusable: u64,
     unread: HashMap<Route, Queue>,
     /// The bytes of the blocks that readers hold or that other processes are evicting, which may be free soon.
     busy: u64,
@@ -63,23 +61,25 @@ impl<'a> Evictable<'a> {
         all.retain(|candidate| candidate.offer.used_at <= now);
         let idle_since = now.saturating_sub(unused_for);
         all.sort_by_key(|Candidate { offer, .. }| (offer.used_at, offer.sample.map(|sample| sample.sequence)));
-        let mut found = Self {
-            registry,
-            idle_since,
-            unneeded: Vec::new(),
-            reusable: 0,
-            unread: HashMap::new(),
-            busy: 0,
-            promised: 0,
-        };
+        let mut found =
+            Self { registry, idle_since, unneeded: Vec::new(), unread: HashMap::new(), busy: 0, promised: 0 };
         let mut interests = SampleNeeds::new(registry, peers);
+        // A spare block names no sender, but it has the owner and the size of its sender's samples.
+        let mut unheard = HashSet::new();
+        for Candidate { offers, offer, .. } in &all {
+            if offer.sample.is_some_and(|sample| interests.has_no_reader(sample.route, offer.len)) {
+                unheard.insert((Rc::as_ptr(offers), offer.len));
+            }
+        }
         for candidate in all {
-            found.add(candidate, &mut interests);
+            let is_unheard = unheard.contains(&(Rc::as_ptr(&candidate.offers), candidate.offer.len));
+            found.add(candidate, is_unheard, &mut interests);
         }
         found
     }
 
-    fn add(&mut self, candidate: Candidate, interests: &mut SampleNeeds<'_>) {
+    /// `is_unheard`: the block is that of a sender without readers.
+    fn add(&mut self, candidate: Candidate, is_unheard: bool, interests: &mut SampleNeeds<'_>) {
         let EvictableBlock { len, sample, used_at, .. } = candidate.offer;
         let evictor = candidate.offer.evictor();
         // A dead evictor has made the decision already.
@@ -106,10 +106,8 @@ impl<'a> Evictable<'a> {
             }
             queue.bytes = queue.bytes.saturating_add(len);
             queue.samples.push_back(candidate);
-        } else if used_at <= self.idle_since {
+        } else if used_at <= self.idle_since || is_unheard {
             self.unneeded.push(candidate);
-        } else {
-            self.reusable = self.reusable.saturating_add(len);
         }
     }
 
@@ -122,11 +120,6 @@ impl<'a> Evictable<'a> {
     pub(crate) fn expendable_of_others(&self, publisher: SlotId) -> u64 {
         let others = self.unread.iter().filter(|(route, _)| route.sender != publisher.word());
         others.fold(0, |sum, (_, queue)| sum.saturating_add(queue.expendable))
-    }
-
-    /// The bytes that nobody will read, in blocks that are not idle. They are evicted when an allocation fails.
-    pub(crate) fn reusable_bytes(&self) -> u64 {
-        self.reusable
     }
 
     /// The bytes that may be free soon.

@@ -46,6 +46,7 @@ struct Wanted {
     awaits_recorder: bool,
     /// How many samples are no [`SampleNeed::Expendable`].
     queued: u64,
+    has_readers: bool,
 }
 
 impl Wanted {
@@ -53,7 +54,7 @@ impl Wanted {
     fn all(is_promised: bool, is_wanted: bool) -> Self {
         let count = |is_kept| if is_kept { u64::MAX } else { 0 };
         let kept = Retention { promised: count(is_promised), left: count(is_promised), wanted: count(is_wanted) };
-        Self { kept, head: 0, lifespan: u64::MAX, awaits_recorder: false, queued: u64::MAX }
+        Self { kept, head: 0, lifespan: u64::MAX, awaits_recorder: false, queued: u64::MAX, has_readers: true }
     }
 }
 
@@ -75,8 +76,7 @@ impl<'a> SampleNeeds<'a> {
 
     /// `len` is the size of the sample's block. The first block of a route stands for all its blocks.
     pub(super) fn of(&mut self, sample: &Sample, sent_at: u64, len: u64) -> SampleNeed {
-        let wanted = self.known.get(&sample.route).copied().unwrap_or_else(|| self.find(sample.route, len));
-        self.known.insert(sample.route, wanted);
+        let wanted = self.wanted(sample.route, len);
         let age = mono_ns().saturating_sub(sent_at);
         let newer = wanted.head.saturating_sub(sample.sequence);
         if age >= wanted.lifespan {
@@ -92,6 +92,17 @@ impl<'a> SampleNeeds<'a> {
         } else {
             SampleNeed::None
         }
+    }
+
+    /// Whether a route has no reader at all. `len` is the size of one of its blocks.
+    pub(super) fn has_no_reader(&mut self, route: Route, len: u64) -> bool {
+        !self.wanted(route, len).has_readers
+    }
+
+    fn wanted(&mut self, route: Route, len: u64) -> Wanted {
+        let wanted = self.known.get(&route).copied().unwrap_or_else(|| self.find(route, len));
+        self.known.insert(route, wanted);
+        wanted
     }
 
     fn find(&self, route: Route, len: u64) -> Wanted {
@@ -132,9 +143,11 @@ impl<'a> SampleNeeds<'a> {
         let topic = TopicHash::of(&detail.name);
         self.registry.graph().readers_after_commit(topic);
         let (mut has_bridge, mut is_bridge_behind) = (false, false);
+        let mut has_readers = false;
         // Somebody waits for each request.
         let mut queued = if readers == Kind::Service { u64::MAX } else { 0 };
         self.registry.graph().for_each_matching(&[readers], topic, cell.match_key(), &mut |reader| {
+            has_readers = true;
             let requested = reader.hot.qos();
             let is_bridge = requested.reliability() == Reliability::Reliable && requested.is_remote();
             has_bridge |= is_bridge;
@@ -154,7 +167,7 @@ impl<'a> SampleNeeds<'a> {
         }
         let has_lifespan = readers == Kind::Subscription && cell.qos().has_lifespan();
         let lifespan = u64::try_from(detail.qos.lifespan).ok().filter(|_| has_lifespan).unwrap_or(u64::MAX);
-        Some(Wanted { kept, head, lifespan, awaits_recorder: cell.qos().has_first_samples(), queued })
+        Some(Wanted { kept, head, lifespan, awaits_recorder: cell.qos().has_first_samples(), queued, has_readers })
     }
 
     /// `None`: the table of the sender's work queue cannot be read.

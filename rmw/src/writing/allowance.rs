@@ -10,16 +10,14 @@ use crate::values::space;
 /// A queue that has reached its share asks the file system again after this many nanoseconds, or after a shortage.
 const RECHECK: u64 = 100_000_000;
 
-/// A queue that wants a larger share frees only blocks that their owners have not used for this many nanoseconds. So a
-/// steady publisher keeps its buffers, as long as the file system has room for both.
+/// A queue that wants a larger share takes only blocks that their owners have not used for this many nanoseconds. So it
+/// leaves a steady publisher its buffers.
 const UNUSED: u64 = 1_000_000_000;
 
 /// How a queue wants to grow.
 pub(crate) struct Growth<'a> {
     /// The bytes that the queue has.
     pub(crate) owned: u64,
-    /// How many of those it does not use.
-    pub(crate) spare: u64,
     /// The bytes that it needs with its next sample.
     pub(crate) needed: u64,
     /// Computes the queue's share from the space and from `owned`.
@@ -30,12 +28,6 @@ pub(crate) struct Growth<'a> {
     pub(crate) has_unread: bool,
     /// The data writer, if the queue is its ring. Only a ring has a [share for promises](Allowance::share_for_promises).
     pub(crate) ring_of: Option<SlotId>,
-}
-
-/// The space of the file system, if so many more bytes count as free.
-fn space_with(context: &Context, more: u64) -> Option<Space> {
-    let found = context.registry().dir().space()?;
-    Some(Space { free: found.free.saturating_add(more), ..found })
 }
 
 /// How many bytes a queue may use, as of the last time it asked the file system.
@@ -110,20 +102,18 @@ impl Allowance {
     #[cold]
     pub(crate) fn ask(&mut self, context: &Context, growth: &Growth<'_>) {
         let Growth { owned, needed, rule, has_unread, ring_of, .. } = *growth;
-        let mut found = self.measure(context, growth, 0);
+        let mut found = self.measure(context, growth);
         let could_fit = |found: Space| needed <= rule(Space { free: found.total, ..found }, 0);
         if has_unread && needed > self.share && found.is_some_and(could_fit) {
             let evictable = context.room_for(0).free_unneeded(UNUSED);
-            // The queue's own spare blocks are part of `owned`.
-            let reusable = evictable.reusable_bytes().saturating_sub(growth.spare);
-            found = self.measure(context, growth, reusable);
+            found = self.measure(context, growth);
             let expendable = ring_of.map_or(0, |publisher| evictable.expendable_of_others(publisher));
             self.share_without_expendable =
                 found.map_or(0, |found| rule(Space { free: found.free.saturating_add(expendable), ..found }, owned));
             if needed > self.share && needed <= self.ceiling {
-                let fits = &mut || space_with(context, reusable).is_none_or(|found| needed <= rule(found, owned));
+                let fits = &mut || context.registry().dir().space().is_none_or(|found| needed <= rule(found, owned));
                 evictable.shorten_queues(needed, fits);
-                found = self.measure(context, growth, reusable);
+                found = self.measure(context, growth);
             }
         }
         self.granted = self.share.min(space::grant(found, needed.max(owned)));
@@ -133,8 +123,8 @@ impl Allowance {
     }
 
     /// Computes the ceiling and the share from the space of the file system, and returns that space.
-    fn measure(&mut self, context: &Context, growth: &Growth<'_>, reusable: u64) -> Option<Space> {
-        let found = space_with(context, reusable);
+    fn measure(&mut self, context: &Context, growth: &Growth<'_>) -> Option<Space> {
+        let found = context.registry().dir().space();
         self.ceiling = found.map_or(u64::MAX, growth.ceiling);
         self.share = found.map_or(u64::MAX, |found| (growth.rule)(found, growth.owned)).min(self.ceiling);
         found

@@ -172,14 +172,17 @@ impl RingMemory<'_> {
         if self.writer.region_bytes() > self.budget.share().max(KEEP) {
             self.shrink_ring(ring);
         }
-        if self.cache.in_use() > self.budget.share() && self.readers.deepest() == 0 && self.promised() == 0 {
+        let is_surplus =
+            self.cache.in_use() > self.budget.share() && self.readers.deepest() == 0 && self.promised() == 0;
+        if is_surplus {
             // There is no reader and no promised sample. A reader that joins later starts after the newest sample.
             self.retire_all();
         }
         let (in_use, share) = (self.cache.in_use(), self.budget.share());
         // A data writer with large samples keeps a block for its next sample, unless it would then have more than twice
-        // its share.
-        let for_the_next = if in_use + size <= share.saturating_mul(2) { size + size / 8 } else { 0 };
+        // its share, or would exceed its share for nobody.
+        let has_room = !is_surplus && in_use + size <= share.saturating_mul(2);
+        let for_the_next = if has_room { size + size / 8 } else { 0 };
         let mut spare = share.saturating_sub(in_use).max(for_the_next);
         if deepest < std::mem::replace(&mut self.budget.deepest, deepest) {
             spare = spare.min(KEEP + 2 * for_the_next);
@@ -274,8 +277,7 @@ impl RingMemory<'_> {
         let rule = share_rule(self.writer, self.size, is_awaited);
         let ceiling = &|found| ceiling(self.context, found, self.writer, self.size, more, needed);
         let ring_of = Some(self.info.slot);
-        let spare = self.cache.bytes().saturating_sub(self.cache.in_use());
-        self.budget.allowance.ask(self.context, &Growth { owned, spare, needed, rule, ceiling, has_unread, ring_of });
+        self.budget.allowance.ask(self.context, &Growth { owned, needed, rule, ceiling, has_unread, ring_of });
     }
 
     /// Asks readers to copy instead of holding samples, while the held samples and the history together would exceed

@@ -255,10 +255,9 @@ impl KeyTable {
             u64::MAX
         };
         needed
-            <= self.allowance.share_for(
-                memory.context,
-                &Growth { owned, spare: 0, needed, rule, ceiling, has_unread: true, ring_of: None },
-            )
+            <= self
+                .allowance
+                .share_for(memory.context, &Growth { owned, needed, rule, ceiling, has_unread: true, ring_of: None })
     }
 
     fn write(&mut self, index: usize, meta: SlotMeta, memory: &mut TableMemory<'_>) -> Result<(), AllocError> {

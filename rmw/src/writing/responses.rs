@@ -243,5 +243,5 @@ fn share_of(context: &Context, allowance: &mut Allowance, writer: &Writer, size:
     let needed = needed_for(writer, size);
     let ceiling = &|found| ceiling(context, found, writer, size, needed - owned, needed);
     let rule = share_rule(writer, size, true);
-    allowance.share_for(context, &Growth { owned, spare: 0, needed, rule, ceiling, has_unread: true, ring_of: None })
+    allowance.share_for(context, &Growth { owned, needed, rule, ceiling, has_unread: true, ring_of: None })
 }

@@ -68,25 +68,17 @@ fn a_reader_that_never_takes_leaves_room_for_the_publishers_of_other_processes()
 }
 
 #[test]
-fn the_buffers_of_busy_publishers_take_no_room_from_a_queue() {
+fn busy_publishers_without_subscriptions_take_no_room_from_a_queue() {
     in_small_memory(|domain| {
-        let unheard = publisher(&process(domain), "/debug", depth(10));
-        let (lidar, mapper) = (publisher(&process(domain), "/scan", depth(1)), process(domain));
-        let mapper = subscription(&mapper, "/scan", depth(1));
+        let unheard = ["/a", "/b"].map(|topic| publisher(&process(domain), topic, depth(10)));
         let camera = publisher(&process(domain), "/image", depth(10));
         let detector = subscription(&process(domain), "/image", depth(10));
         for number in 1..=3 {
-            send(&unheard, vec![0; SIZE / 3]);
-            send(&lidar, vec![number; SIZE / 4]);
-            assert_eq!(numbers(&mapper), [number]);
+            for publisher in &unheard {
+                send(publisher, vec![0; SIZE / 3]);
+            }
             film(&camera, number..=number);
         }
-        let (orders, worker) = (publisher(&process(domain), "/orders", keep_all()), process(domain));
-        let worker = subscription(&worker, "/orders", keep_all());
-        for number in 1..=4 {
-            send(&orders, vec![number; MIB / 4]);
-        }
-        assert_eq!(numbers(&worker), [1, 2, 3, 4]);
         assert_eq!((numbers(&detector), lost(&detector)), (vec![1, 2, 3], 0));
     });
 }
