@@ -5,7 +5,8 @@
 //! silent, its fate is unknown.
 //!
 //! The acknowledgements also show how good a reader's link is. A reader is *quick* if no queue delays a large message,
-//! and *lossless* if it is quick and has not asked for a retransmission lately.
+//! and *lossless* if it is quick and has not asked for a retransmission lately. On a *fast* link such a request does
+//! not count, because the reader's socket is the bottleneck there.
 //!
 //! DDS has no congestion control. Behind a router that is too slow, each large message loses fragments, and their
 //! retransmissions displace each other. So a reader that loses every message is *throttled* for a while: a new message is
@@ -36,6 +37,25 @@ const QUICK: Duration = Duration::from_millis(100);
 /// of more than one packet.
 const REASSEMBLY_TIME: Duration = Duration::from_secs(30);
 
+/// A link is fast for this time after it has delivered whole messages at this many bytes per second.
+const FAST_TIME: Duration = Duration::from_secs(1);
+const FAST_RATE: f64 = 25e6;
+
+/// A large message that a reader has not acknowledged. It shows how fast the link is.
+struct Trial {
+    number: u64,
+    begun: Time,
+    length: usize,
+}
+
+impl Trial {
+    /// The later messages that the report acknowledges count with the same length.
+    fn is_fast(&self, report: &Report) -> bool {
+        let bytes = (report.newest.expected - self.number) as f64 * self.length as f64;
+        bytes > FAST_RATE * (report.arrived - self.begun).as_secs_f64()
+    }
+}
+
 /// What a reader has shown of its link.
 #[derive(Default)]
 struct Link {
@@ -43,6 +63,8 @@ struct Link {
     timed: Option<(u64, Time)>,
     was_quick: bool,
     lossy_until: Time,
+    trial: Option<Trial>,
+    fast_until: Time,
 }
 
 impl Link {
@@ -51,10 +73,17 @@ impl Link {
         if report.has_requested && self.was_quick {
             self.lossy_until = report.arrived + REASSEMBLY_TIME;
         }
+        if self.trial.take_if(|it| it.number < report.newest.expected).is_some_and(|it| it.is_fast(report)) {
+            self.fast_until = report.arrived + FAST_TIME;
+        }
         let is_reported = |number: u64| number < report.newest.expected || report.newest.requested.contains(&number);
         if let Some((_, sent)) = self.timed.take_if(|(number, _)| is_reported(*number)) {
             self.was_quick = report.arrived - sent < QUICK;
         }
+    }
+
+    fn is_lossless(&self, now: Time) -> bool {
+        self.is_quick(now) && (now >= self.lossy_until || now < self.fast_until)
     }
 
     fn is_quick(&self, now: Time) -> bool {
@@ -177,9 +206,12 @@ impl Deliveries {
     }
 
     /// Call this after a large message was written.
-    pub(crate) fn time_last_message(&mut self, now: Time) {
+    pub(crate) fn time_last_message(&mut self, begun: Time, now: Time, length: usize) {
         for reader in self.readers.values_mut() {
             reader.link.timed.get_or_insert((self.written, now));
+            // A reader also acknowledges a message that was replaced.
+            reader.link.trial.take_if(|trial| self.written - trial.number >= self.depth);
+            reader.link.trial.get_or_insert(Trial { number: self.written, begun, length });
         }
     }
 
@@ -188,7 +220,7 @@ impl Deliveries {
     }
 
     pub(crate) fn is_lossless(&self, now: Time, reader: &Guid) -> bool {
-        self.readers.get(reader).is_some_and(|reader| reader.link.is_quick(now) && now >= reader.link.lossy_until)
+        self.readers.get(reader).is_some_and(|reader| reader.link.is_lossless(now))
     }
 
     /// Call this before a large message is written.
@@ -258,7 +290,7 @@ mod tests {
         let mut deliveries = Deliveries::new(10);
         let mut link_after = |sent: u64, delay: u64, is_complete: bool| {
             write_and_hear(&mut deliveries, sent, None);
-            deliveries.time_last_message(at(sent));
+            deliveries.time_last_message(at(sent), at(sent), 10_000);
             let last = deliveries.written;
             let report = if is_complete { (last + 1, &[][..]) } else { (last, &[last][..]) };
             let now = at(sent + delay);
@@ -273,6 +305,24 @@ mod tests {
         assert_eq!(link_after(33_000, 5, true), (true, true));
         assert_eq!(link_after(34_000, 300, true), (false, false));
         assert!(!deliveries.is_lossless(at(0), &Guid([4; 16])), "a best-effort reader is not followed");
+    }
+
+    #[test]
+    fn requests_do_not_count_while_the_link_delivers_whole_messages_fast() {
+        let mut deliveries = Deliveries::new(10);
+        let mut is_lossless_after = |sent: u64, delay: u64, is_complete: bool| {
+            write_and_hear(&mut deliveries, sent, None);
+            deliveries.time_last_message(at(sent), at(sent), 1_000_000);
+            let last = deliveries.written;
+            let report = if is_complete { (last + 1, &[][..]) } else { (last, &[last][..]) };
+            deliveries.review(at(sent + delay), vec![(READER, Some(report_at(sent + delay, report)))], false);
+            deliveries.is_lossless(at(sent + delay), &READER)
+        };
+        assert!(is_lossless_after(0, 10, true));
+        assert!(is_lossless_after(500, 10, false));
+        assert!(!is_lossless_after(2000, 10, false), "a quick request does not show that the link is fast");
+        assert!(!is_lossless_after(3000, 90, true));
+        assert!(is_lossless_after(4000, 10, true));
     }
 
     #[test]

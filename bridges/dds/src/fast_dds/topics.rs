@@ -25,9 +25,9 @@ use std::net::IpAddr;
 use std::ptr::{from_mut, from_ref, null_mut};
 use std::sync::Arc;
 
-/// A longer message may overflow a reader's socket, which has 212,992 bytes by default. A periodic heartbeat would
-/// repair it too late for a camera of depth 1.
-const LONGEST_WITHOUT_HEARTBEAT: usize = 100_000;
+/// More unacknowledged bytes may overflow a reader's socket, which has 212,992 bytes by default. A periodic heartbeat
+/// would repair that too late for a camera of depth 1.
+const MOST_WITHOUT_HEARTBEAT: u64 = 100_000;
 
 type Callback = Box<dyn Fn() + Send + Sync>;
 
@@ -116,9 +116,11 @@ impl DdsWriter {
         for host in others.iter().flat_map(hosts) {
             good.lossless_hosts.remove(host);
         }
-        if length > LONGEST_WITHOUT_HEARTBEAT {
-            good.quick_readers.extend(readers.iter().filter(|reader| self.deliveries.is_quick(now, reader)));
-        }
+        let may_overflow = |reader: &Guid| {
+            let messages = self.deliveries.unacknowledged(reader).unwrap_or(0) + 1;
+            messages.saturating_mul(length as u64) > MOST_WITHOUT_HEARTBEAT
+        };
+        good.quick_readers.extend(readers.iter().filter(|it| may_overflow(it) && self.deliveries.is_quick(now, it)));
         good
     }
 }
@@ -127,7 +129,8 @@ impl Writer for DdsWriter {
     fn write(&mut self, message: &Payload, timestamp: i64, readers: &[Guid]) -> Result<()> {
         let plugin = self.node.plugin;
         let is_large = message.0.len() > PIECE;
-        let good_links = if is_large { self.good_links(now(), message.0.len(), readers) } else { GoodLinks::default() };
+        let begun = now();
+        let good_links = if is_large { self.good_links(begun, message.0.len(), readers) } else { GoodLinks::default() };
         let receipt = Receipt::for_topic(self.deliveries.written + 1, good_links);
         // SAFETY: the publisher is valid, and the messages of its type support are `Payload`s.
         let publish = || unsafe { plugin.0.rmw_publish(self.handle.get(), from_ref(message).cast(), null_mut()) };
@@ -137,7 +140,7 @@ impl Writer for DdsWriter {
         self.last_message = receipt;
         self.deliveries.written += 1;
         if is_large {
-            self.deliveries.time_last_message(now());
+            self.deliveries.time_last_message(begun, now(), message.0.len());
         }
         Ok(())
     }

@@ -47,7 +47,7 @@ impl Answer {
         findings.extend(quotas(topic.home, topic.name));
         findings.extend(troubles(&topic, true));
         findings.extend(other_parts);
-        findings.extend(bridge_troubles(topic.home, topic.name));
+        findings.extend(bridge_troubles(&topic));
         if !has_evidence && findings.iter().all(|finding| finding.verdict < Verdict::CannotTell) {
             findings.push(unused(&topic));
         }

@@ -1,13 +1,19 @@
 //! Findings for what a bridge reports about a topic or service: that it cannot cross, or has lost messages.
 
+use super::topic::Topic;
 use super::Cause;
 use crate::diagnosis::finding::{wrong, Finding, Verdict};
-use crate::diagnosis::observe::Domain;
 use shoal_bridge_core::status::Status;
 use shoal_registry::LossCause;
 
-pub fn bridge_troubles(domain: &Domain, name: &str) -> Vec<Finding> {
-    domain.bridges().iter().filter_map(|status| trouble(status, name)).collect()
+/// A bridge reports a loss for minutes. So it means "Partly" if messages have arrived, also after the sender has stopped.
+pub fn bridge_troubles(topic: &Topic<'_>) -> Vec<Finding> {
+    let has_taken = || topic.pairings().iter().any(|pairing| pairing.stages().total.taken > 0);
+    let soften = |finding: Finding| {
+        let verdict = if has_taken() { finding.verdict.min(Verdict::Partly) } else { finding.verdict };
+        finding.means(verdict)
+    };
+    topic.home.bridges().iter().filter_map(|status| trouble(status, topic.name)).map(soften).collect()
 }
 
 fn trouble(status: &Status, name: &str) -> Option<Finding> {
