@@ -28,8 +28,8 @@ BYTES_FACTOR = 1.5
 CONTROL = "Fast DDS"
 BRIDGES = ("DDS bridge", "Zenoh bridge")
 
-#: The share of the networks in which each bridge is known to miss a goal.
-MISSED_SHARES = {"DDS bridge": 0.06, "Zenoh bridge": 0.15}
+#: The share of the networks in which each bridge is known to miss a goal, without BBR.
+MISSED_SHARES = {"DDS bridge": 0.06, "Zenoh bridge": 0.23}
 
 
 class Stream(NamedTuple):
