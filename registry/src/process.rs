@@ -52,7 +52,9 @@ impl Registry {
         // The slots that this process has just given up tell `shoal why` which node had which endpoint. So keep them.
         let free = (0..self.map.slots() as u32)
             .filter(|&index| self.graph().word(index).is_some_and(|word| word.state() == Some(SlotState::Free)));
-        let left_at = |&index: &u32| self.map.record(index).and_then(|record| record.gone()).map(|gone| gone.at_ms);
+        // Within one millisecond, the nodes that this process has already reported matter more.
+        let gone = |index| self.map.record(index).and_then(|record| record.gone());
+        let left_at = |&index: &u32| gone(index).map(|gone| (gone.at_ms, gone.died));
         if let Some(index) = free.rev().min_by_key(left_at) {
             self.hint.store(index as usize, Ordering::Relaxed);
         }

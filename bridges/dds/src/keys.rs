@@ -8,9 +8,8 @@ use crate::exports::Export;
 use crate::fast_dds::supports_keys;
 use parking_lot::Mutex;
 use shoal_bridge_core::endpoint::Endpoint;
-use shoal_message::KeyEncoding;
 use shoal_rmw::{Context, Gid, KeyFields, Kind};
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 const UNSUPPORTED: &str = "its type has a key on DDS, and the Fast DDS of this bridge's ROS 2 has no keys. Run the \
@@ -19,12 +18,6 @@ const UNDEFINED: &str = "its type has a key on DDS, and the bridge has found no 
                          workspace that has the type, and restart the bridge";
 const MISSING: &str = "its type has a key here, but not in a node on DDS, so DDS does not connect them. Keys need \
                        Kilted or newer, and an RMW that supports them";
-
-const PADDING: &str = "its key fields have padding between them, so a Fast DDS publisher may give a key another hash \
-                       than this bridge does. A DDS reader then keeps its depth once for each. Put the widest field first";
-
-/// The types of whose padding the bridge has warned.
-static PADDED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 
 /// The key fields of each type that the bridge has shown on DDS, by the type's name.
 static TYPES: Mutex<BTreeMap<String, Option<Arc<KeyFields>>>> = Mutex::new(BTreeMap::new());
@@ -59,19 +52,6 @@ pub(crate) fn of(type_name: &str) -> Option<Arc<KeyFields>> {
     TYPES.lock().get(type_name).cloned().flatten()
 }
 
-/// The key fields of a message, from which Fast DDS computes the key's hash. `None`: the message is not valid.
-pub(crate) fn serialize(keys: &KeyFields, message: &[u8], encoding: KeyEncoding) -> Option<Vec<u8>> {
-    let key = keys.serialize(message, encoding)?;
-    let (mut padded, name) = (PADDED.lock(), keys.model().name());
-    if !padded.contains(name)
-        && keys.serialize(message, KeyEncoding { max_alignment: 1, ..encoding })?.len() < key.len()
-    {
-        padded.insert(name.to_owned());
-        log::warn!("{name}: {PADDING}");
-    }
-    Some(key)
-}
-
 /// Why a remote endpoint cannot match the bridge's endpoints of its type.
 pub(crate) fn trouble(guid: &Guid, endpoint: &Endpoint) -> Option<&'static str> {
     if !supports_keys() {
@@ -81,26 +61,5 @@ pub(crate) fn trouble(guid: &Guid, endpoint: &Endpoint) -> Option<&'static str> 
         (true, None) => Some(UNDEFINED),
         (false, Some(_)) => Some(MISSING),
         _ => None,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use shoal_message::idl::parse_definition;
-    use shoal_message::ByteOrder;
-
-    #[test]
-    fn only_a_key_with_padding_is_reported() {
-        let is_reported = |name: &str, fields: &str| {
-            let idl = format!("module test {{ module msg {{ struct {name} {{ {fields} }}; }}; }};");
-            let keys =
-                KeyFields::of(parse_definition(&format!("test/msg/{name}"), &idl).expect("a type")).expect("a key");
-            let encoding = KeyEncoding { order: ByteOrder::Big, max_alignment: 8 };
-            assert!(serialize(&keys, &[0, 1, 0, 0, 1, 0, 0, 0, 2, 0, 0, 0], encoding).is_some());
-            PADDED.lock().contains(keys.model().name())
-        };
-        assert!(is_reported("Padded", "@key octet kind; @key long id;"));
-        assert!(!is_reported("Packed", "@key long id; @key octet kind;"));
     }
 }

@@ -47,7 +47,8 @@ cfg_if::cfg_if! {
         mod imports;
         mod interrupted;
         mod inward;
-        mod keys;
+        mod key_hash;
+mod keys;
         mod ledger;
         mod mirrors;
         mod nodes;

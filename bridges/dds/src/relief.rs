@@ -3,25 +3,14 @@
 //! The two robots need no protocol for that. The sending one writes to DDS while its Zenoh bridge gets no answer. The
 //! receiving one publishes what DDS delivers and Zenoh does not.
 
-use crate::entity::Guid;
-use crate::imports::Imports;
+use crate::imports::{Imports, Relief};
 use crate::inward::Inward;
 use shoal_bridge_core::handover::Handover;
-use shoal_bridge_core::member::Site;
 use shoal_bridge_core::time::Time;
-use std::collections::HashSet;
 use std::time::Duration;
 
 /// How often the bridge decides, while both bridges reach a robot.
 pub(crate) const INTERVAL: Duration = Duration::from_millis(100);
-
-#[derive(Default, PartialEq)]
-pub(crate) struct Relief {
-    /// The robots that do not answer the Zenoh bridge.
-    pub(crate) silent_sites: HashSet<Site>,
-    /// The writers whose messages Zenoh does not deliver.
-    pub(crate) writers: HashSet<Guid>,
-}
 
 impl Relief {
     /// Also drops the waiting messages that Zenoh has delivered.

@@ -4,7 +4,7 @@
 //! gets a message first *names* it with its own origin and number. The other one publishes its copy under that name, so
 //! each subscription takes only one of them.
 
-use super::{Carrier, PATIENCE};
+use super::carrier::{Carrier, PATIENCE};
 use crate::time::Time;
 use serde::{Deserialize, Serialize};
 use shoal_rmw::Relayed;

@@ -6,7 +6,6 @@
 //! subscriptions miss that message. The bridge that takes over warns that messages may be lost.
 
 use super::log::Log;
-use super::Key;
 use crate::files;
 use crate::time::Time;
 use nix::fcntl::{Flock, FlockArg};
@@ -37,13 +36,13 @@ impl Logs {
         Self { file, threads: Mutex::new(false) }
     }
 
-    pub(super) fn read(&self, key: Key) -> Log {
+    pub(super) fn read(&self, key: u64) -> Log {
         let mut is_stuck = self.threads.lock();
         let _lock = self.lock(&mut is_stuck);
         self.find(key).1
     }
 
-    pub(super) fn change<T>(&self, now: Time, key: Key, change: impl FnOnce(&mut Log) -> T) -> T {
+    pub(super) fn change<T>(&self, now: Time, key: u64, change: impl FnOnce(&mut Log) -> T) -> T {
         let mut is_stuck = self.threads.lock();
         let _lock = self.lock(&mut is_stuck);
         let (offset, mut log) = self.find(key);
@@ -77,7 +76,7 @@ impl Logs {
     }
 
     /// The offset of a key's page, and its log.
-    fn find(&self, key: Key) -> (u64, Log) {
+    fn find(&self, key: u64) -> (u64, Log) {
         let mut oldest = (u64::MAX, 0);
         for probe in 0..PROBES {
             let offset = (key % PAGES + probe) % PAGES * PAGE as u64;
@@ -100,8 +99,8 @@ impl Logs {
 
 #[cfg(test)]
 mod tests {
+    use super::super::carrier::Carrier;
     use super::super::log::LENGTH;
-    use super::super::Carrier;
     use super::*;
     use shoal_rmw::Relayed;
     use shoal_test_fixtures::{context, domain};
@@ -111,7 +110,7 @@ mod tests {
         [(); 2].map(|()| Logs::new(files::open_or_create(&context, "logs").expect("a file").0))
     }
 
-    fn name(logs: &Logs, now: u64, key: Key, source_timestamp: i64) {
+    fn name(logs: &Logs, now: u64, key: u64, source_timestamp: i64) {
         let message = Relayed { origin: u32::MAX, sequence: u32::MAX, is_history: false, source_timestamp };
         logs.change(Time(now), key, |log| log.name(Time(now), Carrier::Zenoh, message));
     }

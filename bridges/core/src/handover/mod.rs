@@ -5,23 +5,26 @@
 //!
 //! For a while both bridges may carry a publisher: during a handover, and while the Zenoh link is silent.
 //!
+//! - `carrier`: the two kinds of bridges
 //! - `log`: gives both copies of a message one name, and counts each loss once
 //! - `logs`: the file of these logs
 
+mod carrier;
 mod log;
 mod logs;
+
+pub use carrier::{Carrier, PATIENCE};
 
 use self::log::{Verdict, LENGTH};
 use crate::files;
 use crate::local::graph::is_bridge_node;
 use crate::member::{Site, ZENOH_NODE};
-use crate::time::Time;
+use crate::time::{now, Time};
 use crate::view::full_name;
 use logs::Logs;
-use serde::{Deserialize, Serialize};
 use shoal_rmw::{read_note, remote_identity, Context, Detail, Kind, Relayed};
 use std::collections::{BTreeSet, HashMap, HashSet};
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 use std::time::Duration;
 use xxhash_rust::xxh3::xxh3_64;
@@ -32,8 +35,9 @@ pub const SITE_BITS: Site = Site::MAX >> 2;
 /// After Zenoh has taken over a topic, DDS carries it for this long too. The other robot may notice the link later.
 pub const OVERLAP: Duration = Duration::from_secs(1);
 
-/// Zenoh may deliver a message this much later than DDS. Otherwise DDS carries the topic.
-pub const PATIENCE: Duration = Duration::from_millis(300);
+/// After a bridge has ended, the other one may repeat its last messages for this long. The other robot may notice the end
+/// only when the link times out.
+const AFTERMATH: Duration = Duration::from_secs(60);
 
 const FILE: &str = "message-names";
 
@@ -65,32 +69,6 @@ pub fn shown_keys<'a>(entries: impl Iterator<Item = &'a Detail> + Clone) -> Hash
     keys
 }
 
-/// A kind of bridge.
-#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
-pub enum Carrier {
-    /// `shoal bridge`.
-    Zenoh = 0,
-    /// `shoal bridge --dds`.
-    Dds = 1,
-}
-
-impl Carrier {
-    fn other(self) -> Self {
-        match self {
-            Self::Zenoh => Self::Dds,
-            Self::Dds => Self::Zenoh,
-        }
-    }
-
-    /// The name of the note in which the bridge [announces](Handover::announce).
-    fn note(self) -> &'static str {
-        match self {
-            Self::Zenoh => "silent",
-            Self::Dds => "reachable",
-        }
-    }
-}
-
 /// One bridge's part in the handovers.
 pub struct Handover {
     context: Arc<Context>,
@@ -99,7 +77,8 @@ pub struct Handover {
     logs: Option<Arc<Logs>>,
     /// The contexts of the bridges of the other kind.
     others: Vec<u64>,
-    has_others: Arc<AtomicBool>,
+    /// Until when a message may also come through a bridge of the other kind, or may have come through it.
+    shared_until: Arc<AtomicU64>,
     announced: Option<BTreeSet<u64>>,
 }
 
@@ -113,7 +92,7 @@ impl Handover {
                 None
             }
         };
-        Self { context: context.clone(), own, logs, others: Vec::new(), has_others: Arc::default(), announced: None }
+        Self { context: context.clone(), own, logs, others: Vec::new(), shared_until: Arc::default(), announced: None }
     }
 
     /// Finds the bridges of the other kind in the graph.
@@ -121,7 +100,11 @@ impl Handover {
         let is_other =
             |node: &&Detail| is_bridge_node(node) && (node.name == ZENOH_NODE) != (self.own == Carrier::Zenoh);
         self.others = entries.iter().filter(is_other).map(|node| node.ctx_id).collect();
-        self.has_others.store(self.has_others(), Ordering::Relaxed);
+        if self.has_others() {
+            self.shared_until.store(u64::MAX, Ordering::Relaxed);
+        } else {
+            self.shared_until.fetch_min((now() + AFTERMATH).0, Ordering::Relaxed);
+        }
     }
 
     /// Whether the domain has a bridge of the other kind.
@@ -168,8 +151,8 @@ impl Handover {
 
     /// The names for the messages of a publisher whose proxy is being created.
     pub fn message_names(&self, publisher: Key, is_latched: bool) -> Option<MessageNames> {
-        let (logs, has_others) = (self.logs.clone()?, self.has_others.clone());
-        Some(MessageNames { logs, publisher, own: self.own, has_others, is_latched, has_warned: false })
+        let (logs, shared_until) = (self.logs.clone()?, self.shared_until.clone());
+        Some(MessageNames { logs, publisher, own: self.own, shared_until, is_latched, has_warned: false })
     }
 }
 
@@ -178,15 +161,15 @@ pub struct MessageNames {
     logs: Arc<Logs>,
     publisher: Key,
     own: Carrier,
-    has_others: Arc<AtomicBool>,
+    shared_until: Arc<AtomicU64>,
     is_latched: bool,
     has_warned: bool,
 }
 
 impl MessageNames {
-    /// Whether the domain has a bridge of the other kind, which may carry the publisher too.
+    /// Whether a bridge of the other kind may carry the publisher too, or has just ended.
     pub fn is_shared(&self) -> bool {
-        self.has_others.load(Ordering::Relaxed)
+        now().0 < self.shared_until.load(Ordering::Relaxed)
     }
 
     /// Returns how to publish a message of this topic. `None`: the message is lost, because the other bridge has
@@ -216,5 +199,32 @@ impl MessageNames {
             return count;
         }
         count - self.logs.change(now, self.publisher, |log| log.excuse(self.own, count, before))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shoal_rmw::{graph, Node};
+    use shoal_test_fixtures::{context, domain};
+
+    #[test]
+    fn a_message_keeps_its_name_after_the_bridge_that_has_named_it_has_ended() {
+        let context = context(domain());
+        let nodes =
+            [ZENOH_NODE, "_shoal_bridge_dds"].map(|name| Node::new_remote(&context, name, "/", 1).expect("a node"));
+        let [mut zenoh, mut dds] = [Carrier::Zenoh, Carrier::Dds].map(|own| Handover::new(&context, own));
+        let entries = || graph::entries(&context).expect("the graph");
+        zenoh.follow(&entries());
+        dds.follow(&entries());
+        let origin_of = |bridge: &Handover, origin| {
+            let message = Relayed { origin, sequence: 1, is_history: false, source_timestamp: 77 };
+            bridge.message_names(5, false)?.name(now(), "/t", message).map(|named| named.origin)
+        };
+        assert_eq!(origin_of(&zenoh, 1), Some(1));
+        drop(nodes);
+        dds.follow(&entries());
+        assert!(!dds.has_others());
+        assert_eq!(origin_of(&dds, 2), Some(1));
     }
 }

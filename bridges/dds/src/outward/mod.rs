@@ -8,6 +8,7 @@
 //! - `reader_id`: what a relay stands for
 //! - `watchers`: the relays that stand for no DDS reader
 //! - `publication`: sends the messages of one publisher
+//! - `shared`: what the publishers of a topic share
 //! - `backlog`: which readers get a message that has waited
 //! - `departed`: the writers of publishers that have left
 //! - `topic`: the relays and publishers of one topic
@@ -18,6 +19,7 @@ mod departed;
 mod mirror;
 mod publication;
 mod reader_id;
+mod shared;
 #[cfg(test)]
 mod tests;
 mod threads;

@@ -4,11 +4,11 @@ use super::backlog::Backlog;
 use super::departed::Departed;
 use super::mirror::Mirror;
 use super::reader_id::ReaderId;
+use super::shared::Shared;
 use crate::deviations::{Deviation, Deviations};
 use crate::entity::{Guid, WRITER_DISCOVERY};
 use crate::error::Result;
 use crate::ledger::{Ledger, Section};
-use crate::payload::Payload;
 use crate::send_queue::PIECE;
 use crate::writer::{Route, Writer};
 use shoal_bridge_core::local::cursor::{Cursor, Limits};
@@ -46,37 +46,10 @@ const ACKNOWLEDGEMENT_POLL: Duration = Duration::from_millis(50);
 /// Two clocks count as the same if they differ by less.
 const CLOCK_TOLERANCE: Duration = Duration::from_millis(100);
 
-const REQUESTED: &str =
-    "newer ones have replaced them while a reliable DDS reader was still asking for them. Its link \
-                         loses packets, or is too slow";
-
-const UNANSWERED: &str =
-    "newer ones have replaced them before a reliable DDS reader acknowledged them. It is stopped, \
-                          or its link is down";
-
 const THROTTLED: &str =
     "a reliable DDS reader has lost several in a row, and is now sent only one at a time. Its link \
                          is too slow for the topic, or lost packets have filled its computer's table of IP fragments. \
                          Against that, run `sysctl net.ipv4.ipfrag_time=3 net.ipv4.ipfrag_high_thresh=134217728` there";
-
-/// The state that all publishers of a topic share.
-pub(super) struct Shared {
-    /// The name in the domain.
-    pub(super) topic: String,
-    pub(super) budget: Budget,
-    pub(super) counter: Counter,
-    pub(super) buffer: Payload,
-    pub(super) ledger: Ledger,
-}
-
-impl Shared {
-    /// Counts and reports the result of [`Writer::review_deliveries`].
-    pub(super) fn count_undelivered(&self, now: Time, losses: &mut Losses, fates: Traffic) {
-        self.counter.add(fates);
-        losses.report_unknown(now, &self.topic, fates.unknown, UNANSWERED);
-        losses.report(now, &self.topic, fates.dropped, REQUESTED);
-    }
-}
 
 pub(super) struct Publication {
     pub(super) publisher: LocalPublisher<ReaderId>,

@@ -119,8 +119,8 @@ fn factory(network: &Recorder) -> WriterFactory {
     Arc::new(move |_| Ok(Box::new(network.clone())))
 }
 
-fn shared(topic: &str) -> publication::Shared {
-    publication::Shared {
+fn shared(topic: &str) -> shared::Shared {
+    shared::Shared {
         topic: topic.to_owned(),
         budget: Budget::new(Policy::default()),
         counter: Counter::default(),

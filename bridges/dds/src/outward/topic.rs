@@ -2,8 +2,9 @@
 
 use super::departed::{Departed, JournalPosition, LINGER};
 use super::mirror::{Lookup, Mirror, Mirrors};
-use super::publication::{Publication, Shared};
+use super::publication::Publication;
 use super::reader_id::ReaderId;
+use super::shared::Shared;
 use crate::entity::Guid;
 use crate::error::Result;
 use crate::ledger::Ledger;

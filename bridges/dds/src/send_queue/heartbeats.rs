@@ -3,7 +3,8 @@
 //! Fast DDS sends heartbeats either periodically, or with nearly every fragment. A reader ignores a heartbeat unless its
 //! count is higher than the last one. So once a heartbeat was added, all heartbeats of that writer get their counts here.
 
-use super::{rtps, PathKey};
+use super::path_key::PathKey;
+use super::rtps;
 use crate::entity::Guid;
 use shoal_bridge_core::time::Time;
 use std::collections::HashMap;

@@ -9,11 +9,12 @@
 //! - `reserved`: the messages that are only for the readers of their time
 //! - `receipt`: how one message may be sent, and where it has gone
 //! - `joined`, `heartbeats`: what only good links get
-//! - `path`: the queue for one host
+//! - `path_key`, `path`: the queue for one host
 
 mod heartbeats;
 mod joined;
 mod path;
+mod path_key;
 mod receipt;
 mod reserved;
 mod rtps;
@@ -22,19 +23,20 @@ mod tests;
 mod withheld;
 
 pub(crate) use path::{Load, Socket, PIECE};
+pub(crate) use path_key::Via;
 pub(crate) use receipt::{GoodLinks, Receipt};
 pub(crate) use reserved::Audience;
 pub(crate) use rtps::{acknowledgements, sender, Acknowledgement};
 
-use crate::entity::ParticipantId;
 use heartbeats::{Heartbeats, Target};
 use joined::Joined;
 use path::{Backlog, Path};
+use path_key::PathKey;
 use receipt::Destination;
 use reserved::Reserved;
 use shoal_bridge_core::time::Time;
 use std::collections::HashMap;
-use std::net::{IpAddr, SocketAddr};
+use std::net::SocketAddr;
 use std::time::Duration;
 use withheld::{Verdict, Withheld};
 
@@ -49,23 +51,6 @@ const IDLE_PATH: Duration = Duration::from_secs(30);
 
 /// Each path to another computer has a socket. Further hosts get their datagrams directly from Fast DDS.
 const MAX_PATHS: usize = 256;
-
-/// How Fast DDS wanted to send a datagram.
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Via {
-    /// From this local address. All participants share the path, because they share the link.
-    Address(IpAddr),
-    /// Through this socket. Only the socket knows the interface of a multicast.
-    Socket(ParticipantId, i32),
-}
-
-#[derive(Clone, Copy, PartialEq, Eq, Hash)]
-struct PathKey {
-    via: Via,
-    host: IpAddr,
-    /// On this computer each port has its own path, because each has its own receive buffer.
-    local_port: Option<u16>,
-}
 
 pub(crate) struct SendQueues<S> {
     paths: HashMap<PathKey, Path<S>>,

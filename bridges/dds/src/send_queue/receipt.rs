@@ -1,7 +1,7 @@
 //! One message on its way through the queues: how it may be sent, and where it has gone.
 
 use super::joined::Joined;
-use super::PathKey;
+use super::path_key::PathKey;
 use crate::entity::Guid;
 use std::collections::HashSet;
 use std::net::IpAddr;

@@ -3,8 +3,10 @@
 use super::rtps::tests::{fragment, full_datagram, heartbeat};
 use super::*;
 use crate::entity::Guid;
+use crate::entity::ParticipantId;
 use std::cell::RefCell;
 use std::collections::VecDeque;
+use std::net::IpAddr;
 use std::rc::Rc;
 
 const CAMERA: u8 = 1;

@@ -91,7 +91,7 @@ pub(crate) fn with_keys<R>(keys: &Option<Arc<KeyFields>>, call: impl FnOnce() ->
 fn serialized_key(message: &Payload, is_big_endian: bool, max_alignment: usize) -> Vec<u8> {
     let encoding = KeyEncoding { order: if is_big_endian { ByteOrder::Big } else { ByteOrder::Little }, max_alignment };
     CURRENT_KEYS
-        .with_borrow(|keys| crate::keys::serialize(keys.as_ref()?, message.bytes(), encoding))
+        .with_borrow(|keys| crate::key_hash::serialize(keys.as_ref()?, message.bytes(), encoding))
         .unwrap_or_default()
 }
 
