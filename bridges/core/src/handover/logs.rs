@@ -12,6 +12,7 @@ use nix::fcntl::{Flock, FlockArg};
 use parking_lot::Mutex;
 use std::fs::File;
 use std::os::unix::fs::FileExt;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 const PAGE: usize = 4096;
@@ -29,11 +30,12 @@ pub(super) struct Logs {
     file: File,
     /// The file's lock does not exclude the threads of one process. The value: the last wait for that lock has failed.
     threads: Mutex<bool>,
+    has_warned: AtomicBool,
 }
 
 impl Logs {
     pub(super) fn new(file: File) -> Self {
-        Self { file, threads: Mutex::new(false) }
+        Self { file, threads: Mutex::new(false), has_warned: AtomicBool::new(false) }
     }
 
     pub(super) fn read(&self, key: u64) -> Log {
@@ -50,10 +52,17 @@ impl Logs {
         let mut page = [0; PAGE];
         page[..HEADER].copy_from_slice([key, now.0].map(u64::to_le_bytes).as_flattened());
         if postcard::to_slice(&log, &mut page[HEADER..]).is_ok() {
-            // If the file system is full, the other bridge finds nothing.
-            let _ = self.file.write_all_at(&page, offset);
+            if let Err(reason) = self.file.write_all_at(&page, offset) {
+                self.warn_once(&format!("this bridge cannot record it: {reason}. Make /dev/shm larger"));
+            }
         }
         result
+    }
+
+    fn warn_once(&self, cause: &str) {
+        if !self.has_warned.swap(true, Ordering::Relaxed) {
+            log::warn!("a message that comes through both Zenoh and DDS may arrive twice, because {cause}");
+        }
     }
 
     fn lock(&self, is_stuck: &mut bool) -> Option<Flock<File>> {
@@ -69,6 +78,7 @@ impl Logs {
             }
             if *is_stuck || start.elapsed() > LONGEST_WAIT {
                 *is_stuck = true;
+                self.warn_once("the other bridge is stopped or overloaded");
                 return None;
             }
             std::thread::sleep(PAUSE);
@@ -141,5 +151,16 @@ mod tests {
         let _lock = stopped.lock(&mut false).expect("the lock is free");
         name(&one, 1, 7, 5);
         assert!(one.read(7).has_passed(Carrier::Zenoh, 5));
+        assert!(one.has_warned.load(Ordering::Relaxed));
+    }
+
+    #[test]
+    fn a_log_that_cannot_be_written_is_reported() {
+        let [healthy, _] = two_bridges();
+        let full = Logs::new(File::options().read(true).write(true).open("/dev/full").expect("a device"));
+        for logs in [&healthy, &full] {
+            name(logs, 1, 7, 5);
+        }
+        assert_eq!([healthy, full].map(|logs| logs.has_warned.into_inner()), [false, true]);
     }
 }
