@@ -219,8 +219,9 @@ impl Proxies {
 
 /// Logs the topics that move between the bridges, as far as their messages may suffer.
 fn report_handovers(before: &Imports, imports: &Imports) {
-    let directions = [(before, imports, "DDS to Zenoh"), (imports, before, "Zenoh to DDS")];
-    for (shown, left, direction) in directions {
+    let directions = [(before, imports, false), (imports, before, true)];
+    for (shown, left, is_to_dds) in directions {
+        let direction = if is_to_dds { "Zenoh to DDS" } else { "DDS to Zenoh" };
         let moved = left.left_to_zenoh.keys().filter_map(|guid| Some((guid, &shown.endpoints.get(guid)?.endpoint)));
         let moved: Vec<_> = moved.filter(|(_, endpoint)| endpoint.kind == Kind::Publisher).collect();
         let topics: BTreeSet<_> = moved.iter().map(|(_, endpoint)| &endpoint.name).collect();
@@ -228,7 +229,7 @@ fn report_handovers(before: &Imports, imports: &Imports) {
         let text = format!("{} topics of another robot, such as {first:?}, move from {direction}", topics.len());
         if moved.iter().any(|(guid, _)| !shown.exact_bridges.contains(&guid.participant())) {
             log::warn!("{text}. Messages may be lost without being counted, or arrive again. Upgrade that robot");
-        } else if std::ptr::eq(shown, imports) {
+        } else if is_to_dds {
             log::warn!(
                 "{text}. If a publisher has sent more than its depth meanwhile, or is KEEP_ALL, messages may be lost \
                  without being counted. A subscription that has just started may get those of the last 1.5 s"

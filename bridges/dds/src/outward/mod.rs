@@ -172,11 +172,7 @@ impl Outward {
         let reader = Endpoint { name: dds_name, ..endpoint.clone() };
         let fallback = Box::new(Fallback { factory: self.fallback_writers(name), reader });
         let fallback = (!self.rules.depend_on_node(name)).then_some(fallback);
-        let topic = self.topic(name);
-        if let Some(since) = since {
-            topic.go_back(since);
-        }
-        topic.add(ReaderId::Dds(guid), relay, fallback);
+        self.topic(name).add(ReaderId::Dds(guid), relay, fallback, since);
         Ok(())
     }
 
@@ -198,7 +194,7 @@ impl Outward {
         let relay =
             Relay::hidden(&self.own_node, &publisher.name, &publisher.type_info(), watchers::qos_for(publisher));
         let relay = relay.inspect_err(|_| self.unwatch(&gid, publisher))?;
-        self.topic(&publisher.name).add(ReaderId::Watcher(number), relay, None);
+        self.topic(&publisher.name).add(ReaderId::Watcher(number), relay, None, None);
         Ok(())
     }
 

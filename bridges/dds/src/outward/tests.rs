@@ -289,13 +289,13 @@ impl Stepped {
         let (mut handle, topic) =
             Topic::new("/t", remote.context(), mirrors, policy, Counter::default(), ledger(&remote));
         let relay = Relay::new(&remote, "/t", &bytes_type(), Qos { depth: RELAY_DEPTH, ..qos }).expect("a relay");
-        handle.add(ReaderId::Dds(reader), relay, None);
+        handle.add(ReaderId::Dds(reader), relay, None, None);
         Self { handle, local, remote, topic, publisher, network }
     }
 
     fn add_reader(&mut self, reader: Guid, qos: Qos) {
         let relay = Relay::new(&self.remote, "/t", &bytes_type(), qos).expect("a relay");
-        self.handle.add(ReaderId::Dds(reader), relay, None);
+        self.handle.add(ReaderId::Dds(reader), relay, None, None);
     }
 
     /// Publishes, and returns all that was written after a step at the given millisecond.
@@ -406,7 +406,7 @@ fn a_watcher_that_comes_after_its_publisher_has_left_repeats_no_message() {
     // This ends the publisher of `/t`.
     stepped.publisher = publisher(&stepped.local, "/other", depth(1));
     stepped.step(1, &[]);
-    stepped.handle.add(ReaderId::Watcher(1), watcher, None);
+    stepped.handle.add(ReaderId::Watcher(1), watcher, None, None);
     assert_eq!(stepped.step(2, &[]), [1]);
 }
 
@@ -419,7 +419,7 @@ fn the_history_of_a_publisher_that_has_left_gets_no_second_writer() {
     send_all(&unmirrored, [1]);
     let relay = Relay::new(&stepped.remote, "/t", &bytes_type(), latched(10)).expect("a relay");
     let fallback = Fallback { factory: factory(&stepped.network), reader: endpoint(Kind::Subscription, latched(10)) };
-    stepped.handle.add(ReaderId::Dds(READER), relay, Some(Box::new(fallback)));
+    stepped.handle.add(ReaderId::Dds(READER), relay, Some(Box::new(fallback)), None);
     send_all(&unmirrored, [2]);
     drop(unmirrored);
     assert_eq!(stepped.step(1, &[]), [2]);
@@ -432,11 +432,11 @@ fn a_reader_that_zenoh_has_served_gets_the_messages_that_the_publisher_has_kept_
     stepped.step(0, &[]);
     let _zenoh = Relay::new(&stepped.remote, "/t", &bytes_type(), depth(3)).expect("a relay");
     send_all(&stepped.publisher, 1..=5);
-    stepped.handle.go_back(at(0));
-    stepped.add_reader(READER, depth(3));
+    let relay = Relay::new(&stepped.remote, "/t", &bytes_type(), depth(3)).expect("a relay");
+    stepped.handle.add(ReaderId::Dds(READER), relay, None, Some(at(0)));
     assert_eq!(stepped.step(3_600_000, &[]), [3, 4, 5]);
-    stepped.handle.go_back(at(0));
-    stepped.add_reader(Guid([4; 16]), depth(3));
+    let relay = Relay::new(&stepped.remote, "/t", &bytes_type(), depth(3)).expect("a relay");
+    stepped.handle.add(ReaderId::Dds(Guid([4; 16])), relay, None, Some(at(0)));
     assert_eq!(stepped.step(3_600_000, &[6]), [3, 4, 5, 6], "the writer has sent them to all readers");
 }
 
@@ -470,7 +470,7 @@ fn the_publishers_of_a_topic_share_its_rate_limit() {
     let (mut handle, mut topic) =
         Topic::new("/t", remote.context(), mirrors, policy, Counter::default(), ledger(&remote));
     let relay = Relay::new(&remote, "/t", &bytes_type(), depth(10)).expect("a relay");
-    handle.add(ReaderId::Dds(READER), relay, None);
+    handle.add(ReaderId::Dds(READER), relay, None, None);
     for millis in [0, 1000, 2000, 3000] {
         send_all(&publishers[0], [1]);
         send_all(&publishers[1], [2]);

@@ -38,10 +38,9 @@ pub(super) struct Fallback {
 }
 
 enum Change {
-    /// The fallback is `None` if a rule might deny the node of such a publisher.
-    Add(ReaderId, Relay, Option<Box<Fallback>>),
-    /// The publishers that only the next relay matches begin with their messages since this time.
-    GoBack(Time),
+    /// The fallback is `None` if a rule might deny the node of such a publisher. With a time, the publishers that only
+    /// this relay matches begin with their messages since then.
+    Add(ReaderId, Relay, Option<Box<Fallback>>, Option<Time>),
     Remove(ReaderId),
     /// The writer of this publisher belongs to a participant that was replaced.
     Withdraw(Gid),
@@ -60,14 +59,9 @@ pub(super) struct TopicHandle {
 }
 
 impl TopicHandle {
-    pub(super) fn add(&mut self, id: ReaderId, relay: Relay, fallback: Option<Box<Fallback>>) {
+    pub(super) fn add(&mut self, id: ReaderId, relay: Relay, fallback: Option<Box<Fallback>>, since: Option<Time>) {
         self.readers.insert(id);
-        self.send(Change::Add(id, relay, fallback));
-    }
-
-    /// Call this before [`add`](Self::add), if the reader also needs the messages since this time.
-    pub(super) fn go_back(&self, since: Time) {
-        self.send(Change::GoBack(since));
+        self.send(Change::Add(id, relay, fallback, since));
     }
 
     /// Returns false if that was the last relay.
@@ -126,8 +120,6 @@ pub(super) struct Topic {
     /// publisher may reach the topic only afterwards, and then reports it as a new one.
     retired: HashMap<Gid, Time>,
     tokens: Vec<Arc<()>>,
-    /// See [`Change::GoBack`].
-    since: Option<Time>,
 }
 
 impl Topic {
@@ -160,7 +152,6 @@ impl Topic {
             departed: Departed::default(),
             retired: HashMap::new(),
             tokens: Vec::new(),
-            since: None,
         };
         (handle, topic)
     }
@@ -198,7 +189,7 @@ impl Topic {
     fn apply_changes(&mut self) -> Result<()> {
         loop {
             match self.changes.try_recv() {
-                Ok(Change::Add(id, relay, fallback)) => {
+                Ok(Change::Add(id, relay, fallback, since)) => {
                     self.departed.has_new_reader |= id.guid().is_some() && history(relay.qos()) > 0;
                     self.outbound.relays.insert(id, relay);
                     if let (ReaderId::Dds(guid), Some(fallback)) = (id, fallback) {
@@ -206,11 +197,10 @@ impl Topic {
                     }
                     // A publisher is read from where its oldest relay has joined.
                     self.poll()?;
-                    if let Some(since) = self.since.take() {
+                    if let Some(since) = since {
                         self.go_back(id, since);
                     }
                 }
-                Ok(Change::GoBack(since)) => self.since = Some(since),
                 Ok(Change::Remove(id)) => self.remove_relay(id),
                 Ok(Change::ForgetJournals) => self.departed.forget_journals(),
                 Ok(Change::Withdraw(publisher)) => {
