@@ -28,8 +28,9 @@ BYTES_FACTOR = 1.5
 CONTROL = "Fast DDS"
 BRIDGES = ("DDS bridge", "Zenoh bridge")
 
-#: The share of the networks in which each bridge is known to miss a goal, without BBR.
-MISSED_SHARES = {"DDS bridge": 0.06, "Zenoh bridge": 0.23}
+#: The share of the networks in which each bridge is known to miss a goal: with `--tuned`, and without BBR.
+TUNED_MISSED_SHARES = {"DDS bridge": 0.06, "Zenoh bridge": 0.15}
+STOCK_MISSED_SHARES = TUNED_MISSED_SHARES | {"Zenoh bridge": 0.23}
 
 
 class Stream(NamedTuple):
@@ -193,7 +194,8 @@ def random_networks(stage: Stage) -> None:
             stage.say(f"{number}: {bridge}: {results[bridge]}" + "".join(f", MISSED {name}" for name in misses))
             if misses:
                 missed[bridge].append(number)
+    shares = TUNED_MISSED_SHARES if stage.options.tuned else STOCK_MISSED_SHARES
     for bridge, misses_of_bridge in missed.items():
         count = len(misses_of_bridge)
-        target = at_most(0, limit=allowed_misses(MISSED_SHARES[bridge], len(numbers)))
+        target = at_most(0, limit=allowed_misses(shares[bridge], len(numbers)))
         stage.report_target(count, target, f"{bridge}: worse than {CONTROL} in {count} networks {misses_of_bridge}")
