@@ -38,7 +38,7 @@ pub(crate) struct Evictable<'a> {
     registry: &'a Registry,
     /// A block is *idle* if it was last used at this time or before, in ns of CLOCK_MONOTONIC.
     idle_since: u64,
-    /// The blocks that nobody will read, if they are idle or their sender has no reader. The longest unused is first.
+    /// The blocks without a wanted sample that are idle, or whose publisher has no subscription. Least recently used first.
     unneeded: Vec<Candidate>,
     unread: HashMap<Route, Queue>,
     /// The bytes of the blocks that readers hold or that other processes are evicting, which may be free soon.

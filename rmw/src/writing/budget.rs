@@ -180,7 +180,7 @@ impl RingMemory<'_> {
         }
         let (in_use, share) = (self.cache.in_use(), self.budget.share());
         // A data writer with large samples keeps a block for its next sample, unless it would then have more than twice
-        // its share, or would exceed its share for nobody.
+        // its share, or exceeds its share and has no subscription.
         let has_room = !is_surplus && in_use + size <= share.saturating_mul(2);
         let for_the_next = if has_room { size + size / 8 } else { 0 };
         let mut spare = share.saturating_sub(in_use).max(for_the_next);
