@@ -21,7 +21,7 @@ use crate::domain::lock_step::gate::{Gate, StepState};
 use crate::domain::losses::LossLog;
 use crate::domain::neighbours::{other_shm, Advertisement};
 use crate::domain::peers::Peers;
-use crate::domain::pinned::PinnedMemory;
+use crate::domain::pinned::{Limit, PinnedMemory};
 use crate::domain::place::{is_chosen_mount_point, Place};
 use crate::domain::room::{RoomSearch, SearchState};
 use crate::journal::folder::Home;
@@ -385,8 +385,8 @@ impl Context {
 
     /// By how many bytes a queue would exceed its limit, if its memory that cannot be evicted grew from `owned` to
     /// `needed` bytes.
-    pub(crate) fn excess_of_pinned(&self, space: Space, owned: u64, needed: u64) -> u64 {
-        self.pinned.excess(&self.registry, &self.peers, space, owned, needed)
+    pub(crate) fn excess_of_pinned(&self, limit: Limit, space: Space, owned: u64, needed: u64) -> u64 {
+        self.pinned.excess(&self.registry, &self.peers, limit, space, owned, needed)
     }
 
     /// Claims a registry slot. Makes room if the registry has to grow in a full file system.

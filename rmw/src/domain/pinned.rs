@@ -10,10 +10,13 @@ use shoal_shm::sync::Mutex;
 use crate::domain::eviction::Evictable;
 use crate::domain::peers::Peers;
 use crate::values::clock::mono_ns;
-use crate::values::space::{limit_of_pinned, Usage};
+use crate::values::space::Usage;
 
 /// A measurement is used for at most this many nanoseconds.
 const MAX_AGE: u64 = 100_000_000;
+
+/// Computes how many pinned bytes a queue may have, from those that it has.
+pub(crate) type Limit = fn(Space, Usage, u64) -> u64;
 
 #[derive(Clone, Copy)]
 struct Measurement {
@@ -31,12 +34,20 @@ impl PinnedMemory {
     }
 
     /// By how many bytes a queue would exceed its limit, if its pinned bytes grew from `owned` to `needed`.
-    pub(super) fn excess(&self, registry: &Registry, peers: &Peers, space: Space, owned: u64, needed: u64) -> u64 {
+    pub(super) fn excess(
+        &self,
+        registry: &Registry,
+        peers: &Peers,
+        limit: Limit,
+        space: Space,
+        owned: u64,
+        needed: u64,
+    ) -> u64 {
         let worst = Usage { evictable: 0, pinned: space.total.saturating_sub(space.free) };
-        if needed <= limit_of_pinned(space, worst, owned) {
+        if needed <= limit(space, worst, owned) {
             return 0;
         }
-        needed.saturating_sub(limit_of_pinned(space, self.usage(registry, peers, space), owned))
+        needed.saturating_sub(limit(space, self.usage(registry, peers, space), owned))
     }
 
     fn usage(&self, registry: &Registry, peers: &Peers, space: Space) -> Usage {

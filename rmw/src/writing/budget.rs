@@ -275,7 +275,14 @@ impl RingMemory<'_> {
         }
         let is_awaited = self.facts.carries == Carries::Calls || registry.turns().is_in_lock_step();
         let rule = share_rule(self.writer, self.size, is_awaited);
-        let ceiling = &|found| ceiling(self.context, found, self.writer, self.size, more, needed);
+        let ceiling = &|found| {
+            let of_pinned = ceiling(self.context, found, self.writer, self.size, more, needed);
+            if is_awaited {
+                return of_pinned;
+            }
+            let queued = self.readers.deepest_bound(self.size as u64, found.total).max(self.facts.history);
+            of_pinned.min(ceiling_of_expendable(self.context, found, self.writer, queued, self.size, needed))
+        };
         let ring_of = Some(self.info.slot);
         self.budget.allowance.ask(self.context, &Growth { owned, needed, rule, ceiling, has_unread, ring_of });
     }
@@ -421,10 +428,34 @@ pub(crate) fn ceiling(context: &Context, found: Space, writer: &Writer, size: us
     let small_chunks = writer.chunks().flatten().map(|block| block.len).filter(|len| *len < LARGE);
     let owned = writer.region_bytes() + small_chunks.sum::<u64>();
     let pinned = if (size as u64) < LARGE { owned + more } else { owned };
-    match context.excess_of_pinned(found, owned, pinned) {
+    match context.excess_of_pinned(space::limit_of_pinned, found, owned, pinned) {
         0 => u64::MAX,
         excess => needed.saturating_sub(excess),
     }
+}
+
+/// Like [`ceiling`], for a ring whose oldest small samples only a recorder or the like wants. Others want the
+/// newest `queued` samples.
+fn ceiling_of_expendable(
+    context: &Context,
+    found: Space,
+    writer: &Writer,
+    queued: u32,
+    size: usize,
+    needed: u64,
+) -> u64 {
+    let expendable = writer.kept().saturating_sub(queued as usize);
+    if expendable == 0 || size as u64 >= LARGE || !has_small_samples(writer) {
+        return u64::MAX;
+    }
+    let owned = writer.region_bytes() + writer.kept_bytes();
+    let excess = context.excess_of_pinned(space::limit_of_expendable, found, owned, needed);
+    if excess == 0 {
+        return u64::MAX;
+    }
+    // The result holds for a while, in which the samples may become larger.
+    let wanted: u64 = writer.chunks().skip(expendable).flatten().map(|block| block.len).sum();
+    needed.saturating_sub(excess).max(writer.region_bytes() + wanted + wanted / 4 + size as u64)
 }
 
 /// Counts the oldest sample of a ring as dropped, unless a process that has evicted the sample has done so.

@@ -248,7 +248,11 @@ impl KeyTable {
         };
         let ceiling = &|found| {
             let is_limited = if is_small { space::is_tight(found) } else { space::is_short(found) };
-            let excess = if is_limited { memory.context.excess_of_pinned(found, owned, needed) } else { 0 };
+            let excess = if is_limited {
+                memory.context.excess_of_pinned(space::limit_of_pinned, found, owned, needed)
+            } else {
+                0
+            };
             if excess > 0 {
                 return needed - excess;
             }

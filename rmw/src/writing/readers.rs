@@ -20,6 +20,7 @@ use crate::domain::peers::PeerViews;
 use crate::domain::sender::names_to_ring;
 use crate::values::attachment::AudienceMember;
 use crate::values::room::leave_room;
+use crate::values::space::takes_leftovers;
 use crate::writing::backlog::Backlog;
 
 /// A reader may lag behind its filter by so many samples, whatever their size, or by the data writer's share of memory
@@ -327,6 +328,21 @@ impl Readers {
     /// The largest depth of a matched reader, or 0 if there is no reader.
     pub(crate) fn deepest(&self) -> u32 {
         self.deepest
+    }
+
+    /// How many samples of `len` bytes the readers may want that do not just [take leftovers](takes_leftovers) of a file
+    /// system of `total` bytes.
+    pub(crate) fn deepest_bound(&self, len: u64, total: u64) -> u32 {
+        let bound = |reader: &MatchedReader| {
+            if reader.lossless || reader.filter_depth.is_some() {
+                u32::MAX
+            } else if takes_leftovers(reader.reliable, reader.depth, len, total) {
+                0
+            } else {
+                reader.depth
+            }
+        };
+        self.list.iter().map(bound).max().unwrap_or(0)
     }
 
     /// A sample up to which every reliable KEEP_ALL reader has read. The readers' tables are read only if the last

@@ -146,6 +146,45 @@ fn a_stalled_recorder_takes_no_room_from_a_keep_all_publisher() {
 }
 
 #[test]
+fn small_messages_for_a_stalled_recorder_leave_other_queues_half_of_their_room() {
+    in_small_memory(|domain| {
+        for (topics, size) in [(6, 12_000), (30, 800), (10, 40)] {
+            let (robot, recorder) = (process(domain), process(domain));
+            let names: Vec<_> = (0..topics).map(|number| format!("/recorded{number}")).collect();
+            let talkers: Vec<_> = names.iter().map(|name| publisher(&robot, name, depth(10))).collect();
+            let recorded: Vec<_> =
+                names.iter().map(|name| subscription(&recorder, name, depth(KEEP_ALL_DEPTH))).collect();
+            let count = (2 * SIZE / topics / size).min(20_000);
+            for talker in talkers.iter().cycle().take(count * topics) {
+                send(talker, vec![1; size]);
+            }
+            let lidar = publisher(&process(domain), "/scan", depth(1));
+            let mapper = subscription(&process(domain), "/scan", depth(140));
+            for _ in 0..140 {
+                send(&lidar, vec![1; 12_000]);
+            }
+            assert_eq!((numbers(&mapper).len(), lost(&mapper)), (140, 0), "beside messages of {size} bytes");
+            for subscription in &recorded {
+                assert_eq!(numbers(subscription).len() as u64 + lost(subscription), count as u64);
+            }
+        }
+    });
+}
+
+#[test]
+fn a_queue_of_small_messages_keeps_its_depth_beside_a_stalled_recorder_of_its_topic() {
+    in_small_memory(|domain| {
+        let lidar = publisher(&process(domain), "/scan", depth(1));
+        let [mapper, _recorder] =
+            [220, KEEP_ALL_DEPTH].map(|length| subscription(&process(domain), "/scan", depth(length)));
+        for _ in 0..1000 {
+            send(&lidar, vec![1; 12_000]);
+        }
+        assert_eq!((numbers(&mapper).len(), lost(&mapper)), (220, 0));
+    });
+}
+
+#[test]
 fn the_backlog_of_a_reliable_worker_does_not_give_way_to_another_queue() {
     in_small_memory(|domain| {
         let (_camera, worker) = stalled(domain, 20, 20);
