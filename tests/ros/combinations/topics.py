@@ -228,6 +228,9 @@ class TopicRun:
         node = ["/reader"] if combination.reader_is_on_dds and has_killed_reader else []
         if combination.size == "over-quota" and max(owed) not in arrived:
             self._check_verdict_beyond_quota(host)
+        elif self._has_losses() and combination.place == "dds" and not self.reader.lost():
+            # DDS does not carry a count, so only the robot knows what its bridge has left out.
+            self._expect_losses(world.robot, ARRIVE_WITH_GAPS, "messages were lost", *node)
         elif self._has_losses():
             self._check_counts(self._expect_losses(host, ARRIVE_WITH_GAPS, "messages were lost", *node))
         elif world.is_logged(TOPIC, "exceeds its quota", host):

@@ -200,7 +200,9 @@ class World:
 
     def _bridge(self, host: Host, line: list[str]) -> None:
         quota = [f"--quota={QUOTA}"] if self.combination.size == "over-quota" else []
-        self._start_bridge(host, [*line, f"--name={host.name}{len(self.bridges)}", *quota])
+        # A DDS bridge copies each latched message. Until it has, the map of a killed node is still wanted.
+        rules = ["--deny=/map"] if self.combination.trouble == "dead-map" else []
+        self._start_bridge(host, [*line, f"--name={host.name}{len(self.bridges)}", *quota, *rules])
 
     def _start_bridge(self, host: Host, line: list[str]) -> None:
         # The test does not read a bridge's output, so that goes to the log.
