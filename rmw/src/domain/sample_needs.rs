@@ -15,14 +15,14 @@ use crate::domain::matching::{self, is_lossless};
 use crate::domain::peers::{PeerViews, Peers};
 use crate::domain::queue;
 use crate::values::clock::{mono_ns, RECORDER_PATIENCE};
-use crate::values::space::takes_leftovers;
 
 /// How much a sample is wanted.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum SampleNeed {
     /// Every reader has read the sample, or is gone.
     None,
-    /// Like `Unread`, but each such reader [takes leftovers](takes_leftovers).
+    /// Like `Unread`, but each such reader is best effort, or has a depth that the file system could never hold. Such a
+    /// reader has asked for whatever memory is left over.
     Expendable,
     /// A reader may not have read the sample, and would count it as lost. That reader may still have to join.
     Unread,
@@ -153,9 +153,9 @@ impl<'a> SampleNeeds<'a> {
             has_bridge |= is_bridge;
             if !is_drained(reader.hot, class_bit(sender)) {
                 is_bridge_behind |= is_bridge;
-                let depth = matching::kept(requested.history(), requested.depth());
-                if !takes_leftovers(requested.reliability() == Reliability::Reliable, depth, len, self.total_bytes) {
-                    queued = queued.max(depth.into());
+                let depth = u64::from(matching::kept(requested.history(), requested.depth()));
+                if requested.reliability() == Reliability::Reliable && depth.saturating_mul(len) <= self.total_bytes {
+                    queued = queued.max(depth);
                 }
                 let unread = self.released(sender, &reader).map_or(u64::MAX, |last| head.saturating_sub(last));
                 kept = kept.and(retention(&writer, &ReaderFacts::of(requested, unread)));

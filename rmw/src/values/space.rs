@@ -4,7 +4,6 @@
 //! allows. So no publisher needs to know what the others have, and programs that are not ROS nodes count, too. Only when
 //! memory is tight do the queues that cannot be evicted have a [common limit](limit_of_pinned).
 
-use shoal_registry::KEEP_ALL_DEPTH;
 use shoal_shm::segment::Space;
 
 /// The smallest share, however full the file system is.
@@ -66,15 +65,9 @@ pub(crate) fn limit_of_pinned(space: Space, usage: Usage, owned: u64) -> u64 {
     (available.saturating_sub(2 * reserve(space)) / 2).max(headroom / 32).max(least)
 }
 
-/// Whether a reader has asked for whatever memory is left over: it is best effort, or its depth is no real bound.
-/// `len` is the size of a sample, and `total` that of the file system.
-pub(crate) fn takes_leftovers(is_reliable: bool, depth: u32, len: u64, total: u64) -> bool {
-    !is_reliable || depth >= KEEP_ALL_DEPTH || len.saturating_mul(depth.into()) > total
-}
-
-/// Like [`limit_of_pinned`], for samples that only readers of [leftovers](takes_leftovers) want. An idle publisher cannot
-/// give them up, so they end when a quarter of the file system is pinned.
-pub(crate) fn limit_of_expendable(space: Space, usage: Usage, owned: u64) -> u64 {
+/// Like [`limit_of_pinned`], for samples that only a recorder wants. An idle publisher cannot give them up, so they end
+/// when a quarter of the file system is pinned.
+pub(crate) fn limit_of_recorded(space: Space, usage: Usage, owned: u64) -> u64 {
     let of_others = usage.pinned.saturating_sub(owned);
     (reserve(space).saturating_sub(of_others) / 2).max(space.total / 256)
 }

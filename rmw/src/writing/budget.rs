@@ -235,19 +235,58 @@ impl RingMemory<'_> {
     /// Drops the oldest samples that are not promised, until the data writer stays within its share with `more` bytes.
     #[inline(always)]
     fn admit(&mut self, more: impl Fn(&Writer) -> u64) {
-        if !self.budget.allowance.covers(self.cache.in_use() + more(self.writer)) || self.has_news_of_a_shortage() {
+        if !self.is_granted(&more) {
             self.shrink_to_share(more);
         }
     }
 
+    #[inline(always)]
+    fn is_granted(&self, more: &impl Fn(&Writer) -> u64) -> bool {
+        self.budget.allowance.covers(self.cache.in_use() + more(self.writer)) && !self.has_news_of_a_shortage()
+    }
+
     #[inline(never)]
     fn shrink_to_share(&mut self, more: impl Fn(&Writer) -> u64) {
+        let has_dropped = self.drop_recorded(&more);
+        if has_dropped && self.is_granted(&more) {
+            return;
+        }
         self.update_share(more(self.writer));
         // The newest sample stays while the next one is written, or a slow reader might never find any sample.
         while self.cache.in_use() + more(self.writer) > self.budget.share()
             && (self.writer.kept_bytes() > 0 || self.writer.growth() > 0)
             && self.drop_oldest(1)
         {}
+    }
+
+    /// Drops the small samples that only a recorder wants, as far as they exceed [their limit](space::limit_of_recorded).
+    /// Returns whether they did.
+    #[cold]
+    fn drop_recorded(&mut self, more: &impl Fn(&Writer) -> u64) -> bool {
+        let (size, kept) = (self.size as u64, self.writer.kept());
+        if size >= LARGE || !has_small_samples(self.writer) || self.is_awaited() {
+            return false;
+        }
+        let Some(queued) = self.readers.depth_beside_recorders().filter(|queued| *queued < kept) else { return false };
+        let Some(found) = self.context.registry().dir().space() else { return false };
+        let needed = self.cache.in_use() + more(self.writer);
+        let excess = self.context.excess_of_pinned(space::limit_of_recorded, found, self.cache.bytes(), needed);
+        if excess == 0 {
+            return false;
+        }
+        // Otherwise a full ring would ask the file system at each send.
+        let fewer = kept - (kept - queued).div_ceil(16);
+        while self.writer.kept() > fewer && self.drop_oldest(queued) {}
+        while self.cache.in_use() + more(self.writer) > needed - excess
+            && self.writer.kept_bytes() > 0
+            && self.drop_oldest(queued)
+        {}
+        true
+    }
+
+    /// Whether somebody waits for each sample.
+    fn is_awaited(&self) -> bool {
+        self.facts.carries == Carries::Calls || self.context.registry().turns().is_in_lock_step()
     }
 
     #[inline]
@@ -273,16 +312,8 @@ impl RingMemory<'_> {
             // Check for dead processes: the readers for which the data writer keeps these samples may have been killed.
             registry.sweep();
         }
-        let is_awaited = self.facts.carries == Carries::Calls || registry.turns().is_in_lock_step();
-        let rule = share_rule(self.writer, self.size, is_awaited);
-        let ceiling = &|found| {
-            let of_pinned = ceiling(self.context, found, self.writer, self.size, more, needed);
-            if is_awaited {
-                return of_pinned;
-            }
-            let queued = self.readers.deepest_bound(self.size as u64, found.total).max(self.facts.history);
-            of_pinned.min(ceiling_of_expendable(self.context, found, self.writer, queued, self.size, needed))
-        };
+        let rule = share_rule(self.writer, self.size, self.is_awaited());
+        let ceiling = &|found| ceiling(self.context, found, self.writer, self.size, more, needed);
         let ring_of = Some(self.info.slot);
         self.budget.allowance.ask(self.context, &Growth { owned, needed, rule, ceiling, has_unread, ring_of });
     }
@@ -432,30 +463,6 @@ pub(crate) fn ceiling(context: &Context, found: Space, writer: &Writer, size: us
         0 => u64::MAX,
         excess => needed.saturating_sub(excess),
     }
-}
-
-/// Like [`ceiling`], for a ring whose oldest small samples only a recorder or the like wants. Others want the
-/// newest `queued` samples.
-fn ceiling_of_expendable(
-    context: &Context,
-    found: Space,
-    writer: &Writer,
-    queued: u32,
-    size: usize,
-    needed: u64,
-) -> u64 {
-    let expendable = writer.kept().saturating_sub(queued as usize);
-    if expendable == 0 || size as u64 >= LARGE || !has_small_samples(writer) {
-        return u64::MAX;
-    }
-    let owned = writer.region_bytes() + writer.kept_bytes();
-    let excess = context.excess_of_pinned(space::limit_of_expendable, found, owned, needed);
-    if excess == 0 {
-        return u64::MAX;
-    }
-    // The result holds for a while, in which the samples may become larger.
-    let wanted: u64 = writer.chunks().skip(expendable).flatten().map(|block| block.len).sum();
-    needed.saturating_sub(excess).max(writer.region_bytes() + wanted + wanted / 4 + size as u64)
 }
 
 /// Counts the oldest sample of a ring as dropped, unless a process that has evicted the sample has done so.

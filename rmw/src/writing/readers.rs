@@ -20,7 +20,6 @@ use crate::domain::peers::PeerViews;
 use crate::domain::sender::names_to_ring;
 use crate::values::attachment::AudienceMember;
 use crate::values::room::leave_room;
-use crate::values::space::takes_leftovers;
 use crate::writing::backlog::Backlog;
 
 /// A reader may lag behind its filter by so many samples, whatever their size, or by the data writer's share of memory
@@ -330,19 +329,13 @@ impl Readers {
         self.deepest
     }
 
-    /// How many samples of `len` bytes the readers may want that do not just [take leftovers](takes_leftovers) of a file
-    /// system of `total` bytes.
-    pub(crate) fn deepest_bound(&self, len: u64, total: u64) -> u32 {
-        let bound = |reader: &MatchedReader| {
-            if reader.lossless || reader.filter_depth.is_some() {
-                u32::MAX
-            } else if takes_leftovers(reader.reliable, reader.depth, len, total) {
-                0
-            } else {
-                reader.depth
-            }
-        };
-        self.list.iter().map(bound).max().unwrap_or(0)
+    /// How many samples the readers may want that are no *recorders*; at least one. A recorder asks for the largest depth,
+    /// but not for reliable KEEP_ALL. `None`: there is no recorder.
+    pub(crate) fn depth_beside_recorders(&self) -> Option<usize> {
+        let is_recorder = |reader: &&MatchedReader| reader.depth >= KEEP_ALL_DEPTH && !reader.facts.is_lossless;
+        self.list.iter().find(is_recorder)?;
+        let others = self.list.iter().filter(|reader| !is_recorder(reader));
+        Some(others.map(|reader| reader.facts.depth as usize).max().unwrap_or(1))
     }
 
     /// A sample up to which every reliable KEEP_ALL reader has read. The readers' tables are read only if the last

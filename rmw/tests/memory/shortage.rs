@@ -4,7 +4,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-use shoal_rmw::{EventKind, Node, Publisher, Qos, Status, Subscription, KEEP_ALL_DEPTH};
+use shoal_rmw::{EventKind, Node, Publisher, Qos, Reliability, Status, Subscription, KEEP_ALL_DEPTH};
 use shoal_test_support::{domain_root, listen, mount, privileged, say, until};
 
 use crate::common::loans::{borrower, lender, send_loan, take_loan};
@@ -159,7 +159,8 @@ fn small_messages_for_a_stalled_recorder_leave_other_queues_half_of_their_room()
                 send(talker, vec![1; size]);
             }
             let lidar = publisher(&process(domain), "/scan", depth(1));
-            let mapper = subscription(&process(domain), "/scan", depth(140));
+            let best_effort = Qos { reliability: Reliability::BestEffort, ..depth(140) };
+            let mapper = subscription(&process(domain), "/scan", best_effort);
             for _ in 0..140 {
                 send(&lidar, vec![1; 12_000]);
             }
@@ -177,8 +178,8 @@ fn a_queue_of_small_messages_keeps_its_depth_beside_a_stalled_recorder_of_its_to
         let lidar = publisher(&process(domain), "/scan", depth(1));
         let [mapper, _recorder] =
             [220, KEEP_ALL_DEPTH].map(|length| subscription(&process(domain), "/scan", depth(length)));
-        for _ in 0..1000 {
-            send(&lidar, vec![1; 12_000]);
+        for size in [vec![2000; 1500], vec![12_000; 220]].concat() {
+            send(&lidar, vec![1; size]);
         }
         assert_eq!((numbers(&mapper).len(), lost(&mapper)), (220, 0));
     });
