@@ -229,9 +229,11 @@ fn line(endpoint: &Endpoint, cause: Cause, tally: &Tally) -> String {
              {larger}"
         ),
         Cause::Undecodable => format!("a {what} on {name} is dropped ({total} so far), because {}", tally.reason),
-        Cause::OnTheWay | Cause::Interruption => {
-            format!("{lost}, because a bridge could not pass them on. `shoal why {name}` shows the link")
-        }
+        // A bridge does not know which part of a lost history a late joiner would have kept.
+        Cause::OnTheWay | Cause::Interruption => format!(
+            "{role} of {name} has lost {what}s (about {total} so far){result}, because a bridge could not pass them on. \
+             `shoal why {name}` shows the link"
+        ),
         Cause::Ended => format!(
             "{at_most}, because too many of their senders had ended before it took them. Take them sooner, or {larger}"
         ),
