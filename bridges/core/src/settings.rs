@@ -45,8 +45,9 @@ pub struct Settings {
     #[arg(long)]
     #[serde(skip)]
     pub dds: bool,
-    /// Announce nodes in the form that ROS 2 Humble reads. Without this, the bridge can crash Humble nodes. With it,
-    /// newer DDS nodes see all topics and services, but not the names of this domain's nodes
+    /// Announce nodes in the form that ROS 2 Humble reads, as the bridge does once it has met such a node. Give this
+    /// with SROS2, TCP or Fast DDS's shared memory, where the bridge could crash that node first. Newer DDS nodes then
+    /// see all topics and services, but not the names of this domain's nodes
     #[arg(long)]
     pub humble: bool,
     /// Also connect DDS with the networks of this domain's other bridges. Give this to only one bridge between two networks

@@ -64,7 +64,7 @@ pub struct DdsStatus {
     pub domain: usize,
     /// Another bridge connects the same two domains, and this one waits for it to end.
     pub standby: bool,
-    /// The bridge runs with `--humble`.
+    /// The bridge runs with `--humble`, or acts so since it has met a node of ROS 2 Humble.
     pub humble: bool,
     /// How many other DDS participants the bridge sees. A ROS process has one participant.
     pub participants: usize,

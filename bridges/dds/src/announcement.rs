@@ -13,6 +13,8 @@ use shoal_bridge_core::time::Time;
 use shoal_message::{ByteOrder, CdrCursor};
 use std::collections::{HashMap, HashSet};
 
+pub(crate) const TOPIC: &str = "ros_discovery_info";
+
 const GID: usize = 16;
 const HUMBLE_GID: usize = 24;
 

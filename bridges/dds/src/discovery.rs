@@ -4,7 +4,7 @@
 //! client is the opposite pair. The bridge parses the announcements of nodes itself, because the plugin cannot read
 //! those of ROS 2 Humble.
 
-use crate::announcement::{Announcement, Announcements};
+use crate::announcement::{self, Announcement, Announcements};
 use crate::entity::{Guid, ParticipantId};
 use crate::error::Result;
 use crate::fast_dds::{is_own, DdsNode, DdsReader, DdsWriter, Discovered, GraphWatcher};
@@ -18,8 +18,6 @@ use std::sync::mpsc::{channel, Receiver, RecvTimeoutError, Sender};
 use std::sync::Arc;
 use std::thread::JoinHandle;
 use std::time::Duration;
-
-const ANNOUNCEMENTS: &str = "ros_discovery_info";
 
 /// The thread checks this often whether the bridge has stopped, or an announcement has arrived.
 const POLL: Duration = Duration::from_millis(50);
@@ -82,10 +80,10 @@ impl Drop for Discovery {
 
 /// The hash is that of the plugin's own writer. A node on Cyclone DDS logs a warning for an endpoint without a hash.
 fn announcement_endpoint(node: &DdsNode) -> Result<Endpoint> {
-    let type_hash = node.writers(ANNOUNCEMENTS)?.iter().map(|writer| writer.type_hash).max().unwrap_or_default();
+    let type_hash = node.writers(announcement::TOPIC)?.iter().map(|writer| writer.type_hash).max().unwrap_or_default();
     Ok(Endpoint {
         kind: Kind::Subscription,
-        name: ANNOUNCEMENTS.into(),
+        name: announcement::TOPIC.into(),
         type_name: "rmw_dds_common/msg/ParticipantEntitiesInfo".into(),
         type_hash,
         qos: Qos { history: History::KeepAll, durability: Durability::TransientLocal, ..Qos::DEFAULT },
@@ -138,7 +136,7 @@ impl GraphReader {
         }
         // A ROS participant creates these two endpoints before all others. They are read last, so that the participant
         // of each endpoint above is recognized as one that will announce its nodes.
-        let announcers = [self.node.writers(ANNOUNCEMENTS)?, self.node.readers(ANNOUNCEMENTS)?];
+        let announcers = [self.node.writers(announcement::TOPIC)?, self.node.readers(announcement::TOPIC)?];
         let announcers = announcers.iter().flatten().map(|found| found.guid).collect();
         let mut announcements = self.announcements.lock().current(read_at, &announcers);
         announcements.retain(|id, _| !is_own(*id));

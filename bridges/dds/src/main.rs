@@ -15,6 +15,7 @@
 //! - `relief`: what DDS carries while a Zenoh link is silent
 //! - `interrupted`: the calls and messages that a restart of the bridge may have cost
 //! - `participants`, `nodes`: the bridge's DDS participants, and which of them has each node
+//! - `humble`: the peers that run ROS 2 Humble
 //! - `routes`, `mirrors`, `proxies`, `session`: create and remove them
 //! - `bridge`: the main loop
 //! - `on_humble`: replaces all of these on ROS 2 Humble
@@ -44,6 +45,7 @@ cfg_if::cfg_if! {
         mod events;
         mod exports;
         mod fast_dds;
+        mod humble;
         mod imports;
         mod interrupted;
         mod inward;

@@ -4,11 +4,12 @@
 //! participant, because ROS finds an endpoint's node through its participant. A participant has a *place* in the list,
 //! which its replacement takes over together with its nodes.
 
+use crate::announcement;
 use crate::discovery::{own_participant, Discovery, Graph};
 use crate::entity::ParticipantId;
 use crate::error::{Error, Result};
 use crate::events::{Event, Inbox};
-use crate::fast_dds::{add_own, DdsNode, DdsWriter, Participant, ParticipantFactory, Silence};
+use crate::fast_dds::{add_announcer, add_own, DdsNode, DdsWriter, Participant, ParticipantFactory, Silence};
 use crate::imports::DDS_NODE;
 use crate::views::Views;
 use crate::writer::WriterFactory;
@@ -80,6 +81,9 @@ impl Participants {
         if self.places.iter().any(|place| place.id == id) {
             return Err(Error::Setting("an XML profile gives each participant the same GUID".into()));
         }
+        for writer in own_node.writers(announcement::TOPIC)?.iter().filter(|it| it.guid.participant() == id) {
+            add_announcer(writer.guid);
+        }
         // Otherwise each participant would store and compare the endpoints of all the others.
         for earlier in add_own(id) {
             own_node.ignore(earlier)?;
@@ -121,6 +125,11 @@ impl Participants {
         for place in &mut self.places {
             place.silence = None;
         }
+    }
+
+    /// Makes each participant announce its nodes, which it does whenever it gets or loses an endpoint.
+    pub(crate) fn announce_again(&self) -> Result<()> {
+        self.places.iter().try_for_each(|place| own_participant(&place.own_node).map(drop))
     }
 
     pub(crate) fn count(&self) -> usize {

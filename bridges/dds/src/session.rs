@@ -3,12 +3,13 @@
 use crate::callers::new_caller;
 use crate::calls::Calls;
 use crate::discovery::Graph;
-use crate::entity::{peer_name, ParticipantId, ANNOUNCEMENT_DELAY};
+use crate::entity::{peer_name, ANNOUNCEMENT_DELAY};
 use crate::environment::has_interface_list;
 use crate::error::Result;
 use crate::events::{Event, Inbox};
 use crate::exports::{Export, Exports, CALL_DEPTH};
-use crate::fast_dds::{ParticipantFactory, ACKNOWLEDGEMENTS};
+use crate::fast_dds::{announces_for_humble, ParticipantFactory, ACKNOWLEDGEMENTS};
+use crate::humble::HumblePeers;
 use crate::imports::{bridges, Import, Imports, Relief, Situation};
 use crate::interrupted::{loss_of, Interrupted};
 use crate::inward::Inward;
@@ -84,7 +85,7 @@ pub(crate) struct Session {
     proxies: Proxies,
     graph: Graph,
     exports: Exports,
-    humble_peers: HashSet<ParticipantId>,
+    humble_peers: HumblePeers,
     interrupted: Interrupted,
     ledger: Ledger,
     /// Until when the requests that are waiting now are held back for a new reader.
@@ -153,7 +154,7 @@ impl Session {
             proxies: Proxies::new(&member.context, options.view.clone(), options.dds.forward),
             graph: Graph::empty(),
             exports: Exports::default(),
-            humble_peers: HashSet::new(),
+            humble_peers: HumblePeers::default(),
             interrupted,
             ledger,
             hold_requests: None,
@@ -260,6 +261,7 @@ impl Session {
         });
         self.resume_after_rediscovery();
         self.announce_reachable();
+        self.humble_peers.review(now(), &self.graph, &self.mirrors.participants);
     }
 
     fn announce_reachable(&mut self) {
@@ -294,7 +296,7 @@ impl Session {
         let mut others = entries.iter().filter(|entry| is_bridge_node(entry) && entry.ctx_id != member.context.id());
         self.exports.has_forwarder = others.any(|it| read_note(member.context.dir(), it.ctx_id, FORWARDS).is_some());
         self.routes.outward.hide(std::mem::take(&mut self.exports.hidden));
-        self.warn_of_humble(options);
+        self.humble_peers.review(now(), &self.graph, &self.mirrors.participants);
         self.review_relief();
         // Proxies come first: a new reader gets latched messages at once, and their proxy needs the reader's hash.
         let (graph, exports, before) = (&self.graph, &self.exports, &self.proxies.imports);
@@ -369,19 +371,6 @@ impl Session {
         !self.routes.calls.clients_without_mirror().is_empty()
     }
 
-    fn warn_of_humble(&mut self, options: &Options) {
-        let is_first = self.humble_peers.is_empty();
-        let humble = self.graph.announcements.iter().filter(|(_, said)| said.as_ref().is_some_and(|it| it.is_humble));
-        self.humble_peers = humble.map(|(id, _)| *id).collect();
-        if let Some(peer) = self.humble_peers.iter().next().filter(|_| is_first && !options.dds.humble) {
-            log::warn!(
-                "{} runs ROS 2 Humble or older. The node list that this bridge announces can crash such a peer: start \
-                 the bridge with --humble",
-                peer_name(*peer)
-            );
-        }
-    }
-
     /// Makes DDS use a network address that this computer has got. A [`sync`](Self::sync) has to follow.
     pub(crate) fn use_new_address(&mut self, address: Ipv4Addr) -> Result<()> {
         // A new participant needs the update too, because Fast DDS keeps one list of interfaces for the process.
@@ -424,7 +413,8 @@ impl Session {
         Status {
             dds: Some(DdsStatus {
                 participants: self.participants(),
-                humble_participants: self.humble_peers.len(),
+                humble: announces_for_humble(),
+                humble_participants: self.humble_peers.count,
                 loss_causes: losses::causes(&troubles),
                 troubles,
                 caveats,

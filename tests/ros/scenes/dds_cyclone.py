@@ -1,4 +1,4 @@
-"""`shoal bridge --dds` connects the robot with a plain C program on Cyclone DDS (tests/c/cyclone)."""
+"""`shoal bridge --dds` connects the robot with plain C programs on Cyclone DDS (tests/c/cyclone)."""
 import glob
 import os
 import subprocess
@@ -20,7 +20,7 @@ NUMBERS = list(range(1, 501))
 @case("dds-cyclone")
 def plain_peer(stage: Stage) -> None:
     """Topics, latched values and calls cross in both directions, also after a restart of the bridge."""
-    program = build(stage.options.logs)
+    program = build(stage.options.logs, "peer")
     robot, device, _ = robot_and_laptop(stage)
     peer = stage.start(device, "peer", [program, str(DOMAIN)])
     agent = Agent(stage, robot, "robot")
@@ -43,16 +43,45 @@ def plain_peer(stage: Stage) -> None:
     stage.note(f"{len(NUMBERS)} messages, latched values and calls in both directions, through two bridges in turn")
 
 
-def build(folder: str) -> str:
-    """Compiles the peer, and returns its path."""
+@case("dds-humble")
+def humble_peer(stage: Stage) -> None:
+    """Without --humble, a peer of ROS 2 Humble gets no announcement in the newer form, whichever starts first."""
+    program = build(stage.options.logs, "humble")
+    robot, device, _ = robot_and_laptop(stage)
+    agent = Agent(stage, robot, "robot")
+    observer = Agent(stage, device, "observer")
+
+    def check(peer: Process) -> None:
+        stage.wait(lambda: peer.ask() == [0, 0] and "the peer has got no announcement")
+        stage.check(peer.ask()[1] == 0, "the peer has got an announcement that can crash Humble")
+        stage.wait(lambda: not any(status["dds"]["humble"] for status in stage.status(robot)) and "no status")
+
+    bridge = start_bridge(stage, robot)
+    observer.expect(["/observer", "/robot"], "nodes")
+    observer.program.finish()
+    stage.wait(lambda: any(status["remote_nodes"] for status in stage.status(robot)) and "the observer stays")
+    peer = stage.start(device, "peer", [program, str(DOMAIN)])
+    check(peer)
+    stage.kill_bridge(bridge)
+    peer.finish()
+    peer = stage.start(device, "peer", [program, str(DOMAIN)])
+    peer.ask()
+    start_bridge(stage, robot)
+    agent.do("advertise", "/robot/state", LATCHED)
+    check(peer)
+    stage.note("a peer that came after the bridge, and one that came before it, got only Humble's form")
+
+
+def build(folder: str, name: str) -> str:
+    """Compiles a peer, and returns its path."""
     if not os.path.exists(IDLC):
         raise Skip("Cyclone DDS is missing: apt-get install cyclonedds-dev cyclonedds-tools")
     subprocess.run([IDLC, SOURCE / "types.idl"], cwd=folder, check=True, timeout=PATIENCE)
     # Debian's headers of Cyclone DDS include those of iceoryx.
     includes = [f"-isystem{path}" for path in glob.glob("/usr/include/iceoryx/v*")]
-    line = ["gcc", "-Wall", "-Wextra", "-Werror", "-I.", *includes, str(SOURCE / "peer.c"), "types.c", "-lddsc"]
-    subprocess.run([*line, "-o", "peer"], cwd=folder, check=True, timeout=PATIENCE)
-    return os.path.join(folder, "peer")
+    line = ["gcc", "-Wall", "-Wextra", "-Werror", "-I.", *includes, str(SOURCE / f"{name}.c"), "types.c"]
+    subprocess.run([*line, "-lddsc", "-o", name], cwd=folder, check=True, timeout=PATIENCE)
+    return os.path.join(folder, name)
 
 
 def expect(stage: Stage, peer: Process, request: Any, expected: int) -> None:

@@ -31,8 +31,8 @@ mod sys {
 }
 
 pub(crate) use interfaces::addresses;
-pub(crate) use interposition::sockets::{Silence, ACKNOWLEDGEMENTS};
-pub(crate) use interposition::type_support::supports_keys;
+pub(crate) use interposition::sockets::{add_announcer, clear_suspects, suspects, Silence, ACKNOWLEDGEMENTS};
+pub(crate) use interposition::type_support::{announce_for_humble, announces_for_humble, supports_keys};
 pub(crate) use native::set_writer_defaults;
 pub(crate) use own::{add_own, is_own};
 pub(crate) use participant::{DdsNode, Discovered, GraphWatcher, Participant, ParticipantFactory};

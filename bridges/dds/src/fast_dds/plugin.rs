@@ -96,14 +96,15 @@ impl Plugin {
         })?;
         sockets::start()?;
         super::watchdog::start()?;
+        // SAFETY: rosidl generates this function with this signature, and it returns the type support that
+        // `intercept_announcements` needs. No participant exists yet.
+        unsafe {
+            let handle =
+                load(ANNOUNCEMENTS)?.get::<unsafe extern "C" fn() -> *const u8>(ANNOUNCEMENT_TYPE.as_bytes())?;
+            type_support::intercept_announcements(handle());
+        }
         if for_humble {
-            // SAFETY: rosidl generates this function with this signature, and it returns the type support that
-            // `announce_for_humble` needs. No participant exists yet.
-            unsafe {
-                let handle =
-                    load(ANNOUNCEMENTS)?.get::<unsafe extern "C" fn() -> *const u8>(ANNOUNCEMENT_TYPE.as_bytes())?;
-                type_support::announce_for_humble(handle());
-            }
+            type_support::announce_for_humble();
         }
         Ok(Box::leak(Box::new(Self(functions))))
     }

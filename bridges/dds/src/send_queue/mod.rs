@@ -7,6 +7,7 @@
 //! - `rtps`: what a datagram contains, and where it can be cut
 //! - `withheld`: the histories that volatile readers must not get
 //! - `reserved`: the messages that are only for the readers of their time
+//! - `pause`: the announcements that a peer of ROS 2 Humble must not get
 //! - `receipt`: how one message may be sent, and where it has gone
 //! - `joined`, `heartbeats`: what only good links get
 //! - `path_key`, `path`: the queue for one host
@@ -15,6 +16,7 @@ mod heartbeats;
 mod joined;
 mod path;
 mod path_key;
+mod pause;
 mod receipt;
 mod reserved;
 mod rtps;
@@ -24,6 +26,7 @@ mod withheld;
 
 pub(crate) use path::{Load, Socket, PIECE};
 pub(crate) use path_key::Via;
+pub(crate) use pause::suspects;
 pub(crate) use receipt::{GoodLinks, Receipt};
 pub(crate) use reserved::Audience;
 pub(crate) use rtps::{acknowledgements, sender, Acknowledgement};
@@ -32,6 +35,7 @@ use heartbeats::{Heartbeats, Target};
 use joined::Joined;
 use path::{Backlog, Path};
 use path_key::PathKey;
+use pause::Pause;
 use receipt::Destination;
 use reserved::Reserved;
 use shoal_bridge_core::time::Time;
@@ -57,6 +61,7 @@ pub(crate) struct SendQueues<S> {
     pub(crate) withheld: Withheld,
     pub(crate) reserved: Reserved,
     pub(crate) heartbeats: Heartbeats,
+    pub(crate) pause: Pause,
     /// The user's settings limit the size of datagrams, and the peers probably cannot receive longer ones.
     pub(crate) has_size_limit: bool,
 }
@@ -68,6 +73,7 @@ impl<S> Default for SendQueues<S> {
             withheld: Withheld::default(),
             reserved: Reserved::default(),
             heartbeats: Heartbeats::default(),
+            pause: Pause::default(),
             has_size_limit: false,
         }
     }
@@ -92,13 +98,16 @@ impl<S: Socket> SendQueues<S> {
         open: impl FnOnce() -> Option<S>,
     ) -> bool {
         let Datagram { via, to, bytes } = datagram;
+        let writer = rtps::writer(bytes);
+        if self.pause.holds_back(&writer) {
+            return true;
+        }
         let port = to.port();
         let key = PathKey { via, host: to.ip(), local_port: to.ip().is_loopback().then_some(port) };
         if !self.paths.contains_key(&key) {
             self.add_path(key, now, open);
         }
         let Some(path) = self.paths.get_mut(&key) else { return false };
-        let writer = rtps::writer(bytes);
         let renumbered = self.heartbeats.renumber(&writer, bytes);
         let bytes = renumbered.as_deref().unwrap_or(bytes);
         if let Some(Verdict { gaps, is_for_excluded_reader }) = self.withheld.judge(&writer, bytes) {

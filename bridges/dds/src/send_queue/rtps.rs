@@ -187,6 +187,38 @@ pub(crate) fn acknowledgements(datagram: &[u8]) -> impl Iterator<Item = Acknowle
     })
 }
 
+/// The parameters of each reader that a peer describes in a datagram, which may have any content.
+pub(super) fn described_readers(datagram: &[u8]) -> impl Iterator<Item = Vec<(u16, &[u8])>> {
+    const DESCRIBER: [u8; 4] = [0, 0, 4, 0xc2];
+    const HAS_INLINE_QOS: u8 = 2;
+    let descriptions = whole_submessages(datagram).filter(|it| it[0] == DATA && it.get(12..16) == Some(&DESCRIBER));
+    descriptions.filter_map(|submessage| {
+        let mut rest = submessage.get(SUBMESSAGE_HEADER + 20..)?;
+        if submessage[1] & HAS_INLINE_QOS != 0 {
+            take_parameters(&mut rest, submessage[1] & 1 == 1);
+        }
+        let (encapsulation, mut list) = rest.split_first_chunk::<4>()?;
+        Some(take_parameters(&mut list, encapsulation[1] & 1 == 1))
+    })
+}
+
+/// Removes a list of parameters from the start of `bytes`, and returns the ID and the value of each.
+fn take_parameters<'a>(bytes: &mut &'a [u8], is_little_endian: bool) -> Vec<(u16, &'a [u8])> {
+    const END_OF_LIST: u16 = 1;
+    let number = if is_little_endian { u16::from_le_bytes } else { u16::from_be_bytes };
+    let mut parameters = Vec::new();
+    while let Some((header, rest)) = bytes.split_first_chunk::<4>() {
+        let id = number([header[0], header[1]]);
+        let Some((value, next)) = rest.split_at_checked(number([header[2], header[3]]).into()) else { break };
+        *bytes = next;
+        if id == END_OF_LIST {
+            break;
+        }
+        parameters.push((id, value));
+    }
+    parameters
+}
+
 /// Whether a message with this address is for `reader`. A part of an address is zero if it stands for several readers.
 pub(super) fn is_addressed(address: &Guid, reader: &Guid) -> bool {
     let has_participant = address.participant().0 == [0; 12] || address.participant() == reader.participant();

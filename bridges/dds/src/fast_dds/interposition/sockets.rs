@@ -4,16 +4,17 @@
 //! sockets.cc replaces `sendto` and `sendmsg` in this process. It also shows this module the datagrams that arrive.
 
 use super::loopback;
+use super::type_support::announces_for_humble;
 use crate::acknowledgements::Acknowledgements;
 use crate::entity::{Guid, ParticipantId};
 use crate::error::{Error, Result};
-use crate::send_queue::{acknowledgements, sender, Audience, Datagram, Load, Receipt, SendQueues, Socket, Via};
+use crate::send_queue::{self, acknowledgements, sender, Audience, Datagram, Load, Receipt, SendQueues, Socket, Via};
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::{poll, PollFd, PollFlags};
 use nix::sys::socket::{getsockname, getsockopt, setsockopt, sockopt, SockaddrLike, SockaddrStorage};
 use parking_lot::{Condvar, Mutex};
-use shoal_bridge_core::time::now;
+use shoal_bridge_core::time::{now, Time};
 use std::cell::{Cell, RefCell};
 use std::collections::{HashMap, HashSet};
 use std::net::{IpAddr, SocketAddr, UdpSocket};
@@ -131,6 +132,9 @@ fn prepare_receiving(socket: i32) {
 /// `address` is a `sockaddr`.
 fn note_received(address: &[u8], bytes: &[u8]) {
     let (Some(participant), Some(from)) = (sender(bytes), parse_address(address)) else { return };
+    for peer in send_queue::suspects(bytes).filter(|_| !announces_for_humble()) {
+        SOCKETS.lock().queues.pause.add_suspect(peer, now());
+    }
     let mut all = ACKNOWLEDGEMENTS.lock();
     all.note_sender(now(), participant, from.ip());
     for received in acknowledgements(bytes) {
@@ -258,6 +262,23 @@ pub(crate) fn reserve(writer: Guid, sequence: u64, audience: Audience) {
 
 pub(crate) fn add_to_reservations(writer: &Guid, reader: Guid, is_included: bool) {
     SOCKETS.lock().queues.reserved.add_reader(writer, reader, is_included);
+}
+
+/// Makes this writer pause while there are [`suspects`].
+pub(crate) fn add_announcer(writer: Guid) {
+    SOCKETS.lock().queues.pause.writers.insert(writer);
+}
+
+/// The peers that may run ROS 2 Humble, each with the time since which the announcements pause for it.
+pub(crate) fn suspects() -> HashMap<ParticipantId, Time> {
+    SOCKETS.lock().queues.pause.suspects.clone()
+}
+
+pub(crate) fn clear_suspects<'a>(peers: impl Iterator<Item = &'a ParticipantId>) {
+    let suspects = &mut SOCKETS.lock().queues.pause.suspects;
+    for peer in peers {
+        suspects.remove(peer);
+    }
 }
 
 /// Call this after the writer was destroyed.

@@ -143,23 +143,23 @@ const rosidl_message_type_support_t * find_handle(const rosidl_message_type_supp
   return &introspection;
 }
 
-// The callbacks of `ParticipantEntitiesInfo` before `announce_for_humble` replaced them.
+// The callbacks of `ParticipantEntitiesInfo` before `intercept_announcements` replaced them.
 message_type_support_callbacks_t original_announcement;
 
-bool serialize_for_humble(const void * announcement, Cdr & stream)
+bool serialize_announcement(const void * announcement, Cdr & stream)
 {
   const uint8_t * start = position(stream);
   if (!original_announcement.cdr_serialize(announcement, stream)) {
     return false;
   }
   const size_t written = position(stream) - start;
-  const rust::Vec<uint8_t> widened = widen_gids({start, written});
-  return overwrite(stream, written, widened.data(), widened.size());
+  const rust::Vec<uint8_t> converted = convert_announcement({start, written});
+  return overwrite(stream, written, converted.data(), converted.size());
 }
 
-uint32_t size_for_humble(const void * announcement)
+uint32_t size_of_announcement(const void * announcement)
 {
-  // Each GID grows from 16 to 24 bytes, and nothing else grows.
+  // The form may change after this call. In Humble's, each GID grows from 16 to 24 bytes, and nothing else grows.
   return original_announcement.get_serialized_size(announcement) * 3 / 2 + 1;
 }
 
@@ -227,13 +227,13 @@ const uint8_t * new_service_type(const uint8_t * request, const uint8_t * respon
   return reinterpret_cast<const uint8_t *>(static_cast<rosidl_service_type_support_t *>(&type));
 }
 
-void announce_for_humble(const uint8_t * announcement_type)
+void intercept_announcements(const uint8_t * announcement_type)
 {
   const auto * handle = reinterpret_cast<const rosidl_message_type_support_t *>(announcement_type);
   auto & callbacks = *static_cast<message_type_support_callbacks_t *>(const_cast<void *>(handle->data));
   original_announcement = callbacks;
-  callbacks.cdr_serialize = serialize_for_humble;
-  callbacks.get_serialized_size = size_for_humble;
+  callbacks.cdr_serialize = serialize_announcement;
+  callbacks.get_serialized_size = size_of_announcement;
 }
 
 }  // namespace shoal_dds
@@ -264,7 +264,7 @@ const uint8_t * new_service_type(const uint8_t *, const uint8_t *)
   return nullptr;
 }
 
-void announce_for_humble(const uint8_t *)
+void intercept_announcements(const uint8_t *)
 {
 }
 

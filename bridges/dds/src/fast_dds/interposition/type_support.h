@@ -14,6 +14,6 @@ bool supports_keys();
 const uint8_t * new_message_type(
   rust::Str scope, rust::Str name, uint8_t version, const std::array<uint8_t, 32> & hash, bool has_key);
 const uint8_t * new_service_type(const uint8_t * request, const uint8_t * response);
-void announce_for_humble(const uint8_t * announcement_type);
+void intercept_announcements(const uint8_t * announcement_type);
 
 }  // namespace shoal_dds

@@ -11,12 +11,32 @@ use shoal_message::{ByteOrder, KeyEncoding, KeyFields};
 use shoal_rmw::TypeHash;
 use std::cell::RefCell;
 use std::collections::BTreeMap;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
 pub(crate) use ffi::supports_keys;
-pub(crate) use ffi::{announce_for_humble, has_fast_dds_headers};
+pub(crate) use ffi::{has_fast_dds_headers, intercept_announcements};
 
 #[allow(clippy::missing_safety_doc)]
+/// The announcements have GIDs of 24 bytes. This never changes back.
+static IS_FOR_HUMBLE: AtomicBool = AtomicBool::new(false);
+
+/// Gives all later announcements the form of ROS 2 Humble.
+pub(crate) fn announce_for_humble() {
+    IS_FOR_HUMBLE.store(true, Ordering::Relaxed);
+}
+
+pub(crate) fn announces_for_humble() -> bool {
+    IS_FOR_HUMBLE.load(Ordering::Relaxed)
+}
+
+fn convert_announcement(body: &[u8]) -> Vec<u8> {
+    if announces_for_humble() {
+        return widen_gids(body);
+    }
+    body.to_vec()
+}
+
 #[cxx::bridge(namespace = "shoal_dds")]
 mod ffi {
     extern "Rust" {
@@ -24,7 +44,7 @@ mod ffi {
 
         fn bytes(self: &Payload) -> &[u8];
         fn assign(self: &mut Payload, bytes: &[u8]);
-        fn widen_gids(body: &[u8]) -> Vec<u8>;
+        fn convert_announcement(body: &[u8]) -> Vec<u8>;
         fn serialized_key(message: &Payload, is_big_endian: bool, max_alignment: usize) -> Vec<u8>;
         fn max_key_length() -> usize;
     }
@@ -40,9 +60,9 @@ mod ffi {
         fn new_message_type(scope: &str, name: &str, version: u8, hash: &[u8; 32], has_key: bool) -> *const u8;
         /// Returns a `rosidl_service_type_support_t`. Both arguments have to come from `new_message_type`.
         unsafe fn new_service_type(request: *const u8, response: *const u8) -> *const u8;
-        /// Makes the plugin write its announcements with 24-byte GIDs. The argument has to be the Fast DDS type support
-        /// of `ParticipantEntitiesInfo`. Call it at most once, before the first participant is created.
-        unsafe fn announce_for_humble(announcement_type: *const u8);
+        /// Passes the plugin's announcements through `convert_announcement`. The argument has to be the Fast DDS type
+        /// support of `ParticipantEntitiesInfo`. Call it at most once, before the first participant is created.
+        unsafe fn intercept_announcements(announcement_type: *const u8);
     }
 }
 

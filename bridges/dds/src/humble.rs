@@ -1,0 +1,68 @@
+//! Recognizes peers of ROS 2 Humble, and then announces the bridge's nodes in the form that they can read.
+
+use crate::discovery::Graph;
+use crate::entity::{peer_name, ParticipantId};
+use crate::error::Result;
+use crate::fast_dds::{announce_for_humble, announces_for_humble, clear_suspects, suspects};
+use crate::participants::Participants;
+use shoal_bridge_core::time::Time;
+use std::time::Duration;
+
+/// A process of Humble announces its first node at once. A peer that stays silent this long is something else, such as a
+/// micro-ROS agent without a board.
+const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+
+#[derive(Default)]
+pub(crate) struct HumblePeers {
+    /// How many participants announce their nodes in Humble's form.
+    pub(crate) count: usize,
+}
+
+impl HumblePeers {
+    /// Call this with each new graph, and each second.
+    pub(crate) fn review(&mut self, now: Time, graph: &Graph, participants: &Participants) {
+        if let Err(reason) = end_pause(now, graph, participants) {
+            log::warn!("DDS peers may not learn of new nodes yet: {reason}");
+        }
+        let humble: Vec<_> = graph.announcements.keys().filter(|peer| is_humble(graph, peer) == Some(true)).collect();
+        if let Some(peer) = humble.first().filter(|_| self.count == 0 && !announces_for_humble()) {
+            log::warn!(
+                "{} announces its nodes as ROS 2 Humble does. Unless it is a bridge, the node list that this bridge \
+                 announces can crash it: start this bridge with --humble",
+                peer_name(**peer)
+            );
+        }
+        self.count = humble.len();
+    }
+}
+
+/// `None`: the peer's announcement has not arrived.
+fn is_humble(graph: &Graph, peer: &ParticipantId) -> Option<bool> {
+    Some(graph.announcements.get(peer)?.as_ref()?.is_humble)
+}
+
+/// Decides about the peers for which the announcements pause.
+fn end_pause(now: Time, graph: &Graph, participants: &Participants) -> Result<()> {
+    let mut decided = suspects();
+    if let Some(peer) = decided.keys().find(|peer| is_humble(graph, peer) == Some(true)) {
+        if !announces_for_humble() {
+            log::warn!(
+                "{} runs ROS 2 Humble or older, so the bridge now acts as with --humble. Newer DDS nodes see all topics \
+                 and services, but not the names of this computer's nodes",
+                peer_name(*peer)
+            );
+        }
+        announce_for_humble();
+    }
+    if !announces_for_humble() {
+        decided.retain(|peer, since| is_humble(graph, peer).is_some() || now - *since > LONGEST_PAUSE);
+    }
+    if decided.is_empty() {
+        return Ok(());
+    }
+    // The writers still have announcements in the newer form, which this replaces.
+    participants.announce_again()?;
+    clear_suspects(decided.keys());
+    // Otherwise the peers would wait for a heartbeat.
+    participants.announce_again()
+}
