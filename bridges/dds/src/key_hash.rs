@@ -13,11 +13,9 @@ static PADDED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
 /// The key fields of a message. `None`: the message is not valid.
 pub(crate) fn serialize(keys: &KeyFields, message: &[u8], encoding: KeyEncoding) -> Option<Vec<u8>> {
     let key = keys.serialize(message, encoding)?;
-    let (mut padded, name) = (PADDED.lock(), keys.model().name());
-    if !padded.contains(name)
-        && keys.serialize(message, KeyEncoding { max_alignment: 1, ..encoding })?.len() < key.len()
-    {
-        padded.insert(name.to_owned());
+    let packed = keys.serialize(message, KeyEncoding { max_alignment: 1, ..encoding })?;
+    let name = keys.model().name();
+    if packed.len() < key.len() && PADDED.lock().insert(name.to_owned()) {
         log::warn!("{name}: {PADDING}");
     }
     Some(key)
