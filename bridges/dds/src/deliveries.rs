@@ -20,8 +20,8 @@ use std::collections::{BTreeSet, HashMap};
 use std::ops::Range;
 use std::time::Duration;
 
-/// A reader that has not answered the heartbeats for this long counts as unreachable.
-const SILENCE: Duration = Duration::from_secs(2);
+/// A reader that has not answered the heartbeats for this long counts as unreachable. That is ten heartbeats.
+const SILENCE: Duration = Duration::from_millis(400);
 
 /// A reader that loses so many messages in a row is throttled for this time.
 const LOST_IN_A_ROW: u64 = 5;
@@ -364,7 +364,7 @@ mod tests {
         let mut deliveries = Deliveries::new(2);
         step(&mut deliveries, 0, Some((2, &[])));
         let fates =
-            [60_000, 60_500, 61_000, 61_500, 62_500].map(|millis| write_and_hear(&mut deliveries, millis, None));
+            [60_000, 60_100, 60_200, 60_300, 60_500].map(|millis| write_and_hear(&mut deliveries, millis, None));
         assert_eq!(fates.map(|it| (it.dropped, it.unknown)), [(0, 0), (0, 0), (0, 0), (0, 0), (0, 3)]);
     }
 }

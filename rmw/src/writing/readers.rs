@@ -5,8 +5,8 @@
 //! Only the acknowledgements of reliable KEEP_ALL readers are in their own memory ([`shoal_shm::credit`]).
 
 use shoal_registry::{
-    gid, retention, Durability, Found, HotQos, Kind, KnownCell, Qos, ReaderFacts, Registry, Reliability, SlotId,
-    SlotState, WriterFacts, KEEP_ALL_DEPTH,
+    gid, retention, Durability, Found, History, HotQos, Kind, KnownCell, Qos, ReaderFacts, Registry, Reliability,
+    SlotId, SlotState, WriterFacts, KEEP_ALL_DEPTH,
 };
 use shoal_shm::crash_point;
 use shoal_shm::credit::read_by;
@@ -63,6 +63,8 @@ pub(crate) struct MatchedReader {
     pub(crate) reliable: bool,
     /// The depth that the reader shows to its peers.
     depth: u32,
+    /// The reader is KEEP_LAST with the largest depth, as recorders are.
+    is_recorder: bool,
     /// With the reader's unread samples as of the last send, if it has a filter, and with the most that any ring keeps
     /// otherwise.
     facts: ReaderFacts,
@@ -228,6 +230,7 @@ impl Readers {
             found_after,
             reliable,
             depth: kept(requested.history(), requested.depth()).max(1),
+            is_recorder: requested.history() == History::KeepLast && requested.depth() >= KEEP_ALL_DEPTH,
             facts,
             filter_depth: own_qos.map(|qos| kept(qos.history, qos.depth)),
             waited_for: requested.is_waited_for(),
@@ -329,12 +332,10 @@ impl Readers {
         self.deepest
     }
 
-    /// How many samples the readers may want that are no *recorders*; at least one. A recorder asks for the largest depth,
-    /// but not for reliable KEEP_ALL. `None`: there is no recorder.
+    /// How many samples the readers other than recorders may want; at least one. `None`: there is no recorder.
     pub(crate) fn depth_beside_recorders(&self) -> Option<usize> {
-        let is_recorder = |reader: &&MatchedReader| reader.depth >= KEEP_ALL_DEPTH && !reader.facts.is_lossless;
-        self.list.iter().find(is_recorder)?;
-        let others = self.list.iter().filter(|reader| !is_recorder(reader));
+        self.list.iter().find(|reader| reader.is_recorder)?;
+        let others = self.list.iter().filter(|reader| !reader.is_recorder);
         Some(others.map(|reader| reader.facts.depth as usize).max().unwrap_or(1))
     }
 

@@ -37,6 +37,8 @@ struct Progress {
     /// When the other bridge has named the first message since this one has last got any.
     silent_since: Option<Time>,
     named_at: Option<Time>,
+    /// The origin and the timestamp of the last message that the bridge has named.
+    last: Option<(u32, i64)>,
 }
 
 /// What to do with a message.
@@ -74,7 +76,7 @@ impl Log {
             let is_history = is_history || named.carrier != own && !named.is_history;
             return Verdict::Publish(Relayed { origin: named.origin, sequence: named.sequence, is_history, ..message });
         }
-        if let Some(next) = self.overtaker(now, own, timestamp) {
+        if let Some(next) = self.overtaker(now, own, message) {
             if !is_history && self.excuse(own, 1, timestamp) == 0 {
                 return Verdict::Lost;
             }
@@ -91,16 +93,22 @@ impl Log {
             self.messages.pop_front();
         }
         self.messages.push_back(Named { timestamp, origin, sequence, carrier: own, is_history });
-        self.progress[own as usize] = Progress { behind: 0, silent_since: None, named_at: Some(now) };
+        let last = Some((origin, timestamp));
+        self.progress[own as usize] = Progress { behind: 0, silent_since: None, named_at: Some(now), last };
         let other = &mut self.progress[own.other() as usize];
         other.behind = other.behind.saturating_add(1);
         other.silent_since.get_or_insert(now);
         Verdict::Publish(message)
     }
 
-    /// The oldest message after this timestamp, if the other bridge has named one and is active.
-    fn overtaker(&self, now: Time, own: Carrier, timestamp: i64) -> Option<Named> {
-        let is_ahead = self.is_active(now, own.other()) && self.last_timestamp(own.other()) > Some(timestamp);
+    /// The oldest later message that the other bridge has named. That bridge has to be active, unless this message
+    /// continues those of the bridge `own`.
+    fn overtaker(&self, now: Time, own: Carrier, message: Relayed) -> Option<Named> {
+        let timestamp = message.source_timestamp;
+        let last = self.progress[own as usize].last;
+        let continues = last.is_some_and(|(origin, earlier)| origin == message.origin && earlier <= timestamp);
+        let has_same_clock = continues || self.is_active(now, own.other());
+        let is_ahead = has_same_clock && self.last_timestamp(own.other()) > Some(timestamp);
         self.named_by(own.other()).find(|named| is_ahead && named.timestamp > timestamp)
     }
 
@@ -131,10 +139,16 @@ impl Log {
         self.progress[carrier as usize].named_at.is_some_and(|at| now - at < ACTIVE)
     }
 
-    /// `None` also if the node has several publishers of the topic, whose messages have no common order.
+    /// `None` also if the node has several publishers of the topic, whose messages have no common order. Their origins
+    /// alternate. One publisher has a new origin each time that DDS begins to carry it.
     fn last_timestamp(&self, carrier: Carrier) -> Option<i64> {
-        let last = self.named_by(carrier).next_back()?;
-        self.named_by(carrier).all(|named| named.origin == last.origin).then_some(last.timestamp)
+        let mut origins: Vec<u32> = self.named_by(carrier).map(|named| named.origin).collect();
+        origins.dedup();
+        origins.sort_unstable();
+        if origins.windows(2).any(|pair| pair[0] == pair[1]) {
+            return None;
+        }
+        Some(self.named_by(carrier).next_back()?.timestamp)
     }
 
     fn named_by(&self, carrier: Carrier) -> impl DoubleEndedIterator<Item = Named> + '_ {
@@ -219,6 +233,20 @@ mod tests {
     }
 
     #[test]
+    fn an_old_command_does_not_follow_the_last_one_after_repeated_or_long_outages() {
+        let mut log = Log::default();
+        let message = |origin, source_timestamp| Relayed { origin, sequence: 1, is_history: false, source_timestamp };
+        let mut now = Time::default();
+        for (outage, length) in [(1, PATIENCE), (2, PATIENCE), (3, 2 * ACTIVE)] {
+            let first = 10 * i64::from(outage);
+            log.name(now, Zenoh, message(0, first));
+            log.name(now, Dds, message(outage, first + 2));
+            now = now + length;
+            assert_eq!(log.name(now, Zenoh, message(0, first + 1)), Verdict::Lost, "outage {outage}");
+        }
+    }
+
+    #[test]
     fn a_backlog_that_is_longer_than_the_log_is_not_repeated() {
         let mut robot = Robot::default();
         robot.receive(Dds, 1..=500, false);
@@ -259,7 +287,8 @@ mod tests {
         let mut log = Log::default();
         let message = |origin, source_timestamp| Relayed { origin, sequence: 1, is_history: false, source_timestamp };
         log.name(Time(0), Zenoh, message(1, 10));
-        log.name(Time(0), Zenoh, message(2, 30));
+        log.name(Time(0), Zenoh, message(2, 15));
+        log.name(Time(0), Zenoh, message(1, 30));
         assert!(!log.has_passed(Zenoh, 20));
         assert_eq!(log.name(Time(0), Dds, message(3, 20)), Verdict::Publish(message(3, 20)));
     }

@@ -29,6 +29,9 @@ const IGNORE_3: &str = "_ZN8eprosima7fastdds3dds17DomainParticipant18ignore_part
 /// heartbeats only while a message is unacknowledged.
 const HEARTBEAT_NANOS: u32 = 40_000_000;
 
+/// How long a writer collects requests before it retransmits. During Fast DDS's default of 5 ms, a fast link would idle.
+const REPAIR_DELAY_NANOS: u32 = 200_000;
+
 /// A datagram of this size is one IP packet, also inside WireGuard.
 const PACKET: usize = 1380;
 
@@ -72,10 +75,14 @@ fn load_writer_profile(attributes: &str, datagram_size: usize) -> Result<()> {
     // SAFETY: the function is not called.
     let is_version_2 = unsafe { function::<unsafe extern "C" fn()>(IGNORE_2) }.is_ok();
     let period = if is_version_2 { "heartbeatPeriod" } else { "heartbeat_period" };
+    let delay = if is_version_2 { "nackResponseDelay" } else { "nack_response_delay" };
     let profile = format!(
         r#"<profiles xmlns="http://www.eprosima.com">
         <data_writer {attributes}>
-          <times><{period}><sec>0</sec><nanosec>{HEARTBEAT_NANOS}</nanosec></{period}></times>
+          <times>
+            <{period}><sec>0</sec><nanosec>{HEARTBEAT_NANOS}</nanosec></{period}>
+            <{delay}><sec>0</sec><nanosec>{REPAIR_DELAY_NANOS}</nanosec></{delay}>
+          </times>
           <qos><disable_heartbeat_piggyback>true</disable_heartbeat_piggyback></qos>
           <propertiesPolicy><properties>
             <property><name>fastdds.max_message_size</name><value>{datagram_size}</value></property>

@@ -8,6 +8,7 @@ use shoal_bridge_core::policy::{Congestion, Policy};
 use shoal_bridge_core::time::Time;
 use shoal_rmw::{Gid, History};
 use std::collections::{HashMap, HashSet};
+use std::sync::atomic::AtomicU64;
 use std::sync::Arc;
 
 pub(super) struct Mirror {
@@ -16,6 +17,8 @@ pub(super) struct Mirror {
     pub(super) endpoint: Endpoint,
     pub(super) writer: Mutex<Box<dyn Writer>>,
     pub(super) created: Time,
+    /// The publisher's number of the last message that was written.
+    pub(super) last_written: AtomicU64,
 }
 
 impl Mirror {
@@ -36,7 +39,7 @@ impl Mirror {
             log::warn!("{:?}: congestion=drop has no effect on DDS without rate= or bytes=", endpoint.name);
         }
         let writer = Mutex::new(factory(&endpoint)?);
-        Ok(Arc::new(Self { factory: factory.clone(), endpoint, writer, created: now }))
+        Ok(Arc::new(Self { factory: factory.clone(), endpoint, writer, created: now, last_written: AtomicU64::new(0) }))
     }
 
     /// Replaces the writer with an empty one. The bridge cannot follow a forwarded publisher without DDS readers, so the

@@ -21,6 +21,7 @@ use shoal_bridge_core::policy::Budget;
 use shoal_bridge_core::time::{least, span, wall, Time};
 use shoal_bridge_core::traffic::{Counter, Traffic};
 use shoal_rmw::{is_lossless, kept, Durability, Liveliness, Peeked, Qos, Relay, Reliability};
+use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -362,6 +363,10 @@ impl Publication {
         shared.buffer.0.clear();
         let limits = self.limits(now, mirror, &shared.budget);
         let Some(message) = self.cursor.message(ring, &limits, &mut shared.buffer.0)? else { return Ok(None) };
+        if self.since.is_some() && message.sequence <= mirror.last_written.load(Ordering::Relaxed) {
+            // An earlier relay has read this message, and DDS has sent it to all readers.
+            return Ok(None);
+        }
         let (topic, length) = (&shared.topic, shared.buffer.0.len());
         let volatile_readers = if message.is_history { self.volatile_readers(relays) } else { Vec::new() };
         if !self.has_written && volatile_readers.iter().any(|reader| writer.route(reader) != Route::Visible) {
@@ -384,6 +389,7 @@ impl Publication {
                 let unconfirmed = self.dds_readers().filter(|reader| writer.unacknowledged(reader).is_none());
                 let skipped_host = unconfirmed.filter_map(|reader| writer.skipped_host(reader)).min();
                 self.has_written = true;
+                mirror.last_written.store(message.sequence, Ordering::Relaxed);
                 if uses_network {
                     shared.budget.spend(now, length);
                 }

@@ -438,6 +438,14 @@ fn a_reader_that_zenoh_has_served_gets_the_messages_that_the_publisher_has_kept_
     let relay = Relay::new(&stepped.remote, "/t", &bytes_type(), depth(3)).expect("a relay");
     stepped.handle.add(ReaderId::Dds(Guid([4; 16])), relay, None, Some(at(0)));
     assert_eq!(stepped.step(3_600_000, &[6]), [3, 4, 5, 6], "the writer has sent them to all readers");
+    for reader in [READER, Guid([4; 16])] {
+        stepped.handle.remove(ReaderId::Dds(reader));
+    }
+    stepped.step(3_600_000, &[]);
+    send_all(&stepped.publisher, [7]);
+    let relay = Relay::new(&stepped.remote, "/t", &bytes_type(), depth(3)).expect("a relay");
+    stepped.handle.add(ReaderId::Dds(READER), relay, None, Some(at(0)));
+    assert_eq!(stepped.step(3_600_000, &[]), [3, 4, 5, 6, 7], "an earlier relay has read the others");
 }
 
 #[test]

@@ -23,6 +23,9 @@ use std::time::Duration;
 /// After this time a publisher that was refused is offered again.
 const REFUSAL: Duration = Duration::from_secs(10);
 
+/// A reliable message crosses if it is this new, even beyond the depth. So a burst is no loss on a link that is free.
+const BURST: Duration = Duration::from_millis(20);
+
 const SHARED_QUEUE: &str =
     "old messages cross for a subscription with a deep queue, such as a recorder, and the other \
                             subscriptions of its computer get them too. Set max-age if they are commands";
@@ -315,7 +318,7 @@ impl Publication {
             newest,
             shallowest: shallowest.filter(|_| requested().filter_map(wanted_alone).max() != shallowest),
             max_age: policy.max_age,
-            burst: None,
+            burst: offered.map(|_| BURST),
             is_best_effort: !is_reliable,
             needs_ages: requested().any(|qos| span(qos.lifespan).is_some()),
         }
