@@ -215,8 +215,9 @@ impl Deliveries {
         }
     }
 
+    /// A throttled reader does not count as quick, because more heartbeats would only cause more retransmissions.
     pub(crate) fn is_quick(&self, now: Time, reader: &Guid) -> bool {
-        self.readers.get(reader).is_some_and(|reader| reader.link.is_quick(now))
+        self.readers.get(reader).is_some_and(|reader| reader.link.is_quick(now) && now >= reader.throttled_until)
     }
 
     pub(crate) fn is_lossless(&self, now: Time, reader: &Guid) -> bool {

@@ -58,6 +58,9 @@ pub struct TooLong {
     pub longest: u64,
 }
 
+/// If the answer to the first offer takes longer, the link is not just long, but down.
+const LONGEST_START: Duration = Duration::from_secs(1);
+
 /// Entries that go in one frame.
 #[derive(Default)]
 struct Batch {
@@ -67,6 +70,12 @@ struct Batch {
     traffic: Traffic,
     /// The batch must not be lost, because it contains the first entry, the end of a day or stream, or history.
     is_firm: bool,
+}
+
+/// The messages that have waited for the answer to the first offer.
+struct Start {
+    last: u64,
+    wait: Duration,
 }
 
 /// Sends the stream of one publisher to one site.
@@ -79,6 +88,9 @@ pub struct FeedSender {
     is_open: bool,
     /// When the first offer of this round was sent.
     offered: Option<Time>,
+    /// `None` again when those messages are sent.
+    start: Option<Start>,
+    dropped_at_start: u64,
     /// The receiver's last answer to an offer had an impossible position. See `is_possible`.
     has_doubt: bool,
     /// The number of the last entry.
@@ -118,6 +130,8 @@ impl FeedSender {
             round,
             is_open: false,
             offered: None,
+            start: None,
+            dropped_at_start: 0,
             has_doubt: false,
             number: 0,
             window: Window::new(),
@@ -156,6 +170,11 @@ impl FeedSender {
     /// The messages that have exceeded the receiver's quota since the last call.
     pub fn take_too_long(&mut self) -> Vec<TooLong> {
         std::mem::take(&mut self.too_long)
+    }
+
+    /// How many messages were dropped since the last call because they had waited for the first answer.
+    pub fn take_dropped_at_start(&mut self) -> u64 {
+        std::mem::take(&mut self.dropped_at_start)
     }
 
     /// Whether the receiver has started over since the last call, while a subscription of a lossless stream had not
@@ -200,6 +219,13 @@ impl FeedSender {
             return by_depth;
         }
         by_depth.min(self.sieve.unwanted_after(0))
+    }
+
+    /// For how long the first offer has been unanswered, unless that is [too long](LONGEST_START). The messages of that
+    /// time count as one [burst](Limits::burst), so the publisher has to keep them.
+    pub fn starting_for(&self, now: Time) -> Option<Duration> {
+        let wait = now - self.offered?;
+        (self.arrived.is_none() && wait < LONGEST_START).then_some(wait)
     }
 
     /// Whether the sender waits for an answer to its offer, or for the receipt of a frame.
@@ -276,6 +302,7 @@ impl FeedSender {
             let is_behind = |reader| self.progress(reader).is_some_and(|(taken, arrived)| taken < arrived);
             self.has_lost_receiver |=
                 is_lossless(&self.qos) && self.number > 0 && readers.iter().copied().any(is_behind);
+            self.start = self.starting_for(step.now).map(|wait| Start { last: step.stream.head(), wait });
             self.begin_at(bound, step.stream);
             self.behind = step.join_points.keys().map(|reader| (*reader, self.cursor.sequence)).collect();
         }
@@ -375,6 +402,10 @@ impl FeedSender {
         if self.work.is_some() {
             // Every item of a work queue has to cross.
             step.limits.newest = None;
+        }
+        self.start.take_if(|start| start.last <= self.cursor.sequence);
+        if let (Some(start), Some(burst)) = (&self.start, &mut step.limits.burst) {
+            *burst += start.wait;
         }
         self.sieve.read(step.stream, step.join_points, step.limits.newest)?;
         self.window.age(step.now);
@@ -498,6 +529,9 @@ impl FeedSender {
     fn add(&mut self, batch: &mut Batch, sequence: u64, item: Item) {
         self.number += 1;
         let dropped = std::mem::take(&mut self.cursor.dropped);
+        if self.start.is_some() {
+            self.dropped_at_start += dropped;
+        }
         let position = Position { number: self.number, sequence, days: self.cursor.days };
         batch.traffic += Traffic::dropped(dropped);
         batch.is_firm |= self.number == 1;

@@ -37,8 +37,6 @@ struct Progress {
     /// When the other bridge has named the first message since this one has last got any.
     silent_since: Option<Time>,
     named_at: Option<Time>,
-    /// The origin and the timestamp of the last message that the bridge has named.
-    last: Option<(u32, i64)>,
 }
 
 /// What to do with a message.
@@ -59,8 +57,8 @@ pub(super) struct Log {
 }
 
 impl Log {
-    /// Decides how the bridge `own` publishes a message.
-    pub(super) fn name(&mut self, now: Time, own: Carrier, message: Relayed) -> Verdict {
+    /// Decides how the bridge `own` publishes a message that is at least so old.
+    pub(super) fn name(&mut self, now: Time, own: Carrier, message: Relayed, age: Duration) -> Verdict {
         let Relayed { origin, sequence, is_history, source_timestamp: timestamp } = message;
         self.progress[own as usize].silent_since = None;
         // With a coarse clock, two live messages of one bridge may have the same timestamp.
@@ -76,7 +74,7 @@ impl Log {
             let is_history = is_history || named.carrier != own && !named.is_history;
             return Verdict::Publish(Relayed { origin: named.origin, sequence: named.sequence, is_history, ..message });
         }
-        if let Some(next) = self.overtaker(now, own, message) {
+        if let Some(next) = self.overtaker(now, own, message, age) {
             if !is_history && self.excuse(own, 1, timestamp) == 0 {
                 return Verdict::Lost;
             }
@@ -93,22 +91,19 @@ impl Log {
             self.messages.pop_front();
         }
         self.messages.push_back(Named { timestamp, origin, sequence, carrier: own, is_history });
-        let last = Some((origin, timestamp));
-        self.progress[own as usize] = Progress { behind: 0, silent_since: None, named_at: Some(now), last };
+        self.progress[own as usize] = Progress { behind: 0, silent_since: None, named_at: Some(now) };
         let other = &mut self.progress[own.other() as usize];
         other.behind = other.behind.saturating_add(1);
         other.silent_since.get_or_insert(now);
         Verdict::Publish(message)
     }
 
-    /// The oldest later message that the other bridge has named. That bridge has to be active, unless this message
-    /// continues those of the bridge `own`.
-    fn overtaker(&self, now: Time, own: Carrier, message: Relayed) -> Option<Named> {
+    /// The oldest later message of the other bridge, if that bridge was still active when this message was sent.
+    fn overtaker(&self, now: Time, own: Carrier, message: Relayed, age: Duration) -> Option<Named> {
         let timestamp = message.source_timestamp;
-        let last = self.progress[own as usize].last;
-        let continues = last.is_some_and(|(origin, earlier)| origin == message.origin && earlier <= timestamp);
-        let has_same_clock = continues || self.is_active(now, own.other());
-        let is_ahead = has_same_clock && self.last_timestamp(own.other()) > Some(timestamp);
+        let is_stale = !message.is_history && age > PATIENCE;
+        let is_behind = is_stale || self.last_timestamp(own.other()) > Some(timestamp);
+        let is_ahead = is_behind && self.is_active(now - age, own.other());
         self.named_by(own.other()).find(|named| is_ahead && named.timestamp > timestamp)
     }
 
@@ -161,6 +156,8 @@ mod tests {
     use super::*;
     use Carrier::{Dds, Zenoh};
 
+    const FRESH: Duration = Duration::ZERO;
+
     /// The bridges, and one subscription.
     #[derive(Default)]
     struct Robot {
@@ -180,7 +177,7 @@ mod tests {
                 let origin = carrier as u32;
                 let sequence = timestamp as u32 + 1000 * origin;
                 let message = Relayed { origin, sequence, is_history, source_timestamp: timestamp };
-                match self.log.name(self.now, carrier, message) {
+                match self.log.name(self.now, carrier, message, FRESH) {
                     Verdict::Publish(copy) => self.take(copy),
                     Verdict::PublishAgain(_) => self.repeated += 1,
                     Verdict::Lost => self.lost += 1,
@@ -237,12 +234,11 @@ mod tests {
         let mut log = Log::default();
         let message = |origin, source_timestamp| Relayed { origin, sequence: 1, is_history: false, source_timestamp };
         let mut now = Time::default();
-        for (outage, length) in [(1, PATIENCE), (2, PATIENCE), (3, 2 * ACTIVE)] {
-            let first = 10 * i64::from(outage);
-            log.name(now, Zenoh, message(0, first));
-            log.name(now, Dds, message(outage, first + 2));
+        // In the last outage, the origins alternate as those of two publishers do.
+        for (outage, origin, length) in [(1, 1, 2 * ACTIVE), (2, 2, PATIENCE), (3, 3, 2 * ACTIVE), (4, 2, ACTIVE)] {
+            log.name(now, Dds, message(origin, 10 * outage + 1), FRESH);
             now = now + length;
-            assert_eq!(log.name(now, Zenoh, message(0, first + 1)), Verdict::Lost, "outage {outage}");
+            assert_eq!(log.name(now, Zenoh, message(0, 10 * outage), length), Verdict::Lost, "outage {outage}");
         }
     }
 
@@ -279,18 +275,18 @@ mod tests {
         robot.receive(Zenoh, [1], false);
         let copy = Relayed { origin: 1, sequence: 1001, is_history: false, source_timestamp: 1 };
         let expected = Relayed { origin: 0, sequence: 1, is_history: true, source_timestamp: 1 };
-        assert_eq!(robot.log.name(robot.now, Dds, copy), Verdict::Publish(expected));
+        assert_eq!(robot.log.name(robot.now, Dds, copy, FRESH), Verdict::Publish(expected));
     }
 
     #[test]
     fn one_publisher_of_a_node_does_not_overtake_another() {
         let mut log = Log::default();
         let message = |origin, source_timestamp| Relayed { origin, sequence: 1, is_history: false, source_timestamp };
-        log.name(Time(0), Zenoh, message(1, 10));
-        log.name(Time(0), Zenoh, message(2, 15));
-        log.name(Time(0), Zenoh, message(1, 30));
+        log.name(Time(0), Zenoh, message(1, 10), FRESH);
+        log.name(Time(0), Zenoh, message(2, 15), FRESH);
+        log.name(Time(0), Zenoh, message(1, 30), FRESH);
         assert!(!log.has_passed(Zenoh, 20));
-        assert_eq!(log.name(Time(0), Dds, message(3, 20)), Verdict::Publish(message(3, 20)));
+        assert_eq!(log.name(Time(0), Dds, message(3, 20), FRESH), Verdict::Publish(message(3, 20)));
     }
 
     #[test]

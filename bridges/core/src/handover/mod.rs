@@ -172,14 +172,14 @@ impl MessageNames {
         now().0 < self.shared_until.load(Ordering::Relaxed)
     }
 
-    /// Returns how to publish a message of this topic. `None`: the message is lost, because the other bridge has
-    /// published a newer one.
-    pub fn name(&mut self, now: Time, topic: &str, message: Relayed) -> Option<Relayed> {
+    /// Returns how to publish a message of this topic that is at least so old. `None`: the message is lost, because the
+    /// other bridge has published a newer one.
+    pub fn name(&mut self, now: Time, topic: &str, message: Relayed, age: Duration) -> Option<Relayed> {
         // A history is needed even if the other bridge starts later.
         if !self.is_latched && !self.is_shared() {
             return Some(message);
         }
-        match self.logs.change(now, self.publisher, |log| log.name(now, self.own, message)) {
+        match self.logs.change(now, self.publisher, |log| log.name(now, self.own, message, age)) {
             Verdict::Publish(named) => Some(named),
             Verdict::PublishAgain(named) => {
                 if self.is_shared() && !std::mem::replace(&mut self.has_warned, true) {
@@ -219,7 +219,7 @@ mod tests {
         dds.follow(&entries());
         let origin_of = |bridge: &Handover, origin| {
             let message = Relayed { origin, sequence: 1, is_history: false, source_timestamp: 77 };
-            bridge.message_names(5, false)?.name(now(), "/t", message).map(|named| named.origin)
+            bridge.message_names(5, false)?.name(now(), "/t", message, Duration::ZERO).map(|named| named.origin)
         };
         assert_eq!(origin_of(&zenoh, 1), Some(1));
         drop(nodes);

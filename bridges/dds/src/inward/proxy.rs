@@ -274,7 +274,7 @@ impl Proxy {
         let origin = self.incarnation.origin();
         let mut relayed = Relayed { origin, sequence: sequence as u32, is_history: !is_live, source_timestamp };
         if let Some(names) = &mut self.admission.names {
-            let Some(named) = names.name(now, &self.local.endpoint().name, relayed) else {
+            let Some(named) = names.name(now, &self.local.endpoint().name, relayed, Duration::ZERO) else {
                 return self.count_lost(now, 1, "a newer message has come through Zenoh before them");
             };
             relayed = named;

@@ -179,3 +179,16 @@ fn a_slow_link_is_filled_with_recent_messages() {
     let (arrived, oldest) = camera(5, 100_000, LinkFaults::steady(Duration::from_millis(5), 500e3));
     assert!(arrived >= 48 && oldest < Duration::from_millis(700), "{arrived} messages, {oldest:?}");
 }
+
+#[test]
+fn the_messages_that_wait_for_the_first_answer_on_a_long_link_are_not_lost() {
+    let qos = Qos { depth: 1, ..Qos::DEFAULT };
+    let mut sites = [Site::new(qos, LinkFaults::steady(Duration::from_millis(75), 1e8), Rng::with_seed(1))];
+    sites[0].burst = Some(Duration::from_millis(20));
+    simulate(&mut Publisher::new(qos, Time(0)), &mut sites, Time(0) + STORM, |publisher| {
+        publisher.publish(8);
+        publisher.is_finished = publisher.sent() == 50;
+        (!publisher.is_finished).then(|| publisher.now + Duration::from_millis(10))
+    });
+    assert_eq!((sites[0].taken().len(), sites[0].lost()), (50, 0));
+}

@@ -49,6 +49,7 @@ enum Fault {
 
 pub(super) struct Site {
     qos: Qos,
+    pub(super) burst: Option<Duration>,
     rng: Rng,
     /// How far the site's clock is ahead of the true time.
     ahead: Duration,
@@ -93,6 +94,7 @@ impl Site {
         let readers = vec![LocalSubscription { gid: Gid::default(), id: READER, qos, wish: None }];
         Self {
             qos,
+            burst: None,
             ahead: millis(&mut rng, 1 << 32),
             sender: sender(qos, 0, &mut rng),
             join_points: JoinPoints::from([(READER, 0)]),
@@ -287,8 +289,8 @@ impl Site {
 
     fn send(&mut self, stream: &Publisher) -> Option<Time> {
         let (now, newest) = (stream.now, (!is_lossless(&self.qos)).then_some(self.qos.depth.into()));
-        let limits =
-            Limits { newest, is_best_effort: self.qos.reliability == Reliability::BestEffort, ..Limits::default() };
+        let is_best_effort = self.qos.reliability == Reliability::BestEffort;
+        let limits = Limits { newest, is_best_effort, burst: self.burst, ..Limits::default() };
         while let Some(frame) = self.back.receive(now) {
             self.allowance.note_heard(now, stream.sent(), &frame);
             let Transmit { round, says, extension, .. } = frame;

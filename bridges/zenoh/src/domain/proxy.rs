@@ -100,16 +100,16 @@ impl Sink for Proxy {
         relayed: Relayed,
         age: Duration,
     ) -> Result<u64, Unpublished> {
-        let age = self.age_in_domain(age, relayed.is_history);
         let Some(message) = Arrived::part(payload, at.start, at.len(), None) else {
             // The sender or a hub has left the bytes out, because the message exceeds a quota.
             self.local.report_too_long(at.len());
             return Err(Unpublished::Refused);
         };
         let relayed = match &mut self.names {
-            Some(names) => names.name(now(), &self.local.endpoint().name, relayed).ok_or(Unpublished::Refused)?,
+            Some(names) => names.name(now(), &self.local.endpoint().name, relayed, age).ok_or(Unpublished::Refused)?,
             None => relayed,
         };
+        let age = self.age_in_domain(age, relayed.is_history);
         self.local.publish(now(), &message.with_origin(relayed, age))
     }
 

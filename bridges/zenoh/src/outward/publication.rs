@@ -11,7 +11,7 @@ use shoal_bridge_core::local::outbound::{LocalPublisher, Relays, Sending, BACKLO
 use shoal_bridge_core::local::stream::Ring;
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::{Congestion, Policy};
-use shoal_bridge_core::time::{span, Time};
+use shoal_bridge_core::time::{now, span, Time};
 use shoal_bridge_core::traffic::Traffic;
 use shoal_bridge_feed::path::Path;
 use shoal_bridge_feed::sender::{FeedSender, Step, TooLong};
@@ -74,8 +74,9 @@ pub(super) struct Publication {
     released: u64,
     /// The key fields of the type were looked up for the feed.
     has_sought_keys: bool,
-    /// How many messages have exceeded the receiver's quota that no receipt has counted yet.
-    too_long: u64,
+    /// How many dropped messages that no receipt has counted yet are no fault of the link: those that have exceeded the
+    /// receiver's quota, or came before its first answer.
+    excused: u64,
 }
 
 impl Sending<Id> for Publication {
@@ -89,7 +90,7 @@ impl Sending<Id> for Publication {
             must_confirm: false,
             released: 0,
             has_sought_keys: false,
-            too_long: 0,
+            excused: 0,
         }
     }
 
@@ -184,11 +185,11 @@ impl Publication {
         Traffic::default()
     }
 
-    /// How many of the messages that a receipt counts as dropped were not too long. Those have their own report.
-    pub(super) fn without_too_long(&mut self, dropped: u64) -> u64 {
-        let too_long = self.too_long.min(dropped);
-        self.too_long -= too_long;
-        dropped - too_long
+    /// How many of the messages that a receipt counts as dropped the link has held up.
+    pub(super) fn due_to_link(&mut self, dropped: u64) -> u64 {
+        let excused = self.excused.min(dropped);
+        self.excused -= excused;
+        dropped - excused
     }
 
     /// Whether `send` has to be called in each pass of the main loop: the transport is not chosen yet, or messages for
@@ -238,8 +239,9 @@ impl Publication {
                 for frame in frames {
                     turn.outbox.send(site, *id, frame, priorities);
                 }
+                self.excused += feed.take_dropped_at_start();
                 for TooLong { length, longest } in feed.take_too_long() {
-                    self.too_long += 1;
+                    self.excused += 1;
                     turn.outbox.links.rejections.withhold_message(
                         &destination.peer,
                         longest,
@@ -385,6 +387,7 @@ impl Publication {
         };
         // The publisher need not keep the messages that KEEP_LAST would drop anyway, even while the link is down.
         let replaced = match (&mut self.transport, self.local.ring(relays)) {
+            (Transport::Feed(_, feed), _) if feed.starting_for(now()).is_some() => 0,
             (Transport::Feed(_, feed), Some(ring)) => feed.replaced(&ring, &self.local.join_points, self.limits.newest),
             _ => self.limits.newest.map_or(0, |newest| head.saturating_sub(newest)),
         };

@@ -137,7 +137,7 @@ impl Route {
             self.outbound.publications.values_mut().find(|publication| publication.feed() == Some(frame.feed))
         {
             let confirmed = publication.hear(now, frame, &self.outbound.relays, path);
-            let replaced = publication.without_too_long(confirmed.dropped);
+            let replaced = publication.due_to_link(confirmed.dropped);
             self.counter.add(confirmed);
             self.report_replaced(now, replaced, path);
             self.due = Some(now);
