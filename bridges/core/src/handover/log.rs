@@ -239,6 +239,7 @@ mod tests {
             log.name(now, Dds, message(origin, 10 * outage + 1), FRESH);
             now = now + length;
             assert_eq!(log.name(now, Zenoh, message(0, 10 * outage), length), Verdict::Lost, "outage {outage}");
+            log.name(now, Zenoh, message(0, 10 * outage + 1), length);
         }
     }
 
