@@ -221,7 +221,7 @@ impl FeedSender {
         by_depth.min(self.sieve.unwanted_after(0))
     }
 
-    /// For how long the first offer has been unanswered, unless that is [too long](LONGEST_START). The messages of that
+    /// For how long the first offer has been unanswered, unless that is over a second. The messages of that
     /// time count as one [burst](Limits::burst), so the publisher has to keep them.
     pub fn starting_for(&self, now: Time) -> Option<Duration> {
         let wait = now - self.offered?;
