@@ -1,21 +1,21 @@
 //! The parts of the registry that a context can use. Each part borrows the [`Registry`].
 
-use crate::alert::FileCheck;
-use crate::counters::Counters;
-use crate::ending::Endings;
-use crate::files::ContextFiles;
-use crate::hazards::HazardScan;
-use crate::ident::SlotId;
-use crate::linger::Lingering;
-use crate::lock_step::Turns;
-use crate::member::Consumers;
-use crate::newcomers::Recorders;
-use crate::own_slot::OwnSlot;
+use crate::cleanup::context_files::ContextFiles;
+use crate::extensions::counters::Counters;
+use crate::extensions::lock_step::Turns;
+use crate::extensions::work_queue::Consumers;
+use crate::graph::end_state::Endings;
+use crate::graph::entity::SlotId;
+use crate::graph::own_slot::OwnSlot;
+use crate::graph::slots::Slots;
+use crate::memory::closed_writers::Lingering;
+use crate::memory::hazards::HazardScan;
+use crate::memory::recorder_hold::Recorders;
+use crate::memory::shortage::Shortage;
 use crate::registry::Registry;
-use crate::shortage::Shortage;
-use crate::slots::Slots;
-use crate::waker::Waker;
-use crate::watch::Announcer;
+use crate::removed_files::detection::FileCheck;
+use crate::wakeup::announce::Announcer;
+use crate::wakeup::waker::Waker;
 
 impl Registry {
     /// The slots of this context: claiming, publishing, closing and withdrawing them.

@@ -1,21 +1,21 @@
 //! A context's membership in its domain: what every other file of this crate builds on.
 //!
 //! This file has the struct, the context's entry, its identity and its doorbells. Joining, sweeping and leaving are in
-//! `lifecycle`. Every other job has a type of its own: see `parts`.
+//! `membership::lifecycle`. Every other job has a type of its own: see `parts`.
 
-use crate::ask::ask;
-use crate::beacon::Beacon;
-use crate::bitmap;
+use crate::diagnostics::loss_cause::LossCause;
 use crate::error::JoinError;
-use crate::graph::Graph;
-use crate::ident::SlotId;
+use crate::graph::entity::SlotId;
+use crate::graph::lookup::Graph;
+use crate::layout::bitmap;
 use crate::layout::Skips;
 use crate::layout::{effective_uid, random_u64, ContextEntry, ContextState, KnownSlot, Map, SlotWords};
-use crate::linger::store_sent;
-use crate::liveness::{LivenessLock, LivenessProbe};
-use crate::loss_cause::LossCause;
-use crate::presence::{Arrival, Entered};
-use crate::removals::Removals;
+use crate::liveness::lock::{LivenessLock, LivenessProbe};
+use crate::membership::domain_files::{Arrival, Entered};
+use crate::memory::closed_writers::store_sent;
+use crate::removed_files::beacon::Beacon;
+use crate::removed_files::warnings::Removals;
+use crate::wakeup::handshake::ask;
 use parking_lot::{Mutex, RwLock};
 use shoal_shm::crash_point;
 use shoal_shm::doorbell::{DoorbellId, Doorbells, Parked, Parking, DOORBELLS};

@@ -56,7 +56,7 @@ const FAULTS: [[&str; 4]; 2] = [
     ],
     [
         "a reaper frees the unread samples of a killed publisher",
-        "registry/src/reap.rs",
+        "registry/src/cleanup/reap.rs",
         "if is_unwanted || is_excess {",
         "if end != End::Left || is_unwanted || is_excess {",
     ],

@@ -20,9 +20,9 @@
 
 use super::sizes::{CONTEXT_LEN, HAZARDS};
 use super::text::{read_text, write_text};
-use crate::capability::{Capabilities, Capability};
-use crate::distribution;
-use crate::version::Version;
+use crate::diagnostics::distribution;
+use crate::diagnostics::version::Version;
+use crate::membership::capability::{Capabilities, Capability};
 use shoal_shm::doorbell::{Doorbells, DOORBELLS};
 use shoal_shm::sync::{fence, halves, AtomicU64, Ordering, EXHAUSTIVE};
 use shoal_shm::turn::{ReportCell, TurnCell};

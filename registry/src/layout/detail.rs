@@ -21,10 +21,10 @@
 //! ```
 
 use super::text::{read_text, write_text};
-use crate::hot_qos::{FLAG_LENIENT, FLAG_REMOTE};
-use crate::ident::{Registration, SlotId};
-use crate::identity::TypeHash;
-use crate::qos::{from_words, to_words, Qos, QOS_WORDS};
+use crate::graph::entity::{Registration, SlotId};
+use crate::graph::identity::TypeHash;
+use crate::matching::hot_qos::{FLAG_LENIENT, FLAG_REMOTE};
+use crate::matching::qos::{from_words, to_words, Qos, QOS_WORDS};
 use shoal_shm::sync::{AtomicU64, Ordering};
 
 /// How many words of a detail slot are copied.
@@ -139,7 +139,7 @@ pub(crate) fn pack_detail(r: &Registration<'_>) -> Option<DetailWords> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::ident::Kind;
+    use crate::graph::entity::Kind;
 
     #[test]
     fn a_detail_slot_gives_back_what_was_packed() {

@@ -15,7 +15,7 @@
 //! These words are written before the data writer's slot is freed. If the dropping process dies in between, the next
 //! one reports the data writer again. So a count may be too high, but never too low.
 
-use crate::ident::SlotId;
+use crate::graph::entity::SlotId;
 use shoal_shm::sync::{AtomicU64, Ordering};
 
 /// Where these words are in the detail slot.
@@ -110,9 +110,9 @@ impl Dropped<'_> {
 #[cfg(test)]
 mod models {
     use super::*;
-    use crate::hash::TopicHash;
-    use crate::ident::Kind;
+    use crate::graph::entity::Kind;
     use crate::layout::{seqlock, SlotState, Word};
+    use crate::matching::hash::TopicHash;
     use shoal_shm::model;
     use shoal_shm::sync::{thread, Arc};
 
@@ -135,11 +135,11 @@ mod models {
         let scene = Arc::new((AtomicU64::new(word(SlotState::Live).0), AtomicU64::new(1)));
         let theirs = scene.clone();
         let publisher = thread::spawn(move || {
-            crate::linger::store_sent(&theirs.1, 2);
+            crate::memory::closed_writers::store_sent(&theirs.1, 2);
             change(&theirs.0, word(SlotState::Closed));
         });
         if seqlock::load(&scene.0).state() == Some(SlotState::Closed) {
-            assert_eq!(crate::search::load_sent(&scene.1), 2, "{STALE}");
+            assert_eq!(crate::matching::peer_search::load_sent(&scene.1), 2, "{STALE}");
         }
         publisher.join().expect("the publisher");
     }

@@ -22,8 +22,8 @@
 //! [`response_table`]: HotCell::response_table
 
 use super::sizes::HOT_LEN;
-use crate::hot_qos::{HotQos, FINISHED};
-use crate::intake::Intake;
+use crate::diagnostics::take_counts::Intake;
+use crate::matching::hot_qos::{HotQos, FINISHED};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::ending;
 use shoal_shm::sync::{AtomicU64, Ordering};

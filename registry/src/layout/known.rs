@@ -5,7 +5,7 @@ use super::hot::HotCell;
 use super::record::Record;
 use super::seqlock;
 use super::sizes::{Table, DETAILS, DIRECTORY, HOT, MAX_SLOTS};
-use crate::ident::SlotId;
+use crate::graph::entity::SlotId;
 use shoal_shm::sync::AtomicU64;
 use std::marker::PhantomData;
 use std::num::NonZeroU32;

@@ -16,8 +16,8 @@ use super::sizes::{
 };
 use super::skips::SKIPS;
 use super::word::Word;
-use crate::capability::Capabilities;
-use crate::hash::TopicHash;
+use crate::matching::hash::TopicHash;
+use crate::membership::capability::Capabilities;
 use shoal_shm::ending;
 use shoal_shm::ring::RingDesc;
 use shoal_shm::segment::{has_lost_pages, CreateError, Segment, View};

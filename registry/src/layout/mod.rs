@@ -10,10 +10,11 @@
 //! and every field is on an 8-byte grid.
 //!
 //! Files, in order of dependency: `sizes` (offsets of all tables), `text` (names in words), `sys` (system calls),
-//! `word` (the state of a slot), `seqlock` (how a slot is reused while others read it), `header`, `context`, `hot`,
-//! `detail`, `record` and `dropped` (one kind of entry each), `known` (the offsets of one slot), `map` (the mapped
-//! file, which finds entries by index).
+//! `bitmap` (one bit for each context), `word` (the state of a slot), `seqlock` (how a slot is reused while others read
+//! it), `header`, `context`, `hot`, `detail`, `record` and `dropped` (one kind of entry each), `known` (the offsets of
+//! one slot), `map` (the mapped file, which finds entries by index).
 
+pub(crate) mod bitmap;
 mod context;
 mod detail;
 mod dropped;

@@ -3,10 +3,12 @@
 
 use super::sizes::{BUCKETS_AT, CONTEXTS, COUNTERS_AT, DETAILS, DIRECTORY, HOT};
 use super::*;
-use crate::capability::{Capabilities, Capability};
-use crate::hot_qos::{HotQos, ARRAYS, ASKS, BOUNDED, COPY, DAYS, FINISHED, INTEREST, JOURNALED, REMOTE, WAITS};
-use crate::identity::TypeHash;
-use crate::qos::{Durability, History, Liveliness, Qos, Reliability};
+use crate::graph::identity::TypeHash;
+use crate::matching::hot_qos::{
+    HotQos, ARRAYS, ASKS, BOUNDED, COPY, DAYS, FINISHED, INTEREST, JOURNALED, REMOTE, WAITS,
+};
+use crate::matching::qos::{Durability, History, Liveliness, Qos, Reliability};
+use crate::membership::capability::{Capabilities, Capability};
 use crate::{gid, Intake, Interest, Kind, Registration, SlotId, TopicHash, FLAG_REMOTE};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::segment::{Access, DomainDir, Segment};
@@ -176,12 +178,12 @@ fn a_detail() {
 
 #[test]
 fn the_flag_of_a_passive_subscription() {
-    assert_eq!(crate::hot_qos::FLAG_PASSIVE, 8);
+    assert_eq!(crate::matching::hot_qos::FLAG_PASSIVE, 8);
 }
 
 #[test]
 fn the_key_table_of_a_publisher() {
-    assert_eq!((super::detail::KEY_TABLE * 8, crate::hot_qos::KEYED), (768, 1 << 28));
+    assert_eq!((super::detail::KEY_TABLE * 8, crate::matching::hot_qos::KEYED), (768, 1 << 28));
 }
 
 #[test]
@@ -254,6 +256,6 @@ fn an_exit_with_status_0() {
 
 #[test]
 fn filters_and_limited_histories() {
-    use crate::hot_qos::{FILTER, LIMITED};
+    use crate::matching::hot_qos::{FILTER, LIMITED};
     assert_eq!((FILTER, LIMITED, detail::HISTORY * 8), (1 << 29, 1 << 30, 784));
 }

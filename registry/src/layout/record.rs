@@ -20,8 +20,8 @@
 //! ```
 //! Word 89 stays after the slot was freed, until another tenant fills the slot.
 
-use crate::ages::AgeSum;
-use crate::ident::Kind;
+use crate::diagnostics::sample_ages::AgeSum;
+use crate::graph::entity::Kind;
 use shoal_shm::sync::{AtomicU64, Ordering};
 
 const WORDS: usize = 8;

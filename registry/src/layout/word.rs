@@ -12,8 +12,8 @@
 //! 3. The last steps lead through DYING to FREE, with the next incarnation (a count of the slot's uses). So a process
 //!    that was reading the slot sees that the word has changed.
 
-use crate::hash::{TopicHash, HASH_MASK};
-use crate::ident::Kind;
+use crate::graph::entity::Kind;
+use crate::matching::hash::{TopicHash, HASH_MASK};
 
 /// The state of a slot in the registry.
 #[derive(Copy, Clone, Eq, PartialEq, Hash, Debug)]

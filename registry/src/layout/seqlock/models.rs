@@ -1,6 +1,6 @@
 use super::*;
-use crate::hash::TopicHash;
-use crate::ident::Kind;
+use crate::graph::entity::Kind;
+use crate::matching::hash::TopicHash;
 use shoal_shm::model;
 use shoal_shm::ring::head_after_registering;
 use shoal_shm::sync::{explore, thread, Arc};

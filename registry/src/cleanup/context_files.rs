@@ -1,0 +1,106 @@
+//! Frees the memory in the files of a context that has left or died.
+
+use crate::memory::hazards::HazardScan;
+use crate::memory::shortage::{Shortage, SMALL_FILES};
+use crate::registry::Registry;
+use shoal_shm::eviction::Offers;
+use shoal_shm::hazard;
+use shoal_shm::ring::ChunkRef;
+use shoal_shm::sync::{fence, Ordering};
+use shoal_shm::timeline;
+
+/// If a segment is removed anyway, freeing up to this many bytes beforehand is not worth the system calls.
+const SMALL_SEGMENT: u64 = 128 << 10;
+
+/// The files of one context, which need not be the caller's.
+#[derive(Clone, Copy)]
+pub struct ContextFiles<'a> {
+    registry: &'a Registry,
+    ctx: u16,
+    id: u64,
+}
+
+impl<'a> ContextFiles<'a> {
+    pub(crate) fn of(registry: &'a Registry, ctx: u16, id: u64) -> Self {
+        Self { registry, ctx, id }
+    }
+
+    /// What the name of each file begins with.
+    fn prefix(self) -> String {
+        format!("{:016x}.", self.id)
+    }
+
+    /// Frees the pages of the segments, also for processes that still map them. Call this only after
+    /// [`leave`](Registry::leave) has returned true, and if the user has no memory on loan.
+    pub fn empty(self) {
+        self.empty_segments(SMALL_SEGMENT);
+    }
+
+    /// Frees the large blocks that no reader holds, of a context whose samples nobody may read any more.
+    pub fn evict_offers(self) {
+        let evictor = Shortage::of(self.registry).evictor();
+        let hazards = HazardScan::of(self.registry.graph());
+        for offers in Offers::of(&self.registry.dir, self.ctx, self.id) {
+            for (entry, offer) in offers.read().filter(|(_, offer)| offer.evictor().is_none()) {
+                offers.evict(&self.registry.dir, entry, &offer, evictor, |chunk| hazards.hazard_held_by_any(chunk));
+            }
+        }
+    }
+
+    /// Removes the timeline of a context that has ended, and whose other files may have to stay.
+    pub(crate) fn unlink_timeline(self) {
+        let _ = self.registry.dir.unlink(&timeline::file_name(self.id));
+    }
+
+    /// Frees and unlinks the files of a context that has no slots any more. If this returns false, its entry has to
+    /// stay for the next process that cleans up after dead contexts.
+    pub(crate) fn unlink(self) -> bool {
+        self.empty_segments(SMALL_SEGMENT);
+        let prefix = self.prefix();
+        self.registry.dir.remove_files(|name| name.starts_with(&prefix))
+    }
+
+    /// Frees the pages of a context whose slots are gone or name no ring. A reader that sleeps or is stopped would
+    /// otherwise keep the pages allocated through its mappings. A segment in which a reader holds a message loses only
+    /// its other large blocks. Only segments with `more_than` this many bytes are freed.
+    fn empty_segments(self, more_than: u64) {
+        // ORDERING(hazard.reuse): the context's slots are freed or their descriptors cleared, then comes the fence,
+        // then the hazards are read. A reader checks both after its own fence, as it checks the ring's slot.
+        fence(Ordering::SeqCst);
+        let tables =
+            || (0..self.registry.map.header().contexts_high()).filter_map(|reader| self.registry.map.context(reader));
+        let is_held = |segment| {
+            tables().any(|entry| hazard::scan_for(entry.hazards(), |id| ChunkRef::is_id_in(id, self.ctx, segment)))
+        };
+        let prefix = self.prefix();
+        let segment = |name: &str| name.strip_prefix(&prefix)?.parse::<u16>().ok();
+        if tables().any(|entry| hazard::scan_for(entry.hazards(), |chunk| ChunkRef::is_id_of(chunk, self.ctx))) {
+            self.evict_offers();
+        }
+        self.registry.dir.empty_files(more_than, |name| segment(name).is_some_and(|segment| !is_held(segment)));
+    }
+
+    /// Drops the samples of a dead context, whose remaining slots are `closed`, and frees its pages. If the caller dies
+    /// in between, the next eviction repeats these steps.
+    pub(crate) fn evict_samples(self, closed: &[u32]) {
+        let shortage = Shortage::of(self.registry);
+        // The publishers of a context share its files, so evicting only some of them would free nothing.
+        if !closed.iter().all(|&index| shortage.may_lose_samples(index)) || self.bytes() <= SMALL_FILES {
+            return;
+        }
+        for &index in closed {
+            shortage.remove_key_table(index);
+        }
+        for hot in closed.iter().filter_map(|&index| self.registry.map.hot(index)) {
+            hot.ring().store(0, Ordering::Relaxed);
+        }
+        // An offer that stayed would make other evictors count on pages that are free already.
+        self.evict_offers();
+        self.empty_segments(0);
+    }
+
+    /// How many bytes the files of a context take.
+    pub(crate) fn bytes(self) -> u64 {
+        self.registry.dir.bytes_of_files(&self.prefix())
+    }
+}

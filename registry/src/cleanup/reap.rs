@@ -1,0 +1,282 @@
+//! Cleaning up after contexts whose process died, or that left while readers still wanted their samples.
+//!
+//! A context is dead when its entry is not FREE and nobody holds its life byte (see `liveness`). The process that
+//! notices this (the *reaper*) locks the byte, so a dead context has exactly one reaper at a time. The reaper takes the
+//! steps below. Each step may be repeated: if the reaper dies, the kernel releases the byte, the entry stays DEAD, and
+//! the next reaper starts from the first step.
+//!
+//! 1. Mark the entries of all dead contexts as DEAD, before reading any slot. So no reader in a dead context makes a
+//!    data writer keep samples.
+//! 2. Clear the context's watch bit (its request to be woken for graph changes) and its hazards (its announcements of
+//!    payloads that it reads).
+//! 3. Go through its slots. CLAIMED slots become free. Data writers with samples that a live reader wants are closed,
+//!    and stay. All other slots become DYING (which increments the change counters and wakes watchers) and then free.
+//!    If the context had not announced that it leaves, its publishers are marked as killed. Then clear the context's
+//!    mark as a leaver (a context that has announced that it leaves).
+//! 4. If no slot is left, empty and unlink the segment files, and free the entry, with the next incarnation. Otherwise
+//!    the reaper may [evict](Unread::Evict) the samples of the slots that stay.
+//!
+//! While a reaper holds a life byte, that context seems alive to other processes, although its memory is about to be
+//! free. So the reaper first takes a shared lock on [`REAPERS_BYTE`], and keeps that lock until it is done. A process
+//! that has swept, and then finds no such lock, knows that no other reaper is still at work on a context that it skipped.
+//! The kernel orders these locks, and releases them if the reaper dies.
+//!
+//! A context that stays is marked as *reaped*. Later sweeps check all reaped contexts in one search, without a lock,
+//! and repeat the steps only for those with a slot that is no longer wanted, or that exceeds the budget (see
+//! `memory::closed_budget`).
+
+use crate::cleanup::context_files::ContextFiles;
+use crate::graph::entity::{Kind, SlotId};
+use crate::graph::lookup::Graph;
+use crate::graph::slots::Slots;
+use crate::layout::bitmap;
+use crate::layout::{ContextEntry, ContextState, SlotState, Word};
+use crate::liveness::lock::{LivenessLock, LivenessProbe, REAPERS_BYTE};
+use crate::memory::closed_budget::{Budget, Ended, Excess};
+use crate::memory::closed_writers::Lingering;
+use crate::memory::hazards::HazardScan;
+use crate::memory::shortage::{Unread, SMALL_FILES};
+use crate::registry::Registry;
+use crate::wakeup::announce::Announcer;
+use parking_lot::{MutexGuard, RwLockReadGuard};
+use shoal_shm::crash_point;
+use shoal_shm::futex::Deadline;
+use shoal_shm::sync::Ordering;
+use std::cell::Cell;
+use std::collections::HashSet;
+
+/// How a dead context has ended.
+#[derive(Clone, Copy, PartialEq)]
+enum End {
+    /// The context had announced that it leaves.
+    Left,
+    /// Its process has exited with status 0, but without a shutdown.
+    Succeeded,
+    Failed,
+}
+
+/// The reaped contexts, each with the bytes of its files.
+pub(crate) fn reaped(registry: &Registry) -> Vec<(usize, u64)> {
+    let taken = bitmap::members(registry.map.header().taken()).map(usize::from);
+    taken.filter_map(|index| Some((index, registry.map.context(index)?.reaped_bytes()?))).collect()
+}
+
+/// The one thread of a context that cleans up after dead contexts.
+pub(crate) struct Reaper<'a> {
+    registry: &'a Registry,
+    graph: Graph<'a>,
+    holds_reapers_byte: Cell<bool>,
+    _only_thread: MutexGuard<'a, ()>,
+    /// Keeps this context from leaving in the middle.
+    _left: RwLockReadGuard<'a, bool>,
+}
+
+impl<'a> Reaper<'a> {
+    /// Waits until no other thread of the context reaps. `None` if the context has left.
+    pub(crate) fn lock(registry: &'a Registry) -> Option<Self> {
+        let left = registry.left.read();
+        if *left {
+            return None;
+        }
+        Some(Self {
+            registry,
+            graph: registry.graph(),
+            holds_reapers_byte: Cell::new(false),
+            _only_thread: registry.reaping.lock(),
+            _left: left,
+        })
+    }
+
+    /// Locks the life byte of a dead context. `None` if another process has it.
+    fn try_take(&self, index: usize) -> Option<LivenessLock> {
+        if !self.holds_reapers_byte.get() {
+            // Without this lock the reaper still works, but no process waits for it.
+            self.holds_reapers_byte.set(self.registry.lock.try_shared(REAPERS_BYTE).unwrap_or(false));
+        }
+        LivenessLock::try_take(&self.registry.dir, &self.registry.lock, index).ok()?
+    }
+
+    /// Finds and reaps dead contexts, of which at most `max_kept` stay.
+    pub(crate) fn find_and_reap(&self, unread: Unread, max_kept: usize) {
+        let mut probe = LivenessProbe::new(&self.registry.dir, &self.registry.lock);
+        // Ask the kernel first, so that nothing of a live context is touched.
+        let is_reaped = |i: usize| self.graph.map.context(i).is_some_and(|entry| entry.reaped_bytes().is_some());
+        let is_suspect = |i: &usize| *i != usize::from(self.registry.index) && !is_reaped(*i) && !probe.is_alive(*i);
+        let suspects: Vec<usize> =
+            bitmap::members(self.graph.map.header().taken()).map(usize::from).filter(is_suspect).collect();
+        // Mark all dead contexts before reaping the first one (step 1).
+        let dead: Vec<usize> = suspects.into_iter().filter(|&i| self.mark_if_dead(i)).collect();
+        for i in dead {
+            self.reap(i, Unread::Keep, &[]);
+        }
+        self.review_reaped(unread, max_kept);
+    }
+
+    /// Reaps again those reaped contexts of which something can go.
+    fn review_reaped(&self, unread: Unread, max_kept: usize) {
+        let reaped = reaped(self.registry);
+        if reaped.is_empty() {
+            return;
+        }
+        let ended = Ended::all(self.graph);
+        let lingering = Lingering::of(self.graph, ended.len());
+        let is_wanted =
+            |slot: SlotId| self.graph.word(slot.index).is_some_and(|it| !lingering.is_unwanted(slot.index, it));
+        let (wanted, unwanted): (Vec<_>, Vec<_>) = ended.into_iter().partition(|writer| is_wanted(writer.slot));
+        let mut staying: HashSet<usize> = wanted.iter().map(|writer| writer.context.into()).collect();
+        let mut excess = Budget::of_domain(&self.registry.dir).choose(wanted, max_kept);
+        excess.retain(|writer| lingering.may_drop(writer.slot.index, writer.must_go));
+        for context in unwanted.iter().map(|writer| writer.context).chain(excess.iter().map(|writer| writer.context)) {
+            staying.remove(&context.into());
+        }
+        for (index, bytes) in reaped {
+            if !staying.contains(&index) || (unread == Unread::Evict && bytes > SMALL_FILES) {
+                self.reap(index, unread, &excess);
+            }
+        }
+    }
+
+    /// Marks a context as DEAD (step 1), after its life byte was found unlocked. Returns true if its entry is DEAD now.
+    fn mark_if_dead(&self, index: usize) -> bool {
+        let Some(_held) = self.try_take(index) else { return false };
+        // Since the life byte was checked, another process may have reaped the context or taken the entry.
+        let entry = self.graph.map.context(index).filter(|entry| entry.word().state() != Some(ContextState::Free));
+        let Some(entry) = entry else {
+            // A process may also have died just before it took the entry, or just after it freed it: then only its bit
+            // in the bitmap is left.
+            bitmap::clear(self.graph.map.header().taken(), index);
+            return false;
+        };
+        let word = entry.word();
+        match word.state() {
+            None | Some(ContextState::Free) => false,
+            Some(ContextState::Dead) => true,
+            Some(ContextState::Claimed | ContextState::Live | ContextState::Left) => {
+                entry.set(ContextState::Dead, word.incarnation());
+                crash_point!("registry.reap.dead");
+                true
+            }
+        }
+    }
+
+    /// Reaps one context that is marked DEAD (steps 2 to 4). Its slots among `excess` are dropped.
+    fn reap(&self, index: usize, unread: Unread, excess: &[Excess]) {
+        let Some(_held) = self.try_take(index) else { return };
+        let Some(entry) = self.graph.map.context(index) else { return };
+        let word = entry.word();
+        if word.state() != Some(ContextState::Dead) {
+            return;
+        }
+        entry.set_reaped_bytes(None);
+        Announcer::of(self.graph).unwatch(index);
+        entry.clear_hazards();
+        crash_point!("registry.reap.cleared");
+        let kept = self.reap_slots(index, &entry, excess);
+        HazardScan::of(self.graph).clear_leaver(index);
+        let files = ContextFiles::of(self.registry, index as u16, entry.id());
+        if kept.is_empty() {
+            if files.unlink() {
+                crash_point!("registry.reap.unlinked");
+                self.registry.free_entry(&entry, index, word.incarnation());
+            }
+            return;
+        }
+        files.unlink_timeline();
+        if unread == Unread::Evict {
+            files.evict_samples(&kept);
+        }
+        entry.set_reaped_bytes(Some(files.bytes()));
+    }
+
+    /// Frees or closes the slots of a dead context (step 3). Returns the indices of the slots that stay closed.
+    fn reap_slots(&self, ctx: usize, entry: &ContextEntry<'_>, excess: &[Excess]) -> Vec<u32> {
+        let id = entry.id();
+        let end = if HazardScan::of(self.graph).leavers().any(|leaver| usize::from(leaver) == ctx) {
+            End::Left
+        } else if entry.has_succeeded() {
+            End::Succeeded
+        } else {
+            End::Failed
+        };
+        let mut slots = Vec::new();
+        for index in 0..self.graph.map.slots() as u32 {
+            let Some(word) = self.graph.word(index) else { continue };
+            match word.state() {
+                None | Some(SlotState::Free) => {}
+                Some(SlotState::Claimed) if word.claimer() == ctx as u64 => {
+                    Slots::of(self.registry).free_slot(index, word);
+                }
+                Some(SlotState::Claimed) => {}
+                Some(_) if self.graph.belongs_to(index, ctx as u16, id) => slots.push((index, word)),
+                Some(_) => {}
+            }
+        }
+        let lingering = Lingering::of(self.graph, slots.len());
+        for (index, word) in &mut slots {
+            let slot = SlotId { index: *index, incarnation: word.incarnation() };
+            // The data writers that were dropped before this one have left less room for notices.
+            let is_excess = excess
+                .iter()
+                .any(|writer| writer.slot == slot && lingering.may_drop(writer.slot.index, writer.must_go));
+            *word = self.reap_slot(&lingering, *index, *word, end, is_excess);
+        }
+        let stays = |word: Word| word.state() == Some(SlotState::Closed);
+        let kept = slots.iter().filter(|(_, word)| stays(*word)).map(|(index, _)| *index).collect();
+        // A CLOSED slot that has its `closed_at` stamp was announced to its peers already, so skip it.
+        let has_stamp = |index| self.graph.map.closed_at(index).is_none_or(|stamp| stamp.load(Ordering::Relaxed) != 0);
+        slots.retain(|&(index, word)| !(stays(word) && has_stamp(index)));
+        Slots::of(self.registry).finish_all(&slots);
+        kept
+    }
+
+    /// Makes one slot of a dead context CLOSED if it stays, and otherwise DYING. Returns its new word.
+    fn reap_slot(&self, lingering: &Lingering<'_>, index: u32, word: Word, end: End, is_excess: bool) -> Word {
+        match word.state() {
+            Some(SlotState::Dying) => return word,
+            Some(SlotState::Closed) => {}
+            _ => {
+                if end != End::Left {
+                    self.mark_died(index, word, end);
+                }
+                lingering.mark_for(index, word);
+            }
+        }
+        let is_unwanted = lingering.is_unwanted(index, word);
+        if is_excess && !is_unwanted {
+            lingering.report_dropped(index);
+        }
+        if is_unwanted || is_excess {
+            let dying = word.with_state(SlotState::Dying);
+            Slots::of(self.registry).set_word(index, dying);
+            return dying;
+        }
+        let closed = word.with_state(SlotState::Closed);
+        Slots::of(self.registry).set_word(index, closed);
+        crash_point!("registry.reap.closed");
+        closed
+    }
+
+    /// Records that the slot's process ended without a shutdown. Readers that watch a publisher's liveliness use this
+    /// to tell a death from a deletion.
+    fn mark_died(&self, index: u32, word: Word, end: End) {
+        if word.kind() == Some(Kind::Node) && end == End::Failed {
+            self.registry.count_death(index);
+        }
+        if let Some(record) = self.graph.map.record(index) {
+            record.died(Deadline::now().nanos(), end == End::Succeeded);
+        }
+        if let Some(hot) = self.graph.map.hot(index).filter(|_| word.kind() == Some(Kind::Publisher)) {
+            // ORDERING(registry.slot): this store comes before the slot's next state, which `Endings::died` reads
+            // first.
+            hot.break_off();
+        }
+    }
+}
+
+impl Drop for Reaper<'_> {
+    fn drop(&mut self) {
+        if self.holds_reapers_byte.get() {
+            self.registry.lock.unlock(REAPERS_BYTE);
+        }
+    }
+}

@@ -1,0 +1,345 @@
+//! Searching the directory, and reading single slots and contexts. Each node or endpoint has a slot. The *directory*
+//! has one word for each slot, with its state, kind, topic hash and *incarnation* (a count of the slot's uses).
+//!
+//! Each result is read under the slot's directory word, which acts as a seqlock. So a result never mixes the data of
+//! two entities that used the same slot.
+
+use crate::graph::entity::{Kind, SlotId};
+use crate::graph::snapshot::{Detail, Usage};
+use crate::layout::bitmap::bits;
+use crate::layout::{
+    seqlock, ContextEntry, ContextState, DetailWords, HotCell, Map, Record, SlotState, Word, HASH_FIELD,
+};
+use crate::matching::hash::{TopicHash, HASH_MASK};
+use crate::matching::hot_qos::FLAG_REMOTE;
+use crate::matching::qos::Qos;
+use crate::membership::capability::Capabilities;
+use shoal_shm::doorbell::Doorbells;
+use shoal_shm::ring;
+use shoal_shm::sync::{AtomicU64, Ordering};
+
+/// How many directory words a scan compares before it branches.
+const GROUP: usize = 16;
+
+#[cfg(test)]
+thread_local! {
+    /// How many directory words the searches of this thread have read.
+    pub(crate) static WORDS_READ: std::cell::Cell<usize> = const { std::cell::Cell::new(0) };
+}
+
+/// Lets tests count the work of searches.
+#[inline(always)]
+pub(crate) fn count_words(_words: usize) {
+    #[cfg(test)]
+    WORDS_READ.set(WORDS_READ.get() + _words);
+}
+
+/// An endpoint that a scan found. Another entity may reuse its slot at any time, so compare the hot cell's `ctx_id`
+/// before using the cell later.
+pub struct Found<'a> {
+    /// The endpoint's index in the directory, and the incarnation of that slot.
+    pub slot: SlotId,
+    /// Publisher, subscription, service, client or node.
+    pub kind: Kind,
+    /// The state of the slot: JOINING, LIVE or CLOSED.
+    pub state: SlotState,
+    /// The endpoint's hot cell: the words that peers access for every sample.
+    pub hot: &'a HotCell,
+}
+
+impl Found<'_> {
+    /// Whether the endpoint has finished joining, and so receives every sample that is sent from now on. A reader that
+    /// is still joining may start after a sample that is sent now.
+    pub fn has_joined(&self) -> bool {
+        seqlock::has_joined(self.state)
+    }
+}
+
+/// Finds the nodes, endpoints and contexts of a domain, and their words in shared memory.
+#[derive(Clone, Copy)]
+pub struct Graph<'a> {
+    pub(crate) map: &'a Map,
+}
+
+impl<'a> Graph<'a> {
+    /// The [`HotCell`] of a slot. `None` for an index that was never in use.
+    #[inline]
+    pub fn hot(self, index: u32) -> Option<&'a HotCell> {
+        self.map.hot(index)
+    }
+
+    /// The state of a slot. `None` if another entity has reused the slot, or if the slot is not visible.
+    #[inline]
+    pub fn slot_state(self, s: SlotId) -> Option<SlotState> {
+        self.word(s.index).filter(|word| word.incarnation() == s.incarnation && word.is_readable())?.state()
+    }
+
+    /// The statistics record of a slot, which only the slot's owner updates. The owner must not leave while it uses
+    /// the record.
+    #[inline]
+    pub fn record(self, s: SlotId) -> Option<Record<'a>> {
+        self.map.record(s.index)
+    }
+
+    /// The directory word of a slot: its state, kind, incarnation and topic hash.
+    #[inline]
+    pub(crate) fn word(self, index: u32) -> Option<Word> {
+        self.map.word(index)
+    }
+
+    /// Whether the hot cell names this context as the slot's owner. Meaningless for a FREE or CLAIMED slot.
+    pub(crate) fn belongs_to(self, index: u32, ctx: u16, id: u64) -> bool {
+        self.map.hot(index).is_some_and(|hot| hot.ctx_id() == id && hot.owner().0 == ctx)
+    }
+
+    /// The doorbells of any context. `None` for an index that was never used.
+    #[inline]
+    pub fn doorbell_of(self, ctx: u16) -> Option<Doorbells<'a>> {
+        self.map.context(usize::from(ctx))?.doorbells()
+    }
+
+    /// Whether the context table lists this context as live. Makes no system call, so a context that was just killed
+    /// still counts as live.
+    pub(crate) fn is_live_entry(self, ctx: u16, ctx_id: u64) -> bool {
+        self.map
+            .context(usize::from(ctx))
+            .is_some_and(|e| e.word().state() == Some(ContextState::Live) && e.id() == ctx_id)
+    }
+
+    /// What a context understands, by its index and id. The set is empty once its entry has been reused.
+    pub fn capabilities_of(self, ctx: u16, ctx_id: u64) -> Capabilities {
+        self.map.capabilities(ctx, ctx_id)
+    }
+
+    /// The ROS 2 distribution of the context that owns an endpoint, if that context has named one.
+    pub fn distribution_of(self, endpoint: &Detail) -> Option<String> {
+        let (context, _) = self.hot(endpoint.slot.index)?.owner();
+        self.map.context(usize::from(context))?.distribution(endpoint.ctx_id)
+    }
+
+    /// The enclave of a context, by its index and id. `None` when the context has left.
+    pub fn enclave_of(self, ctx: u16, ctx_id: u64) -> Option<String> {
+        let entry = self.map.context(usize::from(ctx))?;
+        // Compare the id last: if the id is unchanged, the enclave that was read before belongs to this context.
+        entry.enclave().filter(|_| entry.id() == ctx_id)
+    }
+
+    /// Calls `f` for every visible (JOINING, LIVE or CLOSED) slot of these kinds and this topic whose match key (a hash
+    /// of topic and type) equals `match_key` (0: any key). Scans the whole directory, and does not check whether the
+    /// owners are alive. The scan holds no lock, so a slow callback delays nobody, but the scan may see outdated data.
+    pub fn for_each_matching(self, kinds: &[Kind], topic: TopicHash, match_key: u64, f: &mut dyn FnMut(Found<'_>)) {
+        count_words(self.map.slots());
+        let wanted = Word::of(SlotState::Free, Kind::Node, 0, topic).0;
+        let distance = |cell: &AtomicU64| (cell.load(Ordering::Relaxed) ^ wanted) & HASH_FIELD;
+        for (i, group) in self.map.directory().flat_map(|block| block.chunks(GROUP)).enumerate() {
+            // Branch once for the whole group: almost no group holds a hit.
+            if group.iter().fold(u64::MAX, |least, cell| least.min(distance(cell))) != 0 {
+                continue;
+            }
+            for (j, cell) in group.iter().enumerate().filter(|(_, cell)| distance(cell) == 0) {
+                self.visit((i * GROUP + j) as u32, cell, kinds, topic, match_key, f);
+            }
+        }
+    }
+
+    /// Like [`for_each_matching`](Self::for_each_matching), but checks only slots whose index modulo 64 is the
+    /// number of a bit in `classes`.
+    pub fn for_each_in_classes(
+        self,
+        classes: u64,
+        kinds: &[Kind],
+        topic: TopicHash,
+        match_key: u64,
+        f: &mut dyn FnMut(Found<'_>),
+    ) {
+        let wanted = Word::of(SlotState::Free, Kind::Node, 0, topic).0;
+        for class in bits(classes, 0) {
+            let slots = self.map.cells((class.into()..self.map.slots()).step_by(64));
+            for (index, cell) in slots.filter(|(_, cell)| (cell.load(Ordering::Relaxed) ^ wanted) & HASH_FIELD == 0) {
+                self.visit(index as u32, cell, kinds, topic, match_key, f);
+            }
+        }
+    }
+
+    /// Calls `f` for one slot, if the slot still has the wanted kind, topic and match key.
+    pub(crate) fn visit(
+        self,
+        index: u32,
+        cell: &AtomicU64,
+        kinds: &[Kind],
+        topic: TopicHash,
+        match_key: u64,
+        f: &mut dyn FnMut(Found<'_>),
+    ) {
+        count_words(1);
+        let is_wanted = |w: Word| w.topic().0 == topic.0 & HASH_MASK && w.kind().is_some_and(|k| kinds.contains(&k));
+        // Most slots of a topic may be of other kinds: do not touch their hot cells.
+        let read = |w: Word| is_wanted(w).then(|| self.map.hot(index)).flatten().map(|hot| (hot, hot.match_key()));
+        let Some((word, (hot, key))) = seqlock::read(cell, read) else { return };
+        let (Some(kind), Some(state)) = (word.kind(), word.state()) else { return };
+        if match_key == 0 || key == match_key {
+            f(Found { slot: SlotId { index, incarnation: word.incarnation() }, kind, state, hot });
+        }
+    }
+
+    /// A copy of a slot's data. `None` if another entity has reused the slot, if the slot is not visible, or if it
+    /// holds invalid values.
+    pub fn detail(self, s: SlotId) -> Option<Detail> {
+        self.map.detail_of(s.index).filter(|detail| detail.slot == s)
+    }
+
+    /// Every JOINING or LIVE slot whose context the table shows as live. [`sweep`](crate::Registry::sweep) removes dead
+    /// contexts from the table.
+    pub fn snapshot(self) -> Vec<Detail> {
+        self.entries_of(&Kind::ALL).collect()
+    }
+
+    /// Like [`snapshot`](Self::snapshot), but one at a time and of these kinds only. Slots of other kinds are not
+    /// copied: in a large domain, almost all slots are of other kinds.
+    pub fn entries_of(self, kinds: &'a [Kind]) -> impl Iterator<Item = Detail> + 'a {
+        // Read the live contexts once, so that all entities of a dead context vanish from the graph together.
+        let live = self.live_ids();
+        let in_graph = move |d: &Detail| {
+            d.state != SlotState::Closed && live.get(usize::from(d.ctx)).is_some_and(|id| *id == Some(d.ctx_id))
+        };
+        let slots = self.map.directory().flatten().enumerate();
+        let wanted = slots.filter(move |(_, cell)| {
+            Word(cell.load(Ordering::Relaxed)).kind().is_some_and(|kind| kinds.contains(&kind))
+        });
+        wanted.filter_map(move |(index, _)| self.map.detail_of(index as u32)).filter(in_graph)
+    }
+
+    /// Whether the owner of an endpoint is in the graph. The cleanup after a death frees the slots of a dead context
+    /// one by one, but the graph loses them all at once.
+    pub fn has_owner(self, found: &Found<'_>) -> bool {
+        self.is_live_entry(found.hot.owner().0, found.hot.ctx_id())
+    }
+
+    /// How full the domain is, for tools and tests.
+    pub fn usage(self) -> Usage {
+        self.map.usage()
+    }
+
+    /// The id of each live context, by its index.
+    fn live_ids(self) -> Vec<Option<u64>> {
+        let id = |e: ContextEntry<'_>| (e.word().state() == Some(ContextState::Live)).then(|| e.id());
+        (0..self.map.header().contexts_high()).map(|i| self.map.context(i).and_then(id)).collect()
+    }
+
+    /// The part of a QoS profile that decides whether endpoints match. Reads the endpoint's detail slot, which has the
+    /// whole profile, only if the QoS profile has a deadline or a lease. Most matches need only the hot cells, which
+    /// are contiguous in memory.
+    pub fn profile(self, s: SlotId, hot: &HotCell) -> Option<Qos> {
+        hot.qos().for_match().or_else(|| self.qos_of(s))
+    }
+
+    /// The full QoS profile of a visible slot. `None` as for [`detail`](Self::detail). Allocates nothing.
+    pub fn qos_of(self, s: SlotId) -> Option<Qos> {
+        self.words_of(s)?.qos()
+    }
+
+    /// The flags with which a visible slot was registered. `None` in the same cases as [`qos_of`](Self::qos_of).
+    pub fn flags_of(self, s: SlotId) -> Option<u64> {
+        Some(self.words_of(s)?.flags())
+    }
+
+    /// Whether a visible slot has this name. `None` in the same cases as [`qos_of`](Self::qos_of).
+    pub fn has_name(self, s: SlotId, name: &str) -> Option<bool> {
+        Some(self.words_of(s)?.has_name(name))
+    }
+
+    /// Whether two visible slots have the same type name. It does not allocate.
+    pub fn have_same_type_name(self, one: SlotId, other: SlotId) -> bool {
+        let (Some(one), Some(other)) = (self.words_of(one), self.words_of(other)) else { return false };
+        one.has_type_name_of(&other)
+    }
+
+    /// Whether `peer` is the proxy of a remote endpoint that has the type name of `own`, but no type hash. Its bridge
+    /// replaces it by one with the hash of the local endpoints. `None` if a slot is not visible. It does not allocate.
+    pub fn awaits_type_hash(self, peer: SlotId, own: SlotId) -> Option<bool> {
+        let peer = self.words_of(peer)?;
+        let lacks_hash = peer.flags() & FLAG_REMOTE != 0 && !peer.type_hash().is_known();
+        Some(lacks_hash && peer.has_type_name_of(&self.words_of(own)?))
+    }
+
+    fn words_of(self, s: SlotId) -> Option<DetailWords> {
+        self.map.copy(s.index).filter(|copied| copied.word.incarnation() == s.incarnation).map(|copied| copied.words)
+    }
+
+    /// When the entity in a slot was created, in ns of CLOCK_MONOTONIC.
+    pub fn creation_time(self, index: u32) -> u64 {
+        self.map.record(index).map_or(0, |record| record.since())
+    }
+
+    /// The `closed_at` stamp of a CLOSED slot. A slot that has no stamp yet counts as the newest.
+    pub(crate) fn closing_order(self, slot: u32) -> u64 {
+        match self.map.closed_at(slot).map_or(0, |stamp| stamp.load(Ordering::Relaxed)) {
+            0 => u64::MAX,
+            stamp => stamp,
+        }
+    }
+
+    /// The word that locates a publisher's table with a ring for each key. Only the publisher writes it. It is valid
+    /// only if the publisher [has keys](crate::HotQos::is_keyed), and for a reader that has seen one of its samples.
+    pub fn key_table(self, s: SlotId) -> Option<&'a AtomicU64> {
+        self.map.key_table(s.index)
+    }
+
+    /// The publishers of the graph, and the ended ones that were created at `since` or later and still have slots.
+    pub fn publishers_with_ended(self, since: u64) -> Vec<Detail> {
+        let indices = 0..self.map.slots() as u32;
+        let publishers = indices.filter(|index| self.word(*index).is_some_and(|it| it.kind() == Some(Kind::Publisher)));
+        let is_listed = |publisher: &Detail| match publisher.state {
+            SlotState::Joining => false,
+            SlotState::Live if self.is_live_entry(publisher.ctx, publisher.ctx_id) => true,
+            _ => self.creation_time(publisher.slot.index) >= since,
+        };
+        publishers.filter_map(|index| self.map.detail_of(index)).filter(is_listed).collect()
+    }
+
+    /// A counter that increases whenever a publisher or client in the topic's hash bucket changes. Several topics share
+    /// a bucket. Read it before searching for those endpoints, so that a change during the search causes another
+    /// search.
+    #[inline]
+    pub fn writers_generation(self, topic: TopicHash) -> u64 {
+        seen(self.map.writers_gen(topic))
+    }
+
+    /// Like [`writers_generation`](Self::writers_generation), for the subscriptions and services in the topic's bucket.
+    #[inline]
+    pub fn readers_generation(self, topic: TopicHash) -> u64 {
+        seen(self.map.readers_gen(topic))
+    }
+
+    /// Like [`readers_generation`](Self::readers_generation), for a data writer that has just committed a sample. A
+    /// reader that joins after this call finds the sample itself.
+    #[inline]
+    pub fn readers_after_commit(self, topic: TopicHash) -> u64 {
+        ring::generation_after_commit(self.map.readers_gen(topic))
+    }
+
+    /// A counter that increases with every change of the graph.
+    #[inline]
+    pub fn graph_generation(self) -> u64 {
+        seen(self.map.header().graph_generation())
+    }
+
+    /// How many contexts have left the domain. When the count changes, this process may still have memory of a departed
+    /// context mapped.
+    #[inline]
+    pub fn departures(self) -> u64 {
+        self.map.header().departures().load(Ordering::Relaxed)
+    }
+
+    /// How many local nodes that are not hidden have ended without a shutdown and not with status 0, or were reported as
+    /// failed. A node may count twice. The count changes before the graph does.
+    pub fn deaths(self) -> u64 {
+        self.map.header().deaths().load(Ordering::Relaxed)
+    }
+}
+
+#[inline]
+fn seen(generation: &AtomicU64) -> u64 {
+    // ORDERING(registry.generation): Acquire; pairs with `announce`: what changed is visible.
+    generation.load(Ordering::Acquire)
+}

@@ -1,0 +1,238 @@
+//! What an endpoint of this context stores for its peers: how its stream has ended, and its requests to be woken for
+//! changes, to keep more or fewer samples, or to report progress.
+//!
+//! The owner stores each request in its [`HotCell`]. Peers find the request there at once, or when they next search the
+//! topic.
+
+use crate::graph::entity::SlotId;
+use crate::layout::{Dropped, HotCell, Notice, Word};
+use crate::matching::hot_qos::{
+    ArrayUse, ARRAYS, ASKS, BACKLOG, BOUNDED, COPY, DAYS, FILTER, FIRST_SAMPLES, INTEREST, JOURNALED, KEYED, LIMITED,
+    WAITS,
+};
+use crate::registry::Registry;
+use crate::wakeup::handshake::ask;
+use crate::wakeup::interest::Interest;
+use shoal_shm::doorbell::DoorbellId;
+use shoal_shm::ending;
+use shoal_shm::sync::Ordering;
+
+/// A node or endpoint of this context. Its requests and endings do nothing for a slot of another context.
+#[derive(Clone, Copy)]
+pub struct OwnSlot<'a> {
+    registry: &'a Registry,
+    slot: SlotId,
+}
+
+impl<'a> OwnSlot<'a> {
+    #[inline]
+    pub(crate) fn of(registry: &'a Registry, slot: SlotId) -> Self {
+        Self { registry, slot }
+    }
+
+    #[inline]
+    fn hot(self) -> Option<&'a HotCell> {
+        self.registry.map.hot(self.slot.index)
+    }
+
+    /// The slot's directory word and hot cell, if this endpoint still holds the slot. `None` in a forked child.
+    fn held(self) -> Option<(Word, &'a HotCell)> {
+        if self.registry.is_forked() || !self.is_held() {
+            return None;
+        }
+        Some((self.registry.map.word(self.slot.index)?, self.hot()?))
+    }
+
+    fn is_held(self) -> bool {
+        self.registry.graph().slot_state(self.slot).is_some() && self.registry.owns(self.slot.index)
+    }
+
+    /// From now on, the changes that `interest` names wake this context (ring its doorbell). The caller must read the
+    /// topic's *generation* (its counter of changes) after this call.
+    pub fn want(self, interest: Interest) {
+        // ORDERING(registry.interest): pairs with `announce`: either the change sees the wake-up request, or we see the
+        // generation.
+        self.with_own(|hot| ask(hot.flags(), interest.0 << INTEREST));
+    }
+
+    /// From now on, peers that send to this endpoint ring the given doorbell. The caller must then park at that
+    /// doorbell and check for work.
+    #[inline]
+    pub fn listen(self, doorbell: DoorbellId) {
+        if self.hot().is_some_and(|hot| hot.doorbells() & doorbell.name() == 0) {
+            self.listen_slow(doorbell);
+        }
+    }
+
+    #[cold]
+    fn listen_slow(self, doorbell: DoorbellId) {
+        self.with_own(|hot| hot.add_doorbell(doorbell));
+    }
+
+    /// Ends what [`listen`](Self::listen) began.
+    pub fn stop_listening(self, doorbell: DoorbellId) {
+        self.with_own(|hot| hot.remove_doorbell(doorbell));
+    }
+
+    /// Reports to observers what an endpoint of this context does with long arrays. Without a change this only reads
+    /// one word.
+    #[allow(deprecated, reason = "the oldest supported Rust lacks the new name `try_update`")]
+    pub fn tell_arrays(self, used: ArrayUse) {
+        if self.hot().is_some_and(|hot| hot.qos().array_use() != used) {
+            let with_use = |word: u64| Some(word & !(3 << ARRAYS) | (used as u64) << ARRAYS);
+            self.with_own(|hot| _ = hot.flags().fetch_update(Ordering::Relaxed, Ordering::Relaxed, with_use));
+        }
+    }
+
+    fn with_own(self, change: impl FnOnce(&HotCell)) {
+        if self.registry.is_forked() {
+            return;
+        }
+        // Hold the lock throughout: the slot belongs to this context only until the context leaves.
+        let left = self.registry.left.read();
+        if let Some(hot) = self.hot().filter(|_| !*left && self.registry.owns(self.slot.index)) {
+            change(hot);
+        }
+    }
+
+    /// Makes the topic's data writers keep this many unread samples for a data reader of this context. `samples` may
+    /// exceed the depth in the reader's QoS profile, which the graph continues to show.
+    pub fn set_kept_depth(self, samples: u32) {
+        let Some((word, hot)) = self.held() else { return };
+        hot.set_depth(samples);
+        // ORDERING(registry.generation): Release; as in `announce`. The graph is the same, so nobody is woken.
+        self.registry.map.readers_gen(word.topic()).fetch_add(1, Ordering::AcqRel);
+    }
+
+    /// Makes the topic's publishers keep the samples that a subscription of this context has not acknowledged, beyond
+    /// its depth, or ends that.
+    pub fn set_has_filter(self, has_filter: bool) {
+        if let Some(shown) = self.hot().map(HotCell::qos).filter(|shown| shown.has_filter() != has_filter) {
+            self.set_flag(FILTER, has_filter);
+            self.set_kept_depth(shown.depth());
+        }
+    }
+
+    /// Sets or clears a bit in the QoS word of a slot of this context.
+    fn set_flag(self, bit: u64, is_set: bool) {
+        self.with_own(|hot| {
+            if is_set {
+                hot.flags().fetch_or(bit, Ordering::Relaxed);
+            } else {
+                hot.flags().fetch_and(!bit, Ordering::Relaxed);
+            }
+        });
+    }
+
+    /// Like [`set_kept_depth`](Self::set_kept_depth), and the data writers keep at most that many, also for a
+    /// subscription with KEEP_ALL. With `waited_for`, they wait a while before they exceed the bound.
+    pub fn set_bound(self, samples: u32, waited_for: bool) {
+        if let Some((_, hot)) = self.held() {
+            if waited_for {
+                hot.flags().fetch_or(BOUNDED | WAITS, Ordering::Relaxed);
+            } else {
+                hot.flags().fetch_and(!WAITS, Ordering::Relaxed);
+            }
+            hot.flags().fetch_or(BOUNDED, Ordering::Relaxed);
+        }
+        self.set_kept_depth(samples);
+    }
+
+    /// Asks the readers of a publisher of this context to report how far they have read. This call increments the
+    /// topic's generation, so the readers search the topic again and find the request.
+    pub fn ask_progress(self) {
+        self.tell_readers(ASKS);
+    }
+
+    /// Tells the readers of a publisher of this context that its messages are in a journal on disk, too. They find out
+    /// in the same way as with [`ask_progress`](Self::ask_progress).
+    pub fn tell_journal(self) {
+        self.tell_readers(JOURNALED);
+    }
+
+    /// Tells the readers of a publisher of this context that it has got a key table, in the same way.
+    pub fn tell_keys(self) {
+        self.tell_readers(KEYED);
+    }
+
+    fn tell_readers(self, bit: u64) {
+        let Some((word, hot)) = self.held() else { return };
+        hot.flags().fetch_or(bit, Ordering::Relaxed);
+        // ORDERING(registry.generation): Release; as in `announce`. The graph is the same, so nobody is woken.
+        self.registry.map.writers_gen(word.topic()).fetch_add(1, Ordering::AcqRel);
+    }
+
+    /// Asks the readers of a publisher of this context to copy its samples instead of holding them, or ends that
+    /// request.
+    pub fn ask_for_copies(self, asked: bool) {
+        self.set_flag(COPY, asked);
+    }
+
+    /// Tells evictors whether a publisher of this context keeps samples for other computers, and whether it keeps its
+    /// first samples for a recorder. Call this before the samples are offered.
+    pub fn show_kept(self, has_backlog: bool, has_first_samples: bool) {
+        self.set_flag(BACKLOG, has_backlog);
+        self.set_flag(FIRST_SAMPLES, has_first_samples);
+    }
+
+    /// Tells evictors that a publisher of this context keeps only so many samples for late joiners. An evictor that
+    /// reads an earlier limit keeps a sample longer, or takes one that late joiners then count as lost.
+    pub fn limit_history(self, samples: u32) {
+        if let Some(word) = self.registry.map.history(self.slot.index) {
+            self.with_own(|_| word.store(samples.into(), Ordering::Relaxed));
+            self.set_flag(LIMITED, true);
+        }
+    }
+
+    /// Finishes a local publisher's stream after its last committed sample. The caller then notifies the readers, as
+    /// after a commit.
+    pub fn finish(self) {
+        self.end(HotCell::finish);
+    }
+
+    /// Like [`finish`](Self::finish), but readers find the stream broken.
+    pub fn break_off(self) {
+        self.end(HotCell::break_off);
+    }
+
+    fn end(self, how: fn(&HotCell)) {
+        // Hold the lock throughout: the slot belongs to this context only until the context leaves.
+        let left = self.registry.left.read();
+        if let Some(hot) = self.hot().filter(|_| !*left && self.is_held()) {
+            how(hot);
+        }
+    }
+
+    /// Ends `day` of a publisher of this context after its sample `last`. Days count from 1. The caller then notifies
+    /// the readers, as after a commit. Only one thread at a time may do this for a publisher.
+    pub fn end_day(self, day: u64, last: u64) {
+        // Hold the lock throughout, as in `end`.
+        let left = self.registry.left.read();
+        if *left || !self.is_held() {
+            return;
+        }
+        if let (Some(words), Some(hot)) = (self.registry.map.day_words(self.slot.index), self.hot()) {
+            // Set the bit before the count changes: readers read the count only if they find the bit.
+            hot.flags().fetch_or(DAYS, Ordering::Relaxed);
+            ending::end_day(words, day, last);
+        }
+    }
+
+    /// The words in which a reader of this context finds the data writers that were dropped.
+    pub fn dropped(self) -> Option<Dropped<'a>> {
+        self.registry.map.dropped(self.slot.index)
+    }
+
+    /// How many samples a reader of this context has lost with dropped data writers since the last call. `unread`
+    /// returns that number for a data writer that the reader may know.
+    pub fn take_dropped(self, mut unread: impl FnMut(Notice) -> u64) -> u64 {
+        // ORDERING(registry.ended): the reader has loaded the state of the slot that is gone; pairs with `report`.
+        let is_gone = |notice: Notice| {
+            let (index, word) = (notice.index(), self.registry.graph().word(notice.index()));
+            !word.is_some_and(|word| {
+                word.is_readable() && notice.is_of(SlotId { index, incarnation: word.incarnation() })
+            })
+        };
+        self.dropped().map_or(0, |words| words.take(|notice| is_gone(notice).then(|| unread(notice))))
+    }
+}

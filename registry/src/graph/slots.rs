@@ -1,0 +1,273 @@
+//! What a context does with its own slots: claim, publish, close, withdraw. `layout::word` describes the states.
+
+use crate::error::ClaimError;
+use crate::graph::entity::{Kind, Registration, SlotId};
+use crate::graph::lookup::Graph;
+use crate::layout::{
+    pack_detail, seqlock, DetailWords, SlotState, Word, DETAIL_LEN, HOT_LEN, MAX_NAME, MAX_SLOTS, SLOT_BATCH,
+};
+use crate::matching::hash::{match_key, TopicHash};
+use crate::matching::hot_qos::HotQos;
+use crate::matching::peer_search::Search;
+use crate::memory::closed_budget::{Budget, Ended, MIN_CONTEXTS};
+use crate::memory::closed_writers::Lingering;
+use crate::registry::Registry;
+use crate::wakeup::announce::Announcer;
+use shoal_shm::crash_point;
+use shoal_shm::futex::Deadline;
+use shoal_shm::sync::Ordering;
+
+/// The slots of this context.
+#[derive(Clone, Copy)]
+pub struct Slots<'a> {
+    registry: &'a Registry,
+    graph: Graph<'a>,
+}
+
+impl<'a> Slots<'a> {
+    #[inline]
+    pub(crate) fn of(registry: &'a Registry) -> Self {
+        Self { registry, graph: registry.graph() }
+    }
+
+    /// Claims a slot, fills it and makes it visible to peers. The slot is then JOINING: writers see it, but graph
+    /// queries do not show it. Before this returns, it increments the generations (the counters of changes), executes a
+    /// `fence(SeqCst)`, and wakes the contexts that watch the graph.
+    ///
+    /// # Errors
+    /// See [`ClaimError`]. On an error no slot is taken.
+    pub fn claim(self, r: &Registration<'_>) -> Result<SlotId, ClaimError> {
+        // Check this before taking the lock: if another thread held the lock at the fork, the lock is never released in
+        // the child.
+        if self.registry.is_forked() {
+            return Err(ClaimError::Forked);
+        }
+        let left = self.registry.left.read();
+        if *left {
+            return Err(ClaimError::Left);
+        }
+        let detail = checked(r)?;
+        let (index, incarnation) = self.take_slot(r.kind)?;
+        crash_point!("registry.claim.claimed");
+        let topic = TopicHash::of(r.name);
+        self.fill(index, r, &detail);
+        crash_point!("registry.claim.filled");
+        self.set_word(index, Word::of(SlotState::Joining, r.kind, incarnation, topic));
+        crash_point!("registry.claim.joining");
+        self.registry.owned.lock().insert(index);
+        Announcer::of(self.graph).announce(r.kind, topic);
+        Ok(SlotId { index, incarnation })
+    }
+
+    /// Shows a slot of this context in the graph (JOINING → LIVE). Any other slot is left alone.
+    pub fn publish(self, s: SlotId) {
+        // ORDERING(registry.joined): Release, after the reader has loaded the heads; pairs with `has_joined`.
+        if let Some(word) = self.step(s, &[SlotState::Joining], SlotState::Live) {
+            crash_point!("registry.publish.live");
+            Announcer::of(self.graph).announce_slot(&Search::directory(self.graph), s.index, word);
+        }
+    }
+
+    /// Takes a data writer of this context out of the graph, but keeps it for readers that have not read everything (→
+    /// CLOSED). The owner calls [`is_drained`](Lingering::is_drained) from time to time, and withdraws the slot once
+    /// that is true.
+    pub fn close(self, s: SlotId) {
+        if let Some(word) = self.begin_closing(s) {
+            self.finish_closing(&Search::directory(self.graph), s.index, word);
+        }
+    }
+
+    /// Like [`close`](Self::close) for each slot, without a scan of all slots for each.
+    pub fn close_all(self, slots: impl Iterator<Item = SlotId>) {
+        let closed: Vec<_> = slots.filter_map(|s| Some((s.index, self.begin_closing(s)?))).collect();
+        self.finish_all(&closed);
+    }
+
+    /// Gives a slot of this context back. When this returns, any context may claim the slot.
+    pub fn withdraw(self, s: SlotId) {
+        if let Some(word) = self.begin_dying(s) {
+            self.finish_dying(&Search::directory(self.graph), s.index, word);
+        }
+    }
+
+    /// Sets a slot of this context to CLOSED. If this returns the new word, the caller must call `finish_closing` or
+    /// `finish_all`.
+    pub(crate) fn begin_closing(self, s: SlotId) -> Option<Word> {
+        let word = self.step(s, &[SlotState::Joining, SlotState::Live], SlotState::Closed)?;
+        crash_point!("registry.close.closed");
+        Some(word)
+    }
+
+    /// Sets a slot of this context to DYING. If this returns the new word, the caller must call `finish_dying` or
+    /// `finish_all`.
+    pub(crate) fn begin_dying(self, s: SlotId) -> Option<Word> {
+        let word = self.step(s, &[SlotState::Joining, SlotState::Live, SlotState::Closed], SlotState::Dying)?;
+        self.registry.owned.lock().remove(&s.index);
+        Some(word)
+    }
+
+    /// Finishes the changes of slots that the caller has made CLOSED or DYING. The search for their peers begins after
+    /// all of these changes, so each peer either is woken or finds the changes when it joins.
+    pub(crate) fn finish_all(self, changed: &[(u32, Word)]) {
+        let search = Search::for_slots(self.graph, changed.len());
+        for &(index, word) in changed {
+            match word.state() {
+                Some(SlotState::Closed) => self.finish_closing(&search, index, word),
+                _ => self.finish_dying(&search, index, word),
+            }
+        }
+    }
+
+    /// Changes a slot's directory word, which has its state. The caller owns the slot, or is its reaper.
+    pub(crate) fn set_word(self, index: u32, word: Word) {
+        if let Some(cell) = self.graph.map.cell(index) {
+            seqlock::store(cell, word);
+        }
+    }
+
+    /// Announces that a slot is CLOSED, and then stores its `closed_at` stamp. If the owner dies before the stamp, the
+    /// reaper finds none and announces the slot again.
+    fn finish_closing(self, search: &Search<'_>, index: u32, word: Word) {
+        Announcer::of(self.graph).announce_slot(search, index, word);
+        crash_point!("registry.close.announced");
+        if let Some(stamp) = self.graph.map.closed_at(index) {
+            stamp.store(self.graph.graph_generation().max(1), Ordering::Relaxed);
+        }
+    }
+
+    /// Announces that a slot is DYING, and then frees it. If the owner dies on the way, the reaper starts again.
+    fn finish_dying(self, search: &Search<'_>, index: u32, word: Word) {
+        crash_point!("registry.withdraw.dying");
+        Announcer::of(self.graph).announce_slot(search, index, word);
+        crash_point!("registry.withdraw.announced");
+        if let Some(record) = self.graph.map.record(index) {
+            record.end(word.kind(), Deadline::now().nanos());
+        }
+        self.free_slot(index, word);
+        self.registry.hint.store(index as usize, Ordering::Relaxed);
+    }
+
+    /// Frees a slot for the next entity. `last` is the word that the slot's owner, or its reaper, found there.
+    pub(crate) fn free_slot(self, index: u32, last: Word) {
+        if let Some(cell) = self.graph.map.cell(index) {
+            seqlock::release(cell, last);
+        }
+    }
+
+    /// Changes the state of a slot of this context if it is one of `from`. Returns the new word on success.
+    fn step(self, s: SlotId, from: &[SlotState], to: SlotState) -> Option<Word> {
+        if self.registry.is_forked() || !self.registry.owns(s.index) {
+            return None;
+        }
+        seqlock::advance(self.graph.map.cell(s.index)?, s.incarnation, from, to)
+    }
+
+    /// Claims a free slot (FREE → CLAIMED). Reserves more slots when all are taken.
+    fn take_slot(self, kind: Kind) -> Result<(u32, u32), ClaimError> {
+        for _ in 0..=MAX_SLOTS / SLOT_BATCH {
+            let n = self.graph.map.slots();
+            let start = self.registry.hint.load(Ordering::Relaxed).min(n);
+            let taken = self.take_in(start..n, kind).or_else(|| self.take_in(0..start, kind));
+            if let Some((index, incarnation)) = taken {
+                self.registry.hint.store(index as usize + 1, Ordering::Relaxed);
+                return Ok((index, incarnation));
+            }
+            if n >= MAX_SLOTS {
+                break;
+            }
+            let needed = SLOT_BATCH * (8 + HOT_LEN + DETAIL_LEN);
+            self.graph.map.grow_slots(n + SLOT_BATCH).map_err(|source| ClaimError::NoSpace { needed, source })?;
+            self.registry.hint.store(n, Ordering::Relaxed);
+        }
+        Err(ClaimError::Full { what: "slots (nodes and endpoints)", limit: MAX_SLOTS })
+    }
+
+    /// Claims a free slot with an index in `range`, if there is one.
+    fn take_in(self, range: std::ops::Range<usize>, kind: Kind) -> Option<(u32, u32)> {
+        let free = self.graph.map.cells(range).map(|(index, cell)| (index, cell, Word(cell.load(Ordering::Relaxed))));
+        free.filter(|(.., seen)| seen.state() == Some(SlotState::Free)).find_map(|(index, cell, seen)| {
+            let claimed = Word::claimed(kind, seen.incarnation(), self.registry.index);
+            seqlock::claim(cell, seen, claimed).then_some((index as u32, seen.incarnation()))
+        })
+    }
+
+    /// Writes the hot cell (what peers access for every sample) and the detail (names and QoS) of a CLAIMED slot.
+    fn fill(self, index: u32, r: &Registration<'_>, detail: &DetailWords) {
+        if let Some(hot) = self.graph.map.hot(index) {
+            let key = match_key(r.name, r.type_name, &r.type_hash);
+            hot.reset(
+                key,
+                HotQos::pack(&r.qos).with_flags(r.flags),
+                (self.registry.index, r.endpoint),
+                self.registry.id,
+            );
+        }
+        for (word, value) in self.graph.map.detail(index).unwrap_or(&[]).iter().zip(detail.0) {
+            word.store(value, Ordering::Relaxed);
+        }
+        let dropped = self.graph.map.dropped(index).map_or(&[][..], |dropped| dropped.0);
+        for word in self.graph.map.day_words(index).into_iter().flatten().chain(dropped) {
+            word.store(0, Ordering::Relaxed);
+        }
+        if let Some(record) = self.graph.map.record(index) {
+            record.begin(Deadline::now().nanos());
+        }
+    }
+
+    /// Withdraws those of this context's `closed` data writers that exceed the budget. Returns whether there were any.
+    pub fn drop_excess(self, closed: &[SlotId]) -> bool {
+        // A few data writers are not worth a search of the directory.
+        if closed.len() <= MIN_CONTEXTS {
+            return false;
+        }
+        let mut excess = Budget::of_domain(&self.registry.dir).choose(Ended::all(self.graph), usize::MAX);
+        excess.retain(|writer| self.registry.owns(writer.slot.index) && closed.contains(&writer.slot));
+        let lingering = Lingering::of(self.graph, excess.len());
+        let mut has_dropped = false;
+        for writer in excess.iter().filter(|writer| lingering.may_drop(writer.slot.index, writer.must_go)) {
+            lingering.report_dropped(writer.slot.index);
+            self.withdraw(writer.slot);
+            has_dropped = true;
+        }
+        has_dropped
+    }
+
+    /// Withdraws every slot of this context, or closes it while a reader still wants its samples. Returns how many
+    /// slots stay closed.
+    pub(crate) fn give_up(self) -> usize {
+        let mut slots: Vec<_> =
+            self.registry.owned.lock().iter().filter_map(|&index| Some((index, self.graph.word(index)?))).collect();
+        let lingering = Lingering::of(self.graph, slots.len());
+        let mut kept = 0;
+        slots.retain_mut(|(index, word)| {
+            let slot = SlotId { index: *index, incarnation: word.incarnation() };
+            let changed = if !word.is_readable() {
+                None
+            } else if lingering.is_unwanted(*index, *word) {
+                self.begin_dying(slot)
+            } else {
+                kept += 1;
+                self.begin_closing(slot)
+            };
+            let Some(changed) = changed else { return false };
+            *word = changed;
+            true
+        });
+        self.finish_all(&slots);
+        kept
+    }
+}
+
+/// Packs the detail of a registration. Fails if a name is too long or contains a NUL.
+fn checked(r: &Registration<'_>) -> Result<DetailWords, ClaimError> {
+    let second = if r.kind == Kind::Node { "namespace" } else { "type name" };
+    for (what, name) in [("name", r.name), (second, r.type_name)] {
+        if name.len() > MAX_NAME || name.contains('\0') {
+            let start = name.chars().take(40).collect();
+            return Err(ClaimError::NameTooLong { what, len: name.len(), limit: MAX_NAME, start });
+        }
+    }
+    let too_long =
+        || ClaimError::NameTooLong { what: "name", len: r.name.len(), limit: MAX_NAME, start: String::new() };
+    pack_detail(r).ok_or_else(too_long)
+}

@@ -1,0 +1,155 @@
+//! Bitmaps in the registry's header, with one bit for each context.
+
+use shoal_shm::sync::{fence, AtomicU64, Ordering};
+
+/// The word that contains a context's bit, and that bit.
+pub(crate) fn bit_of(words: &[AtomicU64], ctx: usize) -> Option<(&AtomicU64, u64)> {
+    words.get(ctx / 64).map(|word| (word, 1 << (ctx % 64)))
+}
+
+/// Sets a context's bit.
+pub(crate) fn set(words: &[AtomicU64], ctx: usize) {
+    if let Some((word, bit)) = bit_of(words, ctx) {
+        // ORDERING(registry.leavers): the bit is set before the Release stores that free the context's slots; pairs
+        // with `marked`.
+        word.fetch_or(bit, Ordering::Relaxed);
+    }
+}
+
+/// Like [`set`], but writes nothing if the bit is set already, so the word stays in the caches of all CPUs.
+pub(crate) fn set_once(words: &[AtomicU64], ctx: usize) {
+    // ORDERING(registry.leavers): if this thread sees a bit that another thread has set, every writer that later sees
+    // this thread free a slot sees the bit too, because a load never returns an older value of the word. Pairs with
+    // `marked`.
+    if bit_of(words, ctx).is_some_and(|(word, bit)| word.load(Ordering::Relaxed) & bit == 0) {
+        set(words, ctx);
+    }
+}
+
+/// Clears a context's bit.
+pub(crate) fn clear(words: &[AtomicU64], ctx: usize) {
+    if let Some((word, bit)) = bit_of(words, ctx) {
+        word.fetch_and(!bit, Ordering::Relaxed);
+    }
+}
+
+/// The contexts whose bit is set.
+pub(crate) fn members(words: &[AtomicU64]) -> impl Iterator<Item = u16> + '_ {
+    words.iter().enumerate().flat_map(|(i, word)| bits(word.load(Ordering::Relaxed), i))
+}
+
+/// The contexts whose bit is not set.
+pub(crate) fn others(words: &[AtomicU64]) -> impl Iterator<Item = u16> + '_ {
+    words.iter().enumerate().flat_map(|(i, word)| bits(!word.load(Ordering::Relaxed), i))
+}
+
+/// Like [`members`], with the fence that a caller needs after it has found that the registry slots of their endpoints
+/// are freed.
+pub(crate) fn marked(words: &[AtomicU64]) -> impl Iterator<Item = u16> + '_ {
+    marked_below([words], || usize::MAX)
+}
+
+/// Like [`marked`], for the contexts whose bit is set in any of the `bitmaps`. Reads only the words of the contexts below
+/// the index `high()`, which it calls after the fence.
+#[inline]
+pub(crate) fn marked_below<const N: usize>(
+    bitmaps: [&[AtomicU64]; N],
+    high: impl FnOnce() -> usize,
+) -> impl Iterator<Item = u16> + '_ {
+    marked_with(bitmaps, high, || fence(Ordering::Acquire))
+}
+
+#[inline]
+fn marked_with<const N: usize>(
+    bitmaps: [&[AtomicU64]; N],
+    high: impl FnOnce() -> usize,
+    fence: impl FnOnce(),
+) -> impl Iterator<Item = u16> + '_ {
+    // ORDERING(registry.leavers): Acquire: the caller has scanned the directory with relaxed loads before. If it found
+    // a slot gone, it now finds the context's bit. Pairs with `set`.
+    fence();
+    let count = bitmaps.iter().fold(high().div_ceil(64), |count, words| count.min(words.len()));
+    (0..count).flat_map(move |i| bits(bitmaps.iter().fold(0, |all, words| all | words[i].load(Ordering::Relaxed)), i))
+}
+
+/// The contexts of the bits that are set in word `i` of a bitmap.
+#[inline]
+pub(crate) fn bits(mut word: u64, i: usize) -> impl Iterator<Item = u16> {
+    std::iter::from_fn(move || {
+        let bit = (word != 0).then(|| word.trailing_zeros())?;
+        word &= word - 1;
+        Some((i * 64 + bit as usize) as u16)
+    })
+}
+
+#[cfg(test)]
+mod models {
+    use super::*;
+    use crate::graph::entity::Kind;
+    use crate::layout::{seqlock, SlotState, Word, HASH_FIELD};
+    use crate::matching::hash::TopicHash;
+    use shoal_shm::model;
+    use shoal_shm::sync::{thread, Arc};
+
+    /// A context with a reader leaves, while a writer checks for its readers.
+    fn leaver_and_writer(fence: fn()) {
+        let word = |state| Word::of(state, Kind::Subscription, 0, TopicHash(5));
+        let scene = Arc::new((AtomicU64::new(word(SlotState::Live).0), [AtomicU64::new(0)]));
+        let theirs = scene.clone();
+        let leaver = thread::spawn(move || {
+            let (cell, leavers) = &*theirs;
+            set(leavers, 9);
+            seqlock::store(cell, word(SlotState::Dying));
+            seqlock::release(cell, word(SlotState::Dying));
+        });
+        let (cell, leavers) = &*scene;
+        let of_topic = (cell.load(Ordering::Relaxed) ^ word(SlotState::Free).0) & HASH_FIELD == 0;
+        if !of_topic || !seqlock::load(cell).is_readable() {
+            assert_eq!(marked_with([leavers], || 10, fence).collect::<Vec<_>>(), [9], "a reader that left is nowhere");
+        }
+        leaver.join().expect("the leaver");
+    }
+
+    /// Two threads of a context take zero-copy messages. One of them destroys its reader, and keeps using a message's
+    /// memory. Meanwhile a writer checks for its readers.
+    fn keepers_and_writer(keep: fn(&[AtomicU64], usize), fence: fn()) {
+        let word = |state| Word::of(state, Kind::Subscription, 0, TopicHash(5));
+        let scene = Arc::new((AtomicU64::new(word(SlotState::Live).0), [AtomicU64::new(0)]));
+        let (first, second) = (scene.clone(), scene.clone());
+        let other = thread::spawn(move || set_once(&first.1, 9));
+        let writer = thread::spawn(move || {
+            let (cell, keepers) = &*second;
+            let of_topic = (cell.load(Ordering::Relaxed) ^ word(SlotState::Free).0) & HASH_FIELD == 0;
+            let is_gone = !of_topic || !seqlock::load(cell).is_readable();
+            !is_gone || marked_with([keepers], || 10, fence).eq([9])
+        });
+        let (cell, keepers) = &*scene;
+        keep(keepers, 9);
+        seqlock::store(cell, word(SlotState::Dying));
+        seqlock::release(cell, word(SlotState::Dying));
+        other.join().expect("the other thread");
+        assert!(writer.join().expect("the writer"), "the writer misses a kept payload");
+    }
+
+    model! {
+        a_payload_that_outlives_its_reader_is_in_a_marked_context {
+            edges: ["registry.leavers"],
+            claim: "a writer that no longer finds a reader finds the mark of `keep_payloads`, whichever thread set it",
+            scenes: [|| keepers_and_writer(set_once, || fence(Ordering::Acquire))],
+            twins: [
+                "the fence before the look": || keepers_and_writer(set_once, || ()) => "misses a kept payload",
+                "each thread's own look at the mark":
+                    || keepers_and_writer(|_, _| (), || fence(Ordering::Acquire)) => "misses a kept payload"
+            ],
+        }
+    }
+
+    model! {
+        a_reader_that_is_gone_is_among_those_that_left {
+            edges: ["registry.leavers"],
+            claim: "a writer that no longer finds a reader's slot finds the context's mark, and so its hazards",
+            scenes: [|| leaver_and_writer(|| fence(Ordering::Acquire))],
+            twins: ["the fence before the look": || leaver_and_writer(|| ()) => "a reader that left is nowhere"],
+        }
+    }
+}

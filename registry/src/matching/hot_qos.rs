@@ -1,0 +1,282 @@
+//! The QoS word of a hot cell: an endpoint's QoS profile packed into one word, together with flags that the endpoint
+//! sets for its peers. The endpoint's *detail slot* in the registry has the whole profile.
+
+use crate::matching::qos::{pick, Durability, History, Liveliness, Qos, Reliability};
+use crate::wakeup::interest::Interest;
+
+/// The lowest bit of the endpoint's [`Interest`] in the packed word.
+pub(crate) const INTEREST: u32 = 12;
+
+/// A publisher sets this bit of the packed word when its stream is finished.
+pub(crate) const FINISHED: u64 = 1 << 16;
+
+/// A publisher sets this bit to ask its readers how far they have read.
+pub(crate) const ASKS: u64 = 1 << 17;
+
+/// A subscription sets this bit when it has a bound: a limit on how far it may lag behind. Publishers then keep no more
+/// samples for it than the depth in its hot cell, whatever its history setting, and do not wait until it has read them.
+pub(crate) const BOUNDED: u64 = 1 << 18;
+
+/// A bounded subscription sets this bit to make publishers wait a while before they exceed its bound.
+pub(crate) const WAITS: u64 = 1 << 19;
+
+/// A publisher sets this bit once it has ended a day (a session within its stream). Readers read its detail slot only
+/// if the bit is set.
+pub(crate) const DAYS: u64 = 1 << 20;
+
+/// The lower of the two bits of the endpoint's [`ArrayUse`]. Only observers read them.
+pub(crate) const ARRAYS: u32 = 21;
+
+/// What an endpoint does with long arrays of numbers.
+#[derive(Copy, Clone, Eq, PartialEq, Debug)]
+pub enum ArrayUse {
+    /// The subscription's messages have no such arrays, or the publisher has never lent one (handed one out to be
+    /// filled directly in shared memory).
+    None = 0,
+    /// The subscription has not asked for zero-copy, or the publisher has lent arrays but was given only copies to
+    /// publish.
+    Copied = 1,
+    /// The endpoint asks for zero-copy, but its last message had to be copied.
+    FellBack = 2,
+    /// The last message was not copied.
+    ZeroCopy = 3,
+}
+
+/// A publisher sets this bit when its messages go to a journal on disk, too.
+pub(crate) const JOURNALED: u64 = 1 << 23;
+
+/// The flag of an entity that is a proxy for an entity on another computer, in
+/// [`Registration::flags`](crate::Registration::flags). Two such endpoints never match: they reach each other over the
+/// network.
+pub const FLAG_REMOTE: u64 = 2;
+
+/// The flag of a [passive](crate::Detail::is_passive) node or subscription, in
+/// [`Registration::flags`](crate::Registration::flags). It has this meaning only without [`FLAG_REMOTE`].
+pub const FLAG_PASSIVE: u64 = 8;
+
+/// The bit of the packed word that corresponds to [`FLAG_REMOTE`].
+pub(crate) const REMOTE: u64 = 1 << 24;
+
+/// A publisher sets this bit while it has no room for more samples that are held by readers. Readers then copy samples
+/// instead of holding them.
+pub(crate) const COPY: u64 = 1 << 25;
+
+/// A publisher sets this bit while it keeps samples for subscriptions on other computers. Only evictors read it.
+pub(crate) const BACKLOG: u64 = 1 << 26;
+
+/// A publisher sets this bit while it keeps its first samples for a recorder. Only evictors read it.
+pub(crate) const FIRST_SAMPLES: u64 = 1 << 27;
+
+/// A publisher sets this bit before its first sample if it has a [key table](crate::Graph::key_table).
+pub(crate) const KEYED: u64 = 1 << 28;
+
+/// A subscription sets this bit while it has a content filter, and acknowledges the samples that it has filtered.
+/// Publishers then keep the others beyond its depth.
+pub(crate) const FILTER: u64 = 1 << 29;
+
+/// A publisher sets this bit once it has [limited its history](crate::OwnSlot::limit_history).
+pub(crate) const LIMITED: u64 = 1 << 30;
+
+/// The bit of the packed word that stands for [`Qos::is_lenient`].
+const LENIENT: u64 = 1 << 31;
+
+/// The same among the flags of the detail slot. It has this meaning only without [`FLAG_REMOTE`].
+pub(crate) const FLAG_LENIENT: u64 = 16;
+
+/// The QoS word of a hot cell. From the low bit up: `{reliability:2, durability:2, history:2, liveliness:3,
+/// has_deadline:1, has_lifespan:1, has_lease:1, interest:4, finished:1, asks:1, bounded:1, waits:1, days:1, arrays:2,
+/// journaled:1, remote:1, copy:1, backlog:1, first_samples:1, keyed:1, filter:1, limited:1, lenient:1,
+/// depth:32}`.
+///
+/// The fields from `interest` to `limited` are not part of the QoS profile. The owner sets `remote` when it
+/// registers the endpoint, and the other fields later.
+#[derive(Copy, Clone, Eq, PartialEq, Hash, Debug)]
+pub struct HotQos(pub(crate) u64);
+
+impl HotQos {
+    /// Packs a QoS profile.
+    pub fn pack(q: &Qos) -> HotQos {
+        let has = |ns: i64, bit: u32| u64::from(ns != Qos::INFINITE) << bit;
+        HotQos(
+            q.reliability as u64
+                | (q.durability as u64) << 2
+                | (q.history as u64) << 4
+                | (q.liveliness as u64) << 6
+                | has(q.deadline, 9)
+                | has(q.lifespan, 10)
+                | has(q.lease, 11)
+                | if q.is_lenient { LENIENT } else { 0 }
+                | u64::from(q.depth) << 32,
+        )
+    }
+
+    /// Returns this word with the depth replaced.
+    pub(crate) fn with_depth(self, depth: u32) -> HotQos {
+        HotQos(self.0 & u64::from(u32::MAX) | u64::from(depth) << 32)
+    }
+
+    /// Returns this word with the `remote` bit set if the registration `flags` contain [`FLAG_REMOTE`].
+    pub(crate) fn with_flags(self, flags: u64) -> HotQos {
+        HotQos(if flags & FLAG_REMOTE != 0 { self.0 | REMOTE } else { self.0 })
+    }
+
+    /// Whether the endpoint is a proxy for an endpoint on another computer.
+    pub fn is_remote(self) -> bool {
+        self.0 & REMOTE != 0
+    }
+
+    /// History depth in samples.
+    pub fn depth(self) -> u32 {
+        (self.0 >> 32) as u32
+    }
+
+    /// Whether samples may be dropped. An unknown value counts as best effort.
+    pub fn reliability(self) -> Reliability {
+        if self.0 & 3 == Reliability::Reliable as u64 {
+            Reliability::Reliable
+        } else {
+            Reliability::BestEffort
+        }
+    }
+
+    /// Whether late readers get earlier samples. An unknown value counts as volatile.
+    pub fn durability(self) -> Durability {
+        if (self.0 >> 2) & 3 == Durability::TransientLocal as u64 {
+            Durability::TransientLocal
+        } else {
+            Durability::Volatile
+        }
+    }
+
+    /// Which samples are kept. An unknown value counts as keep last, and so does a bounded subscription.
+    pub fn history(self) -> History {
+        if (self.0 >> 4) & 3 == History::KeepAll as u64 && self.0 & BOUNDED == 0 {
+            History::KeepAll
+        } else {
+            History::KeepLast
+        }
+    }
+
+    /// The part of the QoS profile that decides a match. `None` if the QoS profile has a deadline or a lease, whose
+    /// duration only the detail slot contains. The lifespan never affects a match, and is infinite in the result.
+    pub fn for_match(self) -> Option<Qos> {
+        if self.has_deadline() || self.has_lease() {
+            return None;
+        }
+        let kinds = [Liveliness::Automatic, Liveliness::ManualByNode, Liveliness::ManualByTopic];
+        Some(Qos {
+            history: self.history(),
+            depth: self.depth(),
+            reliability: self.reliability(),
+            is_lenient: self.0 & LENIENT != 0,
+            durability: self.durability(),
+            liveliness: pick(self.0 >> 6 & 7, &kinds)?,
+            ..Qos::default()
+        })
+    }
+
+    /// The changes for which the endpoint wants to be woken.
+    pub fn interest(self) -> Interest {
+        Interest(self.0 >> INTEREST & Interest::ALL)
+    }
+
+    /// Whether the publisher asks its readers how far they have read.
+    pub fn asks_progress(self) -> bool {
+        self.0 & ASKS != 0
+    }
+
+    /// Whether publishers must wait a while before they exceed this subscription's bound.
+    pub fn is_waited_for(self) -> bool {
+        self.0 & (BOUNDED | WAITS) == BOUNDED | WAITS
+    }
+
+    /// Whether the publisher has ended at least one day.
+    pub(crate) fn had_days(self) -> bool {
+        self.0 & DAYS != 0
+    }
+
+    /// What the endpoint does with long arrays of numbers.
+    pub fn array_use(self) -> ArrayUse {
+        [ArrayUse::None, ArrayUse::Copied, ArrayUse::FellBack, ArrayUse::ZeroCopy][(self.0 >> ARRAYS & 3) as usize]
+    }
+
+    /// Whether the publisher has a [key table](crate::Graph::key_table).
+    pub fn is_keyed(self) -> bool {
+        self.0 & KEYED != 0
+    }
+
+    /// Whether publishers keep the samples that this subscription has not filtered yet, whatever its depth.
+    pub fn has_filter(self) -> bool {
+        self.0 & FILTER != 0
+    }
+
+    /// Whether the publisher's messages are in a journal on disk, too.
+    #[inline]
+    pub fn is_journaled(self) -> bool {
+        self.0 & JOURNALED != 0
+    }
+
+    /// Whether the publisher asks its readers to copy its samples instead of holding them.
+    #[inline]
+    pub fn asks_for_copies(self) -> bool {
+        self.0 & COPY != 0
+    }
+
+    /// Whether the publisher kept samples for subscriptions on other computers at its last send.
+    #[inline]
+    pub fn has_backlog(self) -> bool {
+        self.0 & BACKLOG != 0
+    }
+
+    /// Whether the publisher kept its first samples for a recorder at its last send.
+    #[inline]
+    pub fn has_first_samples(self) -> bool {
+        self.0 & FIRST_SAMPLES != 0
+    }
+
+    /// Whether the detail slot contains a finite deadline.
+    pub fn has_deadline(self) -> bool {
+        self.0 >> 9 & 1 == 1
+    }
+
+    /// Whether the lifespan is finite. Its value is in the endpoint's detail slot, which has the whole QoS profile.
+    pub fn has_lifespan(self) -> bool {
+        self.0 >> 10 & 1 == 1
+    }
+
+    /// Whether the detail slot contains a finite liveliness lease.
+    pub fn has_lease(self) -> bool {
+        self.0 >> 11 & 1 == 1
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::matching::qos::{from_words, to_words};
+
+    #[test]
+    fn a_profile_survives_both_packings() {
+        let q = Qos {
+            history: History::KeepAll,
+            depth: u32::MAX,
+            reliability: Reliability::Reliable,
+            is_lenient: false,
+            durability: Durability::TransientLocal,
+            liveliness: Liveliness::ManualByTopic,
+            deadline: 5,
+            lifespan: 6,
+            lease: Qos::INFINITE,
+        };
+        assert_eq!(from_words(&to_words(&q)), Some(q));
+        let hot = HotQos::pack(&q);
+        assert_eq!((hot.depth(), hot.reliability(), hot.durability()), (q.depth, q.reliability, q.durability));
+        assert_eq!((hot.history(), hot.has_deadline(), hot.has_lease()), (q.history, true, false));
+        assert!(hot.has_lifespan());
+        let deep = hot.with_depth(7);
+        assert_eq!((deep.depth(), deep.with_depth(q.depth)), (7, hot));
+        let mut bad = to_words(&q);
+        bad[4] = 3;
+        assert_eq!(from_words(&bad), None);
+    }
+}

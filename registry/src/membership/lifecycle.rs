@@ -1,0 +1,263 @@
+//! A context joins its domain, checks for dead contexts, leaves, and is dropped. A context's *liveness lock* is the
+//! file lock that shows other processes that it is alive.
+
+use crate::cleanup::context_files::ContextFiles;
+use crate::cleanup::reap::{reaped, Reaper};
+use crate::error::JoinError;
+use crate::graph::slots::Slots;
+use crate::layout::{ContextState, CONTEXT_BATCH, MAX_CONTEXTS, MAX_NAME};
+use crate::membership::clock::use_host_clock;
+use crate::membership::domain_files::{self, Arrival, JoinOptions};
+use crate::memory::hazards::HazardScan;
+use crate::memory::shortage::Unread;
+use crate::registry::Registry;
+use crate::removed_files::detection::FileCheck;
+use crate::removed_files::fd_server::{self, Keeper};
+use crate::wakeup::announce::Announcer;
+use shoal_shm::crash_point;
+use shoal_shm::futex::Deadline;
+use shoal_shm::lock::fork_generation;
+use shoal_shm::segment::CreateError;
+use shoal_shm::sync::Ordering;
+use std::sync::Arc;
+
+/// The least time between two *sweeps* (checks for dead contexts) of a domain by any of its processes, in milliseconds.
+const SWEEP_INTERVAL: u64 = 100;
+
+impl Registry {
+    /// Joins a domain, and creates it if nobody is there.
+    ///
+    /// # Errors
+    /// See [`JoinError`]. A failed attempt leaves nothing behind.
+    pub fn join(o: &JoinOptions) -> Result<Arc<Registry>, JoinError> {
+        if o.enclave.len() > MAX_NAME || o.enclave.contains('\0') {
+            return Err(JoinError::Enclave { len: o.enclave.len(), limit: MAX_NAME });
+        }
+        use_host_clock();
+        let fork = fork_generation();
+        let mut registry = Registry::without_entry(domain_files::enter(o)?, fork);
+        let mut entered = registry.take_entry(&o.enclave);
+        if is_full(&entered) {
+            // The table may be full of dead contexts that no process has noticed yet: reap them, then try again.
+            registry.sweep_now();
+            entered = registry.take_entry(&o.enclave);
+        }
+        while is_full(&entered) && registry.drop_half_of_ended() {
+            entered = registry.take_entry(&o.enclave);
+        }
+        if !entered? {
+            return Err(JoinError::ContextsFull { path: registry.dir.path().to_owned(), limit: MAX_CONTEXTS });
+        }
+        // Each joining context reaps dead contexts, so that they do not accumulate in a domain where no process queries
+        // the graph. The next entry may need a new block of the registry, which never shrinks.
+        if (usize::from(registry.index) + 1) % CONTEXT_BATCH == 0 {
+            registry.sweep_now();
+        } else {
+            registry.sweep();
+        }
+        if registry.arrival == Arrival::Beside {
+            FileCheck::of(&registry).report_survivors();
+        } else {
+            FileCheck::of(&registry).check_files();
+        }
+        Ok(Arc::new(registry))
+    }
+
+    /// Joins a domain that has members, if that is possible at once. Never waits for another process, and creates no
+    /// domain.
+    pub fn try_join(o: &JoinOptions) -> Option<Arc<Registry>> {
+        use_host_clock();
+        let fork = fork_generation();
+        let mut registry = Registry::without_entry(domain_files::visit(o)?, fork);
+        registry.take_entry("/").ok()?.then(|| Arc::new(registry))
+    }
+
+    /// Removes the files of other domains whose names start with `prefix` and whose processes were all killed. This is
+    /// for domains with random names, which no process will ever join again. `o` holds the options with which this
+    /// context joined.
+    pub fn clear_deserted(&self, o: &JoinOptions, prefix: &str) {
+        domain_files::clear_deserted(o, &self.dir, prefix);
+    }
+
+    /// Announces that this context is about to [`leave`](Self::leave). From now on the graph does not show its
+    /// entities. If its process dies before it has withdrawn them, they count as deleted, not as killed. Costs two
+    /// stores.
+    pub fn announce_leave(&self) {
+        if self.is_forked() || !self.has_entry() {
+            return;
+        }
+        HazardScan::of(self.graph()).set_leaver(usize::from(self.index));
+        crash_point!("registry.leave.marked");
+        if let Some(entry) = self.entry() {
+            entry.set(ContextState::Left, self.incarnation);
+        }
+        crash_point!("registry.leave.left");
+    }
+
+    /// Records that this process exits with status 0. If the context does not leave, its nodes then do not count among
+    /// the [`deaths`](crate::Graph::deaths). Takes no lock.
+    pub fn note_successful_exit(&self) {
+        if self.is_forked() || !self.has_entry() {
+            return;
+        }
+        if let Some(entry) = self.entry() {
+            entry.set_succeeded();
+        }
+    }
+
+    /// Leaves the domain: withdraws every slot, or closes it while a reader still wants its samples. The last context
+    /// that leaves removes the domain's files. The mapping, the doorbells and the liveness lock stay until the
+    /// `Registry` is dropped, because threads may still sleep on the doorbells. A second call, and a call in a forked
+    /// child, does nothing.
+    ///
+    /// Returns true when nobody needs this context's memory any more. Otherwise its files must stay: the process that
+    /// reaps the context removes them after the last reader.
+    pub fn leave(&self) -> bool {
+        if self.is_forked() {
+            return false;
+        }
+        self.sweep();
+        let mut left = self.left.write();
+        if std::mem::replace(&mut *left, true) {
+            return false;
+        }
+        if !self.has_entry() {
+            domain_files::leave(&self.dir, &self.lock, &self.beacon);
+            return true;
+        }
+        Keeper::of(self).stop();
+        self.announce_leave();
+        self.own_files().unlink_timeline();
+        let unneeded = Slots::of(self).give_up() == 0;
+        crash_point!("registry.leave.slots");
+        Announcer::of(self.graph()).unwatch(usize::from(self.index));
+        domain_files::leave(&self.dir, &self.lock, &self.beacon);
+        unneeded
+    }
+
+    /// Starts this context's keeper, if the domain is open to a group. The keeper ends when the context leaves.
+    pub fn start_keeper(self: &Arc<Self>) {
+        fd_server::start(self);
+    }
+
+    /// Checks for dead contexts and reaps them, unless a process of the domain did so within the last 100 ms. Never
+    /// waits for another process.
+    pub fn sweep(&self) {
+        self.sweep_if(|| true);
+    }
+
+    /// Like [`sweep`](Registry::sweep), but leaves a due sweep to other processes if `may_sweep` returns false. This
+    /// function then returns false too, and the registry may still show contexts that died long ago.
+    pub fn sweep_if(&self, may_sweep: impl FnOnce() -> bool) -> bool {
+        let now = Deadline::now().nanos() / 1_000_000;
+        let stamp = self.map.header().last_sweep();
+        let last = stamp.load(Ordering::Relaxed);
+        // The stamp may be ahead of our clock: a process without /proc does not know the offset of its time namespace.
+        // So compare the absolute difference: such a process then sweeps too often instead of too rarely.
+        if now.abs_diff(last) < SWEEP_INTERVAL || self.is_forked() {
+            FileCheck::of(self).heed_alert();
+            return true;
+        }
+        let may = may_sweep();
+        if may && stamp.compare_exchange(last, now, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
+            self.sweep_now();
+        }
+        may
+    }
+
+    /// Like [`sweep`](Registry::sweep), but ignores the interval. A sweep takes one system call per context.
+    pub fn sweep_now(&self) {
+        self.sweep_with(Unread::Keep);
+    }
+
+    /// Like [`sweep_now`](Registry::sweep_now), with a choice of what happens to the unread samples of dead contexts.
+    pub fn sweep_with(&self, unread: Unread) {
+        if self.is_forked() {
+            return;
+        }
+        if let Some(reaper) = Reaper::lock(self) {
+            reaper.find_and_reap(unread, usize::MAX);
+        }
+        // Check only after releasing our locks: the logger may wait for a thread that is leaving the domain.
+        FileCheck::of(self).check_files();
+    }
+
+    /// Drops the older half of the ended processes, to make room for a new one. Returns whether that freed any.
+    pub fn drop_half_of_ended(&self) -> bool {
+        let before = reaped(self).len();
+        if before == 0 || self.is_forked() {
+            return false;
+        }
+        if let Some(reaper) = Reaper::lock(self) {
+            reaper.find_and_reap(Unread::Keep, before / 2);
+        }
+        reaped(self).len() < before
+    }
+}
+
+/// Whether a context has got no entry, because the table or the file system is full.
+fn is_full(entered: &Result<bool, JoinError>) -> bool {
+    matches!(entered, Ok(false) | Err(JoinError::Create(CreateError::NoSpace { .. })))
+}
+
+impl Drop for Registry {
+    fn drop(&mut self) {
+        if self.is_forked() {
+            return;
+        }
+        self.leave();
+        if !self.has_entry() {
+            return;
+        }
+        // This process still holds the liveness lock, so no reaper touches the entry. If readers still want samples,
+        // the entry stays. It counts as dead once the lock file is closed, and another context reaps it later.
+        if Slots::of(self).give_up() == 0 && ContextFiles::of(self, self.index, self.id).unlink() {
+            crash_point!("registry.drop.unlinked");
+            HazardScan::of(self.graph()).clear_leaver(usize::from(self.index));
+            if let Some(entry) = self.entry() {
+                self.free_entry(&entry, usize::from(self.index), self.incarnation);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::layout::bitmap;
+    use shoal_shm::segment::Access;
+    use shoal_test_support::TempDir;
+
+    fn options(root: &std::path::Path) -> JoinOptions {
+        JoinOptions { root: root.to_owned(), access: Access::Owner, domain: "1".into(), enclave: "/".into() }
+    }
+
+    /// Fills every entry but the first with a context whose process is dead: nobody holds its lock.
+    fn fill_the_table(registry: &Registry) {
+        for index in 1..MAX_CONTEXTS {
+            registry.map.grow_contexts(index).expect("room");
+            registry.map.context(index).expect("committed").set(ContextState::Live, 0);
+            bitmap::set(registry.map.header().taken(), index);
+        }
+    }
+
+    #[test]
+    fn the_dead_do_not_keep_newcomers_out_of_a_full_table() {
+        let root = TempDir::in_shared_memory();
+        let first = Registry::join(&options(&root)).expect("an empty domain");
+        fill_the_table(&first);
+        // Suppress the periodic sweep for dead contexts.
+        first.map.header().last_sweep().store(u64::MAX / 2, shoal_shm::sync::Ordering::Relaxed);
+        let living = crate::liveness::lock::hold_all(&first.dir, 2..MAX_CONTEXTS);
+        let second = Registry::join(&options(&root)).expect("one of the dead makes room");
+        assert_eq!(second.context_index(), 1);
+        let refused = Registry::join(&options(&root)).err().expect("all the others live");
+        assert!(matches!(refused, JoinError::ContextsFull { limit: MAX_CONTEXTS, .. }), "{refused}");
+        // The refused process has left. The other two still share the domain, and the last to leave removes it.
+        assert!(first.dir.is_current() && first.context_alive(1, second.context_id()));
+        drop(living);
+        drop(second);
+        drop(first);
+        std::fs::remove_dir(&root).expect("empty");
+    }
+}

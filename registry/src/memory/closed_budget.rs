@@ -1,0 +1,170 @@
+//! The one budget of everything that has ended: destroyed data writers, and processes that have left unread samples.
+//!
+//! Each of them keeps slots, a context entry and files, and makes every search and sweep longer. Data writers beyond
+//! the budget are *dropped*: their readers count the samples as lost. Each topic keeps its newest data writers first,
+//! so a topic with many ended processes does not push out the few of another topic.
+
+use crate::graph::entity::SlotId;
+use crate::graph::lookup::Graph;
+use crate::layout::{SlotState, MAX_CONTEXTS};
+use crate::memory::shortage::SMALL_FILES;
+use shoal_shm::segment::DomainDir;
+use std::cmp::Reverse;
+use std::collections::{HashMap, HashSet};
+
+/// An ended process may stay for each so many bytes of the file system. A small one takes a tenth of that.
+const BYTES_PER_CONTEXT: u64 = 640 << 10;
+pub(crate) const MIN_CONTEXTS: usize = 16;
+const SLOTS_PER_CONTEXT: usize = 4;
+
+/// How much may stay.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Budget {
+    contexts: usize,
+    slots: usize,
+    /// The bytes of large files, once they are reached. So the last process that stays may exceed them.
+    bytes: u64,
+}
+
+impl Budget {
+    pub(crate) fn of_domain(dir: &DomainDir) -> Self {
+        Self::of(dir.space().map_or(u64::MAX, |space| space.total))
+    }
+
+    /// The budget in a file system of `total` bytes.
+    fn of(total: u64) -> Self {
+        let contexts = ((total / BYTES_PER_CONTEXT) as usize).clamp(MIN_CONTEXTS, MAX_CONTEXTS / 4);
+        Self { contexts, slots: contexts * SLOTS_PER_CONTEXT, bytes: total / 4 }
+    }
+
+    /// The data writers to drop, so that the others are within the budget and have at most `max_kept` ended contexts.
+    pub(crate) fn choose(self, ended: Vec<Ended>, max_kept: usize) -> Vec<Excess> {
+        let excess = Self { contexts: self.contexts.min(max_kept), ..self }.excess(ended.clone());
+        if excess.is_empty() {
+            return Vec::new();
+        }
+        let twice = Self { contexts: (2 * self.contexts).min(max_kept), slots: 2 * self.slots, bytes: self.bytes };
+        let urgent: HashSet<u32> = twice.excess(ended).iter().map(|writer| writer.slot.index).collect();
+        let describe = |Ended { slot, context, .. }| Excess { slot, context, must_go: urgent.contains(&slot.index) };
+        excess.into_iter().map(describe).collect()
+    }
+
+    /// The data writers that exceed the budget.
+    fn excess(self, mut ended: Vec<Ended>) -> Vec<Ended> {
+        ended.sort_unstable_by_key(|writer| (writer.channel, Reverse(writer.closed_at)));
+        let of_each_topic = ended.chunk_by(|one, next| one.channel == next.channel);
+        let mut ranked: Vec<(usize, &Ended)> = of_each_topic.flat_map(|writers| writers.iter().enumerate()).collect();
+        ranked.sort_unstable_by_key(|(newer, writer)| (*newer, Reverse(writer.closed_at)));
+        // The rank of each context's best data writer, and the bytes of its files.
+        let mut contexts = HashMap::new();
+        let (mut staying, mut excess) = (Vec::new(), Vec::new());
+        for (newer, writer) in ranked {
+            let new_files = writer.files.filter(|_| !contexts.contains_key(&writer.context));
+            if staying.len() >= self.slots || (new_files.is_some() && contexts.len() >= self.contexts) {
+                excess.push(*writer);
+                continue;
+            }
+            contexts.extend(new_files.map(|files| (writer.context, (newer, files))));
+            staying.push(*writer);
+        }
+        let too_large = self.too_large(contexts);
+        excess.extend(staying.into_iter().filter(|writer| too_large.contains(&writer.context)));
+        excess
+    }
+
+    /// The contexts that exceed the bytes. The smallest stay, so that a camera does not push out the others. Among
+    /// contexts of about the same size, the rank decides.
+    fn too_large(self, contexts: HashMap<u16, (usize, u64)>) -> HashSet<u16> {
+        let mut contexts: Vec<_> = contexts.into_iter().collect();
+        contexts.sort_unstable_by_key(|&(context, (newer, files))| (files.checked_ilog2(), newer, files, context));
+        let (mut too_large, mut bytes) = (HashSet::new(), 0u64);
+        for (context, (_, files)) in contexts {
+            if files > SMALL_FILES && bytes >= self.bytes {
+                too_large.insert(context);
+            } else {
+                bytes = bytes.saturating_add(files);
+            }
+        }
+        too_large
+    }
+}
+
+/// A closed data writer beyond the budget.
+pub(crate) struct Excess {
+    pub(crate) slot: SlotId,
+    pub(crate) context: u16,
+    /// It exceeds even twice the budget, so it goes although a reader could only count an upper bound of its losses.
+    pub(crate) must_go: bool,
+}
+
+/// A closed data writer.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Ended {
+    pub(crate) slot: SlotId,
+    pub(crate) context: u16,
+    /// The bytes in the files of its context, if that has ended too.
+    files: Option<u64>,
+    /// The hash of its topic and type.
+    channel: u64,
+    closed_at: u64,
+}
+
+impl Ended {
+    /// All closed data writers of the domain.
+    pub(crate) fn all(graph: Graph<'_>) -> Vec<Ended> {
+        let describe = |index: u32| {
+            let word = graph.word(index).filter(|word| word.state() == Some(SlotState::Closed))?;
+            let hot = graph.map.hot(index)?;
+            let (context, _) = hot.owner();
+            Some(Ended {
+                slot: SlotId { index, incarnation: word.incarnation() },
+                context,
+                files: graph.map.context(context.into())?.reaped_bytes(),
+                channel: hot.match_key(),
+                closed_at: graph.closing_order(index),
+            })
+        };
+        (0..graph.map.slots() as u32).filter_map(describe).collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const BUDGET: Budget = Budget { contexts: 3, slots: 5, bytes: 1 << 20 };
+
+    /// The positions of the excess among data writers that ended in this order. Each has a context, a topic and files.
+    fn excess(writers: &[(u16, u64, Option<u64>)]) -> Vec<u32> {
+        let ended = writers.iter().zip(0..).map(|(&(context, channel, files), index)| Ended {
+            slot: SlotId { index, incarnation: 0 },
+            context,
+            files,
+            channel,
+            closed_at: index.into(),
+        });
+        let mut excess: Vec<u32> = BUDGET.excess(ended.collect()).iter().map(|writer| writer.slot.index).collect();
+        excess.sort_unstable();
+        excess
+    }
+
+    #[test]
+    fn the_oldest_data_writers_of_the_topic_with_the_most_go_first() {
+        let (small, large) = (Some(4096), Some(2 << 20));
+        assert_eq!(excess(&[(1, 7, small), (2, 7, small), (3, 7, small)]), []);
+        assert_eq!(excess(&[(1, 7, small), (2, 7, small), (3, 7, small), (4, 7, small)]), [0]);
+        assert_eq!(excess(&[(1, 8, small), (2, 7, small), (3, 7, small), (4, 7, small)]), [1], "another topic");
+        assert_eq!(excess(&[(1, 7, small), (1, 8, small), (2, 7, small), (2, 8, small)]), [], "an entry counts once");
+        assert_eq!(excess(&[(1, 7, None); 7]), [0, 1], "a live context keeps only slots");
+        assert_eq!(excess(&[(1, 7, small), (2, 7, large), (3, 7, large)]), [1], "one may exceed the bytes");
+        assert_eq!(excess(&[(1, 7, Some(200_000)), (2, 8, large)]), [], "and leaves the smaller ones");
+        assert_eq!(excess(&[(1, 7, Some(200_000)), (2, 7, Some(200_000)), (3, 8, large)]), [], "also older ones");
+    }
+
+    #[test]
+    fn the_budget_leaves_most_of_any_file_system_and_of_the_registry() {
+        let of = |mib: u64| Budget::of(mib << 20);
+        assert_eq!([1, 64, 640, 1 << 20].map(|mib| of(mib).contexts), [16, 102, 1024, 1024]);
+        assert_eq!((of(64).slots, of(64).bytes), (408, 16 << 20));
+    }
+}

@@ -1,0 +1,204 @@
+//! Whether a data writer that was deleted, or whose process died, must keep its samples for readers that are behind.
+
+use crate::graph::end_state::has_ended;
+use crate::graph::entity::{Kind, SlotId};
+use crate::graph::lookup::{Found, Graph};
+use crate::layout::{Dropped, HotCell, SlotState, Word};
+use crate::matching::hash::TopicHash;
+use crate::matching::peer_search::{Search, Times};
+use crate::matching::qos::qos_compatible;
+use crate::membership::capability::Capability;
+use crate::memory::recorder_hold::Recorders;
+use crate::memory::retention::{retention, Carries, ReaderFacts, WriterFacts};
+use crate::wakeup::waker::Waker;
+use shoal_shm::sync::{fence, AtomicU64, Ordering};
+use shoal_shm::{crash_point, ring, unread};
+use std::cell::LazyCell;
+
+/// Finds the readers that still want the samples of data writers, and marks those samples as unread.
+pub struct Lingering<'a> {
+    graph: Graph<'a>,
+    search: Search<'a>,
+}
+
+impl<'a> Lingering<'a> {
+    /// For `count` data writers whose last changes were stored before this call. Many of them share one scan of the
+    /// directory.
+    pub(crate) fn of(graph: Graph<'a>, count: usize) -> Self {
+        Self { graph, search: Search::for_slots(graph, count) }
+    }
+
+    /// Whether nobody needs the samples of this data writer any more: every matched reader has read them or is gone.
+    ///
+    /// Other closed data writers of the same topic also leave samples. Once their newer samples fill the history
+    /// of every reader that is behind, no reader needs the older samples. The result is always true for freed slots.
+    /// Once it is true for a closed data writer, its slot may be freed.
+    pub fn is_drained(&self, s: SlotId) -> bool {
+        match self.graph.word(s.index) {
+            Some(word) if word.incarnation() == s.incarnation && word.is_readable() => self.is_unwanted(s.index, word),
+            _ => true,
+        }
+    }
+
+    /// Like [`is_drained`](Self::is_drained), for a slot whose directory word (state, kind and topic hash) the caller
+    /// has just read.
+    pub(crate) fn is_unwanted(&self, index: u32, word: Word) -> bool {
+        let mut is_wanted = false;
+        self.for_each_wanting(index, word, &mut |_| is_wanted = true);
+        !is_wanted
+    }
+
+    /// Calls `f` for each reader and recorder that would still get something of this ended data writer.
+    fn for_each_wanting(&self, index: u32, word: Word, f: &mut dyn FnMut(&Found<'_>)) {
+        let Some(hot) = self.graph.map.hot(index) else { return };
+        if self.awaits_recorder(index, word, hot) {
+            Recorders::of(self.graph).for_each_recorder(f);
+        }
+        let carries = if word.kind() == Some(Kind::Publisher) { Carries::Messages } else { Carries::Calls };
+        let writer = WriterFacts { carries, history: 0, backlog: 0, is_lossless: false, has_ended: true };
+        // A newer publisher replaces nothing if it has other keys.
+        let count_newer =
+            |times| if hot.qos().is_keyed() { 0 } else { self.search.successors(index, word, hot, times) };
+        let with_same_times = LazyCell::new(|| count_newer(Times::Same));
+        let with_any_times = LazyCell::new(|| count_newer(Times::Any));
+        self.for_each_behind(index, word, &mut |reader| {
+            let facts = ReaderFacts::of(reader.hot.qos(), u64::MAX);
+            let endings = if facts.reads_streams && has_ended(word, hot) { ENDINGS_KEPT } else { 0 };
+            let has_times = reader.hot.qos().has_deadline() || reader.hot.qos().has_lease();
+            let newer = if has_times { *with_same_times } else { *with_any_times };
+            if retention(&writer, &facts).wanted.max(endings) > newer as u64 {
+                f(reader);
+            }
+        });
+    }
+
+    /// Whether a recorder may still have to subscribe to this data writer.
+    fn awaits_recorder(&self, index: u32, word: Word, hot: &HotCell) -> bool {
+        word.kind() == Some(Kind::Publisher) && self.has_news(index, hot) && self.search.is_newcomer(index)
+    }
+
+    /// Whether a data writer has samples, or is a bridge's proxy whose readers have to read how many it has lost.
+    fn has_news(&self, index: u32, hot: &HotCell) -> bool {
+        let record = self.graph.map.record(index).filter(|_| hot.qos().is_remote());
+        hot.has_samples() || record.is_some_and(|it| it.lost_on_the_way() > 0 || it.lost_history() > 0)
+    }
+
+    /// Calls `f` for each matched reader that may not have read this data writer to its end.
+    fn for_each_behind(&self, index: u32, word: Word, f: &mut dyn FnMut(&Found<'_>)) {
+        let (Some(kind), Some(hot)) = (word.kind().and_then(Kind::lingers_for), self.graph.map.hot(index)) else {
+            return;
+        };
+        let (has_news, is_ended) = (self.has_news(index, hot), has_ended(word, hot));
+        if !has_news && !is_ended {
+            return;
+        }
+        let writer = SlotId { index, incarnation: word.incarnation() };
+        self.for_each_reader(kind, word.topic(), hot, &mut |reader| {
+            let is_behind = !unread::is_drained(reader.hot.pending(), reader.hot.draining(), unread::class_of(index));
+            let is_later =
+                || self.dropped_for(reader).is_some_and(|words| words.ignores(self.graph.closing_order(index)));
+            if is_behind
+                && (has_news || wants_endings(reader.hot))
+                && !is_later()
+                && self.do_match((writer, hot), reader)
+            {
+                f(reader);
+            }
+        });
+    }
+
+    /// Where a reader finds the data writers that were dropped. `None` for a reader of an older release.
+    fn dropped_for(&self, reader: &Found<'_>) -> Option<Dropped<'_>> {
+        let capabilities = self.graph.capabilities_of(reader.hot.owner().0, reader.hot.ctx_id());
+        self.graph.map.dropped(reader.slot.index).filter(|_| capabilities.has(Capability::Dropped))
+    }
+
+    /// Whether all readers that want a closed data writer would count its samples as lost: exactly, unless it `must_go`.
+    pub(crate) fn may_drop(&self, index: u32, must_go: bool) -> bool {
+        let Some(word) = self.graph.word(index) else { return false };
+        let counts = |words: Dropped<'_>| must_go || words.can_count(self.graph.creation_time(index));
+        let mut may_drop = true;
+        self.for_each_wanting(index, word, &mut |reader| may_drop &= self.dropped_for(reader).is_some_and(counts));
+        may_drop
+    }
+
+    /// Tells the readers that want a closed data writer what they lose. The caller then frees the slot. The
+    /// readers have the data writer's mark, so they check it without a wake-up.
+    pub(crate) fn report_dropped(&self, index: u32) {
+        let (Some(word), Some(hot)) = (self.graph.word(index), self.graph.map.hot(index)) else { return };
+        let writer = SlotId { index, incarnation: word.incarnation() };
+        // Only a client knows how many responses it expects.
+        let head = if word.kind() == Some(Kind::Service) { 1 } else { ring::newest(hot.head()) };
+        self.for_each_wanting(index, word, &mut |reader| {
+            if let Some(words) = self.dropped_for(reader) {
+                words.report(writer, self.graph.creation_time(index), head);
+            }
+        });
+        crash_point!("registry.drop.reported");
+    }
+
+    /// Marks the data writer as unread at every reader, and wakes them. The process that cleans up after a dead owner
+    /// does this, because the owner may have died between its last commit and its mark. If the data writer never
+    /// committed anything, only the readers that watch for ends of streams are marked.
+    pub(crate) fn mark_for(&self, index: u32, word: Word) {
+        let Some(reader) = word.kind().and_then(Kind::lingers_for) else { return };
+        let Some(hot) = self.graph.map.hot(index) else { return };
+        let (samples, ended) = (hot.has_samples(), has_ended(word, hot));
+        if !samples && !ended {
+            return;
+        }
+        let bit = unread::class_of(index);
+        let mut contexts = Vec::new();
+        // ORDERING(registry.interest): the death is stored, then comes the fence, then the wake-up requests are read;
+        // pairs with the fence in `want`.
+        fence(Ordering::SeqCst);
+        self.for_each_reader(reader, word.topic(), hot, &mut |f| {
+            if samples || wants_endings(f.hot) {
+                unread::mark(f.hot.pending(), bit);
+                contexts.push(f.hot.owner().0);
+            }
+        });
+        let waker = Waker::after_fence(self.graph);
+        for context in contexts {
+            waker.wake(context);
+        }
+    }
+
+    /// Calls `f` for every live reader with the data writer's topic and type.
+    fn for_each_reader(&self, kind: Kind, topic: TopicHash, data_writer: &HotCell, f: &mut dyn FnMut(&Found<'_>)) {
+        self.search.for_each_peer(kind, topic, data_writer.match_key(), &mut |found| {
+            let (ctx, _) = found.hot.owner();
+            if found.state != SlotState::Closed && self.graph.is_live_entry(ctx, found.hot.ctx_id()) {
+                f(&found);
+            }
+        });
+    }
+
+    /// Whether the QoS profiles of a data writer and a reader are compatible.
+    fn do_match(&self, (data_writer, hot): (SlotId, &HotCell), reader: &Found<'_>) -> bool {
+        if reader.kind == Kind::Client {
+            // A client gets the answer to its request whatever the two QoS profiles are.
+            return true;
+        }
+        match (self.graph.profile(data_writer, hot), self.graph.profile(reader.slot, reader.hot)) {
+            (Some(offered), Some(requested)) => qos_compatible(&offered, &requested).is_ok(),
+            // One of the two endpoints has just left, or its slot is damaged.
+            _ => false,
+        }
+    }
+}
+
+/// How many ended publishers of a topic are kept for a reader that watches for ends of streams but does not take them.
+const ENDINGS_KEPT: u64 = 64;
+
+/// Whether a reader wants to know how the streams of its publishers end.
+fn wants_endings(reader: &HotCell) -> bool {
+    ReaderFacts::of(reader.qos(), 0).reads_streams
+}
+
+/// Stores when a data writer sent its newest sample.
+#[inline]
+pub(crate) fn store_sent(word: &AtomicU64, sent_at: u64) {
+    // ORDERING(registry.ended): before the Release that makes the slot CLOSED; pairs with `load_sent`.
+    word.store(sent_at, Ordering::Relaxed);
+}

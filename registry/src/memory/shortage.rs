@@ -1,0 +1,110 @@
+//! What contexts tell each other when shared memory is short, and what an evictor needs to know of the others.
+//!
+//! The signals are only hints, and need no memory ordering. A context that sees one late keeps some memory for
+//! one more message.
+
+use crate::graph::entity::{Kind, SlotId};
+use crate::layout::bitmap;
+use crate::layout::MAX_CONTEXTS;
+use crate::liveness::lock::{LivenessProbe, REAPERS_BYTE};
+use crate::matching::hot_qos::LIMITED;
+use crate::matching::qos::{History, Reliability};
+use crate::registry::Registry;
+use shoal_shm::offer::EVICTOR_BITS;
+use shoal_shm::sync::Ordering;
+
+/// A dead context whose files have at most this many bytes keeps its samples, which are its last few short messages.
+pub(crate) const SMALL_FILES: u64 = 64 << 10;
+
+/// What happens to the unread samples of a publisher that has closed or died.
+#[derive(Copy, Clone, Eq, PartialEq, Debug)]
+pub enum Unread {
+    /// The samples stay until every matched reader has read them or is gone.
+    Keep,
+    /// Memory is short: the samples are dropped if they take much memory and the publisher's QoS allows losing samples.
+    /// The publisher's slot stays, so that its readers learn from its head how many samples they have lost.
+    Evict,
+}
+
+/// What a context reports when shared memory is short, and what it needs to know to evict other contexts' samples.
+#[derive(Clone, Copy)]
+pub struct Shortage<'a> {
+    registry: &'a Registry,
+}
+
+impl<'a> Shortage<'a> {
+    #[inline]
+    pub(crate) fn of(registry: &'a Registry) -> Self {
+        Self { registry }
+    }
+
+    /// Makes the publishers of the domain check whether they keep more memory for slow readers than their share allows.
+    pub fn report(self) {
+        self.registry.map.header().shortages().fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// How often a shortage was reported.
+    #[inline]
+    pub fn count(self) -> u64 {
+        self.registry.map.header().shortages().load(Ordering::Relaxed)
+    }
+
+    /// The index and id of each context that may own memory, whether or not it is alive.
+    pub fn owners(self) -> impl Iterator<Item = (u16, u64)> + 'a {
+        let taken = bitmap::members(self.registry.map.header().taken());
+        taken.filter_map(move |index| Some((index, self.registry.map.context(usize::from(index))?.id())))
+    }
+
+    /// The number by which this context claims offers.
+    pub fn evictor(self) -> u32 {
+        evictor_of(self.registry.index, self.registry.id)
+    }
+
+    /// Whether the process of an [`evictor`](Self::evictor) may still store anything. Makes one system call.
+    pub fn is_evictor_alive(self, evictor: u32) -> bool {
+        if evictor == self.evictor() {
+            return true;
+        }
+        let index = evictor as usize % MAX_CONTEXTS;
+        let is_in_entry =
+            self.registry.map.context(index).is_some_and(|entry| evictor_of(index as u16, entry.id()) == evictor);
+        is_in_entry && LivenessProbe::new(&self.registry.dir, &self.registry.lock).is_alive(index)
+    }
+
+    /// Whether another context is cleaning up after dead ones, whose memory may then be free soon. The reapers of older
+    /// releases do not show that. Makes one system call.
+    pub fn has_other_reaper(self) -> bool {
+        self.registry.lock.is_held_by_another(REAPERS_BYTE).unwrap_or(false)
+    }
+
+    /// What a publisher has passed to [`limit_history`](crate::OwnSlot::limit_history), if anything.
+    pub fn history_limit(self, s: SlotId) -> Option<u32> {
+        let is_limited = self.registry.map.hot(s.index)?.qos().0 & LIMITED != 0;
+        self.registry.map.history(s.index).filter(|_| is_limited).map(|word| word.load(Ordering::Relaxed) as u32)
+    }
+
+    /// Whether this is a client, or a publisher whose QoS lets samples be lost: one that is not both reliable and
+    /// KEEP_ALL.
+    pub fn may_lose_samples(self, index: u32) -> bool {
+        let Some(qos) = self.registry.map.hot(index).map(|hot| hot.qos()) else { return false };
+        match self.registry.graph().word(index).and_then(|word| word.kind()) {
+            Some(Kind::Publisher) => qos.history() == History::KeepLast || qos.reliability() == Reliability::BestEffort,
+            Some(Kind::Client) => true,
+            _ => false,
+        }
+    }
+
+    /// Hides the key table of an ended publisher, before its samples are evicted. A reader would take the samples that
+    /// are missing in a table for replaced ones. Without a table, it counts them as lost.
+    pub fn remove_key_table(self, index: u32) {
+        let is_keyed = self.registry.map.hot(index).is_some_and(|hot| hot.qos().is_keyed());
+        if let Some(table) = self.registry.map.key_table(index).filter(|_| is_keyed) {
+            table.store(0, Ordering::Relaxed);
+        }
+    }
+}
+
+/// A context's index, and above it as many bits of its id as fit.
+fn evictor_of(index: u16, id: u64) -> u32 {
+    (id.wrapping_mul(MAX_CONTEXTS as u64) + u64::from(index)) as u32 % (1 << EVICTOR_BITS)
+}

@@ -1,0 +1,139 @@
+//! Evidence that processes are in a domain, which outlasts the removal of the domain's files.
+//!
+//! Each member holds a shared lock on one byte of the directory of all domains: its *beacon*. The upper half of the
+//! byte's number is a hash of the domain's name, and the lower half is the inode of the member's file `lock`. So one
+//! system call tells whether the domain has members with another lock file. `SHOAL_DIR` itself can be removed too, so a
+//! member has a second beacon on the top directory of the file system.
+//!
+//! A mount hides both of these. So a third beacon is on `/`. Its hash includes the mount namespace, because the same
+//! path may lead elsewhere in another one. Its lower half includes the device, because two file systems have the same
+//! inodes.
+//!
+//! A member lights its beacon after it has entered, and puts it out before it leaves. The kernel puts out the beacon of a
+//! killed process, perhaps a moment after it has released the process's other locks.
+
+use crate::matching::hash::name_hash;
+use shoal_shm::lock::LockFile;
+use shoal_shm::segment::mount_namespace;
+use std::fs::Metadata;
+use std::io;
+use std::ops::Range;
+use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::MetadataExt;
+use std::path::{Path, PathBuf};
+
+/// How many bytes the beacons of one domain have.
+const BYTES: u64 = 1 << 32;
+
+/// The beacons of one domain, as seen by a process with a certain lock file.
+pub(crate) struct Beacon {
+    places: Vec<BeaconDir>,
+}
+
+/// A directory that has beacons.
+struct BeaconDir {
+    file: LockFile,
+    /// The bytes of the domain.
+    bytes: Range<u64>,
+    /// The byte of the members with this process's lock file.
+    own: u64,
+}
+
+impl BeaconDir {
+    fn open(directory: &Path, name: &Path, lock: u64) -> io::Result<BeaconDir> {
+        // The number of a byte has at most 63 bits.
+        let start = (name_hash(name.as_os_str().as_bytes()) >> 34) * BYTES;
+        Ok(BeaconDir {
+            file: LockFile::open_directory(directory)?,
+            bytes: start..start + BYTES,
+            own: start + lock % BYTES,
+        })
+    }
+
+    /// The place on `/`, for the lock file with this device and inode.
+    fn above_mounts(path: &Path, device: u64, lock: u64) -> Option<BeaconDir> {
+        let name = std::path::absolute(path).ok()?.join(mount_namespace()?.to_string());
+        BeaconDir::open(Path::new("/"), &name, name_hash(&device.to_le_bytes()).wrapping_add(lock)).ok()
+    }
+
+    fn is_lit(&self) -> bool {
+        self.file.has_byte_lock(self.own..self.own + 1)
+    }
+}
+
+impl Beacon {
+    /// Opens the beacons of the domain with the directory `path`, which need not exist. `lock` is the inode of this
+    /// process's lock file, or 0.
+    pub(crate) fn open(path: &Path, lock: u64) -> io::Result<Beacon> {
+        let mut places = Vec::new();
+        if let Some((root, name)) = split(path) {
+            places.push(BeaconDir::open(&root, &name, lock)?);
+            let top = top_of(&root);
+            if top != root {
+                // The top directory may be closed to this user.
+                places.extend(BeaconDir::open(top, &root.join(name), lock).ok());
+            }
+            places.extend(device_of(&root).and_then(|device| BeaconDir::above_mounts(path, device, lock)));
+        }
+        Ok(Beacon { places })
+    }
+
+    /// Shows that this process is in the domain.
+    pub(crate) fn light(&self) {
+        for place in &self.places {
+            // Some file systems cannot lock a directory. The domain works without its beacons.
+            let _ = place.file.try_shared(place.own);
+        }
+    }
+
+    pub(crate) fn put_out(&self) {
+        for place in &self.places {
+            place.file.unlock(place.own);
+        }
+    }
+
+    /// Whether the domain has members with another lock file than this process.
+    pub(crate) fn sees_others(&self) -> bool {
+        self.places.iter().any(|BeaconDir { file, bytes, own }| {
+            file.has_byte_lock(bytes.start..*own) || file.has_byte_lock(own + 1..bytes.end)
+        })
+    }
+}
+
+/// Whether a living process has joined the domain with the directory `path`, and has got this lock file.
+pub(crate) fn has_member_with(path: &Path, lock: &Metadata) -> bool {
+    if split(path).and_then(|(root, _)| device_of(&root)) == Some(lock.dev()) {
+        Beacon::open(path, lock.ino()).is_ok_and(|beacon| beacon.places.iter().any(BeaconDir::is_lit))
+    } else {
+        BeaconDir::above_mounts(path, lock.dev(), lock.ino()).is_some_and(|place| place.is_lit())
+    }
+}
+
+/// Whether any process is in the domain with the directory `path`, which need not exist.
+pub(crate) fn is_inhabited(path: &Path) -> bool {
+    is_advertised(path) || Beacon::open(path, 0).is_ok_and(|beacon| beacon.sees_others())
+}
+
+/// Whether a process locks the byte with the domain's number in its user's directory. This also shows the members of
+/// older releases, which have no beacon.
+pub(crate) fn is_advertised(path: &Path) -> bool {
+    let number = path.file_name().and_then(|name| name.to_str()?.parse::<u64>().ok());
+    let (Some(number), Some(parent)) = (number, path.parent()) else { return false };
+    LockFile::open_directory(parent).is_ok_and(|file| file.is_held_by_another(number).unwrap_or(false))
+}
+
+/// Splits a domain's path into the directory of all domains, without symbolic links, and the two levels below it.
+pub(crate) fn split(path: &Path) -> Option<(PathBuf, PathBuf)> {
+    let root = path.parent()?.parent()?;
+    Some((root.canonicalize().ok()?, path.strip_prefix(root).ok()?.to_owned()))
+}
+
+/// The highest directory above `root` that is in the same file system.
+fn top_of(root: &Path) -> &Path {
+    let own = device_of(root);
+    root.ancestors().take_while(|path| device_of(path) == own).last().unwrap_or(root)
+}
+
+fn device_of(path: &Path) -> Option<u64> {
+    path.metadata().ok().map(|found| found.dev())
+}

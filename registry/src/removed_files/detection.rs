@@ -1,0 +1,143 @@
+//! How a context notices that files of its domain were removed, and logs that.
+//!
+//! A context checks its files when it joins and when it sweeps. A process that finds a removal changes the header's
+//! *alert word* and wakes all contexts, which then check too. The word is only a hint and needs no memory ordering: a
+//! context that misses the wake-up sees the change in its next wait or publish.
+
+use crate::layout::{FILE, LOCK};
+use crate::membership::domain_files::Arrival;
+use crate::registry::Registry;
+use crate::removed_files::recovery;
+use crate::removed_files::warnings::Removal;
+use shoal_shm::sync::Ordering;
+
+/// Checks whether the files of a context's domain still exist, and logs those that were removed.
+#[derive(Clone, Copy)]
+pub struct FileCheck<'a> {
+    registry: &'a Registry,
+}
+
+impl<'a> FileCheck<'a> {
+    #[inline]
+    pub(crate) fn of(registry: &'a Registry) -> Self {
+        Self { registry }
+    }
+
+    /// Checks the files if a process has found a removal since the last call. Otherwise this is one load of shared
+    /// memory. The caller must hold no lock, because the logger may wait for another thread.
+    #[inline]
+    pub fn heed_alert(self) {
+        if self.registry.map.header().alert().load(Ordering::Relaxed)
+            != self.registry.removals.seen.load(Ordering::Relaxed)
+        {
+            self.check_files();
+        }
+    }
+
+    /// Checks the files, and returns whether nodes that start now cannot find this context. The caller must hold no
+    /// lock.
+    pub fn is_cut_off(self) -> bool {
+        self.check_files();
+        self.registry.removals.has(Removal::CutOff) || self.registry.removals.has(Removal::Hidden)
+    }
+
+    /// Checks the domain's files, and logs each finding once. The caller must hold no lock.
+    #[cold]
+    pub(crate) fn check_files(self) {
+        if self.registry.is_forked() {
+            return;
+        }
+        let alert = self.registry.map.header().alert().load(Ordering::Relaxed);
+        let is_alerted = self.registry.removals.seen.swap(alert, Ordering::Relaxed) != alert;
+        // The last context that leaves removes the files itself.
+        let left = self.registry.left.read();
+        if *left {
+            return;
+        }
+        if let Some(removal) = self.removed_names() {
+            self.note(removal);
+        }
+        if is_alerted
+            && (alert == self.registry.id
+                || self.has_lost_segment(self.registry.id, |name| !self.registry.dir.has(name)))
+        {
+            self.note(Removal::Segment(self.registry.id));
+        }
+        drop(left);
+        while let Some(removal) = self.registry.removals.next_to_log() {
+            log::warn!("{}: {}", self.registry.dir.path().display(), removal.warning(self.registry.id));
+        }
+    }
+
+    fn removed_names(self) -> Option<Removal> {
+        if self.registry.dir.is_lost() {
+            return Some(if self.registry.dir.is_removed() { Removal::CutOff } else { Removal::Hidden });
+        }
+        let is_split = self.registry.beacon.sees_others();
+        let has_registry = self.registry.map.file().is_some_and(|file| self.registry.dir.names_file(FILE, file));
+        if has_registry && self.registry.lock.is_named(&self.registry.dir, LOCK) {
+            return is_split.then_some(Removal::Beside);
+        }
+        if self.registry.dir.is_denied() {
+            return Some(Removal::Denied);
+        }
+        // A newcomer of an older release has no beacon, but creates a registry.
+        let is_replaced = !has_registry && self.registry.dir.has(FILE);
+        Some(if is_split || is_replaced || self.registry.dir.is_removed() { Removal::CutOff } else { Removal::Names })
+    }
+
+    /// Records a finding. If it is new, alerts the other contexts.
+    fn note(self, removal: Removal) {
+        if self.registry.removals.add(removal) {
+            match removal {
+                // Each newcomer finds the missing names itself, and must not disturb real-time threads again.
+                Removal::Names if self.registry.map.header().names_alerted().swap(1, Ordering::Relaxed) != 0 => {}
+                Removal::Segment(owner) => self.registry.map.alert(Some(owner)),
+                _ => self.registry.map.alert(None),
+            }
+            // The word may have had this value before, and this context has still to log the finding.
+            self.registry.removals.seen.store(u64::MAX, Ordering::Relaxed);
+        }
+    }
+
+    /// For a context that has created its domain: searches `/proc` for survivors, and makes both sides log the split.
+    /// This also finds survivors of older releases, which have no beacon.
+    pub fn report_survivors(self) {
+        let mut others = recovery::in_proc(self.registry.dir.path());
+        others.retain(|process| !process.uses_lock(self.registry.lock.inode()));
+        for other in &others {
+            other.alert();
+        }
+        if !others.is_empty() || self.registry.arrival == Arrival::Beside {
+            self.note(Removal::Beside);
+        }
+        self.check_files();
+    }
+
+    /// For a reader that has not found the file `name` of the context `owner`. That is normal if the owner has stopped
+    /// using the segment. Otherwise the reader and the owner log the removal later.
+    #[cold]
+    pub fn report_missing_segment(self, owner: u64, name: &str) {
+        if self.has_lost_segment(owner, |used| used == name) {
+            self.report_removed_segment(owner);
+        }
+    }
+
+    /// For a reader that could not open a file. If it has lost its access to the domain, it logs that later.
+    #[cold]
+    pub fn check_access(self) {
+        if self.registry.dir.is_denied() {
+            self.note(Removal::Denied);
+        }
+    }
+
+    /// For a reader that knows that a missing segment of the context `owner` is still in use.
+    #[cold]
+    pub fn report_removed_segment(self, owner: u64) {
+        self.note(Removal::Segment(owner));
+    }
+
+    fn has_lost_segment(self, owner: u64, is_missing: impl Fn(&str) -> bool) -> bool {
+        (0..self.registry.map.slots() as u32).any(|index| self.registry.map.has_lost_segment(index, owner, &is_missing))
+    }
+}

@@ -1,0 +1,111 @@
+//! The *keeper*: a thread that lets the processes of other users join a group's domain whose files were removed.
+//!
+//! The files `lock` and `registry` belong to the user who started the domain, and systemd removes them when that user's
+//! service stops or that user logs out (`RemoveIPC`). `/proc` does not show open files to other users. So each context
+//! has a socket `<context id>.keeper`, and answers each request with the two files.
+//!
+//! The socket is removed with the context's other files. If the process dies during an answer, the newcomer gets the
+//! answer of another keeper, or finds no survivors.
+
+use crate::registry::Registry;
+use crate::removed_files::detection::FileCheck;
+use crate::removed_files::recovery::KEEPER;
+use shoal_shm::background;
+use shoal_shm::segment::{receive_files, reopen, send_files, Access};
+use std::fs::File;
+use std::io;
+use std::os::fd::AsFd;
+use std::os::unix::net::UnixDatagram;
+use std::sync::{Arc, Weak};
+use std::time::Duration;
+
+/// How often a keeper checks the domain's files. Once its socket is removed, no other user can wake it.
+const PERIOD: Duration = Duration::from_secs(1);
+/// A process that locks its memory pays for the whole stack. The logger needs most of this.
+const STACK: usize = 256 << 10;
+
+/// The keeper of a context.
+#[derive(Clone, Copy)]
+pub(crate) struct Keeper<'a> {
+    registry: &'a Registry,
+}
+
+impl<'a> Keeper<'a> {
+    #[inline]
+    pub(crate) fn of(registry: &'a Registry) -> Self {
+        Self { registry }
+    }
+
+    /// Ends the keeper, without waiting for it: it may be waiting for the logger, which the caller may have locked.
+    pub(crate) fn stop(self) {
+        if let Some(socket) = self.registry.keeper.lock().take() {
+            // If a step fails, the keeper ends after its period, and the socket is removed with the context's files.
+            let _ = socket.shutdown(std::net::Shutdown::Read);
+            let _ = self.registry.dir.unlink(&self.socket_name());
+        }
+    }
+
+    fn socket_name(self) -> String {
+        format!("{:016x}{KEEPER}", self.registry.id)
+    }
+
+    /// The keeper's socket, which is created again if somebody has removed it. Fails after the context has left.
+    fn socket(self) -> io::Result<Arc<UnixDatagram>> {
+        let left = self.registry.left.read();
+        if *left {
+            return Err(io::ErrorKind::NotConnected.into());
+        }
+        let name = self.socket_name();
+        let mut current = self.registry.keeper.lock();
+        if let Some(socket) = current.as_ref().filter(|_| self.registry.dir.has(&name)) {
+            return Ok(socket.clone());
+        }
+        match self.registry.dir.bind(&name) {
+            Ok(socket) => {
+                socket.set_read_timeout(Some(PERIOD))?;
+                Ok(current.insert(Arc::new(socket)).clone())
+            }
+            // The old socket still serves as a timer.
+            Err(error) => current.clone().ok_or(error),
+        }
+    }
+
+    fn answer(self, newcomer: &File) -> io::Result<()> {
+        // This context's own descriptor of `lock` would keep the context alive for as long as the newcomer had it.
+        let lock = self.registry.lock.open_path()?;
+        let registry = reopen(self.registry.map.file().ok_or(io::ErrorKind::NotFound)?, libc::O_PATH)?;
+        send_files(newcomer, [lock.as_fd(), registry.as_fd()])
+    }
+}
+
+/// Starts a context's keeper, if the domain is open to a group.
+pub(crate) fn start(registry: &Arc<Registry>) {
+    if !matches!(registry.dir.access(), Access::Group(_)) {
+        return;
+    }
+    let keeper = Keeper::of(registry);
+    let weak = Arc::downgrade(registry);
+    let builder = std::thread::Builder::new().name("shoal-keeper".into()).stack_size(STACK);
+    if let Err(error) = keeper.socket().and_then(|_| background::spawn(builder, move || keep(&weak))) {
+        keeper.stop();
+        log::warn!(
+            "this process cannot pass the files of {} on to other nodes ({error}), which they need if systemd removes \
+             the files: let it use /proc, Unix sockets and one more thread",
+            registry.dir.path().display()
+        );
+    }
+}
+
+/// The keeper's thread. It does not keep the context alive while it sleeps.
+fn keep(registry: &Weak<Registry>) {
+    background::drop_real_time_priority();
+    while let Some(socket) = registry.upgrade().and_then(|registry| Keeper::of(&registry).socket().ok()) {
+        let request = receive_files(&*socket);
+        let Some(registry) = registry.upgrade() else { return };
+        if let Ok(Some([newcomer])) = request {
+            // The newcomer may have got its answer from another keeper already.
+            let _ = Keeper::of(&registry).answer(&newcomer);
+        }
+        FileCheck::of(&registry).check_files();
+    }
+}

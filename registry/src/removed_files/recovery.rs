@@ -1,0 +1,200 @@
+//! *Survivors*: living members of a domain whose files somebody has removed, renamed, or hidden by a mount.
+//!
+//! A removed file cannot get its name back, but the survivors still have it open. So a newcomer gets `lock` and
+//! `registry` from a survivor: from its [keeper](crate::removed_files::fd_server) in a group's domain, and otherwise
+//! through `/proc`. That helps only while the domain's directory exists, because no process can create a file in a
+//! removed directory.
+
+use crate::layout::{Header, Identity, Map, FILE, HEADER_LEN, LOCK, PRESENCE, REGISTRY_LEN};
+use crate::removed_files::beacon;
+use shoal_shm::lock::LockFile;
+use shoal_shm::segment::{receive_files, send_files, DomainDir, Segment};
+use std::collections::BTreeSet;
+use std::fs::{read_dir, read_link, File, Metadata, OpenOptions};
+use std::io::ErrorKind;
+use std::os::fd::{AsFd, AsRawFd};
+use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
+use std::os::unix::net::UnixStream;
+use std::path::{Path, PathBuf};
+use std::time::{Duration, Instant};
+
+/// The ending of the name of a keeper's socket.
+pub(crate) const KEEPER: &str = ".keeper";
+/// How long to wait for an answer of a keeper, whose process may be stopped.
+const ANSWER_TIME: Duration = Duration::from_secs(3);
+/// How long the beacon of a killed process may outlast its other locks.
+const DYING_TIME: Duration = Duration::from_millis(500);
+
+/// The two files that make a domain. They have to be opened again before use.
+pub(crate) struct Files {
+    pub(crate) lock: File,
+    pub(crate) registry: File,
+}
+
+/// The result of a search for survivors.
+pub(crate) enum Survivors {
+    None,
+    /// A process can join the survivors with these files.
+    Reachable(Files),
+    OutOfReach,
+}
+
+/// Searches for the members of a domain whose named files have no members. `dir` is the directory `path`, if it exists.
+pub(crate) fn find(path: &Path, dir: Option<&DomainDir>) -> Survivors {
+    if !beacon::is_inhabited(path) {
+        return Survivors::None;
+    }
+    if let Some(files) = dir.and_then(ask_keepers) {
+        return Survivors::Reachable(files);
+    }
+    let processes = in_proc(path);
+    if !processes.is_empty() {
+        let reachable = processes.into_iter().find(|process| process.has_directory);
+        return reachable.map_or(Survivors::OutOfReach, |process| Survivors::Reachable(process.files));
+    }
+    let end = Instant::now() + DYING_TIME;
+    while beacon::is_inhabited(path) {
+        if Instant::now() >= end {
+            return Survivors::OutOfReach;
+        }
+        std::thread::sleep(Duration::from_millis(5));
+    }
+    Survivors::None
+}
+
+/// Sends each keeper one end of a socket pair, and returns the first answer.
+fn ask_keepers(dir: &DomainDir) -> Option<Files> {
+    let (ours, theirs) = UnixStream::pair().ok()?;
+    for name in dir.names().ok()?.iter().filter(|name| name.ends_with(KEEPER)) {
+        // The socket of a killed process refuses the request.
+        let _ = dir.connect(name).and_then(|keeper| send_files(keeper, [theirs.as_fd()]));
+    }
+    // The wait ends at once if no keeper has got the request, or when all have dropped it.
+    drop(theirs);
+    let end = Instant::now() + ANSWER_TIME;
+    loop {
+        ours.set_read_timeout(Some(end.checked_duration_since(Instant::now())?)).ok()?;
+        match receive_files(&ours) {
+            Err(error) if error.kind() == ErrorKind::Interrupted => {}
+            answer => return answer.ok()?.map(|[lock, registry]| Files { lock, registry }),
+        }
+    }
+}
+
+/// A member of a domain, as `/proc` shows it to its own user and to root.
+pub(crate) struct Process {
+    files: Files,
+    lock: Metadata,
+    /// Whether the member's directory is the one that the domain's path leads to.
+    has_directory: bool,
+}
+
+impl Process {
+    /// Whether the member's lock file is the one with this inode in the domain's current directory.
+    pub(crate) fn uses_lock(&self, inode: u64) -> bool {
+        self.has_directory && self.lock.ino() == inode
+    }
+
+    /// Makes the members of this process's domain check their files, and log what they find.
+    pub(crate) fn alert(&self) {
+        let segment = Segment::reopen(&self.files.registry, FILE.into(), HEADER_LEN, REGISTRY_LEN).ok();
+        let is_ours = |segment: &Segment| {
+            let header = segment.words(0, HEADER_LEN / 8).and_then(Header::of);
+            header.is_some_and(|header| matches!(header.identity(), Identity::Ours))
+        };
+        if let Some(map) = segment.filter(is_ours).and_then(Map::open) {
+            map.alert(None);
+        }
+    }
+}
+
+/// The visible members of all domains that have or had the directory `path`: one member for each lock file.
+pub(crate) fn in_proc(path: &Path) -> Vec<Process> {
+    let Some((root, name)) = beacon::split(path) else { return Vec::new() };
+    let dir = root.join(name);
+    let entries = read_dir("/proc").into_iter().flatten().flatten();
+    let pids = entries.filter(|entry| entry.file_name().to_str().is_some_and(|name| name.parse::<u32>().is_ok()));
+    let mut found: Vec<Process> = Vec::new();
+    for pid in pids {
+        let open = Descriptors::of(&pid.path());
+        for process in open.domains().into_iter().filter_map(|held| examine(&open, held, path, &root, &dir)) {
+            if !found.iter().any(|known| is_same(&known.lock, &process.lock)) {
+                found.push(process);
+            }
+        }
+    }
+    found
+}
+
+/// Checks whether a process that has the directory `held` open is a member of the domain with the directory `path`.
+/// `dir` is that path without symbolic links, and `root` is its directory of all domains.
+fn examine(open: &Descriptors, held: &Path, path: &Path, root: &Path, dir: &Path) -> Option<Process> {
+    let files = Files { registry: open.only(&held.join(FILE))?, lock: open.only(&held.join(LOCK))? };
+    let lock = files.lock.metadata().ok().filter(Metadata::is_file)?;
+    let ours = root.metadata().ok()?;
+    let is_here = if held == dir {
+        // In another mount namespace, the same path may lead to another directory.
+        let theirs = open.only(root)?.metadata().ok()?;
+        is_same(&theirs, &ours) || (theirs.nlink() == 0 && theirs.dev() == ours.dev()) || open.has_our_mounts()
+    } else {
+        // The beacon of a renamed or unmounted directory still has the old name.
+        beacon::has_member_with(path, &lock)
+    };
+    // A process keeps the files open for some time after it has left.
+    if !is_here || !LockFile::reopen(&files.lock).ok()?.is_held_by_another(PRESENCE).ok()? {
+        return None;
+    }
+    // A process that has ended meanwhile is no survivor.
+    let theirs = open.only(held)?.metadata().ok()?;
+    let has_directory = dir.metadata().is_ok_and(|ours| is_same(&theirs, &ours));
+    Some(Process { files, lock, has_directory })
+}
+
+fn is_same(one: &Metadata, other: &Metadata) -> bool {
+    one.dev() == other.dev() && one.ino() == other.ino()
+}
+
+/// The files that a process has open.
+struct Descriptors {
+    process: PathBuf,
+    /// Each link in `/proc`, and the path that its file has or had.
+    links: Vec<(PathBuf, PathBuf)>,
+}
+
+impl Descriptors {
+    fn of(process: &Path) -> Descriptors {
+        let links = read_dir(process.join("fd")).into_iter().flatten().flatten().map(|entry| entry.path());
+        let with_target = |link: PathBuf| target_of(&link).map(|to| (link, to));
+        Descriptors { process: process.to_owned(), links: links.filter_map(with_target).collect() }
+    }
+
+    /// The directories in which the process has a registry open.
+    fn domains(&self) -> BTreeSet<&Path> {
+        self.links.iter().filter(|(_, to)| to.ends_with(FILE)).filter_map(|(_, to)| to.parent()).collect()
+    }
+
+    /// Whether the process is in the mount namespace of this thread.
+    fn has_our_mounts(&self) -> bool {
+        let theirs = read_link(self.process.join("ns/mnt")).ok();
+        theirs.is_some() && theirs == read_link("/proc/thread-self/ns/mnt").ok()
+    }
+
+    /// The file with this path. `None` if the process has several, because then it is unknown which files belong
+    /// together.
+    fn only(&self, path: &Path) -> Option<File> {
+        // O_PATH has no effect on the file, which matters because the descriptor may be another one by now.
+        let open = |link: &PathBuf| OpenOptions::new().read(true).custom_flags(libc::O_PATH).open(link).ok();
+        let is_it = |file: &File| {
+            target_of(Path::new(&format!("/proc/self/fd/{}", file.as_raw_fd()))).is_some_and(|to| to == path)
+        };
+        let mut files = self.links.iter().filter(|(_, to)| to == path).filter_map(|(link, _)| open(link)).filter(is_it);
+        let first = files.next()?;
+        let found = first.metadata().ok()?;
+        files.all(|other| other.metadata().is_ok_and(|other| is_same(&other, &found))).then_some(first)
+    }
+}
+
+fn target_of(link: &Path) -> Option<PathBuf> {
+    let target = read_link(link).ok()?;
+    Some(target.to_str().and_then(|text| text.strip_suffix(" (deleted)")).map(PathBuf::from).unwrap_or(target))
+}

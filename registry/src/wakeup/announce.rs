@@ -1,0 +1,138 @@
+//! Notifying peers that the graph has changed. Generation counters inform processes that poll anyway, and doorbells
+//! wake the processes that asked to be woken.
+//!
+//! 1. A context or an endpoint that wants to be woken stores its request, executes a fence, and then reads the
+//!    generation.
+//! 2. A context that changes a slot increments the generations, executes a fence, and then checks for requests.
+//!
+//! So either the requester sees the change, or the changing context sees the request and rings the doorbell. An
+//! endpoint is woken only for changes that concern it: thousands of endpoints that only want to hear of mismatches
+//! sleep through every other join.
+
+use crate::graph::entity::{Kind, Side, SlotId};
+use crate::graph::lookup::Graph;
+use crate::layout::bitmap;
+use crate::layout::{HotCell, SlotState, Word};
+use crate::matching::hash::TopicHash;
+use crate::matching::peer_search::Search;
+use crate::matching::qos::qos_compatible;
+use crate::wakeup::handshake::tell;
+use crate::wakeup::interest::Interest;
+use shoal_shm::sync::{fence, Ordering};
+
+/// Announces changes of slots, and wakes the contexts that asked for them.
+#[derive(Clone, Copy)]
+pub struct Announcer<'a> {
+    graph: Graph<'a>,
+}
+
+impl<'a> Announcer<'a> {
+    #[inline]
+    pub(crate) fn of(graph: Graph<'a>) -> Self {
+        Self { graph }
+    }
+
+    /// Increments the generations for a slot of this kind and topic, and wakes the contexts that watch the graph.
+    pub(crate) fn announce(self, kind: Kind, topic: TopicHash) {
+        let of_topic = match kind.side() {
+            Side::DataWriter => Some(self.graph.map.writers_gen(topic)),
+            Side::DataReader => Some(self.graph.map.readers_gen(topic)),
+            Side::Neither => None,
+        };
+        // ORDERING(registry.watch): the generations are incremented, then comes the fence, then the bitmap and the
+        // wake-up requests are read; pairs with `watch_graph` and `want`. The same fence is between a joiner's
+        // registration and its load of the heads, where it pairs with the fence that a publisher executes after its
+        // commit.
+        tell(of_topic.into_iter().chain([self.graph.map.header().graph_generation()]));
+        self.wake_watchers();
+    }
+
+    /// Announces a change of the graph for a slot of this context, after data of that slot has changed outside the
+    /// registry.
+    pub fn tell_graph(self, s: SlotId) {
+        if let Some((word, kind)) = self.graph.word(s.index).and_then(|word| Some((word, word.kind()?))) {
+            self.announce(kind, word.topic());
+        }
+    }
+
+    /// Announces that this slot has entered or left the graph, and wakes the interested peers.
+    pub(crate) fn announce_slot(self, search: &Search<'_>, index: u32, word: Word) {
+        if let Some(kind) = word.kind() {
+            self.announce(kind, word.topic());
+            self.wake_interested(search, index, word);
+        }
+    }
+
+    /// Rings the contexts that watch the whole graph.
+    fn wake_watchers(self) {
+        for doorbell in bitmap::members(self.graph.map.header().watch()).filter_map(|ctx| self.graph.doorbell_of(ctx)) {
+            doorbell.wake_after_fence();
+        }
+    }
+
+    /// Rings the peers that want to know what just happened to this slot. The caller has announced the change.
+    fn wake_interested(self, search: &Search<'_>, index: u32, word: Word) {
+        let Some(peers) = word.kind().and_then(Kind::topic_peer) else { return };
+        let Some(hot) = self.graph.map.hot(index) else { return };
+        let came = word.state() == Some(SlotState::Live);
+        let own = SlotId { index, incarnation: word.incarnation() };
+        search.for_each_peer(peers, word.topic(), 0, &mut |peer| {
+            let wants = peer.hot.qos().interest();
+            if wants == Interest::default() || peer.state == SlotState::Closed {
+                return;
+            }
+            let concern = if peer.hot.match_key() != hot.match_key() {
+                if came {
+                    Interest::INCOMPATIBLE_TYPE
+                } else {
+                    Interest::default()
+                }
+            } else if !came {
+                Interest::WENT
+            } else if self.is_met(own, hot, peer.slot, peer.hot, peers) {
+                Interest::MATCHED
+            } else {
+                Interest::INCOMPATIBLE_QOS
+            };
+            if wants.meets(concern) {
+                if let Some(doorbell) = self.graph.doorbell_of(peer.hot.owner().0) {
+                    doorbell.wake_after_fence();
+                }
+            }
+        });
+    }
+
+    /// Wakes the matching peers that asked for match events, after the state of the slot `s` of this context has
+    /// changed.
+    pub fn wake_matched(self, s: SlotId) {
+        let Some(word) = self.graph.word(s.index).filter(|word| word.incarnation() == s.incarnation) else { return };
+        let Some(peers) = word.kind().and_then(Kind::topic_peer) else { return };
+        let Some(hot) = self.graph.map.hot(s.index) else { return };
+        // ORDERING(registry.interest): the change is stored, then comes the fence, then the peers' wake-up requests are
+        // read; pairs with the fence in `want`.
+        fence(Ordering::SeqCst);
+        self.graph.for_each_matching(&[peers], word.topic(), hot.match_key(), &mut |peer| {
+            if peer.hot.qos().interest().meets(Interest::MATCHED) {
+                if let Some(doorbell) = self.graph.doorbell_of(peer.hot.owner().0) {
+                    doorbell.wake_after_fence();
+                }
+            }
+        });
+    }
+
+    /// Whether the QoS profiles of a slot and its peer are compatible.
+    fn is_met(self, own: SlotId, hot: &HotCell, peer: SlotId, peer_hot: &HotCell, peers: Kind) -> bool {
+        let (Some(mine), Some(theirs)) = (self.graph.profile(own, hot), self.graph.profile(peer, peer_hot)) else {
+            return false;
+        };
+        match peers {
+            Kind::Subscription => qos_compatible(&mine, &theirs).is_ok(),
+            _ => qos_compatible(&theirs, &mine).is_ok(),
+        }
+    }
+
+    /// Ends what [`watch_graph`](crate::Registry::watch_graph) began, for any context.
+    pub(crate) fn unwatch(self, ctx: usize) {
+        bitmap::clear(self.graph.map.header().watch(), ctx);
+    }
+}
