@@ -7,7 +7,7 @@
 //! Generation counters tell publishers and readers when to search for peers again. The kernel releases a context's lock
 //! when its process dies. Another context that notices this takes the lock and cleans up.
 //!
-//! Each folder is one concept, and lists its files in order of dependency. The folders use each other, but no files
+//! Each folder is one concept, and lists its files in order of dependency. Folders may use each other, but no files
 //! import each other in a circle.
 //!
 //! | module | what it holds |

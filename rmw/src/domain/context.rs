@@ -13,19 +13,19 @@ use shoal_shm::segment::Space;
 use shoal_shm::sync::{AtomicBool, AtomicU32, Mutex, MutexGuard, Ordering};
 use shoal_shm::wait::Revision;
 
-use crate::domain::adaptive_spin;
-use crate::domain::callbacks::Callbacks;
-use crate::domain::closed::{ClosedWriters, WriterMemory};
+use crate::domain::callbacks::interface::Callbacks;
 use crate::domain::endpoint_lock::{push_weak, EndpointLock, EndpointLocks, Invalidate};
 use crate::domain::lock_step::gate::{Gate, StepState};
 use crate::domain::losses::LossLog;
+use crate::domain::memory::closed_writers::{ClosedWriters, WriterMemory};
+use crate::domain::memory::peer_mappings::Peers;
+use crate::domain::memory::pinned::{Limit, PinnedMemory};
+use crate::domain::memory::reclaim::{RoomSearch, SearchState};
 use crate::domain::neighbours::{other_shm, Advertisement};
-use crate::domain::peers::Peers;
-use crate::domain::pinned::{Limit, PinnedMemory};
 use crate::domain::place::{is_chosen_mount_point, Place};
-use crate::domain::room::{RoomSearch, SearchState};
+use crate::domain::wakeup::adaptive_spin;
 use crate::journal::folder::Home;
-use crate::values::config::Config;
+use crate::values::config::file::Config;
 use crate::values::error::{Error, Result};
 
 /// Which other contexts a context can discover (`ROS_AUTOMATIC_DISCOVERY_RANGE`).

@@ -8,7 +8,7 @@ use shoal_shm::wait::is_real_time;
 use shoal_shm::{ring, unread};
 
 use crate::domain::context::Context;
-use crate::domain::matching::{offer_is_enough, requested_is_met, Channel};
+use crate::domain::matching::rules::{offer_is_enough, requested_is_met, Channel};
 use crate::values::error::{Error, Result};
 
 /// A node in the graph.

@@ -1,29 +1,29 @@
-//! The domain: a context's membership, the other contexts' memory, the graph, and how threads are woken.
+//! The domain: a context's membership, the graph, the other contexts' memory, and how threads are woken.
+//!
+//! - `context`: one membership of one domain
+//! - `place`: where the shared files are, and who may use them
+//! - `graph`: graph queries
+//! - `matching`: which endpoints match
+//! - `memory`: other contexts' memory, shares and eviction
+//! - `wakeup`: unread marks, and polling before a sleep
+//! - `callbacks`: the interface to the user's callbacks
+//! - `endpoint_lock`: the lock of a data writer or data reader
+//! - `losses`: counting and logging lost messages
+//! - `notes`: small files with data that does not fit into the registry
+//! - `neighbours`: nodes that this process cannot communicate with
+//! - `extensions`: what keys, journals, work queues and counters share in the domain
+//! - `lock_step`: lock-step runs
 
-pub(crate) mod adaptive_spin;
 pub(crate) mod callbacks;
-pub(crate) mod changed_types;
-pub(crate) mod closed;
 pub(crate) mod context;
-mod counters;
 pub(crate) mod endpoint_lock;
-pub(crate) mod eviction;
+pub(crate) mod extensions;
 pub mod graph;
-pub(crate) mod keys;
 pub(crate) mod lock_step;
 pub(crate) mod losses;
-pub(crate) mod marks;
 pub(crate) mod matching;
+pub(crate) mod memory;
 pub mod neighbours;
-pub(crate) mod note_file;
 pub(crate) mod notes;
-pub(crate) mod notice;
-pub(crate) mod peers;
-mod pinned;
 pub(crate) mod place;
-mod poll_budget;
-pub(crate) mod queue;
-pub(crate) mod room;
-mod sample_needs;
-pub(crate) mod sender;
-pub(crate) mod watch;
+pub(crate) mod wakeup;

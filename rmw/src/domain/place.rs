@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use shoal_shm::segment::Access;
 
+use crate::values::config::ignored;
 use crate::values::error::{Error, Result};
-use crate::values::ignored;
 
 const DEFAULT_ROOT: &str = "/dev/shm";
 

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use shoal_registry::{Registration, SlotId, FLAG_PASSIVE, FLAG_REMOTE};
 
 use crate::domain::context::Context;
-use crate::domain::matching::{remote_flags, FLAG_FORWARDED};
+use crate::domain::matching::rules::{remote_flags, FLAG_FORWARDED};
 use crate::entities::guard_condition::GuardCondition;
 use crate::values::error::{Error, Result};
 

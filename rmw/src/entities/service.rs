@@ -7,18 +7,18 @@ use shoal_registry::{gid, Gid, Kind, Qos, Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::sync::Mutex;
 
-use crate::domain::callbacks::{Callback, CallbackKind};
+use crate::domain::callbacks::interface::{Callback, CallbackKind};
+use crate::domain::callbacks::on_send::CallsBack;
+use crate::domain::callbacks::user_callback::Watch;
 use crate::domain::context::Context;
-use crate::domain::matching::warn_of_mismatch;
-use crate::domain::sender::CallsBack;
-use crate::domain::watch::Watch;
+use crate::domain::matching::rules::warn_of_mismatch;
 use crate::entities::endpoint::{enter, unread_per_peer, Entry};
 use crate::entities::node::Node;
 use crate::reading::data_reader::setup::ReaderSetup;
 use crate::reading::data_reader::DataReader;
 use crate::values::error::Result;
-use crate::values::message::{Outgoing, ServiceInfo, Sink, TypeInfo};
-use crate::values::start::Start;
+use crate::values::messages::message::{Outgoing, ServiceInfo, Sink, TypeInfo};
+use crate::values::options::start::Start;
 use crate::writing::responses::Responses;
 
 /// Answers the requests of one service.

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use shoal_registry::{gid, ArrayUse, Gid, Kind, Qos, Registry, Reliability, FLAG_PASSIVE};
 use shoal_shm::doorbell::DoorbellId;
 
-use crate::domain::callbacks::{Callback, CallbackKind};
+use crate::domain::callbacks::interface::{Callback, CallbackKind};
+use crate::domain::callbacks::user_callback::Watch;
 use crate::domain::context::Context;
 use crate::domain::graph;
-use crate::domain::matching::FLAG_IGNORE_LOCAL;
-use crate::domain::watch::Watch;
+use crate::domain::matching::rules::FLAG_IGNORE_LOCAL;
 use crate::entities::endpoint::{enter_as, Entry};
 use crate::entities::events::callbacks::EventCallbacks;
 use crate::entities::events::status::EventKind;
@@ -23,9 +23,9 @@ use crate::reading::data_reader::take::Taken;
 use crate::reading::data_reader::DataReader;
 use crate::reading::loan::{Copier, Holder, Loan, SubscriptionLoans};
 use crate::values::error::{Error, Result};
-use crate::values::loanable::Loanable;
-use crate::values::message::{MessageInfo, Sink, TypeInfo};
-use crate::values::start::Start;
+use crate::values::messages::loanable::Loanable;
+use crate::values::messages::message::{MessageInfo, Sink, TypeInfo};
+use crate::values::options::start::Start;
 use shoal_message::filter::SampleFilter;
 
 /// The options of a subscription beyond its QoS profile.

@@ -7,7 +7,7 @@ use shoal_registry::{Durability, History, Qos, Reliability};
 
 use crate::journal::file::FileReader;
 use crate::journal::format::TopicInfo;
-use crate::values::message::TypeInfo;
+use crate::values::messages::message::TypeInfo;
 
 /// The topic whose messages a journal keeps.
 #[derive(Clone, Debug, PartialEq, Eq)]

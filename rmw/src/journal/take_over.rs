@@ -12,7 +12,7 @@ use crate::journal::format::{TopicInfo, Unusable};
 use crate::journal::idle;
 use crate::journal::writer::Writer;
 use crate::values::error::{Error, Result};
-use crate::values::journal_options::JournalOptions;
+use crate::values::options::journal::JournalOptions;
 
 /// How often to retry when other publishers take over journals of the topic at the same time.
 const ATTEMPTS: usize = 1000;

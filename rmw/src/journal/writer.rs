@@ -16,7 +16,7 @@ use crate::journal::format::{Head, Header, TopicInfo, GRID, HEAD};
 use crate::journal::idle;
 use crate::journal::moment::Moment;
 use crate::journal::outdated::Outdated;
-use crate::values::journal_options::JournalOptions;
+use crate::values::options::journal::JournalOptions;
 
 /// A file gets at most 1/`FILES` of the journal's size and age limits, so that only a part of the journal is removed at
 /// a time.

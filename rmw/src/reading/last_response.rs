@@ -4,7 +4,7 @@ use shoal_registry::{Detail, Observer};
 use shoal_shm::responses::find_head;
 use shoal_shm::ring;
 
-use crate::domain::peers::PeerViews;
+use crate::domain::memory::peer_mappings::PeerViews;
 use crate::reading::observe::Peek;
 
 /// The responses of a service to one client.

@@ -10,8 +10,8 @@ use shoal_shm::sync::Mutex;
 
 use crate::domain::context::Context;
 use crate::values::error::Result;
-use crate::values::loanable::not_on_loan;
-use crate::values::message::{Incoming, CDR_LITTLE_ENDIAN};
+use crate::values::messages::loanable::not_on_loan;
+use crate::values::messages::message::{Incoming, CDR_LITTLE_ENDIAN};
 
 /// Makes a private message from a sample that cannot be lent. The returned words are the message in memory.
 pub type Copier<'a> = &'a mut dyn FnMut(Incoming<'_>) -> Result<Box<[u64]>>;

@@ -3,7 +3,7 @@
 use shoal_registry::{Detail, Observer};
 use shoal_shm::ring;
 
-use crate::domain::peers::PeerViews;
+use crate::domain::memory::peer_mappings::PeerViews;
 use crate::reading::observe::Peek;
 use crate::values::clock::{mono_ns, wall_at};
 

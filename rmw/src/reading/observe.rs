@@ -8,9 +8,9 @@ use shoal_shm::credit::read_by;
 use shoal_shm::segment::DomainDir;
 use shoal_shm::{ring, unread};
 
-use crate::domain::marks::class_bit;
-use crate::domain::matching::is_lossless;
-use crate::domain::peers::{PeerViews, Peers};
+use crate::domain::matching::rules::is_lossless;
+use crate::domain::memory::peer_mappings::{PeerViews, Peers};
+use crate::domain::wakeup::unread_marks::class_bit;
 
 pub use crate::reading::last_response::Responses;
 pub use crate::reading::recent_bodies::Body;

@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use shoal_registry::{Detail, Observer};
 use shoal_shm::ring;
 
-use crate::domain::peers::PeerViews;
+use crate::domain::memory::peer_mappings::PeerViews;
 use crate::reading::observe::Peek;
 use crate::values::clock::wall_at;
 

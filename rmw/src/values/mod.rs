@@ -1,19 +1,17 @@
-//! Plain values: errors, times, messages, bounds and the configuration file.
+//! Plain values, which all other layers use.
+//!
+//! - `error`: the error type of this crate
+//! - `clock`: the monotonic clock and the wall clock
+//! - `messages`: messages, their types and their message info
+//! - `options`: what an endpoint can ask for beyond its QoS profile
+//! - `config`: the configuration file, and other settings as users write them
+//! - `plugin_label`: the label by which tools recognize a build of the plugin
+//! - `spare_capacity`: lists of peers that do not allocate when a peer appears
 
-pub(crate) mod attachment;
-pub(crate) mod bounds;
 pub(crate) mod clock;
 pub(crate) mod config;
-pub(crate) mod demand;
-pub(crate) mod duration;
 pub(crate) mod error;
-pub mod ignored;
-pub(crate) mod journal_options;
-pub(crate) mod label;
-pub(crate) mod loanable;
-pub(crate) mod message;
-pub(crate) mod relayed;
-pub(crate) mod room;
-pub(crate) mod size;
-pub(crate) mod space;
-pub(crate) mod start;
+pub(crate) mod messages;
+pub(crate) mod options;
+pub(crate) mod plugin_label;
+pub(crate) mod spare_capacity;

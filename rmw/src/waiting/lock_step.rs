@@ -10,7 +10,7 @@ use shoal_shm::futex::Deadline;
 use shoal_shm::wait::Outcome;
 use smallvec::{smallvec, SmallVec};
 
-use crate::domain::callbacks::Countable;
+use crate::domain::callbacks::interface::Countable;
 use crate::domain::context::Context;
 use crate::domain::lock_step::countdown::TimedWait;
 use crate::domain::lock_step::gate::{Gate, Passed, Scope, Waiter};

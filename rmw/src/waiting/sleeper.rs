@@ -7,7 +7,7 @@ use shoal_shm::doorbell::Parked;
 use shoal_shm::futex::{wait_any, Deadline};
 
 use crate::domain::context::Context;
-use crate::domain::marks::SWEEP_PERIOD;
+use crate::domain::wakeup::unread_marks::SWEEP_PERIOD;
 use crate::values::error::Result;
 use crate::waiting::interrupt_mode::InterruptMode;
 use crate::waiting::items::Items;

@@ -13,9 +13,9 @@ use shoal_shm::futex::Deadline;
 use shoal_shm::timeline::Step;
 use shoal_shm::wait::{give_way, Outcome};
 
-use crate::domain::adaptive_spin::{self, SlowWait};
 use crate::domain::context::Context;
 use crate::domain::lock_step::gate::Gate;
+use crate::domain::wakeup::adaptive_spin::{self, SlowWait};
 use crate::values::error::{Error, Result};
 use crate::waiting::busy_loop;
 use crate::waiting::interrupt_mode::InterruptMode;

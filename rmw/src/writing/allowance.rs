@@ -4,8 +4,8 @@ use shoal_registry::SlotId;
 use shoal_shm::segment::Space;
 
 use crate::domain::context::Context;
+use crate::domain::memory::shares;
 use crate::values::clock::mono_ns;
-use crate::values::space;
 
 /// A queue that has reached its share asks the file system again after this many nanoseconds, or after a shortage.
 const RECHECK: u64 = 100_000_000;
@@ -22,7 +22,7 @@ pub(crate) struct Growth<'a> {
     pub(crate) needed: u64,
     /// Computes the queue's share from the space and from `owned`.
     pub(crate) rule: fn(Space, u64) -> u64,
-    /// Computes how many bytes the [limit of pinned memory](space::limit_of_pinned) allows the queue.
+    /// Computes how many bytes the [limit of pinned memory](shares::limit_of_pinned) allows the queue.
     pub(crate) ceiling: &'a dyn Fn(Space) -> u64,
     /// A larger share would save unread samples, so it is worth freeing the idle memory of others.
     pub(crate) has_unread: bool,
@@ -116,7 +116,7 @@ impl Allowance {
                 found = self.measure(context, growth);
             }
         }
-        self.granted = self.share.min(space::grant(found, needed.max(owned)));
+        self.granted = self.share.min(shares::grant(found, needed.max(owned)));
         self.refused_at = (needed > self.share).then(mono_ns);
         self.had_unread = has_unread;
         self.shortages = context.registry().shortage().count();

@@ -1,13 +1,13 @@
-//! A sample with an [attachment](crate::values::attachment) on its way into a ring.
+//! A sample with an [attachment](crate::values::messages::attachment) on its way into a ring.
 
 use std::cell::Cell;
 
 use shoal_registry::Carries;
 
-use crate::values::attachment::AttachmentHeader;
 use crate::values::error::{Error, Result};
-use crate::values::message::{Encapsulation, Outgoing, Stamp};
-use crate::values::relayed::Related;
+use crate::values::messages::attachment::AttachmentHeader;
+use crate::values::messages::message::{Encapsulation, Outgoing, Stamp};
+use crate::values::messages::relayed::Related;
 use crate::writing::budget::RingMemory;
 use crate::writing::sample::{no_memory, Prepared, Sample, Scratch};
 

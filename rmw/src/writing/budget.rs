@@ -2,7 +2,7 @@
 //! when memory is short.
 //!
 //! A data writer always keeps what its QoS promises: its history, and what reliable KEEP_ALL readers have not read.
-//! Beyond that it keeps unread samples and spare blocks only within its [share](space::share) of the file system, and
+//! Beyond that it keeps unread samples and spare blocks only within its [share](shares::share) of the file system, and
 //! waits for reliable KEEP_ALL readers at that share. It asks the file system only when it needs more memory than
 //! before, or when memory is short.
 //!
@@ -17,9 +17,9 @@ use shoal_shm::segment::Space;
 use shoal_shm::sync::AtomicU64;
 
 use crate::domain::context::Context;
+use crate::domain::memory::shares::{self, MIN_QUEUE_BYTES, STEP};
 use crate::values::clock::mono_ns;
 use crate::values::error;
-use crate::values::space::{self, MIN_QUEUE_BYTES, STEP};
 use crate::writing::allowance::{Allowance, Growth};
 use crate::writing::readers::{Readers, WriterInfo};
 use crate::writing::sample::{Prepared, Scratch};
@@ -198,7 +198,7 @@ impl RingMemory<'_> {
     pub(crate) fn end_history(&mut self) {
         let is_pinned = self.has_history() && has_small_samples(self.writer);
         let registry = self.context.registry();
-        if is_pinned && self.cache.in_use() > KEEP && registry.dir().space().is_some_and(space::is_tight) {
+        if is_pinned && self.cache.in_use() > KEEP && registry.dir().space().is_some_and(shares::is_tight) {
             self.readers.refresh_if_moved(registry, self.info);
             self.facts.history = 0;
             *self.budget = Budget::default();
@@ -226,8 +226,8 @@ impl RingMemory<'_> {
         }
         self.budget.reported = owned;
         let Some(found) = registry.dir().space() else { return };
-        self.cache.limit_idle(space::idle_limit(found));
-        if space::is_tight(found) {
+        self.cache.limit_idle(shares::idle_limit(found));
+        if shares::is_tight(found) {
             registry.shortage().report();
         }
     }
@@ -259,7 +259,7 @@ impl RingMemory<'_> {
         {}
     }
 
-    /// Drops the small samples that only a recorder wants, as far as they exceed [their limit](space::limit_of_recorded).
+    /// Drops the small samples that only a recorder wants, as far as they exceed [their limit](shares::limit_of_recorded).
     /// Returns whether they did.
     #[cold]
     fn drop_recorded(&mut self, more: &impl Fn(&Writer) -> u64) -> bool {
@@ -270,7 +270,7 @@ impl RingMemory<'_> {
         let Some(queued) = self.readers.depth_beside_recorders().filter(|queued| *queued < kept) else { return false };
         let Some(found) = self.context.registry().dir().space() else { return false };
         let needed = self.cache.in_use() + more(self.writer);
-        let excess = self.context.excess_of_pinned(space::limit_of_recorded, found, self.cache.bytes(), needed);
+        let excess = self.context.excess_of_pinned(shares::limit_of_recorded, found, self.cache.bytes(), needed);
         if excess == 0 {
             return false;
         }
@@ -436,11 +436,11 @@ impl RingMemory<'_> {
 /// requests, responses or the messages of a lock-step run, so somebody waits for each sample.
 pub(crate) fn share_rule(writer: &Writer, size: usize, is_awaited: bool) -> fn(Space, u64) -> u64 {
     if (size as u64) < LARGE && has_small_samples(writer) {
-        space::share_of_small
+        shares::share_of_small
     } else if is_awaited {
-        space::share_of_calls
+        shares::share_of_calls
     } else {
-        space::share
+        shares::share
     }
 }
 
@@ -449,17 +449,17 @@ fn has_small_samples(writer: &Writer) -> bool {
     writer.kept_bytes() <= writer.kept() as u64 * LARGE
 }
 
-/// How many bytes a ring may use, so that its slots and small samples stay within their [limit](space::limit_of_pinned).
+/// How many bytes a ring may use, so that its slots and small samples stay within their [limit](shares::limit_of_pinned).
 /// The ring needs `needed` bytes, of which `more` are for its next sample of `size` bytes. `u64::MAX` if that is within
 /// the limit.
 pub(crate) fn ceiling(context: &Context, found: Space, writer: &Writer, size: usize, more: u64, needed: u64) -> u64 {
-    if !space::is_tight(found) || needed <= MIN_QUEUE_BYTES + size as u64 {
+    if !shares::is_tight(found) || needed <= MIN_QUEUE_BYTES + size as u64 {
         return u64::MAX;
     }
     let small_chunks = writer.chunks().flatten().map(|block| block.len).filter(|len| *len < LARGE);
     let owned = writer.region_bytes() + small_chunks.sum::<u64>();
     let pinned = if (size as u64) < LARGE { owned + more } else { owned };
-    match context.excess_of_pinned(space::limit_of_pinned, found, owned, pinned) {
+    match context.excess_of_pinned(shares::limit_of_pinned, found, owned, pinned) {
         0 => u64::MAX,
         excess => needed.saturating_sub(excess),
     }

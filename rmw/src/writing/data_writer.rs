@@ -20,13 +20,13 @@ use shoal_shm::arena::Cache;
 use shoal_shm::crash_point;
 use shoal_shm::ring::Writer;
 
-use crate::domain::adaptive_spin;
-use crate::domain::closed::WriterMemory;
 use crate::domain::context::Context;
 use crate::domain::endpoint_lock::{EndpointLock, Invalidate};
-use crate::domain::matching::{kept, Channel};
+use crate::domain::matching::rules::{kept, Channel};
+use crate::domain::memory::closed_writers::WriterMemory;
+use crate::domain::wakeup::adaptive_spin;
 use crate::values::error::{Error, Result};
-use crate::values::message::{Outgoing, Stamp};
+use crate::values::messages::message::{Outgoing, Stamp};
 use crate::writing::attached::Attached;
 use crate::writing::back_pressure::{in_flight, BackPressure};
 use crate::writing::budget::{Budget, RingMemory};

@@ -1,7 +1,7 @@
-//! The writing side of a [key table](crate::domain::keys): the newest samples of each key.
+//! The writing side of a [key table](crate::domain::extensions::keys): the newest samples of each key.
 //!
 //! A sample is copied into the table after it is published, so a failure here never undoes a publish. The table stays
-//! within the publisher's [share](space::share) of shared memory and within [`MAX_KEYS`]. Beyond that the oldest
+//! within the publisher's [share](shares::share) of shared memory and within [`MAX_KEYS`]. Beyond that the oldest
 //! samples are dropped, and the [`Drops`] tell readers of it.
 //!
 //! An entry keeps its ring when it passes to another key. So a publisher in a steady state takes no more shared memory,
@@ -20,9 +20,9 @@ use shoal_shm::segment::Space;
 use shoal_shm::sync::AtomicU64;
 
 use crate::domain::context::Context;
-use crate::domain::keys::{Drops, DROPS_ENTRY, MAX_KEYS};
-use crate::values::message::Encapsulation;
-use crate::values::space;
+use crate::domain::extensions::keys::{Drops, DROPS_ENTRY, MAX_KEYS};
+use crate::domain::memory::shares;
+use crate::values::messages::message::Encapsulation;
 use crate::writing::allowance::{Allowance, Growth};
 
 /// The bytes before the body of a copy, which hold its sequence number.
@@ -242,14 +242,14 @@ impl KeyTable {
         let is_small = (self.copy.len() as u64) < LARGE;
         // The last quarter is left to the publisher's ring.
         let rule: fn(Space, u64) -> u64 = if is_small {
-            |found, owned| space::share_of_small(found, owned) / 4 * 3
+            |found, owned| shares::share_of_small(found, owned) / 4 * 3
         } else {
-            |found, owned| space::share(found, owned) / 4 * 3
+            |found, owned| shares::share(found, owned) / 4 * 3
         };
         let ceiling = &|found| {
-            let is_limited = if is_small { space::is_tight(found) } else { space::is_short(found) };
+            let is_limited = if is_small { shares::is_tight(found) } else { shares::is_short(found) };
             let excess = if is_limited {
-                memory.context.excess_of_pinned(space::limit_of_pinned, found, owned, needed)
+                memory.context.excess_of_pinned(shares::limit_of_pinned, found, owned, needed)
             } else {
                 0
             };

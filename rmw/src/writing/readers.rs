@@ -13,13 +13,15 @@ use shoal_shm::credit::read_by;
 use shoal_shm::ring::Writer;
 use shoal_shm::unread::{self, Recheck};
 
+use crate::domain::callbacks::on_send::names_to_ring;
 use crate::domain::context::Context;
-use crate::domain::marks::{arrived_key, class_bit, is_drained, released_key};
-use crate::domain::matching::{are_both_remote, is_lossless, kept, requested_is_met, Channel, FLAG_IGNORE_LOCAL};
-use crate::domain::peers::PeerViews;
-use crate::domain::sender::names_to_ring;
-use crate::values::attachment::AudienceMember;
-use crate::values::room::leave_room;
+use crate::domain::matching::rules::{
+    are_both_remote, is_lossless, kept, requested_is_met, Channel, FLAG_IGNORE_LOCAL,
+};
+use crate::domain::memory::peer_mappings::PeerViews;
+use crate::domain::wakeup::unread_marks::{arrived_key, class_bit, is_drained, released_key};
+use crate::values::messages::attachment::AudienceMember;
+use crate::values::spare_capacity::leave_room;
 use crate::writing::backlog::Backlog;
 
 /// A reader may lag behind its filter by so many samples, whatever their size, or by the data writer's share of memory
@@ -488,7 +490,7 @@ impl Readers {
 
     /// Marks the data writer's class as pending with each reader, and wakes the threads that wait for those readers.
     /// For readers of its own context, the sending thread runs the callbacks itself: see
-    /// [`CallsBack`](crate::domain::sender::CallsBack).
+    /// [`CallsBack`](crate::domain::callbacks::on_send::CallsBack).
     #[inline(always)]
     fn announce(&self, registry: &Registry, bit: u64) {
         let words = registry.slot_words();

@@ -13,7 +13,7 @@ use shoal_shm::turn::{Turn, TurnEnd};
 use super::process::{all_asleep, other_threads, this_thread, user_threads, ThreadId};
 use super::schedule::{Next, Schedule, CHECK_PERIOD};
 use super::thread::Awaited;
-use crate::domain::adaptive_spin::{self, SlowWait};
+use crate::domain::wakeup::adaptive_spin::{self, SlowWait};
 
 /// How often a context inspects its threads during a long run. The player asks for one more inspection at the end.
 const INSPECTION_PERIOD: Duration = Duration::from_secs(1);

@@ -10,7 +10,7 @@ use shoal_shm::sync::Ordering;
 use shoal_shm::turn::{Concerns, Turn, TurnEnd};
 
 use super::view::{View, CLOCK};
-use crate::domain::matching::remote_identity;
+use crate::domain::matching::rules::remote_identity;
 
 /// The name prefix of tf2's listener nodes. tf2 appends a memory address, which differs between runs, so these nodes do
 /// not count for the order of contexts.

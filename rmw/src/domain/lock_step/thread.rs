@@ -10,7 +10,7 @@ use shoal_shm::wait::Trigger;
 use super::countdown::{Countdown, TimedWait};
 use super::process::{Sleep, ThreadId};
 use super::view::View;
-use crate::domain::callbacks::QueueDepth;
+use crate::domain::callbacks::interface::QueueDepth;
 
 /// How many waits in a row with a timeout of zero and no message keep a thread's turn. `rcl` waits like that when a
 /// timer is due, and the timer belongs to the turn. A loop around `spin_some` always waits like that, and has to give

@@ -10,7 +10,7 @@ use shoal_shm::turn::{Turn, TurnEnd};
 use super::error::{Result, StepError};
 use super::members::Member;
 use super::schedule::CHECK_PERIOD;
-use crate::domain::adaptive_spin::{self, SlowWait};
+use crate::domain::wakeup::adaptive_spin::{self, SlowWait};
 
 /// A longer gap between two readings of the clock means that the player was stopped, which is no fault of a node.
 pub(super) const MAX_GAP: Duration = Duration::from_millis(100);

@@ -3,7 +3,7 @@
 use shoal_registry::{Kind, Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
 
-use crate::domain::marks::is_drained;
+use crate::domain::wakeup::unread_marks::is_drained;
 
 /// The topic of simulated time.
 pub(super) const CLOCK: &str = "/clock";

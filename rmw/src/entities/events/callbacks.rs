@@ -6,9 +6,9 @@ use shoal_registry::SlotId;
 use shoal_shm::sync::Mutex;
 
 use super::status::EventKind;
-use crate::domain::callbacks::CallbackKind;
+use crate::domain::callbacks::interface::CallbackKind;
+use crate::domain::callbacks::user_callback::Watch;
 use crate::domain::context::Context;
-use crate::domain::watch::Watch;
 
 /// The callbacks that were ever set for the events of one endpoint. An endpoint drops this value before it releases its
 /// slot in the registry.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use shoal_registry::{Kind, Qos, Registry, SlotId};
 
-use crate::domain::matching::Channel;
+use crate::domain::matching::rules::Channel;
 
 /// What the QoS events of a publisher or subscription need to know about it.
 pub(crate) struct Endpoint {

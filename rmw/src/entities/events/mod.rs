@@ -22,7 +22,7 @@ use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::sync::Mutex;
 use shoal_shm::wait::IdleNote;
 
-use crate::domain::callbacks::{ArrivalCount, Callback, CallbackKind, Countable};
+use crate::domain::callbacks::interface::{ArrivalCount, Callback, CallbackKind, Countable};
 use crate::domain::context::Context;
 use crate::reading::data_reader::DataReader;
 use crate::values::error::{Error, Result};

@@ -8,9 +8,9 @@ use super::count::Count;
 use super::endpoint::Endpoint;
 use super::liveliness::{LivelinessCounts, PeerLiveliness};
 use super::status::{EventKind, MatchedStatus, Status};
-use crate::domain::changed_types::warn_of_changed_type;
+use crate::domain::matching::type_mismatch::warn_of_changed_type;
 use crate::values::clock::mono_ns;
-use crate::values::room::leave_room;
+use crate::values::spare_capacity::leave_room;
 
 /// An endpoint's peers, as they were at one value of its topic's generation, and the events that they caused.
 pub(super) struct PeerEvents {

@@ -7,14 +7,14 @@ use shoal_registry::{Detail, Kind, Qos, SlotId, TypeHash, NEWCOMERS};
 use shoal_shm::sync::{AtomicU64, Ordering};
 use shoal_shm::unread;
 
-use crate::domain::matching::remote_identity;
+use crate::domain::matching::rules::remote_identity;
 use crate::entities::endpoint::{enter, Entry};
 use crate::entities::node::Node;
 use crate::journal::folder::Folder;
 use crate::journal::stored::JournalTopic;
 use crate::values::clock::mono_ns;
 use crate::values::error::Result;
-use crate::values::message::TypeInfo;
+use crate::values::messages::message::TypeInfo;
 use crate::writing::early::{slot_name, RECORDERS};
 
 /// The name of each bridge's own node begins like this.

@@ -15,7 +15,7 @@ use crate::reading::data_reader::setup::ReaderSetup;
 use crate::reading::data_reader::DataReader;
 use crate::values::clock::mono_ns;
 use crate::values::error::Result;
-use crate::values::message::TypeInfo;
+use crate::values::messages::message::TypeInfo;
 
 /// Represents a subscription on another computer. Publishers see an ordinary subscription.
 ///

@@ -10,7 +10,7 @@ use shoal_shm::credit;
 use shoal_shm::work_cell::{Claim, ItemStatus, Table};
 
 use crate::domain::context::Context;
-use crate::domain::queue;
+use crate::domain::extensions::work_queue;
 use crate::entities::extensions::relay::Relay;
 use crate::values::error::Result;
 
@@ -33,7 +33,7 @@ impl Relay {
     pub fn queue(&self, publisher: SlotId) -> Result<Option<RelayedQueue>> {
         let context = self.data_reader().context().clone();
         let Some(owner) = context.registry().graph().detail(publisher) else { return Ok(None) };
-        let table = queue::open(context.dir(), owner.ctx_id, owner.endpoint)?;
+        let table = work_queue::open(context.dir(), owner.ctx_id, owner.endpoint)?;
         Ok(table.map(|table| RelayedQueue { context, slot: publisher, table, floor: 0, claims: BTreeMap::new() }))
     }
 }

@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
-use crate::domain::sender::CallsBack;
+use crate::domain::callbacks::on_send::CallsBack;
 use crate::entities::guard_condition::GuardCondition;
 use crate::entities::publisher::Publisher;
 use crate::values::error::{Error, Result};
-use crate::values::message::{Encapsulation, Outgoing, CDR_LITTLE_ENDIAN};
+use crate::values::messages::message::{Encapsulation, Outgoing, CDR_LITTLE_ENDIAN};
 use crate::writing::data_writer::flow::{Offered, StreamState};
 
 /// The size of a CDR length field in bytes.

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::domain::callbacks::Callback;
+use crate::domain::callbacks::interface::Callback;
 use crate::entities::subscription::Subscription;
 use crate::reading::data_reader::extensions::streams::{ReaderStreams, StreamEventCounter};
 use crate::reading::data_reader::streams::StreamEvent;

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use shoal_shm::wait::Outcome;
 
+use crate::domain::callbacks::on_send::CallsBack;
 use crate::domain::context::ContextPublisher;
-use crate::domain::sender::CallsBack;
 use crate::entities::publisher::Publisher;
 use crate::values::error::Result;
-use crate::values::journal_options::JournalOptions;
+use crate::values::options::journal::JournalOptions;
 use crate::writing::data_writer::progress::ReaderLag;
 
 /// A publisher's *stream*: all samples that the publisher sends, from the first one until it finishes the stream. A

@@ -3,12 +3,12 @@
 
 use shoal_registry::Gid;
 
-use crate::domain::matching::kept;
+use crate::domain::matching::rules::kept;
 use crate::entities::subscription::Subscription;
 use crate::reading::data_reader::bounds::SourceLag;
 use crate::reading::data_reader::extensions::bounds::ReaderBounds;
-use crate::values::bounds::LagBounds;
 use crate::values::error::{Error, Result};
+use crate::values::options::bounds::LagBounds;
 
 /// How far a subscription is behind its publishers, and how far it may be.
 #[derive(Clone, Copy)]

@@ -11,16 +11,16 @@ use std::sync::Arc;
 use shoal_registry::{qos_compatible, Durability, Qos, Reliability};
 
 use super::recorder::FoundPublisher;
-use crate::domain::keys::installed_keys;
+use crate::domain::extensions::keys::installed_keys;
 use crate::entities::node::Node;
 use crate::entities::subscription::{Subscription, SubscriptionOptions};
 use crate::reading::data_reader::extensions::tap::TappedReader;
 use crate::reading::data_reader::setup::TapScope;
 use crate::reading::data_reader::tapped::Origin;
-use crate::values::bounds::LagBounds;
 use crate::values::error::Result;
-use crate::values::message::{MessageInfo, TypeInfo};
-use crate::values::start::Start;
+use crate::values::messages::message::{MessageInfo, TypeInfo};
+use crate::values::options::bounds::LagBounds;
+use crate::values::options::start::Start;
 
 /// The settings of a [`Tap`].
 #[derive(Clone, Copy, Debug)]

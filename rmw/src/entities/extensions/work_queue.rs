@@ -4,7 +4,7 @@ use crate::entities::subscription::Subscription;
 use crate::reading::data_reader::extensions::work::Consumer;
 use crate::reading::data_reader::work::{ClaimEnd, WorkItem};
 use crate::values::error::Result;
-use crate::values::message::{MessageInfo, Sink};
+use crate::values::messages::message::{MessageInfo, Sink};
 
 /// The work queues of a subscription's topic. Publishers create the queues
 /// ([`StreamWriter::make_queue`](crate::StreamWriter::make_queue)).

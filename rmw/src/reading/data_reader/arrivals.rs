@@ -8,7 +8,7 @@ use shoal_registry::{Qos, SlotId};
 use super::samples::Samples;
 use super::setup::ReaderSetup;
 use super::sources::Sources;
-use crate::values::room::leave_room;
+use crate::values::spare_capacity::leave_room;
 
 /// One read gets the times of at most this many of a data writer's newest samples.
 const MOST_TIMES: u64 = 64;

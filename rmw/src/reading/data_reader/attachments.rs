@@ -1,11 +1,11 @@
-//! Reading the [attachment](crate::values::attachment) of a sample.
+//! Reading the [attachment](crate::values::messages::attachment) of a sample.
 
 use shoal_shm::ring::{self, Payload, Segments};
 
 use super::samples::{ReadResult, Samples};
 use super::sources::{Source, Sources};
 use crate::reading::hazard::hazard;
-use crate::values::attachment::{Attachment, AttachmentHeader, AttachmentSink};
+use crate::values::messages::attachment::{Attachment, AttachmentHeader, AttachmentSink};
 
 /// Gives the attachment of a sample to `sink`. `Ok(None)`: the sample is not taken yet.
 pub(super) fn read(

@@ -24,9 +24,9 @@ use super::fate::{Cause, Fate};
 use super::sources::{SourceId, SourceStatus};
 use super::take::{Location, ReadOne, SampleQueue, Taken};
 use super::{bounds, keyed};
-use crate::values::attachment::AttachmentHeader;
 use crate::values::clock::mono_ns;
 use crate::values::error::Result;
+use crate::values::messages::attachment::AttachmentHeader;
 use passed::{Passed, PassedQueue};
 
 /// The depth that a filtered reader shows to its peers. Publishers of older releases keep no more than this.

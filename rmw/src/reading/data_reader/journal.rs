@@ -13,13 +13,13 @@ use shoal_shm::ring::SlotMeta;
 use shoal_shm::segment::DirError;
 
 use super::sources::{JournalLink, Overflow, Source, SourceId, SourceStatus, Sources};
-use crate::domain::notice::{is_shortage, Notice};
+use crate::domain::extensions::journal_notice::{is_shortage, Notice};
 use crate::journal::cursor::Cursor;
 use crate::journal::folder::Folder;
 use crate::values::error::{Error, Result};
-use crate::values::message::Incoming;
-use crate::values::relayed::Related;
-use crate::values::start::Start;
+use crate::values::messages::message::Incoming;
+use crate::values::messages::relayed::Related;
+use crate::values::options::start::Start;
 
 /// The journals that a reader has found.
 #[derive(Default)]

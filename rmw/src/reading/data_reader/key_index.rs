@@ -1,4 +1,5 @@
-//! The reading side of a [key table](crate::domain::keys): a private list of the samples that the table has.
+//! The reading side of a [key table](crate::domain::extensions::keys): a private list of the samples that the table
+//! has.
 //!
 //! The publisher stores sample n in the table before it publishes sample n + 1. So a reader that has loaded the head n
 //! and then reads the table finds each sample before n, unless that sample was replaced or dropped. Sample n itself may
@@ -13,7 +14,7 @@ use shoal_shm::responses::{Entry, TableView};
 use shoal_shm::ring::{self, Segments, SlotMeta};
 use shoal_shm::sync::{AtomicU64, Ordering};
 
-use crate::domain::keys::{Drops, DROPS_ENTRY};
+use crate::domain::extensions::keys::{Drops, DROPS_ENTRY};
 
 /// How often a read is repeated because the publisher has changed the table. A table is replaced at most 14 times.
 const MAX_TRIES: usize = 32;

@@ -1,8 +1,8 @@
 //! Reading publishers of a type with keys: the depth counts for each key, over all such publishers together.
 //!
 //! The reader moves its watermark past the samples that newer ones of the same key have replaced. It needs no
-//! definition of the type, because the publisher's [key table](crate::domain::keys) says which sample has which key.
-//! History and live samples take the same path: a late joiner starts at sample 0.
+//! definition of the type, because the publisher's [key table](crate::domain::extensions::keys) says which sample has
+//! which key. History and live samples take the same path: a late joiner starts at sample 0.
 
 use shoal_message::Key;
 

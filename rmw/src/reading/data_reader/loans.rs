@@ -5,7 +5,7 @@ use shoal_shm::ring::{self, Payload, Segments};
 use super::samples::{is_wanted_sample, ReadResult};
 use super::take::Location;
 use crate::reading::loan::{Held, Holder};
-use crate::values::message::{Incoming, CDR_LITTLE_ENDIAN};
+use crate::values::messages::message::{Incoming, CDR_LITTLE_ENDIAN};
 
 /// Gives one sample to `holder`. The holder may keep the sample if all of this is true: the sample is stored in a
 /// memory block of its own, has the native byte order and at least `least` bytes, a hazard word (which keeps the

@@ -12,10 +12,10 @@ use shoal_shm::segment::with_remedy;
 use super::journal::{is_alive, open_folder, shortage, topic};
 use super::sources::{Source, Sources};
 use super::take::SampleQueue;
-use crate::domain::notice::is_shortage;
+use crate::domain::extensions::journal_notice::is_shortage;
 use crate::journal::folder::{FileId, Folder};
 use crate::values::error::{Error, Result};
-use crate::values::start::Start;
+use crate::values::options::start::Start;
 
 /// How often, and with which pause, the reader checks a journal that is locked by a publisher it does not know yet.
 const TRIES: usize = 50;

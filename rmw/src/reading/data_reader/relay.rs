@@ -10,10 +10,10 @@ use super::fate::Fate;
 use super::samples::Samples;
 use super::sources::{Source, SourceId, Sources, ALL_CLASSES};
 use super::DataReader;
-use crate::domain::marks::class_bit;
+use crate::domain::wakeup::unread_marks::class_bit;
 use crate::values::clock::mono_ns;
 use crate::values::error::Result;
-use crate::values::relayed::Related;
+use crate::values::messages::relayed::Related;
 
 /// How often a peek searches for the oldest sample while a fast publisher overwrites that sample.
 const SEARCHES: usize = 4;

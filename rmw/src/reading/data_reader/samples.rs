@@ -9,12 +9,12 @@ use super::fate::Cause;
 use super::journal::Journals;
 use super::key_index::{self, KeyIndex, Stored};
 use super::sources::{JournalLink, SendTime, Source, SourceId, Sources};
-use crate::domain::peers::{AllViews, LoanViews};
+use crate::domain::memory::peer_mappings::{AllViews, LoanViews};
 use crate::reading::hazard::{hazard, LazyHazard};
-use crate::values::attachment::AttachmentHeader;
 use crate::values::error::Result;
-use crate::values::message::{Incoming, Sink};
-use crate::values::relayed::Related;
+use crate::values::messages::attachment::AttachmentHeader;
+use crate::values::messages::message::{Incoming, Sink};
+use crate::values::messages::relayed::Related;
 
 /// The result of reading a sample into the user's message. An outer error: this process cannot map the sample, which
 /// stays unread. `None`: the sample is gone. An inner error comes from the user's sink, and the sample is used up.

@@ -6,12 +6,12 @@ use shoal_registry::{Durability, HotCell, HotQos, Kind, Qos, Reliability, SlotId
 use shoal_shm::sync::{AtomicBool, CachedFlags, Ordering};
 
 use super::unread_samples::UnreadSamples;
-use crate::domain::callbacks::ArrivalTotal;
+use crate::domain::callbacks::interface::ArrivalTotal;
 use crate::domain::context::Context;
 use crate::domain::losses::{Cause, Losses};
-use crate::domain::matching::{kept, Channel};
+use crate::domain::matching::rules::{kept, Channel};
 use crate::values::clock::mono_ns;
-use crate::values::start::Start;
+use crate::values::options::start::Start;
 
 /// The settings and flags of a data reader.
 pub(crate) struct ReaderSetup {

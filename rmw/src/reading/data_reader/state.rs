@@ -13,11 +13,11 @@ use super::samples::ReadResult;
 use super::take::{Location, ReadOne, SampleQueue, Taken};
 use super::work::Work;
 use super::{bounds, counting, joining};
-use crate::domain::callbacks::{wake_thread, ArrivalCount, QueueDepth};
+use crate::domain::callbacks::interface::{wake_thread, ArrivalCount, QueueDepth};
 use crate::domain::context::Context;
 use crate::domain::endpoint_lock::{EndpointLock, Invalidate};
-use crate::values::demand::Demand;
 use crate::values::error::{Error, Result};
+use crate::values::options::demand::Demand;
 
 /// What a data reader keeps under its lock.
 pub(super) struct ReaderState {

@@ -11,7 +11,7 @@ use shoal_shm::wait::Outcome;
 
 use super::setup::ReaderSetup;
 use super::sources::{Source, SourceId, Sources};
-use crate::domain::callbacks::ArrivalCount;
+use crate::domain::callbacks::interface::ArrivalCount;
 
 /// What happened to a stream. The user gets the event after the samples that were sent before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -25,8 +25,8 @@ use super::streams::Streams;
 use super::{journal, keyed};
 use crate::values::clock::{mono_ns, wall_at};
 use crate::values::error::{Error, Result};
-use crate::values::message::Incoming;
-use crate::values::relayed::Related;
+use crate::values::messages::message::Incoming;
+use crate::values::messages::relayed::Related;
 
 /// A take gives up after this many unreadable samples, plus as many as the reader keeps of one source.
 const EXTRA_TRIES: u64 = 64;

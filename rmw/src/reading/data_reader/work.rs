@@ -14,9 +14,9 @@ use shoal_shm::work_cell::{Claim, ItemStatus, Table};
 use super::fate::Fate;
 use super::sources::{Source, SourceId, Sources};
 use super::take::{SampleQueue, Taken};
-use crate::domain::queue::open;
+use crate::domain::extensions::work_queue::open;
 use crate::values::error::{Error, Result};
-use crate::values::message::Sink;
+use crate::values::messages::message::Sink;
 
 /// How many items one call may try to claim without success before it returns nothing.
 const TRIES: usize = 64;

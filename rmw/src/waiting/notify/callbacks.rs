@@ -10,7 +10,7 @@ use shoal_shm::doorbell::DoorbellId;
 use super::notifier::Notifier;
 use super::state::first_key;
 use super::thread;
-use crate::domain::callbacks::{wake_thread, CallbackKind, CallbackPlace, Callbacks, Key, NewCallback};
+use crate::domain::callbacks::interface::{wake_thread, CallbackKind, CallbackPlace, Callbacks, Key, NewCallback};
 use crate::values::error::{Error, Result};
 
 impl Notifier {

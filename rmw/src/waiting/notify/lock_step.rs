@@ -8,7 +8,7 @@ use shoal_shm::doorbell::DoorbellId;
 
 use super::notifier::Notifier;
 use super::state::{first_key, Due};
-use crate::domain::callbacks::{CallbackKind, Key};
+use crate::domain::callbacks::interface::{CallbackKind, Key};
 use crate::domain::lock_step::gate::{Passed, Scope, Waiter};
 use crate::domain::lock_step::thread::Awaited;
 

@@ -1,19 +1,19 @@
 //! The notifier: calls the callbacks of a context.
 //!
 //! Who makes the call. A thread that sends something to an endpoint of its own context calls that endpoint's callback
-//! itself, before its own call into this crate returns ([`CallsBack`](crate::domain::sender::CallsBack)): so no other
-//! thread is woken. A thread of the context makes all other calls: for what other contexts send, for peers that come
-//! and go, and for what becomes due with time. That thread starts when the first callback is set, and sleeps at a
-//! doorbell of its own.
+//! itself, before its own call into this crate returns ([`CallsBack`](crate::domain::callbacks::on_send::CallsBack)):
+//! so no other thread is woken. A thread of the context makes all other calls: for what other contexts send, for peers
+//! that come and go, and for what becomes due with time. That thread starts when the first callback is set, and sleeps
+//! at a doorbell of its own.
 //!
-//! Counting. Each thing that is counted ([`Countable`](crate::domain::callbacks::Countable)) has a total that only
-//! grows. The notifier remembers how much of the total was reported, to whatever callback, and reports the difference.
-//! The total is computed from the heads of rings instead of from pending marks, because each thread that polls (in a
-//! take, in a wait or for a callback) uses up marks. So each poll takes the marks and counts the heads of their data
-//! writers under the reader's own lock. A data writer that left stays in the registry while a reader has unread samples
-//! of it, so its last samples are counted before it can be forgotten. Items of a work queue are counted by their
-//! entries in the queue's table, because they pass from one consumer to the next without marks: an item counts each
-//! time that it is free to take after another claim.
+//! Counting. Each thing that is counted ([`Countable`](crate::domain::callbacks::interface::Countable)) has a total
+//! that only grows. The notifier remembers how much of the total was reported, to whatever callback, and reports the
+//! difference. The total is computed from the heads of rings instead of from pending marks, because each thread that
+//! polls (in a take, in a wait or for a callback) uses up marks. So each poll takes the marks and counts the heads of
+//! their data writers under the reader's own lock. A data writer that left stays in the registry while a reader has
+//! unread samples of it, so its last samples are counted before it can be forgotten. Items of a work queue are counted
+//! by their entries in the queue's table, because they pass from one consumer to the next without marks: an item counts
+//! each time that it is free to take after another claim.
 //!
 //! Idle entities. The thread does not count a reader that has no marks and whose total was reported, nor an event for
 //! incompatible peers while the peers are unchanged. It finds that out without their locks.
@@ -51,8 +51,8 @@
 //!    thread that counts or sleeps, which is short. Stopping does not wait for a thread that is in a call, which may
 //!    need what the stopping thread holds (an interpreter's lock). The thread ends when the call returns.
 //! 6. A wait does not report an event before the event's callback was called
-//!    ([`Watch::owes`](crate::domain::watch::Watch::owes)). So a thread that the event wakes sees the effects of the
-//!    callback. This does not hold for messages: a fast stream would hold back its own reader.
+//!    ([`Watch::owes`](crate::domain::callbacks::user_callback::Watch::owes)). So a thread that the event wakes sees
+//!    the effects of the callback. This does not hold for messages: a fast stream would hold back its own reader.
 //! 7. A forked child has no such thread, and its copy of the notifier's lock may be locked forever. So a child touches
 //!    nothing here, even if a callback has forked and returns in the child.
 

@@ -9,7 +9,7 @@ use shoal_shm::lock::fork_generation;
 use shoal_shm::sync::{AtomicU32, Mutex, MutexGuard};
 
 use super::state::{Busy, Due, State};
-use crate::domain::callbacks::Key;
+use crate::domain::callbacks::interface::Key;
 use crate::domain::lock_step::gate::Gate;
 
 /// The callbacks of one context.

@@ -8,7 +8,9 @@ use shoal_registry::{Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::unread;
 
-use crate::domain::callbacks::{ArrivalCount, Callback, CallbackKind, CallbackPlace, Countable, Key, NewCallback};
+use crate::domain::callbacks::interface::{
+    ArrivalCount, Callback, CallbackKind, CallbackPlace, Countable, Key, NewCallback,
+};
 
 /// The first key of an endpoint, which is the key of its message callback. Keys are
 /// `{slot index of the endpoint | which callback}`, so the keys of one endpoint are adjacent.

@@ -11,8 +11,8 @@ use shoal_shm::futex::Deadline;
 use super::lock_step;
 use super::notifier::Notifier;
 use super::state::{Due, State};
-use crate::domain::callbacks::{Countable, Key};
-use crate::domain::marks::SWEEP_PERIOD;
+use crate::domain::callbacks::interface::{Countable, Key};
+use crate::domain::wakeup::unread_marks::SWEEP_PERIOD;
 use crate::values::error::{Error, Result};
 
 /// The stack size of the callback thread. Callbacks are user code, so they get the default stack of a C program's

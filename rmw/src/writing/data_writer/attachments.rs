@@ -1,10 +1,10 @@
-//! Sending samples with [attachments](crate::values::attachment).
+//! Sending samples with [attachments](crate::values::messages::attachment).
 
 use super::mode::Mode;
 use super::{Content, DataWriter};
-use crate::values::attachment::Audience;
 use crate::values::error::Result;
-use crate::values::message::Outgoing;
+use crate::values::messages::attachment::Audience;
+use crate::values::messages::message::Outgoing;
 use crate::writing::attached::Attached;
 
 impl DataWriter {

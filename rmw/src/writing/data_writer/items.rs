@@ -7,7 +7,7 @@ use shoal_registry::Durability;
 
 use super::mode::Mode;
 use super::DataWriter;
-use crate::domain::queue;
+use crate::domain::extensions::work_queue;
 use crate::values::error::{Error, Result};
 
 impl DataWriter {
@@ -40,7 +40,13 @@ impl DataWriter {
         }
         let registry = self.context.registry();
         let (_, endpoint) = self.hot().owner();
-        state.set_mode(Mode::Queue(queue::create(registry.dir(), registry.context_id(), endpoint, window, lease)?));
+        state.set_mode(Mode::Queue(work_queue::create(
+            registry.dir(),
+            registry.context_id(),
+            endpoint,
+            window,
+            lease,
+        )?));
         Ok(())
     }
 }

@@ -5,11 +5,11 @@ use shoal_registry::{Durability, Reliability};
 
 use super::mode::{Journaled, Mode};
 use super::DataWriter;
-use crate::domain::notice::Notice;
+use crate::domain::extensions::journal_notice::Notice;
 use crate::journal::format::TopicInfo;
 use crate::journal::writer::Writer as Journal;
 use crate::values::error::{Error, Result};
-use crate::values::journal_options::JournalOptions;
+use crate::values::options::journal::JournalOptions;
 
 impl DataWriter {
     /// Stores all samples of this data writer in a journal. The data writer must not have sent anything yet.

@@ -7,10 +7,10 @@ use std::time::Duration;
 use shoal_shm::ring::ChunkRef;
 
 use super::{Content, DataWriter, WriterState};
+use crate::domain::memory::shares;
 use crate::values::error::{Error, Result};
-use crate::values::loanable::not_on_loan;
-use crate::values::message::Stamp;
-use crate::values::space;
+use crate::values::messages::loanable::not_on_loan;
+use crate::values::messages::message::Stamp;
 use crate::writing::lent::Lent;
 use crate::writing::sample::{no_memory, not_mapped};
 
@@ -46,7 +46,7 @@ impl DataWriter {
     /// Whether the file system's reserve is free, at least after evicting what nobody will read.
     #[cold]
     fn has_reserve(&self) -> bool {
-        let is_short = || self.context.registry().dir().space().is_some_and(space::is_short);
+        let is_short = || self.context.registry().dir().space().is_some_and(shares::is_short);
         if is_short() {
             self.context.free_unneeded_memory(Duration::ZERO);
         }
@@ -64,7 +64,7 @@ impl DataWriter {
     /// Sends the message on loan at this address without copying it. This ends the loan even when it fails.
     /// `stamped` is called as [`Outgoing::stamped`] is.
     ///
-    /// [`Outgoing::stamped`]: crate::values::message::Outgoing::stamped
+    /// [`Outgoing::stamped`]: crate::values::messages::message::Outgoing::stamped
     pub(crate) fn send_loan(&self, at: *const u8, size: usize, stamped: &dyn Fn(Stamp)) -> Result<u64> {
         let state = &mut *self.context.lock_to_run(&self.state).inspect_err(|_| {
             if let Ok(lent) = self.loan_at(at) {

@@ -14,8 +14,8 @@ use shoal_shm::ring;
 use shoal_shm::wait::{interruption, Outcome};
 
 use super::{DataWriter, WriterState};
-use crate::domain::marks::is_drained;
-use crate::domain::peers::PeerViews;
+use crate::domain::memory::peer_mappings::PeerViews;
+use crate::domain::wakeup::unread_marks::is_drained;
 use crate::values::error::Result;
 use crate::writing::back_pressure::{cancel_wake_up, request_wake_up, BLOCKED_SWEEP_PERIOD};
 use crate::writing::readers::MatchedReader;

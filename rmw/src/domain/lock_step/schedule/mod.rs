@@ -25,7 +25,7 @@ use shoal_shm::turn::{Concern, Concerns, Turn, TurnEnd};
 use super::process::{Sighting, Sleep, ThreadId};
 use super::thread::{Activity, Awaited, Thread, MAX_POLLS};
 use super::view::{Rank, View};
-use crate::domain::callbacks::QueueDepth;
+use crate::domain::callbacks::interface::QueueDepth;
 
 /// The longest sleep during a run. After it, the process that gives the turns and the contexts check whether the other
 /// side is alive.

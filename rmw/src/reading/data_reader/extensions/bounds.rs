@@ -8,8 +8,8 @@ use super::streams::ReaderStreams;
 use crate::reading::data_reader::bounds::{self, SourceLag};
 use crate::reading::data_reader::sources::Overflow;
 use crate::reading::data_reader::{joining, DataReader};
-use crate::values::bounds::Limits;
 use crate::values::error::Result;
+use crate::values::options::bounds::Limits;
 
 pub(crate) struct ReaderBounds<'a>(pub(crate) &'a DataReader);
 

@@ -2,7 +2,7 @@
 
 use std::sync::{Arc, Weak};
 
-use crate::domain::callbacks::{after_refusal, ArrivalCount, Countable, QueueDepth, SOON};
+use crate::domain::callbacks::interface::{after_refusal, ArrivalCount, Countable, QueueDepth, SOON};
 use crate::domain::endpoint_lock::EndpointLock;
 use crate::reading::data_reader::state::{Delivery, ReaderState};
 use crate::reading::data_reader::DataReader;

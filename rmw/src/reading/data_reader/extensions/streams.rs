@@ -4,7 +4,7 @@ use shoal_registry::Interest;
 use shoal_shm::sync::Ordering;
 use shoal_shm::wait::Outcome;
 
-use crate::domain::callbacks::{ArrivalCount, Countable};
+use crate::domain::callbacks::interface::{ArrivalCount, Countable};
 use crate::reading::data_reader::state::{invalid, Delivery, ONLY_WORK};
 use crate::reading::data_reader::streams::{StreamEvent, Streams};
 use crate::reading::data_reader::{bounds, DataReader};

@@ -4,9 +4,9 @@ use crate::reading::data_reader::state::{invalid, Delivery, ONLY_WORK};
 use crate::reading::data_reader::take::Taken;
 use crate::reading::data_reader::work::{ClaimEnd, Work, WorkItem};
 use crate::reading::data_reader::DataReader;
-use crate::values::demand::Demand;
 use crate::values::error::Result;
-use crate::values::message::Sink;
+use crate::values::messages::message::Sink;
+use crate::values::options::demand::Demand;
 
 pub(crate) struct Consumer<'a>(pub(crate) &'a DataReader);
 

@@ -5,7 +5,7 @@ use shoal_shm::arena::Cache;
 use shoal_shm::credit::{self, AckTable};
 
 use super::source::{JournalLink, Source};
-use crate::domain::marks::arrived_key;
+use crate::domain::wakeup::unread_marks::arrived_key;
 use crate::reading::data_reader::setup::ReaderSetup;
 
 /// A reader's table of acknowledgements. The table is in shared memory, and tells each data writer how far the reader

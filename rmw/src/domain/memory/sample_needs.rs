@@ -10,10 +10,10 @@ use shoal_shm::credit::read_by;
 use shoal_shm::offer::{Route, Sample};
 use shoal_shm::ring;
 
-use crate::domain::marks::{class_bit, is_drained, released_key};
-use crate::domain::matching::{self, is_lossless};
-use crate::domain::peers::{PeerViews, Peers};
-use crate::domain::queue;
+use crate::domain::extensions::work_queue;
+use crate::domain::matching::rules::{self, is_lossless};
+use crate::domain::memory::peer_mappings::{PeerViews, Peers};
+use crate::domain::wakeup::unread_marks::{class_bit, is_drained, released_key};
 use crate::values::clock::{mono_ns, RECORDER_PATIENCE};
 
 /// How much a sample is wanted.
@@ -153,7 +153,7 @@ impl<'a> SampleNeeds<'a> {
             has_bridge |= is_bridge;
             if !is_drained(reader.hot, class_bit(sender)) {
                 is_bridge_behind |= is_bridge;
-                let depth = u64::from(matching::kept(requested.history(), requested.depth()));
+                let depth = u64::from(rules::kept(requested.history(), requested.depth()));
                 if requested.reliability() == Reliability::Reliable && depth.saturating_mul(len) <= self.total_bytes {
                     queued = queued.max(depth);
                 }
@@ -172,7 +172,7 @@ impl<'a> SampleNeeds<'a> {
 
     /// `None`: the table of the sender's work queue cannot be read.
     fn facts_of(&self, sender: &Detail, cell: &HotCell, head: u64) -> Option<WriterFacts> {
-        let carries = match queue::open(self.registry.dir(), cell.ctx_id(), cell.owner().1).ok()? {
+        let carries = match work_queue::open(self.registry.dir(), cell.ctx_id(), cell.owner().1).ok()? {
             Some(items) => Carries::Items(head.saturating_sub(items.done_up_to(0, head))),
             None if sender.kind == Kind::Client => Carries::Calls,
             None if cell.qos().is_journaled() => Carries::Journaled,
@@ -184,7 +184,7 @@ impl<'a> SampleNeeds<'a> {
             .registry
             .shortage()
             .history_limit(sender.slot)
-            .unwrap_or(matching::kept(sender.qos.history, sender.qos.depth));
+            .unwrap_or(rules::kept(sender.qos.history, sender.qos.depth));
         Some(WriterFacts {
             carries,
             history: if is_latched { history } else { 0 },

@@ -7,11 +7,11 @@ use shoal_shm::futex::Deadline;
 use shoal_shm::sync::{AtomicBool, AtomicU64, Ordering};
 use shoal_shm::wait::is_real_time;
 
-use crate::domain::closed::ClosedWriters;
-use crate::domain::eviction::{free_bytes, Evictable};
-use crate::domain::peers::Peers;
+use crate::domain::memory::closed_writers::ClosedWriters;
+use crate::domain::memory::eviction::{free_bytes, Evictable};
+use crate::domain::memory::peer_mappings::Peers;
+use crate::domain::memory::shares;
 use crate::values::clock::mono_ns;
-use crate::values::space;
 
 /// Each attempt asks for this many bytes more than the one before, because blocks are rounded up to whole pages.
 const MARGIN: u64 = 16 << 10;
@@ -35,7 +35,7 @@ const OTHER_DOMAINS_PERIOD: u64 = 10_000_000_000;
 
 /// What a context remembers between its searches.
 #[derive(Default)]
-pub(super) struct SearchState {
+pub(crate) struct SearchState {
     /// When it may next visit the other domains, in ns of CLOCK_MONOTONIC.
     next_visit: AtomicU64,
     /// It has waited in vain for a reaper, which may be stopped, and has found the domain with a reaper ever since.
@@ -66,7 +66,7 @@ pub(crate) struct RoomSearch<'a> {
 }
 
 impl<'a> RoomSearch<'a> {
-    pub(super) fn new(
+    pub(crate) fn new(
         registry: &'a Registry,
         peers: &'a Peers,
         closed: &'a ClosedWriters,
@@ -149,7 +149,7 @@ impl<'a> RoomSearch<'a> {
         self.free_ended(Unread::Keep);
         let mut evictable = Evictable::find(self.registry, self.peers, unused_for);
         evictable.evict_unneeded(u64::MAX);
-        let is_tight = self.registry.dir().space().is_some_and(space::is_tight);
+        let is_tight = self.registry.dir().space().is_some_and(shares::is_tight);
         if is_tight && is_due(&self.state.next_visit, OTHER_DOMAINS_PERIOD) {
             self.evict_in_other_domains(u64::MAX, OTHER_DOMAINS_PERIOD);
         }

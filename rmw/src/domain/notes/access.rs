@@ -11,8 +11,8 @@ use shoal_registry::{gid, Gid, Kind, SlotId};
 use shoal_shm::segment::DomainDir;
 
 use crate::domain::context::Context;
-use crate::domain::note_file::{file, read_note};
-use crate::values::demand::Demand;
+use crate::domain::notes::file::{file, read_note};
+use crate::values::options::demand::Demand;
 
 /// The name of the note with a subscription's [`Demand`]. The number of the endpoint is appended.
 const DEMAND: &str = "wish";

@@ -16,8 +16,9 @@ use shoal_shm::background;
 use shoal_shm::ring::Writer;
 use shoal_shm::sync::{AtomicU64, Mutex};
 
-use crate::domain::{notice, queue};
-use crate::values::space::is_short;
+use crate::domain::extensions::journal_notice;
+use crate::domain::extensions::work_queue;
+use crate::domain::memory::shares::is_short;
 
 /// How long the background thread sleeps between two checks.
 const PAUSE: Duration = Duration::from_millis(250);
@@ -52,10 +53,10 @@ impl WriterMemory {
         }
         let (dir, context) = (registry.dir(), registry.context_id());
         if let Some(endpoint) = self.queue.take() {
-            queue::remove(dir, context, endpoint);
+            work_queue::remove(dir, context, endpoint);
         }
         if let Some(endpoint) = self.journal.take() {
-            notice::remove(dir, context, endpoint);
+            journal_notice::remove(dir, context, endpoint);
         }
         self.writers.is_empty()
     }

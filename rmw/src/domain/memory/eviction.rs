@@ -10,10 +10,10 @@ use shoal_registry::{Registry, SlotId};
 use shoal_shm::eviction::Offers;
 use shoal_shm::offer::{EvictableBlock, Route};
 
-use crate::domain::peers::Peers;
-use crate::domain::sample_needs::{SampleNeed, SampleNeeds};
+use crate::domain::memory::peer_mappings::Peers;
+use crate::domain::memory::sample_needs::{SampleNeed, SampleNeeds};
+use crate::domain::memory::shares::Usage;
 use crate::values::clock::mono_ns;
-use crate::values::space::Usage;
 
 /// A block that may be evicted.
 struct Candidate {

@@ -2,8 +2,8 @@
 //! on, and which fields differ.
 //!
 //! The registry has only the hash of a type. So a process that finds such a peer first writes its own definition to a
-//! [note](super::notes), and then reads the peer's note. If both ends do this, at least one finds the other's note, and
-//! `shoal why` finds both. Endpoints that match write nothing.
+//! [note](crate::domain::notes), and then reads the peer's note. If both ends do this, at least one finds the other's
+//! note, and `shoal why` finds both. Endpoints that match write nothing.
 
 use shoal_message::{describe_differences, TypeHash, TypeModel};
 use shoal_registry::{set_distribution, Detail, Kind, Registry, SlotId};
@@ -11,7 +11,7 @@ use shoal_shm::lock::ForkSafe;
 use shoal_shm::segment::DomainDir;
 use shoal_shm::wait::Scheduling;
 
-use crate::domain::note_file::{file, read_note};
+use crate::domain::notes::file::{file, read_note};
 
 /// Finds the definition of a type that this process uses, by its name and hash.
 pub type FindType = fn(&str, &TypeHash) -> Option<TypeModel>;

@@ -1,7 +1,7 @@
 //! Which messages can be loaned: those whose memory layout equals their CDR body.
 
 use crate::values::error::{Error, Result};
-use crate::values::message::TypeInfo;
+use crate::values::messages::message::TypeInfo;
 
 /// The error of a caller that sends or returns a message that it does not have on loan.
 pub(crate) fn not_on_loan(at: *const u8, whose: &str) -> Error {

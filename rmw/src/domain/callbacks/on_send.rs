@@ -9,7 +9,7 @@ use shoal_registry::{HotCell, Registry, SlotId, Waker};
 use shoal_shm::doorbell::DoorbellId;
 use smallvec::SmallVec;
 
-use crate::domain::callbacks::wake_thread;
+use crate::domain::callbacks::interface::wake_thread;
 use crate::domain::context::Context;
 
 thread_local! {

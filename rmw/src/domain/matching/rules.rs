@@ -5,7 +5,7 @@ use shoal_registry::{
     FLAG_REMOTE, KEEP_ALL_DEPTH,
 };
 
-use crate::domain::changed_types::explain;
+use crate::domain::matching::type_mismatch::explain;
 
 /// Registration flag of a subscription that takes no samples of its own context.
 pub(crate) const FLAG_IGNORE_LOCAL: u64 = 1;

@@ -2,7 +2,7 @@
 
 use shoal_shm::ring::SlotMeta;
 
-use crate::values::attachment::AttachmentHeader;
+use crate::values::messages::attachment::AttachmentHeader;
 
 /// Says that a publisher only passes a message on, and from whom. A subscription takes each message of an original
 /// publisher once, even if a second publisher passes it on again.

@@ -7,10 +7,10 @@ use shoal_registry::Registry;
 use shoal_shm::segment::Space;
 use shoal_shm::sync::Mutex;
 
-use crate::domain::eviction::Evictable;
-use crate::domain::peers::Peers;
+use crate::domain::memory::eviction::Evictable;
+use crate::domain::memory::peer_mappings::Peers;
+use crate::domain::memory::shares::Usage;
 use crate::values::clock::mono_ns;
-use crate::values::space::Usage;
 
 /// A measurement is used for at most this many nanoseconds.
 const MAX_AGE: u64 = 100_000_000;
@@ -26,15 +26,15 @@ struct Measurement {
 }
 
 /// A context's last measurement. Measuring takes a system call for each file of the domain.
-pub(super) struct PinnedMemory(Mutex<Option<Measurement>>);
+pub(crate) struct PinnedMemory(Mutex<Option<Measurement>>);
 
 impl PinnedMemory {
-    pub(super) fn new() -> Self {
+    pub(crate) fn new() -> Self {
         Self(Mutex::new(None))
     }
 
     /// By how many bytes a queue would exceed its limit, if its pinned bytes grew from `owned` to `needed`.
-    pub(super) fn excess(
+    pub(crate) fn excess(
         &self,
         registry: &Registry,
         peers: &Peers,

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use shoal_registry::SlotId;
 
-use crate::domain::callbacks::{Callback, CallbackKind, CallbackPlace, Countable};
+use crate::domain::callbacks::interface::{Callback, CallbackKind, CallbackPlace, Countable};
 use crate::domain::context::Context;
 use crate::values::error::Result;
 

@@ -24,9 +24,9 @@ use serde::{Deserialize, Deserializer};
 use shoal_registry::KEEP_ALL_DEPTH;
 use toml::Spanned;
 
-use crate::values::bounds::{LagBounds, WhenBehind};
 use crate::values::error::{Error, Result};
-use crate::values::journal_options::JournalOptions;
+use crate::values::options::bounds::{LagBounds, WhenBehind};
+use crate::values::options::journal::JournalOptions;
 
 /// The settings from the file, by topic name as written in the file.
 #[derive(Debug, Default)]

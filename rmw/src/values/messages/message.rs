@@ -5,7 +5,7 @@ pub(crate) use shoal_message::{Encapsulation, Incoming, CDR_LITTLE_ENDIAN};
 use shoal_registry::{Gid, TypeHash};
 
 use crate::values::error::{Error, Result};
-use crate::values::relayed::Relayed;
+use crate::values::messages::relayed::Relayed;
 
 /// The message or service type of an endpoint. The graph shows only its name and hash.
 #[derive(Clone, Debug, PartialEq, Eq)]

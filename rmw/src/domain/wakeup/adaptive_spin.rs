@@ -22,7 +22,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use shoal_shm::futex::Deadline;
 use shoal_shm::wait::{give_way, poll_until, Scheduling};
 
-use crate::domain::poll_budget::{Nanos, PollBudget, SLEEP_COST};
+use crate::domain::wakeup::poll_budget::{Nanos, PollBudget, SLEEP_COST};
 use crate::values::error::{Error, Result};
 
 /// The environment variable that turns polling off.

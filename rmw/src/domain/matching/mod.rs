@@ -1,0 +1,7 @@
+//! Which endpoints match, and what a user is told about those that do not.
+//!
+//! - `type_mismatch`: how two types of the same name differ
+//! - `rules`: names, types and QoS profiles, and the warning about a client and a service that do not match
+
+pub(crate) mod rules;
+pub(crate) mod type_mismatch;

@@ -1,0 +1,11 @@
+//! Messages on their way into and out of shared memory, and what comes with them.
+//!
+//! - `message`: the interfaces for writing and reading a message, its type and its message info
+//! - `loanable`: which messages can be loaned
+//! - `relayed`: the origin of a message from another computer
+//! - `attachment`: bytes that a sample has besides its message
+
+pub(crate) mod attachment;
+pub(crate) mod loanable;
+pub(crate) mod message;
+pub(crate) mod relayed;
