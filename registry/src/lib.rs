@@ -55,7 +55,7 @@ pub use error::{ClaimError, JoinError};
 pub use extensions::counters::{Counters, COUNTER_COUNT};
 pub use extensions::lock_step::{PlayerLock, RunView, Turns};
 pub use extensions::work_queue::Consumers;
-pub use graph::end_state::{Days, Ending, Endings, Fate};
+pub use graph::end_state::{Days, Ending, Endings, EntityState};
 pub use graph::entity::{gid, Kind, Registration, SlotId};
 pub use graph::identity::{Gid, TypeHash};
 pub use graph::lookup::{Found, Graph};

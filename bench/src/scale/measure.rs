@@ -3,7 +3,7 @@
 use super::error::{at, Error};
 use super::fleet::Fleet;
 use super::options::Client;
-use super::outcome::{Delivery, Outcome, Quantiles, Steady};
+use super::outcome::{EventDelivery, Outcome, Quantiles, Steady};
 use super::process::{self, MemoryUsage};
 use super::trial::Trial;
 use indicatif::ProgressBar;
@@ -106,7 +106,7 @@ impl Trial<'_> {
     }
 
     /// Waits until each node has all parameter events that were sent after it had joined, or until no more arrive.
-    fn events(&self, fleet: &mut Fleet<'_>) -> Delivery {
+    fn events(&self, fleet: &mut Fleet<'_>) -> EventDelivery {
         let mut before = 0;
         loop {
             fleet.tell("events?");
@@ -118,7 +118,7 @@ impl Trial<'_> {
             let expected = reports.iter().map(|report| later(report[0]) as u64).sum();
             let got = reports.iter().map(|report| report[1]).sum();
             if got >= expected || got == before {
-                return Delivery { expected, got, cpu: seconds(self.used(fleet).cpu) };
+                return EventDelivery { expected, got, cpu: seconds(self.used(fleet).cpu) };
             }
             before = got;
             std::thread::sleep(Duration::from_secs(1));

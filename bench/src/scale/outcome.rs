@@ -48,7 +48,7 @@ impl Steady {
 
 /// The delivery of the parameter events that nodes published at their start.
 #[derive(Copy, Clone, Debug)]
-pub struct Delivery {
+pub struct EventDelivery {
     pub expected: u64,
     pub got: u64,
     /// The CPU time of all nodes together, in seconds, from the start until all events had arrived.
@@ -75,7 +75,7 @@ pub struct Outcome {
     pub baseline_memory: Option<u64>,
     /// The size of the domain's files in bytes. For other RMWs: how much the used shared memory has grown.
     pub shared: u64,
-    pub events: Option<Delivery>,
+    pub events: Option<EventDelivery>,
     pub load: Option<Steady>,
     /// How many nodes ended and started again during the load.
     pub replaced: usize,

@@ -27,7 +27,7 @@ const UNDISCOVERED: Duration = Duration::from_millis(500);
 /// The proxy of a client that has left stays for this long, so that a busy service still finds it in the graph.
 const TEMPORARY: Duration = Duration::from_secs(5);
 
-struct Mirror {
+struct ServiceMirror {
     responder: Box<dyn Responder>,
     /// With the name in the domain.
     endpoint: Endpoint,
@@ -48,7 +48,7 @@ impl Request {
 
 pub(crate) struct Requests {
     /// By the GIDs of the local services.
-    mirrors: HashMap<Gid, Mirror>,
+    mirrors: HashMap<Gid, ServiceMirror>,
     /// The mirrors of services that have left, while their last responses wait for a link.
     leaving: Vec<Box<dyn Responder>>,
     /// The local services of each name. A proxy's request reaches all of them, so only the first mirror forwards.
@@ -104,7 +104,7 @@ impl Requests {
     /// `endpoint` has the name in the domain.
     pub(crate) fn add_service(&mut self, gid: Gid, endpoint: Endpoint, responder: Box<dyn Responder>) {
         self.by_name.entry(endpoint.name.clone()).or_default().push(gid);
-        self.mirrors.insert(gid, Mirror { responder, endpoint });
+        self.mirrors.insert(gid, ServiceMirror { responder, endpoint });
     }
 
     pub(crate) fn remove_service(&mut self, now: Time, gid: &Gid) {
@@ -300,9 +300,9 @@ impl Requests {
 
 fn first_mirror<'a>(
     by_name: &HashMap<String, Vec<Gid>>,
-    mirrors: &'a HashMap<Gid, Mirror>,
+    mirrors: &'a HashMap<Gid, ServiceMirror>,
     name: &str,
-) -> Option<&'a Mirror> {
+) -> Option<&'a ServiceMirror> {
     mirrors.get(by_name.get(name)?.first()?)
 }
 

@@ -11,7 +11,7 @@ use std::time::{Duration, Instant};
 const GRACE: Duration = Duration::from_millis(250);
 
 /// How many messages each subscription had lost before the playback, by its GID.
-pub(super) struct Delivery(HashMap<Gid, u64>);
+pub(super) struct EarlierLosses(HashMap<Gid, u64>);
 
 /// A subscription, as all of the player's publishers that it matches see it.
 #[derive(Default)]
@@ -20,10 +20,12 @@ struct Reader {
     is_behind: bool,
 }
 
-impl Delivery {
-    pub(super) fn begin(context: &Context) -> Result<Delivery> {
+impl EarlierLosses {
+    pub(super) fn read(context: &Context) -> Result<EarlierLosses> {
         let entries = graph::entries(context)?;
-        Ok(Delivery(entries.iter().filter_map(|entry| Some((entry.gid, graph::lost_by(context, entry)?))).collect()))
+        Ok(EarlierLosses(
+            entries.iter().filter_map(|entry| Some((entry.gid, graph::lost_by(context, entry)?))).collect(),
+        ))
     }
 
     /// The matched reliable subscriptions that have lost messages of `offers`, or have not taken all of them yet.

@@ -2,7 +2,7 @@
 
 use super::clock::{self, Clock};
 use super::control::{Control, Item, ALL};
-use super::delivery::{unmatched, Delivery};
+use super::delivery::{unmatched, EarlierLosses};
 use super::error::{PlayError, Result};
 use super::lock_step::Stepper;
 use super::options::PlayOptions;
@@ -105,7 +105,7 @@ impl Player {
         if let Err(error) = &server {
             tell(PlayEvent::Note(format!("the player has no services: {error}")));
         }
-        let delivery = Delivery::begin(self.node.context())?;
+        let earlier_losses = EarlierLosses::read(self.node.context())?;
         let mut end = self.play(tell);
         self.stepper = None;
         if end == PlayEnd::Finished && self.offers.iter().flatten().any(PlayedTopic::has_gap) {
@@ -115,7 +115,7 @@ impl Player {
         self.control.close();
         drop(server);
         let behind = if end == PlayEnd::Stopped { 0 } else { self.wait_for_acked()? };
-        let undelivered = delivery.undelivered(self.node.context(), &self.offers)?;
+        let undelivered = earlier_losses.undelivered(self.node.context(), &self.offers)?;
         for warning in unmatched(self.node.context(), &self.offers)? {
             tell(PlayEvent::Note(warning));
         }

@@ -4,7 +4,7 @@
 //! A bag that was saved in memory is copied to a hidden folder, synced, renamed, and only then removed from memory. If
 //! the recorder is killed on the way, the next recorder finds the bag in memory and begins again.
 
-use super::cause::{Cause, REPETITION_PERIOD};
+use super::cause::{SaveCause, REPETITION_PERIOD};
 use super::output::free_space;
 use super::report::{Event, OnEvent};
 use super::saved;
@@ -106,7 +106,7 @@ impl Worker {
             let earlier = self.waiting.remove(index);
             if let Err(error) = discard(&earlier.bag) {
                 self.tell(Event::Warning(error.to_string()));
-            } else if Cause::parse(&earlier.reason) != Cause::parse(&job.reason) {
+            } else if SaveCause::parse(&earlier.reason) != SaveCause::parse(&job.reason) {
                 let (path, reason) = (earlier.bag.display(), earlier.reason);
                 self.tell(Event::Warning(format!(
                     "{path}, which was saved because {reason}, is given up: only the newest repeated death waits in \

@@ -5,7 +5,7 @@
 //! gets its name beside `current`, and the [`Archive`] then puts it on the disk.
 
 use super::archive::{discard, Archive, Job, COPYING, REMOVING};
-use super::cause::{describe_deaths, Cause, Departures, RecentDeaths, SAVED_BECAUSE};
+use super::cause::{describe_deaths, Departures, RecentDeaths, SaveCause, SAVED_BECAUSE};
 use super::control::Requests;
 use super::hangs::Hangs;
 use super::memory::{self, MAX_WAITING};
@@ -110,7 +110,7 @@ impl BlackBox {
     fn recover(&mut self) -> Result<()> {
         let saved = self.saved()?;
         for bag in saved.iter().filter(|bag| bag.reason == Reason::NodeDied && bag.is_recent()) {
-            self.recent_deaths.add(Cause::of_bag(&bag.path));
+            self.recent_deaths.add(SaveCause::of_bag(&bag.path));
         }
         let is_repetition = saved.iter().any(|bag| bag.reason == Reason::Crash && bag.is_recent());
         let mut waiting = self.waiting()?;
@@ -269,7 +269,7 @@ impl BlackBox {
         self.saved_for_deaths = Some(Instant::now());
         let nodes = self.deaths.take();
         let incident = Incident::now(Reason::NodeDied, &describe_deaths(&nodes, &self.departures.recent()));
-        let cause = Cause::parse(&incident.text);
+        let cause = SaveCause::parse(&incident.text);
         let is_repetition = self.recent_deaths.has(&cause);
         // No thread waits for the result, and `save` has warned of a failure.
         if self.save(bag, Incident { is_repetition, ..incident }, on_event).is_ok() || is_repetition {

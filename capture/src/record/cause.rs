@@ -49,19 +49,19 @@ impl Departures {
 
 /// Why a bag was saved, without what differs between two runs of the same nodes.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Cause(BTreeSet<String>);
+pub(super) struct SaveCause(BTreeSet<String>);
 
-impl Cause {
+impl SaveCause {
     /// From the text of [`SAVED_BECAUSE`].
-    pub(super) fn parse(text: &str) -> Cause {
+    pub(super) fn parse(text: &str) -> SaveCause {
         let nodes = text.strip_suffix(DIED).or(text.strip_suffix(ENDED)).unwrap_or(text).split(SEPARATOR);
-        Cause(nodes.map(|node| without_serial_number(node).to_owned()).collect())
+        SaveCause(nodes.map(|node| without_serial_number(node).to_owned()).collect())
     }
 
     /// The bags that do not say why they were saved all have the same cause.
-    pub(super) fn of_bag(bag: &Path) -> Cause {
+    pub(super) fn of_bag(bag: &Path) -> SaveCause {
         let metadata = Metadata::read(bag).ok().flatten();
-        Cause::parse(metadata.as_ref().map_or("", |metadata| metadata.at("custom_data").at(SAVED_BECAUSE).text()))
+        SaveCause::parse(metadata.as_ref().map_or("", |metadata| metadata.at("custom_data").at(SAVED_BECAUSE).text()))
     }
 }
 
@@ -83,11 +83,11 @@ pub(super) struct RecentDeaths(HashMap<String, Instant>);
 
 impl RecentDeaths {
     /// Whether all these nodes have died within the [`REPETITION_PERIOD`].
-    pub(super) fn has(&self, cause: &Cause) -> bool {
+    pub(super) fn has(&self, cause: &SaveCause) -> bool {
         cause.0.iter().all(|node| self.0.get(node).is_some_and(|time| time.elapsed() < REPETITION_PERIOD))
     }
 
-    pub(super) fn add(&mut self, cause: Cause) {
+    pub(super) fn add(&mut self, cause: SaveCause) {
         self.0.retain(|_, time| time.elapsed() < REPETITION_PERIOD);
         self.0.extend(cause.0.into_iter().map(|node| (node, Instant::now())));
     }
@@ -100,8 +100,8 @@ mod tests {
     #[test]
     fn only_deaths_of_the_same_nodes_are_repetitions() {
         let mut recent = RecentDeaths::default();
-        recent.add(Cause::parse("/camera_1, /transform_listener_impl_55d0c1a2, /map_add died"));
-        recent.add(Cause::parse("/camera_d435, /static_transform_publisher_aB3dE6gH9jK2mN5p died"));
+        recent.add(SaveCause::parse("/camera_1, /transform_listener_impl_55d0c1a2, /map_add died"));
+        recent.add(SaveCause::parse("/camera_d435, /static_transform_publisher_aB3dE6gH9jK2mN5p died"));
         for (text, is_repetition) in [
             ("/camera_1, /transform_listener_impl_5612ffe0 died", true),
             ("/map_add died", true),
@@ -114,7 +114,7 @@ mod tests {
             (&describe_deaths(&[], &["/map_add".into()]), true),
             (&describe_deaths(&[], &["/planner".into()]), false),
         ] {
-            assert_eq!(recent.has(&Cause::parse(text)), is_repetition, "{text}");
+            assert_eq!(recent.has(&SaveCause::parse(text)), is_repetition, "{text}");
         }
     }
 }

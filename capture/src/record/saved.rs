@@ -1,6 +1,6 @@
 //! The bags that a black box has saved: their names, and which of them make room for new ones.
 
-use super::cause::{Cause, REPETITION_PERIOD};
+use super::cause::{SaveCause, REPETITION_PERIOD};
 use crate::error::{at, Result};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
@@ -86,7 +86,7 @@ pub(super) fn remove_surplus(folder: &Path, limit: usize) -> Result<()> {
         if bags.clone().count() <= limit {
             continue;
         }
-        let mut bags: Vec<_> = bags.map(|bag| (bag, Cause::of_bag(&bag.path))).collect();
+        let mut bags: Vec<_> = bags.map(|bag| (bag, SaveCause::of_bag(&bag.path))).collect();
         while bags.len() > limit {
             let (bag, _) = bags.remove(least_needed(&bags));
             std::fs::remove_dir_all(&bag.path).map_err(at("remove", &bag.path))?;
@@ -98,7 +98,7 @@ pub(super) fn remove_surplus(folder: &Path, limit: usize) -> Result<()> {
 /// The index of the bag to remove next, which is never the newest of several. Repetitions go first, so that a loop of
 /// restarts does not remove the incident that began it. Then go the bags whose cause a newer bag has too, so that a
 /// node which fails often does not remove the only bag of another node.
-fn least_needed(bags: &[(&Saved, Cause)]) -> usize {
+fn least_needed(bags: &[(&Saved, SaveCause)]) -> usize {
     let is_unique = |index: usize| bags[index + 1..].iter().all(|(_, cause)| *cause != bags[index].1);
     (0..bags.len() - 1).min_by_key(|index| (!bags[*index].0.is_repetition, is_unique(*index))).unwrap_or(0)
 }
@@ -110,7 +110,7 @@ mod tests {
     #[test]
     fn a_node_that_fails_every_hour_does_not_remove_the_bag_of_another_one() {
         let bag = Saved { path: PathBuf::new(), number: 0, reason: Reason::NodeDied, is_repetition: false };
-        let removed = |causes: [&str; 4]| least_needed(&causes.map(|text| (&bag, Cause::parse(text))));
+        let removed = |causes: [&str; 4]| least_needed(&causes.map(|text| (&bag, SaveCause::parse(text))));
         assert_eq!(removed(["/planner died", "/script died", "/script died", "/script died"]), 1);
         assert_eq!(removed(["/a died", "/b died", "/c died", "/d died"]), 0);
     }

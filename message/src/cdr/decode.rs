@@ -60,7 +60,7 @@ impl Plan {
         len: usize,
         msg: *mut u8,
     ) -> DecodeError {
-        if !matches!(failure.cause, Cause::Truncated { .. } | Cause::Value(_)) {
+        if !matches!(failure.cause, DecodeCause::Truncated { .. } | DecodeCause::Value(_)) {
             return self.decode_error(*failure);
         }
         // SAFETY: the caller's promise. Both programs are for this type, and only a swap needs a particular one.
@@ -72,11 +72,11 @@ impl Plan {
     fn decode_error(&self, failure: Failure) -> DecodeError {
         let field = self.field(failure.field);
         match failure.cause {
-            Cause::Truncated { needed, left } => DecodeError::Truncated { field, needed, left },
-            Cause::OverBound { len, bound } => DecodeError::OverBound { field, len, bound },
-            Cause::NotTerminated => DecodeError::NotTerminated { field },
-            Cause::Value(value) => DecodeError::Value { field, value },
-            Cause::Allocation { len } => DecodeError::Allocation { field, len },
+            DecodeCause::Truncated { needed, left } => DecodeError::Truncated { field, needed, left },
+            DecodeCause::OverBound { len, bound } => DecodeError::OverBound { field, len, bound },
+            DecodeCause::NotTerminated => DecodeError::NotTerminated { field },
+            DecodeCause::Value(value) => DecodeError::Value { field, value },
+            DecodeCause::Allocation { len } => DecodeError::Allocation { field, len },
         }
     }
 }
@@ -84,19 +84,19 @@ impl Plan {
 /// The error that ended the decoding, and the field at which it happened.
 pub(super) struct Failure {
     field: FieldId,
-    cause: Cause,
+    cause: DecodeCause,
 }
 
 impl Failure {
     /// A failure is boxed, so that the result of each step fits into a register.
     #[cold]
     #[inline(never)]
-    fn new(field: FieldId, cause: Cause) -> Box<Self> {
+    fn new(field: FieldId, cause: DecodeCause) -> Box<Self> {
         Box::new(Self { field, cause })
     }
 }
 
-enum Cause {
+enum DecodeCause {
     Truncated { needed: usize, left: usize },
     OverBound { len: usize, bound: usize },
     NotTerminated,
@@ -141,7 +141,7 @@ impl Decoder {
             }
             None => {
                 let needed = (start - self.at).saturating_add(len);
-                Err(Failure::new(field, Cause::Truncated { needed, left: self.left() }))
+                Err(Failure::new(field, DecodeCause::Truncated { needed, left: self.left() }))
             }
         }
     }
@@ -160,10 +160,10 @@ impl Decoder {
         let len = self.number::<SWAP>(field)? as usize;
         let needed = len.saturating_mul(each);
         if needed > self.left() {
-            return Err(Failure::new(field, Cause::Truncated { needed, left: self.left() }));
+            return Err(Failure::new(field, DecodeCause::Truncated { needed, left: self.left() }));
         }
         if len > bound {
-            return Err(Failure::new(field, Cause::OverBound { len, bound }));
+            return Err(Failure::new(field, DecodeCause::OverBound { len, bound }));
         }
         Ok(len)
     }
@@ -239,7 +239,7 @@ unsafe fn bools(decoder: &mut Decoder, len: usize, to: *mut u8, field: FieldId) 
         unsafe {
             let value = from.add(i).read();
             if value > 1 {
-                return Err(Failure::new(field, Cause::Value(value.into())));
+                return Err(Failure::new(field, DecodeCause::Value(value.into())));
             }
             to.add(i).write(value);
         }
@@ -265,11 +265,11 @@ unsafe fn bool_vector<const SWAP: bool>(
         for i in 0..len {
             let value = from.add(i).read();
             if value > 1 {
-                return Err(Failure::new(field, Cause::Value(value.into())));
+                return Err(Failure::new(field, DecodeCause::Value(value.into())));
             }
         }
         if !(functions.write)(at.cast(), from, len) {
-            return Err(Failure::new(field, Cause::Allocation { len }));
+            return Err(Failure::new(field, DecodeCause::Allocation { len }));
         }
     }
     Ok(())
@@ -287,7 +287,9 @@ unsafe fn string<const SWAP: bool>(
     let from = decoder.take(1, len, field)?;
     let len = match len.checked_sub(1) {
         // SAFETY: `take` returned len + 1 readable bytes.
-        Some(len) if unsafe { from.add(len).read() } != 0 => return Err(Failure::new(field, Cause::NotTerminated)),
+        Some(len) if unsafe { from.add(len).read() } != 0 => {
+            return Err(Failure::new(field, DecodeCause::NotTerminated))
+        }
         Some(len) => len,
         // Some implementations write the empty string without a terminator.
         None => 0,
@@ -299,7 +301,7 @@ unsafe fn string<const SWAP: bool>(
             // SAFETY: the caller's promise, and the body has `len` bytes there.
             return unsafe { assign(at.cast(), from, len) }
                 .then_some(())
-                .ok_or_else(|| Failure::new(field, Cause::Allocation { len }));
+                .ok_or_else(|| Failure::new(field, DecodeCause::Allocation { len }));
         }
     }
     // SAFETY: `resize` makes room for `len` bytes, and the body has as many.
@@ -327,13 +329,13 @@ unsafe fn wstring<const SWAP: bool>(
         for i in 0..len {
             let wide = from.add(4 * i).cast::<u32>().read_unaligned();
             let wide = if SWAP { wide.swap_bytes() } else { wide };
-            let unit = u16::try_from(wide).map_err(|_| Failure::new(field, Cause::Value(wide)))?;
+            let unit = u16::try_from(wide).map_err(|_| Failure::new(field, DecodeCause::Value(wide)))?;
             to.add(i).write_unaligned(unit);
         }
         if decoder.checks_utf16 {
             let units = (0..len).map(|i| to.add(i).read_unaligned());
             if let Some(error) = char::decode_utf16(units).find_map(Result::err) {
-                return Err(Failure::new(field, Cause::Value(error.unpaired_surrogate().into())));
+                return Err(Failure::new(field, DecodeCause::Value(error.unpaired_surrogate().into())));
             }
         }
     }
@@ -358,7 +360,7 @@ unsafe fn resize_string(
         StringAccess::Functions(functions) => unsafe { (functions.resize)(at.cast(), len).cast() },
     };
     if data.is_null() {
-        return Err(Failure::new(field, Cause::Allocation { len }));
+        return Err(Failure::new(field, DecodeCause::Allocation { len }));
     }
     Ok(data)
 }
@@ -380,7 +382,7 @@ unsafe fn sequence<const SWAP: bool, K: Keep>(
         unsafe { resize_sequence(at, access, 0) };
         return Ok(());
     }
-    let made = |data: Option<*mut u8>| data.ok_or_else(|| Failure::new(field, Cause::Allocation { len }));
+    let made = |data: Option<*mut u8>| data.ok_or_else(|| Failure::new(field, DecodeCause::Allocation { len }));
     // SAFETY: the caller's promise, and that of `decode_in_place`: the only caller that keeps arrays. After a resize
     // the container has `len` elements at `data`, each as large as `element` says. The products cannot overflow,
     // because `len` elements of `min_size` fit into the body.

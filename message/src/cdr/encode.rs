@@ -104,12 +104,12 @@ impl Plan {
     fn encode_error(&self, failure: Failure) -> EncodeError {
         let field = self.field(failure.field);
         match failure.cause {
-            Cause::NoRoom { needed, left } => EncodeError::NoRoom { field, needed, left },
-            Cause::NullData { size } => EncodeError::NullData { field, size },
-            Cause::NulInString { at } => EncodeError::NulInString { field, at },
-            Cause::OverBound { len, bound } => EncodeError::OverBound { field, len, bound },
-            Cause::TooLong { len } => EncodeError::TooLong { field, len },
-            Cause::OnDevice { len, reason } => EncodeError::OnDevice { field, len, reason },
+            EncodeCause::NoRoom { needed, left } => EncodeError::NoRoom { field, needed, left },
+            EncodeCause::NullData { size } => EncodeError::NullData { field, size },
+            EncodeCause::NulInString { at } => EncodeError::NulInString { field, at },
+            EncodeCause::OverBound { len, bound } => EncodeError::OverBound { field, len, bound },
+            EncodeCause::TooLong { len } => EncodeError::TooLong { field, len },
+            EncodeCause::OnDevice { len, reason } => EncodeError::OnDevice { field, len, reason },
         }
     }
 }
@@ -117,19 +117,19 @@ impl Plan {
 /// The error that ended the encoding, and the field at which it happened.
 struct Failure {
     field: FieldId,
-    cause: Cause,
+    cause: EncodeCause,
 }
 
 impl Failure {
     /// A failure is boxed, so that the result of each step fits into a register.
     #[cold]
     #[inline(never)]
-    fn new(field: FieldId, cause: Cause) -> Box<Self> {
+    fn new(field: FieldId, cause: EncodeCause) -> Box<Self> {
         Box::new(Self { field, cause })
     }
 }
 
-enum Cause {
+enum EncodeCause {
     NoRoom { needed: usize, left: usize },
     NullData { size: usize },
     NulInString { at: usize },
@@ -146,7 +146,7 @@ trait Sink {
     const SKIPS_DEVICES: bool = false;
     /// Adds padding up to `align`, counted from the start of the body, and then room for `len` bytes. NULL when they
     /// are only counted.
-    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause>;
+    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, EncodeCause>;
     /// Reports the source address of the `len` bytes for which `room` was last called.
     #[inline]
     fn comes_from(&mut self, _from: *const u8, _len: usize) {}
@@ -156,9 +156,9 @@ struct Counter(usize);
 
 impl Sink for Counter {
     #[inline]
-    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause> {
+    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, EncodeCause> {
         let end = aligned(self.0, align).checked_add(len).filter(|end| *end <= isize::MAX as usize);
-        let Some(end) = end else { return Err(Cause::TooLong { len }) };
+        let Some(end) = end else { return Err(EncodeCause::TooLong { len }) };
         self.0 = end;
         Ok(std::ptr::null_mut())
     }
@@ -172,7 +172,7 @@ struct Finder {
 }
 
 impl Sink for Finder {
-    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause> {
+    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, EncodeCause> {
         self.counter.room(align, len)
     }
 
@@ -191,7 +191,7 @@ struct PrefixWriter<'a> {
 
 impl Sink for PrefixWriter<'_> {
     #[inline(always)]
-    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause> {
+    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, EncodeCause> {
         let at = self.counter.0;
         let start = aligned(at, align);
         let Some(end) = start.checked_add(len).filter(|end| *end <= self.out.len()) else {
@@ -210,9 +210,9 @@ struct WithoutDevices(Vec<u8>);
 impl Sink for WithoutDevices {
     const SKIPS_DEVICES: bool = true;
 
-    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause> {
+    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, EncodeCause> {
         let start = self.0.len().next_multiple_of(align);
-        self.0.try_reserve(len.saturating_add(align)).map_err(|_| Cause::TooLong { len })?;
+        self.0.try_reserve(len.saturating_add(align)).map_err(|_| EncodeCause::TooLong { len })?;
         self.0.resize(start + len, 0);
         Ok(self.0[start..].as_mut_ptr())
     }
@@ -225,10 +225,10 @@ struct BodyWriter<'a> {
 
 impl Sink for BodyWriter<'_> {
     #[inline]
-    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, Cause> {
+    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, EncodeCause> {
         let start = aligned(self.at, align);
         let Some(end) = start.checked_add(len).filter(|end| *end <= self.out.len()) else {
-            return Err(Cause::NoRoom {
+            return Err(EncodeCause::NoRoom {
                 needed: (start - self.at).saturating_add(len),
                 left: self.out.len() - self.at,
             });
@@ -312,7 +312,7 @@ unsafe fn bools<S: Sink>(from: *const u8, len: usize, field: FieldId, sink: &mut
 /// Writes a 32-bit little-endian number.
 #[inline(always)]
 fn number<S: Sink>(value: usize, len: usize, field: FieldId, sink: &mut S) -> Encoded {
-    let value = u32::try_from(value).map_err(|_| Failure::new(field, Cause::TooLong { len }))?;
+    let value = u32::try_from(value).map_err(|_| Failure::new(field, EncodeCause::TooLong { len }))?;
     let to = room(4, 4, field, sink)?;
     if !to.is_null() {
         // SAFETY: `room` returned 4 bytes.
@@ -325,7 +325,7 @@ fn number<S: Sink>(value: usize, len: usize, field: FieldId, sink: &mut S) -> En
 #[inline(always)]
 fn count<S: Sink>(len: usize, bound: usize, field: FieldId, sink: &mut S) -> Encoded {
     if len > bound {
-        return Err(Failure::new(field, Cause::OverBound { len, bound }));
+        return Err(Failure::new(field, EncodeCause::OverBound { len, bound }));
     }
     number(len, len, field, sink)
 }
@@ -346,7 +346,7 @@ unsafe fn view(at: *const u8, access: StringAccess, field: FieldId) -> Result<Sp
         StringAccess::Functions(functions) => unsafe { (functions.view)(at.cast()) },
     };
     if span.data.is_null() && span.len > 0 {
-        return Err(Failure::new(field, Cause::NullData { size: span.len }));
+        return Err(Failure::new(field, EncodeCause::NullData { size: span.len }));
     }
     Ok(span)
 }
@@ -374,7 +374,7 @@ unsafe fn string<S: Sink>(at: *const u8, access: StringAccess, field: FieldId, s
         std::slice::from_raw_parts(to, span.len)
     };
     match memchr(written) {
-        Some(at) => Err(Failure::new(field, Cause::NulInString { at })),
+        Some(at) => Err(Failure::new(field, EncodeCause::NulInString { at })),
         None => Ok(()),
     }
 }
@@ -394,7 +394,7 @@ unsafe fn wstring<S: Sink>(at: *const u8, access: StringAccess, field: FieldId, 
     // SAFETY: the caller upholds the contract in this function's `# Safety` section.
     let span = unsafe { view(at, access, field)? };
     number(span.len, span.len, field, sink)?;
-    let bytes = span.len.checked_mul(4).ok_or_else(|| Failure::new(field, Cause::TooLong { len: span.len }))?;
+    let bytes = span.len.checked_mul(4).ok_or_else(|| Failure::new(field, EncodeCause::TooLong { len: span.len }))?;
     let to = room(4, bytes, field, sink)?;
     if !to.is_null() {
         for i in 0..span.len {
@@ -426,10 +426,10 @@ unsafe fn sequence<S: Sink>(at: *const u8, sequence: &Sequence, field: FieldId, 
         return match access {
             // SAFETY: the caller upholds the contract in this function's `# Safety` section.
             SequenceAccess::Buffer(functions) => unsafe { fetch(at, functions, len, field, sink) },
-            _ => Err(Failure::new(field, Cause::NullData { size: len })),
+            _ => Err(Failure::new(field, EncodeCause::NullData { size: len })),
         };
     }
-    let bytes = |each: usize| len.checked_mul(each).ok_or_else(|| Failure::new(field, Cause::TooLong { len }));
+    let bytes = |each: usize| len.checked_mul(each).ok_or_else(|| Failure::new(field, EncodeCause::TooLong { len }));
     // SAFETY: there are `len` elements at `data`, each as large as `element` says.
     unsafe {
         match element {
@@ -460,5 +460,5 @@ unsafe fn fetch<S: Sink>(
     }
     let text = reason.iter().map(|c| c.to_ne_bytes()[0]).take_while(|byte| *byte != 0).collect::<Vec<u8>>();
     let reason = String::from_utf8_lossy(&text).into_owned();
-    Err(Failure::new(field, Cause::OnDevice { len, reason }))
+    Err(Failure::new(field, EncodeCause::OnDevice { len, reason }))
 }

@@ -37,7 +37,7 @@ impl Days {
 
 /// What has become of a node or endpoint.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]
-pub enum Fate {
+pub enum EntityState {
     /// The entity still has its slot, or no process has cleaned up after it yet.
     Present,
     /// The entity's process ended without a shutdown and not with status 0, or has reported its failure.
@@ -109,20 +109,20 @@ impl<'a> Endings<'a> {
     }
 
     /// What has become of a node or endpoint.
-    pub fn fate(self, s: SlotId) -> Fate {
+    pub fn entity_state(self, s: SlotId) -> EntityState {
         let gone = self.graph.map.record(s.index).and_then(|record| record.gone());
         // ORDERING(registry.slot): Acquire fence; pairs with `fill`: if this thread has read the record of the slot's
         // next owner, it also sees the changed directory word.
         fence(Ordering::Acquire);
-        let Some(word) = self.graph.word(s.index) else { return Fate::Left };
+        let Some(word) = self.graph.word(s.index) else { return EntityState::Left };
         let is_free = word.state() == Some(SlotState::Free);
         if word.incarnation() != s.incarnation.wrapping_add(is_free.into()) {
-            return Fate::Left;
+            return EntityState::Left;
         }
         match gone {
-            Some(gone) if gone.died && !gone.has_succeeded => Fate::Died,
-            Some(_) => Fate::Left,
-            None => Fate::Present,
+            Some(gone) if gone.died && !gone.has_succeeded => EntityState::Died,
+            Some(_) => EntityState::Left,
+            None => EntityState::Present,
         }
     }
 

@@ -1,7 +1,7 @@
 //! The one place at which an endpoint counts the messages that it has lost against its QoS, and logs why. Most programs
 //! do not handle the lost event, and services and clients have none.
 //!
-//! The first loss of each [`Cause`] is logged at once. Later ones are logged with their total, once per [`PAUSE`],
+//! The first loss of each [`LossCause`] is logged at once. Later ones are logged with their total, once per [`PAUSE`],
 //! at a shutdown, and when the endpoint is destroyed.
 
 use std::path::Path;
@@ -9,7 +9,7 @@ use std::sync::mpsc::{sync_channel, SyncSender};
 use std::sync::{Arc, OnceLock, Weak};
 
 use shoal_message::cdr::DecodeError;
-pub(crate) use shoal_registry::LossCause as Cause;
+pub(crate) use shoal_registry::LossCause;
 use shoal_registry::{Kind, Registry, SlotId};
 use shoal_shm::background;
 use shoal_shm::segment::DomainDir;
@@ -48,11 +48,11 @@ struct Endpoint {
 
 #[derive(Clone, Default)]
 struct Tally {
-    totals: [u64; Cause::ALL.len()],
-    logged: [u64; Cause::ALL.len()],
+    totals: [u64; LossCause::ALL.len()],
+    logged: [u64; LossCause::ALL.len()],
     /// When the pause after the last line ends.
     pause_end: u64,
-    /// The total of [`Cause::Bounds`] may include messages that the endpoint would not have delivered.
+    /// The total of [`LossCause::Bounds`] may include messages that the endpoint would not have delivered.
     may_skip_unwanted: bool,
     /// Why the first undecodable message was dropped, and what to do.
     reason: String,
@@ -70,7 +70,7 @@ impl Losses {
 
     /// Shows lost messages to observers, and makes a line due if the user has to know of them.
     #[cold]
-    pub(crate) fn add(&self, registry: &Registry, count: u64, cause: Cause, is_logged: bool) {
+    pub(crate) fn add(&self, registry: &Registry, count: u64, cause: LossCause, is_logged: bool) {
         if count == 0 {
             return;
         }
@@ -85,11 +85,11 @@ impl Losses {
 
     /// Makes a line due for a total that does not count as this endpoint's loss.
     #[cold]
-    pub(crate) fn mention(&self, total: u64, cause: Cause) {
+    pub(crate) fn mention(&self, total: u64, cause: LossCause) {
         self.raise(&mut self.tally.lock(), cause, total);
     }
 
-    /// Keeps the reason for the line about a message that the caller counts as [`Cause::Undecodable`].
+    /// Keeps the reason for the line about a message that the caller counts as [`LossCause::Undecodable`].
     #[cold]
     pub(crate) fn explain(&self, reason: &DecodeError) {
         let known = &mut self.tally.lock().reason;
@@ -114,15 +114,15 @@ impl Losses {
     pub(crate) fn log_drops(self: &Arc<Self>, registry: &Registry, log: &LossLog) {
         let drops = registry.graph().record(self.slot).map_or(0, |record| record.drops());
         if drops > 0 {
-            self.mention(drops, Cause::Dropped);
+            self.mention(drops, LossCause::Dropped);
             self.log(log);
         }
     }
 
-    fn raise(&self, tally: &mut Tally, cause: Cause, total: u64) {
+    fn raise(&self, tally: &mut Tally, cause: LossCause, total: u64) {
         let logged = tally.logged[cause as usize];
         // That the user expects every message is only a guess, which is worth one line.
-        if total > tally.totals[cause as usize] && (cause != Cause::Depth || logged == 0) {
+        if total > tally.totals[cause as usize] && (cause != LossCause::Depth || logged == 0) {
             tally.totals[cause as usize] = total;
             self.due_at.fetch_min(if logged == 0 { 0 } else { tally.pause_end }, Ordering::Relaxed);
         }
@@ -179,7 +179,7 @@ impl Losses {
 
     fn write_new_totals(&self, tally: &Tally) {
         let Some(endpoint) = &self.endpoint else { return };
-        for cause in Cause::ALL {
+        for cause in LossCause::ALL {
             if tally.totals[cause as usize] > tally.logged[cause as usize] {
                 log::warn!("{}", line(endpoint, cause, tally));
             }
@@ -195,7 +195,7 @@ impl Drop for Losses {
 }
 
 /// What happened to the messages of an endpoint, and what to do.
-fn line(endpoint: &Endpoint, cause: Cause, tally: &Tally) -> String {
+fn line(endpoint: &Endpoint, cause: LossCause, tally: &Tally) -> String {
     let total = tally.totals[cause as usize];
     let larger = match endpoint.dir.path().ancestors().nth(2) {
         Some(root) if root != Path::new("/dev/shm") => format!("make the file system of {} larger", root.display()),
@@ -210,52 +210,52 @@ fn line(endpoint: &Endpoint, cause: Cause, tally: &Tally) -> String {
     let lost = format!("{role} of {name} has lost {what}s ({total} so far){result}");
     let at_most = format!("{role} of {name} has lost {what}s (at most {total} so far){result}");
     match cause {
-        Cause::Overflow => format!("{lost}, because more came than its queue holds. Take them sooner"),
-        Cause::Bounds => format!(
+        LossCause::Overflow => format!("{lost}, because more came than its queue holds. Take them sooner"),
+        LossCause::Bounds => format!(
             "{}, because it was further behind than the file of SHOAL_CONFIG allows. It goes on with newer ones. Take \
              them sooner, or raise those bounds",
             if tally.may_skip_unwanted { at_most } else { lost }
         ),
-        Cause::Shortage => format!("{lost}, because shared memory was short. Take them sooner, or {larger}"),
-        Cause::Damaged => format!(
+        LossCause::Shortage => format!("{lost}, because shared memory was short. Take them sooner, or {larger}"),
+        LossCause::Damaged => format!(
             "{lost}, because it cannot read the shared-memory file of their sender, which is damaged, removed or \
              closed to it. Restart the sender, and run `shoal doctor`"
         ),
-        Cause::Journal => format!(
+        LossCause::Journal => format!(
             "{lost}, because their journal no longer has them. Take them sooner, or raise the journal's size and age"
         ),
-        Cause::Keys => format!(
+        LossCause::Keys => format!(
             "{at_most}, because their publisher had no room for all its keys. Take them sooner, use fewer keys, or \
              {larger}"
         ),
-        Cause::Undecodable => format!("a {what} on {name} is dropped ({total} so far), because {}", tally.reason),
+        LossCause::Undecodable => format!("a {what} on {name} is dropped ({total} so far), because {}", tally.reason),
         // A bridge does not know which part of a lost history a late joiner would have kept.
-        Cause::OnTheWay | Cause::Interruption => format!(
+        LossCause::OnTheWay | LossCause::Interruption => format!(
             "{role} of {name} has lost {what}s (about {total} so far){result}, because a bridge could not pass them on. \
              `shoal why {name}` shows the link"
         ),
-        Cause::Ended => format!(
+        LossCause::Ended => format!(
             "{at_most}, because too many of their senders had ended before it took them. Take them sooner, or {larger}"
         ),
-        Cause::Unfiltered => format!(
+        LossCause::Unfiltered => format!(
             "{at_most}, because they were dropped before its filter saw them. Give its process more CPU time, or \
              {larger}"
         ),
-        Cause::Dropped if endpoint.kind == Kind::Client => format!(
+        LossCause::Dropped if endpoint.kind == Kind::Client => format!(
             "a client of {name} drops its oldest requests ({total} so far), because the server has not taken them and \
              shared memory is short. Wait for responses before sending more, or {larger}"
         ),
-        Cause::Dropped => format!(
+        LossCause::Dropped => format!(
             "the server of {name} drops its oldest responses ({total} so far), because a client has not taken them \
              and shared memory is short. Spin that client, or {larger}"
         ),
-        Cause::Depth => format!(
+        LossCause::Depth => format!(
             "a subscription of {name} has skipped messages ({total} so far), because more came than its depth of {} \
              holds. If it needs every message, as a recorder does, take them sooner or use a larger depth. A recorder \
              should not copy the depth of a publisher, which Fast DDS shows as 0",
             endpoint.depth
         ),
-        Cause::LeftOut => format!(
+        LossCause::LeftOut => format!(
             "a subscription of {name} gets nothing of some of its publishers, because its depth of {} holds only the \
              newest of their {total} latched messages. Use a depth of {total} to get them all (ros2 topic echo \
              --qos-depth {total})",

@@ -65,7 +65,7 @@ use samples::ReadResult;
 use setup::ReaderSetup;
 use shoal_message::filter::SampleFilter;
 use sources::{Overflow, Sources};
-use state::{invalid, Delivery, ReaderState};
+use state::{invalid, ReaderState, TakeMode};
 use take::{Location, SampleQueue, Taken};
 use unread_samples::UnreadSamples;
 use work::Work;
@@ -344,7 +344,7 @@ impl DataReader {
             return None;
         }
         let state = self.state.lock();
-        let Delivery::Work(work) = &state.delivery else { return None };
+        let TakeMode::Work(work) = &state.take_mode else { return None };
         f(&state.queue.sources, work)
     }
 }

@@ -11,7 +11,7 @@ use shoal_shm::unread;
 
 use crate::domain::callbacks::interface::{after_refusal, ArrivalCount, ArrivalTotal, Countable, SOON};
 use crate::domain::context::Context;
-use crate::domain::losses::{Cause, Losses};
+use crate::domain::losses::{LossCause, Losses};
 use crate::domain::matching::rules::Channel;
 use crate::domain::memory::peer_mappings::PeerViews;
 use crate::domain::wakeup::unread_marks::class_bit;
@@ -157,7 +157,7 @@ impl ResponseReader {
             match self.read(context, index, sequence?, sink)? {
                 Some(Err(Error::Decode(reason))) => {
                     self.losses.explain(&reason);
-                    self.losses.add(context.registry(), 1, Cause::Undecodable, true);
+                    self.losses.add(context.registry(), 1, LossCause::Undecodable, true);
                 }
                 Some(taken) => break taken.map(|meta| Some(self.describe(context, &meta))),
                 None => {}
@@ -273,7 +273,7 @@ impl ResponseReader {
     #[cold]
     fn count_dropped(&self, registry: &Registry) {
         let lost = registry.own(self.client).take_dropped(|notice| notice.samples_after(0));
-        self.losses.add(registry, lost, Cause::Ended, true);
+        self.losses.add(registry, lost, LossCause::Ended, true);
     }
 
     /// The number of a service's next unread response. An error: this process cannot map the service's table now.
@@ -286,7 +286,7 @@ impl ResponseReader {
         let skipped = head.saturating_sub(self.depth).saturating_sub(service.watermark);
         service.watermark += skipped;
         if skipped > 0 {
-            self.losses.add(context.registry(), skipped, Cause::Overflow, true);
+            self.losses.add(context.registry(), skipped, LossCause::Overflow, true);
         }
         Ok((head > service.watermark).then_some(service.watermark + 1))
     }
@@ -342,7 +342,7 @@ impl ResponseReader {
         }
         service.watermark = sequence;
         if read.is_none() {
-            let cause = if is_damaged { Cause::Damaged } else { Cause::Shortage };
+            let cause = if is_damaged { LossCause::Damaged } else { LossCause::Shortage };
             self.losses.add(context.registry(), 1, cause, true);
         }
         Ok(read)

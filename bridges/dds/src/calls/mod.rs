@@ -47,7 +47,7 @@ pub(crate) trait Caller {
     fn send(&mut self, request: Payload) -> Result<i64>;
 }
 
-struct Mirror {
+struct ClientMirror {
     caller: Box<dyn Caller>,
     sent: SentRequests,
     /// The client's numbers for its requests, by their numbers on DDS.
@@ -56,7 +56,7 @@ struct Mirror {
     leaves_at: Option<Time>,
 }
 
-impl Mirror {
+impl ClientMirror {
     fn send(&mut self, call: &Call) -> Attempt {
         self.sent.record(call.info.sequence);
         let sequence = match self.caller.send(Payload(call.request.to_vec())) {
@@ -82,7 +82,7 @@ fn give_up(call: &Call, reason: &str) -> Attempt {
 
 pub(crate) struct Calls {
     /// By the GIDs of the local clients.
-    mirrors: HashMap<Gid, Mirror>,
+    mirrors: HashMap<Gid, ClientMirror>,
     /// Grouped by their names in the domain.
     open: RecordedCalls<Guid>,
     /// The services for which calls have waited, and when they returned.
@@ -133,7 +133,7 @@ impl Calls {
 
     pub(crate) fn add_client(&mut self, gid: Gid, caller: Box<dyn Caller>) {
         let sent = SentRequests::load(&self.ledger, gid);
-        self.mirrors.insert(gid, Mirror { caller, sent, unanswered: BTreeMap::new(), leaves_at: None });
+        self.mirrors.insert(gid, ClientMirror { caller, sent, unanswered: BTreeMap::new(), leaves_at: None });
         // The responses to an earlier mirror are lost.
         self.recover(|call| call.info.client == gid);
     }

@@ -15,9 +15,9 @@ fn is_reliable(qos: &Qos) -> bool {
     qos.reliability == Reliability::Reliable
 }
 
-/// Why a copy is published.
+/// A copy of a message that is published, and why.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub(super) struct Delivery {
+pub(super) struct AcceptedCopy {
     /// The message was not published before.
     pub(super) is_new: bool,
     /// The message is for volatile subscriptions, too.
@@ -138,7 +138,7 @@ impl Carriers {
     }
 
     /// Records that a reader has received a message. `None`: this copy is not published.
-    pub(super) fn receive(&mut self, reader: Gid, sequence: u64) -> Option<Delivery> {
+    pub(super) fn receive(&mut self, reader: Gid, sequence: u64) -> Option<AcceptedCopy> {
         self.received.insert(reader, sequence);
         let is_volatile = self.is_volatile(reader, sequence);
         if self.volatile == Some(reader) {
@@ -169,7 +169,7 @@ impl Carriers {
         if is_live {
             self.last_live = sequence;
         }
-        Some(Delivery { is_new, is_live, lost })
+        Some(AcceptedCopy { is_new, is_live, lost })
     }
 }
 

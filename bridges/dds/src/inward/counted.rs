@@ -4,7 +4,7 @@
 //! that it has taken, but not a loss that it has counted. And a proxy has only one [`Affected::JoinedAfter`] time for
 //! all its lost history. So a new message counts for all subscriptions wherever that is correct.
 
-use super::carriers::Delivery;
+use super::carriers::AcceptedCopy;
 use shoal_bridge_core::local::publisher::Affected;
 use shoal_bridge_core::time::{now, Time};
 
@@ -45,10 +45,10 @@ impl Counted {
     }
 
     /// `may_be_skipped`: there may be volatile subscriptions, which get no history.
-    pub(super) fn affected(&self, sequence: u64, delivery: Delivery, may_be_skipped: bool) -> Affected {
+    pub(super) fn affected(&self, sequence: u64, accepted: AcceptedCopy, may_be_skipped: bool) -> Affected {
         match self.earlier {
-            _ if delivery.is_live => Affected::All,
-            _ if !delivery.is_new => self.late_joiner(),
+            _ if accepted.is_live => Affected::All,
+            _ if !accepted.is_new => self.late_joiner(),
             // The number of a forwarded message has only 32 bits.
             Some((last, time)) if (sequence.wrapping_sub(last) as i32) <= 0 => Affected::JoinedAfter(time),
             None if may_be_skipped => Affected::LATCHED,

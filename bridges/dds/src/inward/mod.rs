@@ -47,7 +47,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use topic::Topic;
 
-struct Mirror {
+struct SubscriptionMirror {
     reader: DdsReader,
     /// With the name in the domain.
     endpoint: Endpoint,
@@ -67,7 +67,7 @@ struct Follower {
 
 pub(crate) struct Inward {
     /// By the GIDs of the local subscriptions.
-    mirrors: HashMap<Gid, Mirror>,
+    mirrors: HashMap<Gid, SubscriptionMirror>,
     followers: HashMap<Gid, Follower>,
     /// By their names in the domain.
     topics: HashMap<String, Arc<Mutex<Topic>>>,
@@ -139,7 +139,7 @@ impl Inward {
         let reader = reader.inspect_err(|_| self.change(topic, |topic| topic.remove_reader(&gid)))?;
         let dds_name = endpoint.name.clone();
         let endpoint = Endpoint { name: topic.to_owned(), ..endpoint };
-        self.mirrors.insert(gid, Mirror { reader, endpoint, node: node.clone(), dds_name });
+        self.mirrors.insert(gid, SubscriptionMirror { reader, endpoint, node: node.clone(), dds_name });
         Ok(())
     }
 
@@ -159,8 +159,11 @@ impl Inward {
 
     /// Gives the companion to a volatile subscription of the topic, if there is one.
     fn add_companion_if_needed(&mut self, topic: &str, writer: &Qos) {
-        let is_volatile = |mirror: &&Mirror| mirror.endpoint.name == topic && !is_latched(&mirror.endpoint.qos);
-        let Some(Mirror { endpoint, node, dds_name, .. }) = self.mirrors.values().find(is_volatile) else { return };
+        let is_volatile =
+            |mirror: &&SubscriptionMirror| mirror.endpoint.name == topic && !is_latched(&mirror.endpoint.qos);
+        let Some(SubscriptionMirror { endpoint, node, dds_name, .. }) = self.mirrors.values().find(is_volatile) else {
+            return;
+        };
         let (node, subscription) = (node.clone(), Endpoint { name: dds_name.clone(), ..endpoint.clone() });
         self.add_companion(topic, &node, &subscription, writer);
     }
@@ -169,7 +172,7 @@ impl Inward {
     fn review_companion(&mut self, topic: &str) {
         let Some(companion) = self.mirrors.get(&companion_id(topic)) else { return };
         let writer = self.topics.get(topic).and_then(|shared| shared.lock().forwarded_qos());
-        let needs_it = |mirror: &Mirror| {
+        let needs_it = |mirror: &SubscriptionMirror| {
             mirror.endpoint.name == topic
                 && !is_latched(&mirror.endpoint.qos)
                 && Arc::ptr_eq(&mirror.node, &companion.node)
@@ -272,7 +275,8 @@ impl Inward {
     /// and the QoS of the subscriptions that it has matched.
     pub(crate) fn waiting_writers(&self, time: Time) -> Vec<(Guid, Endpoint)> {
         let waiting = self.topics.values().flat_map(|topic| topic.lock().waiting_writers(time));
-        let describe = |reader: &Mirror, qos: Qos| Endpoint { kind: Kind::Publisher, qos, ..reader.endpoint.clone() };
+        let describe =
+            |reader: &SubscriptionMirror, qos: Qos| Endpoint { kind: Kind::Publisher, qos, ..reader.endpoint.clone() };
         waiting
             .filter_map(|(writer, (reader, qos))| Some((writer, describe(self.mirrors.get(&reader)?, qos))))
             .collect()
@@ -288,7 +292,7 @@ impl Inward {
         self.leases.poll(now, |(writer, name), lease| {
             let Some(topic) = self.topics.get(name) else { return };
             let Some(qos) = topic.lock().proxies.get(writer).map(|proxy| *proxy.qos()) else { return };
-            let watches = |Mirror { endpoint, .. }: &&Mirror| {
+            let watches = |SubscriptionMirror { endpoint, .. }: &&SubscriptionMirror| {
                 endpoint.name == *name
                     && span(endpoint.qos.lease).is_some()
                     && qos_compatible(&qos, &endpoint.qos).is_ok()

@@ -5,7 +5,7 @@
 //! subscriptions recognize those messages by their numbers, and skip them. Where the newest message is all that a late
 //! joiner would get, the proxy can repeat that message without the writer.
 
-use super::carriers::{is_latched, Carriers, Delivery};
+use super::carriers::{is_latched, AcceptedCopy, Carriers};
 use super::copies::Copies;
 use super::counted::Counted;
 use super::forwarded::{depth_for, Forwarded, MAX_DEPTH};
@@ -225,14 +225,14 @@ impl Proxy {
         } else {
             self.repeats_since = None;
         }
-        let delivery = self.carriers.receive(reader, sequence);
+        let accepted = self.carriers.receive(reader, sequence);
         self.serve_best_effort(now, reader, info, &message);
         if let (Some(forwarded), Some(first_live)) = (&mut self.forwarded, self.carriers.first_volatile) {
             let decided = forwarded.decide(first_live);
             self.publish_all(now, decided);
         }
-        if let Some(delivery) = delivery.filter(|it| !it.is_live || !self.counted.is_ahead(sequence)) {
-            self.deliver(now, reader, info, delivery, message);
+        if let Some(accepted) = accepted.filter(|it| !it.is_live || !self.counted.is_ahead(sequence)) {
+            self.deliver(now, reader, info, accepted, message);
         }
         if self.local.has_waiting() {
             // If the bridge dies now, no subscription has got or counted the messages that wait.
@@ -244,9 +244,9 @@ impl Proxy {
         }
     }
 
-    fn deliver(&mut self, now: Time, reader: Gid, info: SampleInfo, delivery: Delivery, message: Payload) {
+    fn deliver(&mut self, now: Time, reader: Gid, info: SampleInfo, accepted: AcceptedCopy, message: Payload) {
         let SampleInfo { sequence, source_timestamp, .. } = info;
-        let Delivery { is_new, is_live, lost } = delivery;
+        let AcceptedCopy { is_new, is_live, lost } = accepted;
         if !is_new && self.admission.is_forwarded {
             return self.count_missing_history(now, sequence, is_live);
         }
@@ -287,7 +287,7 @@ impl Proxy {
         } else {
             let is_copy = !is_new || !is_live && self.carriers.has_volatile();
             self.make_room(now, is_copy.then_some(message.0.len()));
-            let affected = self.counted.affected(sequence, delivery, self.carriers.has_volatile());
+            let affected = self.counted.affected(sequence, accepted, self.carriers.has_volatile());
             let traffic = self.local.publish_or_keep(now, &message.outgoing(Some(relayed)), affected);
             if affected == Affected::All && !is_live && traffic.messages == 0 && !self.local.has_waiting() {
                 self.counted.note_ahead(sequence);
@@ -417,8 +417,8 @@ impl Proxy {
 
     fn publish_all(&mut self, now: Time, messages: Vec<(Relayed, Payload)>) {
         for (relayed, message) in messages {
-            let delivery = Delivery { is_new: true, is_live: !relayed.is_history, lost: 0 };
-            let affected = self.counted.affected(relayed.sequence.into(), delivery, true);
+            let accepted = AcceptedCopy { is_new: true, is_live: !relayed.is_history, lost: 0 };
+            let affected = self.counted.affected(relayed.sequence.into(), accepted, true);
             let traffic = self.local.publish_or_keep(now, &message.outgoing(Some(relayed)), affected);
             self.count(now, traffic, UNPUBLISHED);
         }

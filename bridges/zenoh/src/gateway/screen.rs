@@ -46,7 +46,7 @@ pub(super) struct Screened {
 }
 
 /// What happens to the fragments of a message.
-enum Fate {
+enum Handling {
     /// Each fragment passes as it arrives.
     Passes {
         is_feed: bool,
@@ -58,7 +58,7 @@ enum Fate {
 
 /// A message of which some fragments have come.
 struct Unfinished {
-    fate: Fate,
+    handling: Handling,
     head: Option<Head>,
     first: ZSlice,
     bytes: usize,
@@ -126,9 +126,10 @@ impl Screen {
         let mut message = known.unwrap_or_else(|| self.begin(direction, &fragment, out));
         message.bytes += batch.bytes().len();
         message.last = fragment.sn;
-        if direction == Direction::In && message.bytes > self.longest && !matches!(message.fate, Fate::Dropped) {
+        if direction == Direction::In && message.bytes > self.longest && !matches!(message.handling, Handling::Dropped)
+        {
             out.excesses.push(Excess::Message);
-            message.fate = Fate::Dropped;
+            message.handling = Handling::Dropped;
         }
         let first_loss = Loss::of_whole(message.head.as_ref().is_some_and(|head| head.is_droppable));
         let packet = |batch, is_first, is_feed| {
@@ -136,9 +137,9 @@ impl Screen {
             Packet { loss, is_feed, ..Packet::plain(batch, priority) }
         };
         let before = out.packets.len();
-        match &mut message.fate {
-            Fate::Passes { is_feed } => out.packets.push(packet(batch, is_first, *is_feed)),
-            Fate::Waits(batches, bytes) => {
+        match &mut message.handling {
+            Handling::Passes { is_feed } => out.packets.push(packet(batch, is_first, *is_feed)),
+            Handling::Waits(batches, bytes) => {
                 batches.push(batch);
                 bytes.push_zslice(fragment.payload);
                 let whole = (!fragment.more).then(|| assemble(bytes, fragment.reliability)).flatten();
@@ -147,7 +148,7 @@ impl Screen {
                         .extend(batches.drain(..).enumerate().map(|(at, batch)| packet(batch, at == 0, is_feed)));
                 }
             }
-            Fate::Dropped => {}
+            Handling::Dropped => {}
         }
         if fragment.more && fragment.ext_drop.is_none() {
             self.unfinished.insert(channel, message);
@@ -187,12 +188,12 @@ impl Screen {
     /// reply has to be checked, so its fragments need not be held.
     fn begin(&self, direction: Direction, first: &Fragment, out: &mut Screened) -> Unfinished {
         let head = Head::of(&first.payload);
-        let fate = match head.as_ref().filter(|_| !self.has_rules()) {
+        let handling = match head.as_ref().filter(|_| !self.has_rules()) {
             Some(head) => checked(&self.keys, direction, &head.key, out)
-                .map_or(Fate::Dropped, |key| Fate::Passes { is_feed: is_address(&key) }),
-            None => Fate::Waits(Vec::new(), ZBuf::empty()),
+                .map_or(Handling::Dropped, |key| Handling::Passes { is_feed: is_address(&key) }),
+            None => Handling::Waits(Vec::new(), ZBuf::empty()),
         };
-        Unfinished { fate, head, first: first.payload.clone(), bytes: 0, last: 0 }
+        Unfinished { handling, head, first: first.payload.clone(), bytes: 0, last: 0 }
     }
 
     pub(super) fn has_rules(&self) -> bool {

@@ -10,7 +10,7 @@ use std::process::ExitStatus;
 use std::sync::Arc;
 use std::time::Instant;
 
-use shoal_registry::{Detail, Fate, JoinOptions, Process, Registry, SlotId};
+use shoal_registry::{Detail, EntityState, JoinOptions, Process, Registry, SlotId};
 
 use crate::domain::context::Context;
 use crate::domain::graph;
@@ -126,7 +126,7 @@ impl Deaths {
             dead.push((node.slot, Death::of(&node, process)));
         }
         dead.retain(|(slot, _)| self.found.insert(*slot));
-        self.found.retain(|slot| registry.endings().fate(*slot) != Fate::Left);
+        self.found.retain(|slot| registry.endings().entity_state(*slot) != EntityState::Left);
         // A reaper counts a node before it marks the node's slot. So a name may come with a later check.
         let count = registry.graph().deaths();
         let Some(before) = self.counted.replace(count) else { return Ok(()) };
@@ -166,10 +166,11 @@ impl Deaths {
                 }
                 continue;
             }
-            let fates: Vec<Fate> = member.slots.iter().map(|slot| registry.endings().fate(*slot)).collect();
-            if fates.contains(&Fate::Died) {
+            let states: Vec<EntityState> =
+                member.slots.iter().map(|slot| registry.endings().entity_state(*slot)).collect();
+            if states.contains(&EntityState::Died) {
                 dead.extend(member.nodes.iter().map(|node| (node.slot, Death::of(node, member.process.as_ref()))));
-            } else if fates.contains(&Fate::Present) {
+            } else if states.contains(&EntityState::Present) {
                 // Another process may be about to record the death, and then changes the graph again.
                 self.known.insert(id, member);
             } else if member.process.is_some() {

@@ -17,7 +17,7 @@ use std::collections::HashMap;
 use shoal_registry::Gid;
 use shoal_shm::wait::Outcome;
 
-use super::fate::{Cause, Fate};
+use super::fate::{Fate, LossCause};
 use super::samples::Samples;
 use super::sources::{Overflow, SendTime, Source, SourceId, SourceStatus, Sources};
 use super::streams::{StreamEvent, Streams};
@@ -184,7 +184,7 @@ fn lose(sources: &mut Sources, streams: &mut Streams, index: usize, mut last: u6
     if defer_shedding(sources, streams, index) {
         last = last.max(start_of_history(sources, &sources[index])).max(sources[index].watermark());
     }
-    sources.pass_live(index, last, Fate::Lost(Cause::Bounds));
+    sources.pass_live(index, last, Fate::Lost(LossCause::Bounds));
 }
 
 /// The last sample that a new reader would skip.

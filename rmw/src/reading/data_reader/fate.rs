@@ -1,7 +1,7 @@
 //! What becomes of a sample. A reader moves past a sample only by naming its [`Fate`], and [`Fates::add`] alone counts.
 
 use super::setup::ReaderSetup;
-pub(super) use crate::domain::losses::Cause;
+pub(super) use crate::domain::losses::LossCause;
 use crate::values::error::Error;
 
 /// What has become of a sample.
@@ -20,7 +20,7 @@ pub(super) enum Fate {
     /// The reader has no claim to it: it was sent before the reader joined, or the reader was shed.
     Unowed,
     /// The reader should have got it.
-    Lost(Cause),
+    Lost(LossCause),
     /// It has passed the filter, and gets another fate when it leaves the filter's queue.
     Queued,
     /// It was gone before the filter saw it, and gets another fate when the filter has seen the newer samples.
@@ -34,7 +34,7 @@ impl Fate {
     pub(super) fn of_refused(error: &Error, setup: &ReaderSetup) -> Fate {
         let Error::Decode(reason) = error else { return Fate::Delivered };
         setup.losses.explain(reason);
-        Fate::Lost(Cause::Undecodable)
+        Fate::Lost(LossCause::Undecodable)
     }
 }
 
@@ -72,7 +72,7 @@ impl Fates {
                     setup.context.registry().note_skipped(setup.slot);
                 }
                 if setup.expects_all {
-                    setup.losses.mention(self.replaced.saturating_add(count), Cause::Depth);
+                    setup.losses.mention(self.replaced.saturating_add(count), LossCause::Depth);
                 }
                 &mut self.replaced
             }

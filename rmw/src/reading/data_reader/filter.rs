@@ -20,7 +20,7 @@ use shoal_registry::KEEP_ALL_DEPTH;
 use shoal_shm::ring::SlotMeta;
 
 use super::arrivals::AcceptedTimes;
-use super::fate::{Cause, Fate};
+use super::fate::{Fate, LossCause};
 use super::sources::{SourceId, SourceStatus};
 use super::take::{Location, ReadOne, SampleQueue, Taken};
 use super::{bounds, keyed};
@@ -194,7 +194,7 @@ impl Filtered {
         let has_open_gap = (0..sources.len()).filter(|index| sources.end_gap(*index)).count() > 0;
         let is_newer = self.passed.front().is_some_and(|oldest| oldest.sent_at >= self.gap_end);
         let is_replaced = is_newer && self.passed.len() >= sources.window.depth && !has_open_gap && !sources.has_keys;
-        let fate = if is_replaced { sources.window.fate_of_surplus() } else { Fate::Lost(Cause::Unfiltered) };
+        let fate = if is_replaced { sources.window.fate_of_surplus() } else { Fate::Lost(LossCause::Unfiltered) };
         sources.ledger.settle_unfiltered(fate);
     }
 

@@ -6,7 +6,7 @@
 
 use shoal_message::Key;
 
-use super::fate::{Cause, Fate};
+use super::fate::{Fate, LossCause};
 use super::key_index::{KeyIndex, Stored};
 use super::samples::Samples;
 use super::sources::{KeyCheck, Source, Sources};
@@ -57,7 +57,7 @@ pub(super) fn key_of(sources: &Sources, samples: &mut Samples, source: &Source, 
 pub(super) fn pass_missing(sources: &mut Sources, samples: &mut Samples, index: usize, last: u64) {
     let lost = samples.new_drops(sources, &sources[index], sources[index].watermark(), last);
     sources.pass_live(index, last - lost, if sources.window.filters_all { Fate::Unfiltered } else { Fate::Replaced });
-    sources.pass(index, last, Fate::Lost(Cause::Keys));
+    sources.pass(index, last, Fate::Lost(LossCause::Keys));
 }
 
 /// Returns false if a table cannot be mapped. Nothing of it is skipped then, and the next read reports the error.

@@ -5,7 +5,7 @@ use std::collections::HashMap;
 
 use shoal_shm::ring::{self, InlineBuf, ReadError, SlotMeta};
 
-use super::fate::Cause;
+use super::fate::LossCause;
 use super::journal::Journals;
 use super::key_index::{self, KeyIndex, Stored};
 use super::sources::{JournalLink, SendTime, Source, SourceId, Sources};
@@ -115,13 +115,13 @@ impl Samples {
     /// Why the sample is gone that the last read has missed. Only an evictor changes the files of a data writer that
     /// has ended.
     #[cold]
-    pub(super) fn cause_of_miss(&self, sources: &Sources, source: &Source) -> Cause {
+    pub(super) fn cause_of_miss(&self, sources: &Sources, source: &Source) -> LossCause {
         if source.journal_id().is_some() {
-            Cause::Journal
+            LossCause::Journal
         } else if self.last_miss.is_some_and(|miss| miss != ReadError::Lapped) && sources.is_in_graph(source) {
-            Cause::Damaged
+            LossCause::Damaged
         } else {
-            Cause::Shortage
+            LossCause::Shortage
         }
     }
 

@@ -8,7 +8,7 @@ use shoal_shm::sync::{AtomicBool, CachedFlags, Ordering};
 use super::unread_samples::UnreadSamples;
 use crate::domain::callbacks::interface::ArrivalTotal;
 use crate::domain::context::Context;
-use crate::domain::losses::{Cause, Losses};
+use crate::domain::losses::{LossCause, Losses};
 use crate::domain::matching::rules::{kept, Channel};
 use crate::values::clock::mono_ns;
 use crate::values::options::start::Start;
@@ -105,8 +105,8 @@ impl ReaderSetup {
     }
 
     #[cold]
-    pub(super) fn report_loss(&self, count: u64, cause: Cause) {
-        let is_tolerated = cause == Cause::OnTheWay && self.qos.reliability == Reliability::BestEffort;
+    pub(super) fn report_loss(&self, count: u64, cause: LossCause) {
+        let is_tolerated = cause == LossCause::OnTheWay && self.qos.reliability == Reliability::BestEffort;
         self.losses.add(self.context.registry(), count, cause, !is_tolerated && !self.hides_losses);
     }
 

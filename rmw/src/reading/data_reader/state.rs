@@ -22,7 +22,7 @@ use crate::values::options::demand::Demand;
 /// What a data reader keeps under its lock.
 pub(super) struct ReaderState {
     pub(super) queue: SampleQueue,
-    pub(super) delivery: Delivery,
+    pub(super) take_mode: TakeMode,
     /// The reader has told network bridges that it has a filter or consumes work queues.
     has_demand: bool,
     /// A lower bound for the reader's history depth. A lock-step run (a deterministic replay) raises it, so that no
@@ -32,7 +32,7 @@ pub(super) struct ReaderState {
 
 /// How samples reach the user.
 #[repr(u8)]
-pub(super) enum Delivery {
+pub(super) enum TakeMode {
     Direct,
     Filtered(Filtered),
     /// The user claims items of work queues.
@@ -41,14 +41,14 @@ pub(super) enum Delivery {
 
 impl ReaderState {
     pub(super) fn new(queue: SampleQueue) -> Self {
-        Self { queue, delivery: Delivery::Direct, has_demand: false, least_depth: 1 }
+        Self { queue, take_mode: TakeMode::Direct, has_demand: false, least_depth: 1 }
     }
 
     /// Decides what all takes and waits need until the reader or its data writers change.
     #[cold]
     fn refresh(&mut self) {
         self.queue.refresh();
-        if matches!(self.delivery, Delivery::Direct) && !self.queue.sources.hooks.has(Hooks::SKIPS) {
+        if matches!(self.take_mode, TakeMode::Direct) && !self.queue.sources.hooks.has(Hooks::SKIPS) {
             self.queue.sources.show_watermarks();
         }
     }
@@ -60,10 +60,10 @@ impl ReaderState {
         read: &mut impl FnMut(Location<'_>) -> ReadResult,
         taken: &mut Option<Taken>,
     ) -> Result<()> {
-        let result = match self.delivery {
-            Delivery::Direct => self.queue.take(read, taken),
-            Delivery::Filtered(_) => self.take_filtered(read).map(|found| *taken = found),
-            Delivery::Work(_) => {
+        let result = match self.take_mode {
+            TakeMode::Direct => self.queue.take(read, taken),
+            TakeMode::Filtered(_) => self.take_filtered(read).map(|found| *taken = found),
+            TakeMode::Work(_) => {
                 return invalid("this subscription shares work: claim items instead of taking messages")
             }
         };
@@ -91,7 +91,7 @@ impl ReaderState {
 
     #[cold]
     fn take_filtered(&mut self, read: ReadOne<'_>) -> Result<Option<Taken>> {
-        let Delivery::Filtered(filtered) = &mut self.delivery else { return Ok(None) };
+        let TakeMode::Filtered(filtered) = &mut self.take_mode else { return Ok(None) };
         let taken = filtered.take(&mut self.queue, read);
         self.settle();
         taken
@@ -99,21 +99,21 @@ impl ReaderState {
 
     #[inline]
     pub(super) fn has_data(&mut self) -> bool {
-        let ReaderState { queue, delivery, .. } = self;
-        match delivery {
-            Delivery::Direct => {
+        let ReaderState { queue, take_mode, .. } = self;
+        match take_mode {
+            TakeMode::Direct => {
                 queue.poll_and_count();
                 queue.prune();
                 queue.sources.active() != 0
             }
-            Delivery::Filtered(filtered) => filtered.has_data(queue),
-            Delivery::Work(work) => work.has_data(queue),
+            TakeMode::Filtered(filtered) => filtered.has_data(queue),
+            TakeMode::Work(work) => work.has_data(queue),
         }
     }
 
     /// Skips what the depth has replaced so far, which a new filter would count as lost. The reader must have joined.
     pub(super) fn skip_replaced(&mut self) {
-        if matches!(self.delivery, Delivery::Direct) {
+        if matches!(self.take_mode, TakeMode::Direct) {
             self.queue.poll_and_count();
             let unread = self.queue.sources.find_ready().total;
             self.queue.leave_out_copies(unread);
@@ -122,17 +122,17 @@ impl ReaderState {
 
     /// Lets a filter see the samples that have arrived.
     pub(super) fn keep_filter_up(&mut self) {
-        if let Delivery::Filtered(filtered) = &mut self.delivery {
+        if let TakeMode::Filtered(filtered) = &mut self.take_mode {
             filtered.keep_up(&mut self.queue);
         }
     }
 
     /// Fills `arrivals` with the samples that have arrived since the last call.
     pub(super) fn read_arrivals(&mut self, arrivals: &mut Arrivals) {
-        let ReaderState { queue, delivery, .. } = self;
+        let ReaderState { queue, take_mode, .. } = self;
         queue.scan().if_changed();
         let mut accepted = None;
-        if let Delivery::Filtered(filtered) = delivery {
+        if let TakeMode::Filtered(filtered) = take_mode {
             filtered.count(queue);
             accepted = Some(&mut filtered.times);
         }
@@ -142,27 +142,27 @@ impl ReaderState {
 
     /// Records the events of streams that are due.
     pub(super) fn record_stream_events(&mut self) {
-        let ReaderState { queue, delivery, .. } = self;
-        match delivery {
-            Delivery::Direct => queue.poll_and_count(),
-            Delivery::Filtered(_) | Delivery::Work(_) => _ = queue.poll(),
+        let ReaderState { queue, take_mode, .. } = self;
+        match take_mode {
+            TakeMode::Direct => queue.poll_and_count(),
+            TakeMode::Filtered(_) | TakeMode::Work(_) => _ = queue.poll(),
         }
         queue.scan().if_changed();
-        match delivery {
+        match take_mode {
             // If the update fails, the next claim reports the error.
-            Delivery::Work(work) => _ = work.update(queue),
-            Delivery::Direct | Delivery::Filtered(_) => queue.prune(),
+            TakeMode::Work(work) => _ = work.update(queue),
+            TakeMode::Direct | TakeMode::Filtered(_) => queue.prune(),
         }
         queue.streams.note_all(&queue.sources);
     }
 
     pub(super) fn set_filter(&mut self, filter: Option<Arc<dyn SampleFilter>>) -> Result<()> {
         let demand = filter.as_ref().and_then(|filter| filter.portable()).map(Demand::Filter);
-        match &mut self.delivery {
-            Delivery::Work(_) if filter.is_some() => return invalid(ONLY_WORK),
-            Delivery::Work(_) => return Ok(()),
-            Delivery::Filtered(filtered) => filtered.set(filter),
-            Delivery::Direct => self.delivery = filter.map(Filtered::new).map_or(Delivery::Direct, Delivery::Filtered),
+        match &mut self.take_mode {
+            TakeMode::Work(_) if filter.is_some() => return invalid(ONLY_WORK),
+            TakeMode::Work(_) => return Ok(()),
+            TakeMode::Filtered(filtered) => filtered.set(filter),
+            TakeMode::Direct => self.take_mode = filter.map(Filtered::new).map_or(TakeMode::Direct, TakeMode::Filtered),
         }
         self.set_demand(demand);
         self.settle();
@@ -172,7 +172,7 @@ impl ReaderState {
     /// Returns to direct delivery when the filter was removed and the samples that passed it were taken.
     #[inline(never)]
     fn settle(&mut self) {
-        if let Delivery::Filtered(filtered) = &self.delivery {
+        if let TakeMode::Filtered(filtered) = &self.take_mode {
             // Treat all filtered samples as counted for the user's callback. Otherwise direct delivery would later
             // report the rejected samples as new.
             let sources = &mut self.queue.sources;
@@ -181,7 +181,7 @@ impl ReaderState {
             }
             if filtered.is_over() {
                 sources.invalidate();
-                self.delivery = Delivery::Direct;
+                self.take_mode = TakeMode::Direct;
             }
         }
         self.update_window();
@@ -190,13 +190,13 @@ impl ReaderState {
     /// Sets how many of each source's newest samples the reader reads: by its bounds, its filter or its depth.
     pub(super) fn update_window(&mut self) {
         let SampleQueue { sources, bounds, .. } = &mut self.queue;
-        let unbounded = match self.delivery {
-            Delivery::Filtered(_) => filter::window(sources.window.depth),
-            Delivery::Direct | Delivery::Work(_) => sources.setup.depth_per_writer.max(self.least_depth).into(),
+        let unbounded = match self.take_mode {
+            TakeMode::Filtered(_) => filter::window(sources.window.depth),
+            TakeMode::Direct | TakeMode::Work(_) => sources.setup.depth_per_writer.max(self.least_depth).into(),
         };
         bounds.set_window(sources, unbounded);
         // Bounds count all samples, and in a lock-step run the window has room for all.
-        let has_filter = matches!(self.delivery, Delivery::Filtered(_));
+        let has_filter = matches!(self.take_mode, TakeMode::Filtered(_));
         if has_filter {
             sources.setup.losses.expect_unwanted();
         }
@@ -216,7 +216,7 @@ impl ReaderState {
         if !self.queue.counter.is_on {
             return;
         }
-        if matches!(self.delivery, Delivery::Direct) {
+        if matches!(self.take_mode, TakeMode::Direct) {
             counting::count(&mut self.queue.sources);
         }
         wake_thread(&self.queue.sources.registry);
@@ -225,12 +225,12 @@ impl ReaderState {
     pub(super) fn for_joining(&mut self) -> joining::Joiner<'_> {
         bounds::leave_rejoining_to_user(&mut self.queue.sources);
         self.queue.scan().if_changed();
-        let filtered = if let Delivery::Filtered(filtered) = &mut self.delivery { Some(filtered) } else { None };
+        let filtered = if let TakeMode::Filtered(filtered) = &mut self.take_mode { Some(filtered) } else { None };
         joining::Joiner { queue: &mut self.queue, filtered }
     }
 
     pub(super) fn count_arrivals(&mut self, context: &Context) -> ArrivalCount {
-        let ReaderState { queue, delivery, .. } = self;
+        let ReaderState { queue, take_mode, .. } = self;
         // Also after a shutdown, or a moment that has passed would keep the callback thread awake.
         queue.sources.setup.arrived.repeat_if_due(queue.sources.ledger.fates().delivered);
         let Ok(_using) = context.using() else {
@@ -238,8 +238,8 @@ impl ReaderState {
             return ArrivalCount { arrived: queue.sources.setup.arrived.get(), available: 0 };
         };
         queue.counter.is_on = true;
-        let available = match delivery {
-            Delivery::Direct => {
+        let available = match take_mode {
+            TakeMode::Direct => {
                 queue.counter.is_incomplete = false;
                 queue.poll();
                 counting::count(&mut queue.sources);
@@ -250,8 +250,8 @@ impl ReaderState {
                 }
                 available
             }
-            Delivery::Filtered(filtered) => filtered.count(queue),
-            Delivery::Work(work) => work.count(queue),
+            TakeMode::Filtered(filtered) => filtered.count(queue),
+            TakeMode::Work(work) => work.count(queue),
         };
         if available == 0 {
             queue.sources.setup.losses.log_later(context.loss_log());
@@ -271,7 +271,7 @@ impl Drop for ReaderState {
         let setup = self.queue.sources.setup.clone();
         setup.unread.end();
         if !setup.is_retired.load(Ordering::Relaxed) && setup.context.must_withdraw() {
-            if let Delivery::Work(work) = &self.delivery {
+            if let TakeMode::Work(work) = &self.take_mode {
                 work.give_back_all(setup.context.registry());
             }
             self.set_demand(None);

@@ -16,7 +16,7 @@ use super::bounds::{self, BoundsCheck};
 use super::counting::{self, ArrivalCounter};
 use super::credit::HeldCredit;
 use super::discovery::Scan;
-use super::fate::{Cause, Fate};
+use super::fate::{Fate, LossCause};
 use super::hooks::Hooks;
 use super::relayed::RelayedSeen;
 use super::samples::{ReadResult, Samples};
@@ -398,7 +398,7 @@ impl SampleQueue {
             bounds::defer_shedding(&mut self.sources, &mut self.streams, index);
         }
         self.sources.pass(index, sequence, fate);
-        if last > sequence && fate == Fate::Lost(Cause::Journal) {
+        if last > sequence && fate == Fate::Lost(LossCause::Journal) {
             self.sources.pass(index, last, fate);
         } else if last > sequence {
             self.sources.skip_to(index, last);

@@ -4,7 +4,7 @@ use std::sync::{Arc, Weak};
 
 use crate::domain::callbacks::interface::{after_refusal, ArrivalCount, Countable, QueueDepth, SOON};
 use crate::domain::endpoint_lock::EndpointLock;
-use crate::reading::data_reader::state::{Delivery, ReaderState};
+use crate::reading::data_reader::state::{ReaderState, TakeMode};
 use crate::reading::data_reader::DataReader;
 
 impl DataReader {
@@ -24,7 +24,7 @@ impl Countable for DataReader {
     fn count_arrivals_soon(&self) -> Option<(ArrivalCount, bool)> {
         let state = &mut *self.state.try_lock_to_run(SOON)?;
         let count = state.count_arrivals(self.context());
-        let shares_work = matches!(state.delivery, Delivery::Work(_));
+        let shares_work = matches!(state.take_mode, TakeMode::Work(_));
         Some((count, state.queue.counter.is_incomplete || shares_work || self.next_retry().is_some()))
     }
 

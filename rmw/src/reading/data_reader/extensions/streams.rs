@@ -5,7 +5,7 @@ use shoal_shm::sync::Ordering;
 use shoal_shm::wait::Outcome;
 
 use crate::domain::callbacks::interface::{ArrivalCount, Countable};
-use crate::reading::data_reader::state::{invalid, Delivery, ONLY_WORK};
+use crate::reading::data_reader::state::{invalid, TakeMode, ONLY_WORK};
 use crate::reading::data_reader::streams::{StreamEvent, Streams};
 use crate::reading::data_reader::{bounds, DataReader};
 use crate::values::error::Result;
@@ -70,7 +70,7 @@ impl ReaderStreams<'_> {
     pub(crate) fn hold_credit(&self) -> Result<()> {
         self.0.require_lossless("holds credit")?;
         self.0.locked(|state| {
-            if matches!(state.delivery, Delivery::Work(_)) {
+            if matches!(state.take_mode, TakeMode::Work(_)) {
                 return invalid(ONLY_WORK);
             }
             state.queue.credit.get_or_insert_default();

@@ -1,6 +1,6 @@
 //! Work queues, which give each sample (*item*) to the one reader that claims it.
 
-use crate::reading::data_reader::state::{invalid, Delivery, ONLY_WORK};
+use crate::reading::data_reader::state::{invalid, TakeMode, ONLY_WORK};
 use crate::reading::data_reader::take::Taken;
 use crate::reading::data_reader::work::{ClaimEnd, Work, WorkItem};
 use crate::reading::data_reader::DataReader;
@@ -15,11 +15,11 @@ impl Consumer<'_> {
     pub(crate) fn share_work(&self) -> Result<()> {
         self.0.require_lossless("shares work")?;
         self.0.locked(|state| {
-            if matches!(state.delivery, Delivery::Filtered(_)) || state.queue.credit.is_some() {
+            if matches!(state.take_mode, TakeMode::Filtered(_)) || state.queue.credit.is_some() {
                 return invalid(ONLY_WORK);
             }
             if self.0.context().set_reason_to_poll(&self.0.setup.shares_work) {
-                state.delivery = Delivery::Work(Work::default());
+                state.take_mode = TakeMode::Work(Work::default());
                 state.queue.bounds.is_suspended = true;
                 state.set_demand(Some(Demand::Work));
             }
@@ -32,8 +32,8 @@ impl Consumer<'_> {
 
     /// Claims the oldest free item, and reads it.
     pub(crate) fn claim(&self, sink: Sink<'_>) -> Result<Option<(Taken, WorkItem)>> {
-        let claimed = self.0.locked(|state| match &mut state.delivery {
-            Delivery::Work(work) => work.claim(&mut state.queue, sink),
+        let claimed = self.0.locked(|state| match &mut state.take_mode {
+            TakeMode::Work(work) => work.claim(&mut state.queue, sink),
             _ => invalid("this subscription takes messages; have it share work first"),
         });
         self.0.log_losses();
@@ -42,8 +42,8 @@ impl Consumer<'_> {
 
     /// Ends a claim. Returns false if another consumer has the item by now, or if the claim was ended before.
     pub(crate) fn end_claim(&self, item: &WorkItem, end: ClaimEnd) -> Result<bool> {
-        self.0.locked(|state| match &mut state.delivery {
-            Delivery::Work(work) => work.end_claim(&state.queue.sources, item, end),
+        self.0.locked(|state| match &mut state.take_mode {
+            TakeMode::Work(work) => work.end_claim(&state.queue.sources, item, end),
             _ => Ok(false),
         })
     }

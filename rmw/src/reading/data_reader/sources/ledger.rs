@@ -7,7 +7,7 @@ use super::classes::bits;
 use super::list::SourceList;
 use super::source::Source;
 use super::window::Window;
-use crate::reading::data_reader::fate::{Cause, Fate, Fates};
+use crate::reading::data_reader::fate::{Fate, Fates, LossCause};
 use crate::reading::data_reader::setup::ReaderSetup;
 
 pub(crate) struct Ledger {
@@ -53,7 +53,7 @@ impl Ledger {
         let history = |source: &Source| source.bound.min(source.latched.unwrap_or(0).into());
         let needed = list.iter().filter(|source| source.is_reading()).map(history).sum();
         if needed > depth {
-            self.setup.losses.mention(needed, Cause::LeftOut);
+            self.setup.losses.mention(needed, LossCause::LeftOut);
         }
     }
 
@@ -76,7 +76,7 @@ impl Ledger {
         let lost = if has_depth { count.min(window.depth) } else { count };
         self.has_cut_stream.set(true);
         self.count(count - lost, Fate::Replaced);
-        self.count(lost, Fate::Lost(Cause::Ended));
+        self.count(lost, Fate::Lost(LossCause::Ended));
         true
     }
 
@@ -92,7 +92,7 @@ impl Ledger {
                     continue;
                 };
                 let new = source.remote_losses.take_new(record, &self.setup);
-                self.count(new, Fate::Lost(Cause::OnTheWay));
+                self.count(new, Fate::Lost(LossCause::OnTheWay));
             }
         }
     }
@@ -102,6 +102,6 @@ impl Ledger {
     pub(super) fn count_early_copy(&mut self, source: &mut Source, step: u64, replaced: u64) {
         let losses = &mut source.remote_losses;
         losses.ahead = if step == 0 { 0 } else { losses.ahead + step };
-        self.count(step.saturating_sub(1 + replaced), Fate::Lost(Cause::OnTheWay));
+        self.count(step.saturating_sub(1 + replaced), Fate::Lost(LossCause::OnTheWay));
     }
 }

@@ -6,7 +6,7 @@ use shoal_registry::{History, Kind, KEEP_ALL_DEPTH};
 
 use super::source::Source;
 use crate::domain::matching::rules::is_lossless;
-use crate::reading::data_reader::fate::{Cause, Fate};
+use crate::reading::data_reader::fate::{Fate, LossCause};
 use crate::reading::data_reader::setup::ReaderSetup;
 
 /// What happens to a source's unread samples that are older than the reader's window.
@@ -91,17 +91,23 @@ impl Window {
     /// request is always lost, because its client waits for the response.
     pub(crate) fn fate_of_surplus(&self) -> Fate {
         if self.overflow == Overflow::Lose {
-            return Fate::Lost(Cause::Bounds);
+            return Fate::Lost(LossCause::Bounds);
         }
         let has_keep_last_bounds = self.is_bounded && self.overflow == Overflow::Skip;
         if (self.keeps_all && !has_keep_last_bounds) || self.reads_requests {
-            return Fate::Lost(Cause::Overflow);
+            return Fate::Lost(LossCause::Overflow);
         }
         Fate::Replaced
     }
 
     /// The fate of a sample that could not be read. The sample is lost if it is still within the window.
-    pub(crate) fn fate_of_unreadable(&self, source: &Source, head: Option<u64>, sequence: u64, cause: Cause) -> Fate {
+    pub(crate) fn fate_of_unreadable(
+        &self,
+        source: &Source,
+        head: Option<u64>,
+        sequence: u64,
+        cause: LossCause,
+    ) -> Fate {
         let is_surplus = head.is_some_and(|head| head.saturating_sub(self.size) >= sequence);
         // A service that asks for earlier requests has no claim to those that their client no longer has.
         if self.reads_requests && sequence <= source.bound {
