@@ -34,9 +34,8 @@ impl View {
     ) -> Vec<(&'a Detail, &'a Detail)> {
         let mut passes = |verdict: Result<(), Refusal>| verdict.map_err(|refusal| refused.push(refusal)).is_ok();
         let (mut nodes, endpoints): (Vec<_>, Vec<_>) = entries.partition(|entry| entry.kind == Kind::Node);
-        nodes.retain(|node| passes(self.rules.permit_node(&full_name(&node.type_name, &node.name), Direction::Out)));
-        let named: HashMap<_, _> =
-            nodes.iter().map(|node| (node.slot, (*node, full_name(&node.type_name, &node.name)))).collect();
+        nodes.retain(|node| passes(self.rules.permit_node(&node.full_name(), Direction::Out)));
+        let named: HashMap<_, _> = nodes.iter().map(|node| (node.slot, (*node, node.full_name()))).collect();
         let endpoints = endpoints.into_iter().filter_map(|endpoint| {
             let (node, node_name) = named.get(&endpoint.node?)?;
             let crossing = Crossing::of(endpoint.kind, &endpoint.name, Direction::Out, Some(node_name));

@@ -6,7 +6,6 @@ use shoal_bridge_core::local::graph::{is_bridge_node, slots_for_proxies, TypeHas
 use shoal_bridge_core::member::Site;
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rules::Refusal;
-use shoal_bridge_core::view::full_name;
 use shoal_rmw::{is_lossless, remote_identity, Detail, Gid, Kind};
 use std::collections::{BTreeSet, HashSet};
 
@@ -77,8 +76,10 @@ impl Exports {
         for (entry, node) in view.outwards(candidates, &mut exports.refused) {
             let Detail { kind, name, type_name, type_hash, mut qos, gid, .. } = entry.clone();
             if kind == Kind::Node {
-                exports.forwarded_nodes.extend(bridges.contains(&entry.ctx_id).then(|| full_name(&type_name, &name)));
-                exports.wanted.push((gid, Export::Node { namespace: view.namespace.to_network(&type_name), name }));
+                exports.forwarded_nodes.extend(bridges.contains(&entry.ctx_id).then(|| entry.full_name()));
+                exports
+                    .wanted
+                    .push((gid, Export::Node { namespace: view.namespace.to_network(entry.namespace()), name }));
                 continue;
             }
             if matches!(kind, Kind::Service | Kind::Client) {

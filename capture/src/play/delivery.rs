@@ -60,7 +60,7 @@ impl EarlierLosses {
                 let lost = lost.unwrap_or(0);
                 if lost > 0 || may_lose > 0 || is_behind {
                     let node = entries.iter().find(|node| Some(node.slot) == subscription.node);
-                    let node = node.map(|node| format!("{}/{}", node.type_name.trim_end_matches('/'), node.name));
+                    let node = node.map(|node| node.full_name());
                     found.push(Undelivered {
                         topic: offer.name.clone(),
                         node: node.unwrap_or_default(),

@@ -209,7 +209,7 @@ impl BlackBox {
         let entries = graph::entries(context)?;
         self.hangs.update(&entries);
         let nodes = entries.into_iter().filter(|entry| entry.kind == Kind::Node);
-        let names = nodes.map(|node| format!("{}/{}", node.type_name.trim_end_matches('/'), node.name));
+        let names = nodes.map(|node| node.full_name());
         self.departures.update(names.filter(|node| !node.contains("/_")).collect());
         Ok(())
     }

@@ -33,7 +33,7 @@ impl Hangs {
         let mut keys = BTreeMap::new();
         for node in graph.iter().filter(|entry| entry.is_local_visible_node()) {
             let key = (node.ctx_id, node.endpoint);
-            let name = format!("{}/{}", node.type_name.trim_end_matches('/'), node.name);
+            let name = node.full_name();
             let known = before.remove(&key).unwrap_or_default();
             self.0.insert(key, WatchedNode { name, subscriptions: Vec::new(), ..known });
             keys.insert(node.slot.index, key);

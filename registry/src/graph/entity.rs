@@ -107,7 +107,7 @@ pub struct Registration<'a> {
     pub kind: Kind,
     /// Topic, service or node name, at most 255 bytes.
     pub name: &'a str,
-    /// Type name, or the namespace of a node, at most 255 bytes.
+    /// An endpoint's type name, at most 255 bytes. [`of_node`](Self::of_node) stores a node's namespace here.
     pub type_name: &'a str,
     /// The node that an endpoint belongs to.
     pub node: Option<SlotId>,

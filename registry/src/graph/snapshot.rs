@@ -30,7 +30,7 @@ pub struct Detail {
     pub node: Option<SlotId>,
     /// Topic, service or node name.
     pub name: String,
-    /// Type name, or a node's namespace.
+    /// An endpoint's type name. A node has its [`namespace`](Self::namespace) in this place.
     pub type_name: String,
     /// Version and value of the type hash.
     pub type_hash: TypeHash,
@@ -43,6 +43,16 @@ pub struct Detail {
 }
 
 impl Detail {
+    /// The namespace of a node.
+    pub fn namespace(&self) -> &str {
+        &self.type_name
+    }
+
+    /// The fully qualified name of a node.
+    pub fn full_name(&self) -> String {
+        format!("{}/{}", self.namespace().trim_end_matches('/'), self.name)
+    }
+
     /// Whether this is a passive subscription, or the node of such subscriptions. A passive subscription stays in the
     /// state JOINING. So publishers of every release send to it, but no graph query, event or bridge sees it.
     pub fn is_passive(&self) -> bool {

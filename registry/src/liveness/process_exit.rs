@@ -27,7 +27,7 @@ impl Process {
 impl Detail {
     /// Whether this is a node whose death matters: it is not hidden, and does not stand for a node of another computer.
     pub fn is_local_visible_node(&self) -> bool {
-        let is_hidden = self.name.starts_with('_') || self.type_name.contains("/_");
+        let is_hidden = self.name.starts_with('_') || self.namespace().contains("/_");
         self.kind == Kind::Node && !is_hidden && self.flags & FLAG_REMOTE == 0
     }
 }

@@ -112,7 +112,11 @@ pub fn inbox_of(context: &Context, subscription: &Detail) -> Option<Inbox> {
 pub fn node_names(context: &Context) -> Result<Vec<NodeName>> {
     let nodes = live(context, &[Kind::Node])?;
     Ok(nodes
-        .map(|node| NodeName { name: node.name, namespace: node.type_name, context: (node.ctx, node.ctx_id) })
+        .map(|node| NodeName {
+            namespace: node.namespace().to_owned(),
+            name: node.name,
+            context: (node.ctx, node.ctx_id),
+        })
         .collect())
 }
 
@@ -139,7 +143,7 @@ pub fn service_names_and_types(context: &Context) -> Result<NamesAndTypes> {
 pub fn by_node(context: &Context, name: &str, namespace: &str, kind: Kind) -> Result<NamesAndTypes> {
     let (nodes, entries): (Vec<_>, Vec<_>) =
         live(context, &[Kind::Node, kind])?.partition(|entry| entry.kind == Kind::Node);
-    let is_named = |node: &&Detail| node.name == name && node.type_name == namespace;
+    let is_named = |node: &&Detail| node.name == name && node.namespace() == namespace;
     let slots: Vec<SlotId> = nodes.iter().filter(is_named).map(|node| node.slot).collect();
     if slots.is_empty() {
         return Err(Error::NodeNameNonExistent(format!("no node '{name}' in namespace '{namespace}'")));
@@ -169,8 +173,8 @@ pub fn endpoints(context: &Context, kind: Kind, topic: &str) -> Result<Vec<Endpo
         // An endpoint leaves before its node. If the node is gone, the endpoint is gone, too.
         let node = registry.graph().detail(entry.node?)?;
         Some(EndpointInfo {
+            node_namespace: node.namespace().to_owned(),
             node_name: node.name,
-            node_namespace: node.type_name,
             type_name: entry.type_name,
             type_hash: entry.type_hash,
             gid: entry.gid,

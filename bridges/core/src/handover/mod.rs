@@ -20,7 +20,6 @@ use crate::files;
 use crate::local::graph::is_bridge_node;
 use crate::member::{Site, ZENOH_NODE};
 use crate::time::{now, Time};
-use crate::view::full_name;
 use logs::Logs;
 use shoal_rmw::{read_note, remote_identity, Context, Detail, Kind, Relayed};
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -58,7 +57,7 @@ pub fn site_key(site: Site) -> Key {
 /// The keys of the proxies among these entries.
 pub fn shown_keys<'a>(entries: impl Iterator<Item = &'a Detail> + Clone) -> HashSet<Key> {
     let nodes = entries.clone().filter(|entry| entry.kind == Kind::Node);
-    let describe = |node: &Detail| Some((node.slot, (remote_identity(node)?, full_name(&node.type_name, &node.name))));
+    let describe = |node: &Detail| Some((node.slot, (remote_identity(node)?, node.full_name())));
     let nodes: HashMap<_, _> = nodes.filter_map(describe).collect();
     let mut keys = HashSet::new();
     for entry in entries {

@@ -34,7 +34,7 @@ fn node_token(view: &View, site: Site, node: &Detail) -> NodeToken {
         session: session_name(node.ctx_id),
         id: node.endpoint.to_string(),
         enclave: "/".into(),
-        namespace: view.namespace.to_network(&node.type_name),
+        namespace: view.namespace.to_network(node.namespace()),
         name: node.name.clone(),
         site: Some(site),
     }

@@ -132,7 +132,7 @@ impl Snapshot {
 
 /// The namespace and name of a node.
 pub fn full_name(node: &Detail) -> String {
-    format!("{}/{}", node.type_name.trim_end_matches('/'), node.name)
+    node.full_name()
 }
 
 /// The size in bytes of each context's files. A file name begins with the context's ID and a dot.

@@ -145,9 +145,8 @@ impl Member {
     fn update(&mut self, registry: &Registry, entries: Vec<Detail>) {
         self.is_bridge = entries.iter().any(|entry| remote_identity(entry).is_some());
         self.is_passive = entries.iter().any(Detail::is_passive);
-        let full_name = |node: &Detail| format!("{}/{}", node.type_name.trim_end_matches('/'), node.name);
         let nodes = entries.iter().filter(|entry| entry.kind == Kind::Node);
-        let nodes: HashMap<_, _> = nodes.map(|node| (node.slot, full_name(node))).collect();
+        let nodes: HashMap<_, _> = nodes.map(|node| (node.slot, node.full_name())).collect();
         self.inputs.retain(|input| entries.iter().any(|entry| entry.slot == input.slot));
         self.outputs.retain(|output| entries.iter().any(|entry| entry.slot == output.slot));
         for Detail { slot, kind, name, node, .. } in entries {

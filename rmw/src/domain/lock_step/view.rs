@@ -53,7 +53,7 @@ impl View for Registry {
     fn rank(&self, slot: SlotId) -> Option<Rank> {
         let endpoint = self.graph().detail(slot)?;
         let node = self.graph().detail(endpoint.node?)?;
-        Some(Rank::new(endpoint.name, (node.type_name, node.name), endpoint.endpoint))
+        Some(Rank::new(endpoint.name, (node.namespace().to_owned(), node.name), endpoint.endpoint))
     }
 
     fn generation(&self) -> u64 {

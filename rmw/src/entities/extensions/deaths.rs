@@ -93,7 +93,7 @@ struct Death {
 
 impl Death {
     fn of(node: &Detail, process: Option<&Arc<Process>>) -> Death {
-        let node = format!("{}/{}", node.type_name.trim_end_matches('/'), node.name);
+        let node = node.full_name();
         Death { node, noticed: Instant::now(), process: process.cloned() }
     }
 
