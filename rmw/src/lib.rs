@@ -79,6 +79,7 @@ pub use shoal_shm::procfs;
 pub use shoal_shm::ring::Payload;
 pub use shoal_shm::sync::{Mutex, MutexGuard};
 pub use shoal_shm::wait::{ArmError, Interrupt, Outcome, Trigger};
+pub use values::action_names;
 pub use values::config::duration::parse_seconds;
 pub use values::config::file::{configured_journals, toml_text};
 pub use values::config::ignored;

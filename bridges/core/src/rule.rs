@@ -1,9 +1,7 @@
 //! One `--allow` or `--deny` rule: the names, the direction and the peers to which it applies.
 
+use shoal_rmw::action_names::{self, action_of};
 use std::str::FromStr;
-
-/// The topics and services of an action are named `<action>/_action/<part>`.
-const ACTION: &str = "/_action/";
 
 /// The direction of a message, as seen from this computer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
@@ -39,11 +37,6 @@ impl Class {
     pub(crate) fn prefix(self) -> &'static str {
         CLASSES.iter().find(|(_, known)| *known == self).map_or("", |(prefix, _)| prefix)
     }
-}
-
-/// The name of the action to which a topic or service belongs. `None`: it belongs to no action.
-pub(crate) fn action_of(name: &str) -> Option<&str> {
-    name.split_once(ACTION).map(|(action, _)| action)
 }
 
 /// A pattern for topics, services, actions or nodes: `/camera/**`, `service:/reset`, `node:/talker`. `*` matches any
@@ -116,7 +109,7 @@ impl Rule {
     }
 
     fn names_a_part(&self) -> bool {
-        self.parts.iter().any(|part| part == ACTION.trim_matches('/'))
+        self.parts.iter().any(|part| part == action_names::SEGMENT)
     }
 
     fn matches(&self, class: Class, name: &str) -> bool {

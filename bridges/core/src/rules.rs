@@ -1,6 +1,7 @@
 //! Decides by the `--allow` and `--deny` rules whether a node, topic or service may cross.
 
-use crate::rule::{action_of, Class, Direction, Rule};
+use crate::rule::{Class, Direction, Rule};
+use shoal_rmw::action_names::action_of;
 use shoal_rmw::Kind;
 
 /// With introspection, a service publishes its requests and responses on a topic with this suffix.

@@ -16,6 +16,7 @@ use shoal_bridge_core::local::client::{EarlyRequests, ProxyClient};
 use shoal_bridge_core::losses;
 use shoal_bridge_core::rejections::{Excess, Rejections};
 use shoal_bridge_core::time::Time;
+use shoal_rmw::action_names::{CANCEL_GOAL, GET_RESULT, SEND_GOAL};
 use shoal_rmw::{Gid, Kind, Node};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
@@ -244,15 +245,15 @@ impl Requests {
     fn fail_missed(&mut self, now: Time, service: String, reply: Reply) {
         let client = reply.id.client;
         match action::service_of(&service) {
-            Some("send_goal") => {
+            Some(SEND_GOAL) => {
                 losses::warn(now, &service, "a goal of a DDS client was lost, and is rejected");
                 self.respond(now, client, reply, Payload(action::goal_response(false)));
             }
-            Some("cancel_goal") => {
+            Some(CANCEL_GOAL) => {
                 losses::warn(now, &service, "a cancel of a DDS client was lost, and is rejected. The goal continues");
                 self.respond(now, client, reply, Payload(action::rejected_cancel()));
             }
-            Some("get_result") => {
+            Some(GET_RESULT) => {
                 let text = "a request of a DDS client was lost, and gets the status UNKNOWN. The goal may still run";
                 losses::warn(now, &service, text);
                 self.send(now, Request { service, reply, body: Payload(action::request_for_unknown_result()) });

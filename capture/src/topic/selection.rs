@@ -3,13 +3,11 @@
 use super::name::{full_topic, is_valid};
 use regex::Regex;
 use shoal_message::msg::full_type_name;
+use shoal_rmw::action_names;
 use std::collections::BTreeSet;
 
 /// The suffix of the topic on which a service publishes its requests and responses for introspection.
 const EVENTS: &str = "/_service_event";
-
-/// The part that follows the action's name in the names of an action's topics.
-const ACTION: &str = "/_action/";
 
 /// The names that a user lists, either to select or to exclude them.
 #[derive(Clone, Debug, Default)]
@@ -206,9 +204,9 @@ impl Names {
         let first_from = |name: &str| seen.range((name.to_owned(), String::new())..).next().map(|(topic, _)| &**topic);
         let events = self.services.iter().map(|service| format!("{service}{EVENTS}"));
         let topics = self.topics.iter().cloned().chain(events).filter(|name| first_from(name) != Some(name));
-        let actions = self.actions.iter().map(|action| format!("{action}{ACTION}"));
+        let actions = self.actions.iter().map(|action| action_names::prefix(action));
         let actions = actions.filter(|start| !first_from(start).is_some_and(|topic| topic.starts_with(start)));
-        topics.chain(actions.map(|start| start + "status")).collect()
+        topics.chain(actions.map(|start| start + action_names::STATUS)).collect()
     }
 }
 
@@ -219,7 +217,7 @@ fn service_of(topic: &str) -> Option<&str> {
 
 /// The action to which a topic belongs.
 fn action_of(topic: &str) -> Option<&str> {
-    topic.rsplit_once(ACTION).map(|(action, _)| action)
+    action_names::rsplit(topic).map(|(action, _)| action)
 }
 
 /// Whether an expression is found in the name of a topic, or of its service or action.

@@ -11,6 +11,7 @@ use crate::seconds::seconds;
 use crate::waiting::{Wanted, Watch};
 use crate::{contents, place};
 use shoal_capture::{full_topic, DecodeError, Decoder};
+use shoal_rmw::action_names::{self, FEEDBACK};
 use shoal_rmw::{
     graph, journaled_topics, kept, wait, Context, ContextOptions, Discovery, Durability, EventKind, FirstMessages,
     FoundPublisher, GuardCondition, Kind, Node, Reliability, Start, Subscription, Tap, TapOptions, TypeHash, TypeInfo,
@@ -285,7 +286,7 @@ impl Echo<'_> {
         let (context, wanted) = (self.node.context(), &self.topic);
         let topics = graph::topic_names_and_types(context)?;
         let names = || topics.iter().map(|(name, _)| name.as_str());
-        let feedback = format!("{wanted}/_action/feedback");
+        let feedback = action_names::join(wanted, FEEDBACK);
         if names().any(|name| name == feedback) {
             return Ok(Some(format!("it is an action, whose feedback is on {feedback}")));
         }

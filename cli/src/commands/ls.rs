@@ -10,6 +10,7 @@ use crate::format::{self, bytes, count, fit, life, Side, Table};
 use crate::problem::Problem;
 use crate::{json, place, selection};
 use shoal_registry::{layout_version, ContextLife, Detail, Kind, ObserveError, SlotId};
+use shoal_rmw::action_names::{action_of, is_part, strip_part, SEND_GOAL};
 use std::collections::{BTreeSet, HashMap};
 use std::io::Write;
 
@@ -133,9 +134,7 @@ impl Listing<'_> {
     /// How many publishers, subscriptions, services and clients each node has.
     fn endpoints_of_nodes(&self) -> HashMap<SlotId, [usize; 4]> {
         let mut own: HashMap<SlotId, [usize; 4]> = HashMap::new();
-        for endpoint in
-            self.s.live.iter().filter(|it| self.is_shown(&it.name) || it.name.ends_with("/_action/send_goal"))
-        {
+        for endpoint in self.s.live.iter().filter(|it| self.is_shown(&it.name) || is_part(&it.name, SEND_GOAL)) {
             let column = match endpoint.kind {
                 Kind::Node => continue,
                 Kind::Publisher => 0,
@@ -199,7 +198,7 @@ impl Listing<'_> {
         use Side::{Left, Right};
         let mut table = Table::new(&[("ACTION", Left), ("TYPE", Left), ("SRV", Right), ("CLI", Right)], 0);
         for ((name, ty), endpoints) in self.s.by_name([Kind::Service, Kind::Client]) {
-            if let Some(action) = name.strip_suffix("/_action/send_goal").filter(|_| !self.all) {
+            if let Some(action) = strip_part(name, SEND_GOAL).filter(|_| !self.all) {
                 let of = |kind| endpoints.iter().filter(|e| e.kind == kind).count().to_string();
                 let ty = fit(ty.trim_end_matches("_SendGoal"), self.width / 2);
                 table.row(vec![action.to_owned(), ty, of(Kind::Service), of(Kind::Client)]);
@@ -249,11 +248,6 @@ impl Listing<'_> {
         let is_long = self.s.nodes().count() > MANY_NODES;
         is_long.then_some(narrow).into_iter().chain([help]).map(|line| fit(line, self.width)).collect()
     }
-}
-
-/// The action to which a topic or service belongs.
-fn action_of(name: &str) -> Option<&str> {
-    name.split_once("/_action/").map(|(action, _)| action)
 }
 
 fn lines_of(table: &Table, width: usize) -> Vec<String> {

@@ -13,6 +13,7 @@ use std::time::Duration;
 use shoal_rmw::Deadline;
 
 use crate::typesupport::ServiceType;
+use shoal_rmw::action_names::is_of_action;
 
 /// How long a shutdown waits after a request was taken. This covers a few time slices on a busy machine.
 const PERIOD: Duration = Duration::from_millis(100);
@@ -28,7 +29,7 @@ impl Grace {
     /// Whether the requests of a service get a grace period. Services of rclpy get none: rclpy's main thread races with
     /// the shutdown, and fails if the shutdown takes long.
     pub fn covers(name: &str, types: &ServiceType) -> bool {
-        name.contains("/_action/") && types.request.is_cpp()
+        is_of_action(name) && types.request.is_cpp()
     }
 
     /// Starts the grace period of a request. Call this before the take, so that a shutdown sees every request that was

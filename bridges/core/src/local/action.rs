@@ -3,6 +3,7 @@
 //! In general it cannot. But the three services of an action begin with the same fields for each type of action.
 
 use crate::endpoint::HEADER;
+use shoal_rmw::action_names::{self, CANCEL_GOAL, GET_RESULT, SEND_GOAL};
 
 const GOAL_ID: usize = 16;
 const STAMP: usize = 8;
@@ -20,16 +21,16 @@ pub enum Recovery {
 
 /// Which service of an action this is. `group` is the name of a service, which further segments may follow.
 pub fn service_of(group: &str) -> Option<&str> {
-    group.rsplit_once("/_action/")?.1.split('/').next()
+    action_names::rsplit(group)?.1.split('/').next()
 }
 
 impl Recovery {
     /// `request` is serialized, with its header.
     pub fn of(group: &str, request: &[u8]) -> Self {
         match service_of(group) {
-            Some("get_result") => Self::Repeat,
-            Some("cancel_goal") if cancels_one_goal(request) => Self::Repeat,
-            Some("send_goal") => Self::Accept,
+            Some(GET_RESULT) => Self::Repeat,
+            Some(CANCEL_GOAL) if cancels_one_goal(request) => Self::Repeat,
+            Some(SEND_GOAL) => Self::Accept,
             _ => Self::GiveUp,
         }
     }

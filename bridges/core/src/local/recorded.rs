@@ -6,6 +6,7 @@ use super::services::{Call, ProxyServices};
 use crate::endpoint::Endpoint;
 use crate::files::{self, LeftFile};
 use crate::time::{self, least, timestamp, Time};
+use shoal_rmw::action_names::{CANCEL_GOAL, GET_RESULT};
 use shoal_rmw::{Callback, Context, Gid, Node, Result};
 use std::collections::HashSet;
 use std::sync::Arc;
@@ -106,7 +107,7 @@ impl<Id: PartialEq> RecordedCalls<Id> {
         }
         self.note_change(now);
         let handover = self.inherited.take_group(group);
-        let may_be_awaited = matches!(action::service_of(group), Some("get_result" | "cancel_goal"));
+        let may_be_awaited = matches!(action::service_of(group), Some(GET_RESULT | CANCEL_GOAL));
         if self.services.forwarder(group).is_some() || handover.is_none() && !may_be_awaited {
             self.services.add(group, id, node, endpoint, on_request)?;
             self.progress.offered.entry(group_id(group)).or_insert(created);

@@ -6,16 +6,13 @@
 //!   it twice. `rmw_zenoh_cpp` gets no repeated request.
 
 use super::attachment::{Attachment, LENGTH};
+use shoal_rmw::action_names::{key_has_part, GET_RESULT};
 use std::time::Duration;
 use zenoh::bytes::ZBytes;
 use zenoh::query::Query;
 
 /// The name of the query's parameter.
 const OLDEST_OPEN: &str = "shoal_open";
-
-/// This text in a key identifies the service that returns the result of an action. Its requests change nothing, so they
-/// are sent again as new ones, to any peer.
-pub const GET_RESULT: &str = "/_action/get_result/";
 
 /// How long a service may take to answer. No request is sent after this time.
 pub const LONGEST_CALL: Duration = Duration::from_secs(600);
@@ -25,6 +22,12 @@ pub const ALREADY_ANSWERED: &str = "it was answered before";
 
 /// The error reply that a gateway puts in the place of a response beyond its quota.
 pub const TOO_LONG: &str = "the response exceeds the quota `message` of a bridge; raise it with --quota message=...";
+
+/// Whether a key is that of the service that returns the result of an action. Its requests change nothing, so they are
+/// sent again as new ones, to any peer.
+pub fn asks_for_result(key: &str) -> bool {
+    key_has_part(key, GET_RESULT)
+}
 
 /// What a query says about its request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

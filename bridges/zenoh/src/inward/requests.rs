@@ -5,7 +5,7 @@ use super::executed::{Answer, Executed, Verdict};
 use crate::domain::message::Arrived;
 use crate::error::Result;
 use crate::format::attachment::Attachment;
-use crate::format::call::{CallHeader, ALREADY_ANSWERED, GET_RESULT};
+use crate::format::call::{asks_for_result, CallHeader, ALREADY_ANSWERED};
 use crate::format::token::EndpointToken;
 use crate::routes::inbox::{Event, Inbox};
 use shoal_bridge_core::endpoint::Serialized;
@@ -186,7 +186,7 @@ impl Requests {
         let verdict = self.executed.judge(arrived, &header);
         // A request for a result is sent again as a new one. The service must not get it twice while it waits: with a
         // small depth, the response to the earlier request could replace the one that the client waits for.
-        if verdict == Verdict::Executed || key.contains(GET_RESULT) {
+        if verdict == Verdict::Executed || asks_for_result(key) {
             let is_same = |it: &&mut Pending| it.header.attachment.sequence == header.attachment.sequence;
             if let Some(pending) = proxy.unanswered().find(is_same) {
                 *pending = request;

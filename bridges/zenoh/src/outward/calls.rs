@@ -6,7 +6,7 @@ use super::query::{self, warn_of_no_response};
 use crate::domain::proxy::RemovalCause;
 use crate::error::Result;
 use crate::format::attachment::Attachment;
-use crate::format::call::{CallHeader, GET_RESULT, LONGEST_CALL};
+use crate::format::call::{asks_for_result, CallHeader, LONGEST_CALL};
 use crate::link::callers::Callers;
 use crate::routes::entity::Entity;
 use crate::routes::exports::Exports;
@@ -62,7 +62,7 @@ pub(crate) struct Calls {
 }
 
 fn is_result(call: &Call) -> bool {
-    call.group.contains(GET_RESULT)
+    asks_for_result(&call.group)
 }
 
 fn give_up(call: &Call, reason: &str) -> Attempt {

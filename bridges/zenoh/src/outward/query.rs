@@ -2,12 +2,13 @@
 
 use super::attempts::QueryNumber;
 use crate::domain::message::Arrived;
-use crate::format::call::{CallHeader, ALREADY_ANSWERED, GET_RESULT, LONGEST_CALL, TOO_LONG};
+use crate::format::call::{asks_for_result, CallHeader, ALREADY_ANSWERED, LONGEST_CALL, TOO_LONG};
 use crate::format::names::parse_data_key;
 use crate::link::callers::Callers;
 use crate::routes::inbox::{Event, Inbox};
 use shoal_bridge_core::local::recorded;
 use shoal_bridge_core::local::services::{Call, CallId};
+use shoal_rmw::action_names::{key_has_part, CANCEL_GOAL};
 use shoal_rmw::{ErrorKind, Service};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
@@ -21,9 +22,6 @@ use zenoh_buffers::{ZBuf, ZSlice};
 
 /// After this time the result of an action is asked for again.
 const RESULT: Duration = Duration::from_secs(6 * 3600);
-
-/// This text in a key identifies the service that cancels the goals of an action.
-const CANCEL: &str = "/_action/cancel_goal/";
 
 /// The thread that is passing a request to Zenoh. If that thread ends the query, Zenoh had no route and sent nothing.
 struct Sender {
@@ -79,8 +77,8 @@ pub(super) fn send(
             .allowed_destination(Locality::Remote)
             // A cancel is always short, and must not wait for the long request or response of another call. It
             // shares no priority with reliable feeds, whose datagrams would overtake it.
-            .priority(if key.contains(CANCEL) { Priority::RealTime } else { Priority::Data })
-            .timeout(if key.contains(GET_RESULT) { RESULT } else { LONGEST_CALL })
+            .priority(if key_has_part(key, CANCEL_GOAL) { Priority::RealTime } else { Priority::Data })
+            .timeout(if asks_for_result(key) { RESULT } else { LONGEST_CALL })
             .callback(move |reply| query.answer(reply))
             .wait()
     });
@@ -114,7 +112,7 @@ impl Query {
             }
             Err(error) => {
                 let reason = error.payload().try_to_string().unwrap_or_default();
-                let is_settled = !key.contains(GET_RESULT) || reason == TOO_LONG;
+                let is_settled = !asks_for_result(key) || reason == TOO_LONG;
                 if is_settled && reason != ALREADY_ANSWERED {
                     warn_of_no_response(key, &reason.escape_debug().to_string());
                 }

@@ -27,6 +27,7 @@ use crate::selection;
 use picture::Picture;
 use serde_json::{json, Value};
 use shoal_registry::{Kind, ObserveError};
+use shoal_rmw::action_names::is_of_action;
 use std::io::Write;
 use std::time::Duration;
 
@@ -86,7 +87,7 @@ fn remove_unused_services(traffic: &mut Traffic, domain: &Domain) -> usize {
     let before = traffic.services.len();
     traffic.services.retain(|service| {
         let name = &service.name;
-        is_usual(name) || name.contains("/_action/") || domain.endpoints(Kind::Client, name).next().is_some()
+        is_usual(name) || is_of_action(name) || domain.endpoints(Kind::Client, name).next().is_some()
     });
     before - traffic.services.len()
 }

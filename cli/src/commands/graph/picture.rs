@@ -5,6 +5,7 @@ use super::sides::side_of;
 use crate::diagnosis::traffic::{ReceiverTraffic, SenderTraffic, TopicTraffic, Traffic};
 use crate::diagnosis::usual::is_usual;
 use crate::format::{bytes, latency, natural_order, rate};
+use shoal_rmw::action_names::action_of;
 use shoal_rmw::observe::Lag;
 use std::collections::BTreeMap;
 
@@ -77,10 +78,10 @@ impl Picture {
         topics.retain(|(topic, _)| all || !is_usual(&topic.name));
         topics.sort_by(|a, b| natural_order(&a.0.name, &b.0.name));
         for (topic, is_service) in topics {
-            let vertex = match (topic.name.split_once("/_action/"), is_service) {
+            let vertex = match (action_of(&topic.name), is_service) {
                 // Leave out the topics of an action: its services already show the clients and the server.
                 (Some(_), false) if !all => continue,
-                (Some((action, _)), true) if !all => Vertex::Action(action.to_owned()),
+                (Some(action), true) if !all => Vertex::Action(action.to_owned()),
                 (_, false) => Vertex::Topic(topic.name.clone()),
                 (_, true) => Vertex::Service(topic.name.clone()),
             };

@@ -9,6 +9,7 @@ use crate::diagnosis::observe::{full_name, Endpoint};
 use crate::diagnosis::usual::is_usual;
 use crate::format::{distinct, latency, list, rate};
 use shoal_registry::Kind;
+use shoal_rmw::action_names::{self, SEND_GOAL};
 
 /// A running node with its topics and services. Each topic has only the endpoints that concern the node.
 pub struct NodeReport<'a> {
@@ -52,8 +53,8 @@ fn sentence<'a>(topic: &Topic<'a>, end: Endpoint<'a>) -> Option<String> {
     whole.senders.retain(|sender| is_match(sender.detail, end.detail));
     whole.readers.retain(|reader| is_match(end.detail, reader.detail));
     // The service that takes the goals represents its action.
-    let name = match topic.name.split_once("/_action/") {
-        Some((action, "send_goal")) => format!("the action {action}"),
+    let name = match action_names::split(topic.name) {
+        Some((action, SEND_GOAL)) => format!("the action {action}"),
         Some(_) => return None,
         None => topic.name.to_owned(),
     };

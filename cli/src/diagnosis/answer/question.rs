@@ -3,6 +3,7 @@
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::observe::{full_name, Domain, Host};
 use shoal_registry::Kind;
+use shoal_rmw::action_names::{self, SEND_GOAL};
 
 pub struct Question<'a> {
     pub host: &'a Host,
@@ -65,7 +66,7 @@ fn rooted(name: &str) -> String {
 /// service.
 fn used_name(home: &Domain, name: &str) -> String {
     let name = rooted(name);
-    let action = format!("{name}/_action/send_goal");
+    let action = action_names::join(&name, SEND_GOAL);
     if !is_used(home, &name) && is_used(home, &action) {
         action
     } else {

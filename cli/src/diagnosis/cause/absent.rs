@@ -10,6 +10,7 @@ use crate::diagnosis::role::Role;
 use crate::diagnosis::usual::is_usual;
 use crate::format::{count, distinct, list, whose};
 use shoal_registry::Kind;
+use shoal_rmw::action_names::{action_of, is_of_action};
 use shoal_rmw::neighbours::other_shm::HOW_TO_SHARE;
 use std::collections::BTreeSet;
 
@@ -41,12 +42,12 @@ fn verb(kind: Kind, nodes: usize) -> &'static str {
 
 /// The name of an action in place of that of its part.
 fn short(name: &str) -> &str {
-    name.split_once("/_action/").map_or(name, |(action, _)| action)
+    action_of(name).unwrap_or(name)
 }
 
 /// Older distributions cannot remap an action by its name.
 fn how_to_rename(nodes: &str, from: &str, to: &str) -> String {
-    if from.contains("/_action/") {
+    if is_of_action(from) {
         format!("if they belong together, let {nodes} use the action {} in place of {}", short(to), short(from))
     } else {
         format!(

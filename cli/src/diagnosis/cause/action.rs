@@ -10,22 +10,21 @@ use crate::diagnosis::observe::{goals, Endpoint, GoalState};
 use crate::diagnosis::stages::{is_stuck, Call, CallState};
 use crate::format::{distinct, list, span};
 use shoal_registry::Kind;
-
-const GOALS: &str = "/_action/send_goal";
+use shoal_rmw::action_names::{self, CANCEL_GOAL, FEEDBACK, GET_RESULT, SEND_GOAL, STATUS};
 
 const OTHER_PARTS: [(&str, TopicKind); 4] = [
-    ("get_result", TopicKind::Service),
-    ("cancel_goal", TopicKind::Service),
-    ("feedback", TopicKind::Topic),
-    ("status", TopicKind::Topic),
+    (GET_RESULT, TopicKind::Service),
+    (CANCEL_GOAL, TopicKind::Service),
+    (FEEDBACK, TopicKind::Topic),
+    (STATUS, TopicKind::Topic),
 ];
 
 /// The findings for the other parts, if `goals` is the goal service of an action. `node` narrows them to one node.
 pub fn findings(goals: &Topic<'_>, node: Option<&str>) -> Vec<Finding> {
-    let Some(action) = goals.name.strip_suffix(GOALS) else { return Vec::new() };
+    let Some(action) = action_names::strip_part(goals.name, SEND_GOAL) else { return Vec::new() };
     let mut found = Vec::new();
     for (part, kind) in OTHER_PARTS {
-        let name = format!("{action}/_action/{part}");
+        let name = action_names::join(action, part);
         let whole = Topic::new(goals.host, goals.home, &name, kind);
         let narrowed = match node {
             Some(node) => whole.narrowed_to(node),
@@ -34,7 +33,7 @@ pub fn findings(goals: &Topic<'_>, node: Option<&str>) -> Vec<Finding> {
         let Some(topic) = narrowed else { continue };
         found.extend(troubles(&topic, false));
         found.extend(missing_part(goals, &topic));
-        if part == "get_result" {
+        if part == GET_RESULT {
             found.extend(topic.senders.iter().filter_map(|client| lost_result(*client, &topic)));
         }
     }
@@ -52,14 +51,14 @@ fn lost_result(client: Endpoint<'_>, results: &Topic<'_>) -> Option<Finding> {
 /// A note if the last goal was rejected or aborted, or is open and shows no progress.
 fn last_goal(service: &Topic<'_>, action: &str) -> Option<Finding> {
     let server = *service.readers.first()?;
-    let publisher = |part| service.home.endpoints(Kind::Publisher, &format!("{action}/_action/{part}")).next();
+    let publisher = |part| service.home.endpoints(Kind::Publisher, &action_names::join(action, part)).next();
     let responses = service.senders.iter().map(|client| server.responses(*client));
     let is_rejected = responses.max_by_key(|it| it.newest)?.start.is_some_and(|[is_accepted, ..]| is_accepted == 0);
-    let (node, states) = (server.node(), goals(publisher("status")?));
+    let (node, states) = (server.node(), goals(publisher(STATUS)?));
     let finding = if is_rejected {
         note(format!("{node} has rejected the last goal of {action}"), "see its log")
     } else if states.contains(&GoalState::Open) {
-        let (open, feedback) = (publisher("status")?.silence()?, publisher("feedback")?);
+        let (open, feedback) = (publisher(STATUS)?.silence()?, publisher(FEEDBACK)?);
         let silence = feedback.silence().map_or(open, |silence| silence.min(open));
         if !is_stuck(silence, feedback.rhythm().map_or(0, |rhythm| rhythm.longest_gap)) {
             return None;

@@ -9,6 +9,7 @@ use shoal_bridge_core::rejections::Rejection;
 use shoal_bridge_core::rules::Refusal;
 use shoal_bridge_core::status::Status;
 use shoal_registry::Kind;
+use shoal_rmw::action_names::action_of;
 
 /// A finding for each bridge of the domain that blocks or renames `name`.
 pub fn obstacles(domain: &Domain, name: &str) -> Vec<Finding> {
@@ -44,7 +45,7 @@ fn by_quota(status: &Status, name: &str) -> Vec<Finding> {
 
 /// A finding if an `--allow` or `--deny` rule blocks the name. `nodes` are the local nodes that use the name.
 fn by_rule(status: &Status, name: &str, nodes: &[String]) -> Option<Finding> {
-    let action = name.split_once("/_action/").map_or(name, |(action, _)| action);
+    let action = action_of(name).unwrap_or(name);
     let is_meant = |refusal: &&Refusal| match refusal.name.split_once(':') {
         Some(("node", node)) => nodes.iter().any(|known| known == node),
         Some(("action", refused)) => refused == action,

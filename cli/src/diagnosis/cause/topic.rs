@@ -11,6 +11,7 @@ use crate::diagnosis::timing::Work;
 use crate::diagnosis::usual::is_usual;
 use crate::format::{distinct, list};
 use shoal_registry::Kind;
+use shoal_rmw::action_names::{is_of_action, is_part, SEND_GOAL};
 use shoal_rmw::TypeHash;
 use std::collections::BTreeSet;
 
@@ -82,7 +83,7 @@ impl<'a> Topic<'a> {
     /// Whether findings are reported only to a user who asks for this name. That applies to the names that every node
     /// has. Of an action's three services and two topics, the service that takes the goals shows most problems of all.
     pub fn is_background(&self) -> bool {
-        is_usual(self.name) || self.name.contains("/_action/") && !self.name.ends_with("/_action/send_goal")
+        is_usual(self.name) || is_of_action(self.name) && !is_part(self.name, SEND_GOAL)
     }
 
     /// The role of one of the readers.

@@ -4,6 +4,7 @@ use super::{Call, Counts, Halt, Published, Stages, LATE};
 use crate::diagnosis::observe::{Endpoint, Received};
 use crate::diagnosis::timing::{Occupation, Work};
 use shoal_registry::{Durability, History, Kind, Qos, Reliability};
+use shoal_rmw::action_names::{is_part, GET_RESULT};
 use shoal_rmw::observe::Lag;
 
 fn halt(end: Endpoint<'_>) -> Option<Halt> {
@@ -189,8 +190,8 @@ impl Call {
         let answered_at = last_response.or((answered == 0).then_some(offered_at.max(received.stats.since)));
         let last_request = client.newest().map(|request| request.sent_at);
         // The result of an action is answered when its goal ends.
-        let unanswered = answered_at
-            .filter(|time| last_request > Some(*time) && !client.detail.name.ends_with("/_action/get_result"));
+        let unanswered =
+            answered_at.filter(|time| last_request > Some(*time) && !is_part(&client.detail.name, GET_RESULT));
         let response_waited = last_response.filter(|_| received.has_backlog).map(|time| now.saturating_sub(time));
         let last_age = received.stats.last_age;
         let occupation = match response_waited {
