@@ -48,24 +48,38 @@ impl Drop for ThreadExit<'_> {
     }
 }
 
+/// What the callback thread did last. That decides whether it checks the entries before it prepares to sleep.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Phase {
+    /// The thread has started, has made a call, or has found a reason not to sleep. More calls may be due.
+    Busy,
+    /// The thread has slept.
+    Woken,
+    /// The thread has made the first call after a sleep. Most wake-ups bring one message, so the round that precedes
+    /// each sleep is enough.
+    CalledOnce,
+    /// A lock-step run chooses the calls.
+    LockStep,
+}
+
 fn run(notifier: &Notifier, registry: &Weak<Registry>) {
     let _exit = ThreadExit(notifier);
-    let mut is_in_lock_step = false;
-    let mut has_slept = false;
-    // Most wake-ups bring one message. After its call, the round that precedes each sleep is enough.
-    let mut expects_more = true;
+    let mut phase = Phase::Busy;
     while notifier.comes_to_its_turn() {
-        let mut due = if expects_more && !is_in_lock_step { notifier.round(true).due } else { None };
-        expects_more = !has_slept || due.is_none();
-        has_slept = false;
-        if due.is_none() {
+        let mut due = match phase {
+            Phase::Busy | Phase::Woken => notifier.round(true).due,
+            Phase::CalledOnce | Phase::LockStep => None,
+        };
+        if due.is_some() {
+            phase = if phase == Phase::Woken { Phase::CalledOnce } else { Phase::Busy };
+        } else {
             // The registry is dropped with the context, which has stopped this thread.
             let Some(registry) = registry.upgrade() else { return };
-            is_in_lock_step = registry.turns().is_in_lock_step();
-            if is_in_lock_step {
+            if registry.turns().is_in_lock_step() {
+                phase = Phase::LockStep;
                 due = lock_step::next_call(notifier, &registry);
             } else {
-                has_slept = notifier.sleep(&registry);
+                phase = if notifier.sleep(&registry) { Phase::Woken } else { Phase::Busy };
             }
         }
         let awaited = due.is_some_and(|due| notifier.call(due));
