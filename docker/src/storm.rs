@@ -41,7 +41,7 @@ const TICK: Duration = Duration::from_millis(100);
 const CALM: Duration = Duration::from_secs(3);
 
 /// How many containers can be paused at a time.
-const MOST_PAUSED: usize = 4;
+const MAX_PAUSED_CONTAINERS: usize = 4;
 
 /// For so many ns, a publisher keeps the small share that it got while the memory was short.
 const RECHECK: u64 = 100_000_000;
@@ -141,7 +141,7 @@ impl Storm<'_> {
         let end = Instant::now() + Duration::from_secs_f64(self.options.seconds);
         while Instant::now() < end {
             self.resume(Instant::now())?;
-            if self.paused.len() < MOST_PAUSED {
+            if self.paused.len() < MAX_PAUSED_CONTAINERS {
                 self.disturb_once()?;
             }
             std::thread::sleep(Duration::from_millis(self.random.u64(..600)));

@@ -190,7 +190,7 @@ impl Participants {
     }
 
     /// The place of a participant that keeps missing a peer which the others see, and that peer.
-    pub(crate) fn take_blind(&mut self, now: Time) -> Option<(usize, ParticipantId)> {
-        self.views.take_blind(now)
+    pub(crate) fn take_blind_view(&mut self, now: Time) -> Option<(usize, ParticipantId)> {
+        self.views.take_blind_view(now)
     }
 }

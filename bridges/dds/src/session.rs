@@ -384,7 +384,7 @@ impl Session {
 
     /// Replaces a participant that misses a peer. Returns whether it has, and a [`sync`](Self::sync) has to follow.
     pub(crate) fn replace_blind_participant(&mut self) -> Result<bool> {
-        let Some((place, peer)) = self.mirrors.participants.take_blind(now()) else { return Ok(false) };
+        let Some((place, peer)) = self.mirrors.participants.take_blind_view(now()) else { return Ok(false) };
         log::warn!("one DDS participant is replaced, because only the others reach {}", peer_name(peer));
         self.replace_participant(place)?;
         Ok(true)

@@ -87,7 +87,7 @@ impl Views {
     }
 
     /// The index of a blind view, and the peer that it misses. Each peer is reported once.
-    pub(crate) fn take_blind(&mut self, now: Time) -> Option<(usize, ParticipantId)> {
+    pub(crate) fn take_blind_view(&mut self, now: Time) -> Option<(usize, ParticipantId)> {
         let overdue = self.missed.iter().filter(|(_, since)| now - **since >= BLIND_AFTER);
         let (index, peer) = overdue.map(|(key, _)| *key).find(|(_, peer)| !self.reported.contains(peer))?;
         self.reported.extend(self.missed.keys().filter(|(other, _)| *other == index).map(|(_, peer)| *peer));
@@ -128,9 +128,9 @@ mod tests {
         let mut views = Views::default();
         merge(&mut views, 0, &[1, 2], &[2]);
         merge(&mut views, 30_000, &[1], &[2]);
-        assert_eq!(views.take_blind(at(30_000)), None);
-        assert_eq!(views.take_blind(at(0) + BLIND_AFTER), Some((1, ParticipantId([1; 12]))));
+        assert_eq!(views.take_blind_view(at(30_000)), None);
+        assert_eq!(views.take_blind_view(at(0) + BLIND_AFTER), Some((1, ParticipantId([1; 12]))));
         merge(&mut views, 50_000, &[1, 2], &[2]);
-        assert_eq!(views.take_blind(at(500_000)), None);
+        assert_eq!(views.take_blind_view(at(500_000)), None);
     }
 }

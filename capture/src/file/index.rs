@@ -10,7 +10,7 @@ use std::io::{Error, Result};
 use std::sync::Arc;
 
 /// The size limit for all schemas and channels of a file together. It bounds the memory that a damaged file costs.
-const MOST_DESCRIPTIONS: usize = 48 << 20;
+const MAX_DESCRIPTION_BYTES: usize = 48 << 20;
 
 /// A schema: its name and encoding, and its text.
 pub(crate) type Schema = (SchemaHeader, Arc<[u8]>);
@@ -55,7 +55,7 @@ impl Index {
             Some(false) => return Err(Error::other("the description of a topic differs from another one in the file")),
             None => self.described += length,
         }
-        if self.described > MOST_DESCRIPTIONS {
+        if self.described > MAX_DESCRIPTION_BYTES {
             return Err(Error::other("the descriptions of the topics are longer than 48 MB"));
         }
         match record {

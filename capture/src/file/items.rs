@@ -11,7 +11,7 @@ use mcap::records::{op, ChunkHeader, MessageHeader, Record};
 use std::io::{copy, sink, BufReader, Error, ErrorKind, Read, Result};
 
 /// The most message bytes that a reader keeps in memory from one chunk.
-pub(crate) const MOST_KEPT: u64 = 1 << 30;
+pub(crate) const MAX_KEPT_BYTES: u64 = 1 << 30;
 
 /// Up to this many bytes are allocated in advance for a message. Beyond that, the buffer grows as bytes are read.
 const RESERVED: u64 = 16 << 20;

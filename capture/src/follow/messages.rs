@@ -2,7 +2,7 @@
 
 use crate::file::fields::{self, parse, MESSAGE_FIELDS};
 use crate::file::index::{Index, Schema};
-use crate::file::items::{Item, Items, MOST_KEPT};
+use crate::file::items::{Item, Items, MAX_KEPT_BYTES};
 use mcap::records::{op, MessageHeader, Record};
 use mcap::sans_io::{LinearReadEvent, LinearReader, LinearReaderOptions};
 use mcap::{Channel, Message};
@@ -43,7 +43,7 @@ impl MessageParser {
         let options = LinearReaderOptions::default()
             .with_emit_chunks(true)
             .with_validate_data_section_crc(true)
-            .with_record_length_limit(MOST_KEPT as usize);
+            .with_record_length_limit(MAX_KEPT_BYTES as usize);
         MessageParser {
             reader: LinearReader::new_with_options(options),
             items: VecDeque::new(),
@@ -135,7 +135,7 @@ fn chunk(body: &[u8]) -> Result<VecDeque<Item>> {
     let Some(Record::Chunk { header, data }) = parse(op::CHUNK, body) else {
         return Err(Error::other("its header cannot be read"));
     };
-    let mut items = Items::new(&header.compression, &*data, MOST_KEPT)?;
+    let mut items = Items::new(&header.compression, &*data, MAX_KEPT_BYTES)?;
     let (mut found, mut described) = (VecDeque::new(), Index::default());
     while let Some(item) = items.next(|_| true)? {
         match item {

@@ -8,7 +8,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 /// The most bytes in the prefetch queue. A single larger message is still accepted when the queue is empty.
-const MOST_BYTES: usize = 128 << 20;
+const MAX_PREFETCH_BYTES: usize = 128 << 20;
 
 /// The slowest and the fastest rate.
 pub(super) const RATES: RangeInclusive<f64> = 0.001..=1000.0;
@@ -185,7 +185,7 @@ impl Control {
         let (size, survives) = (item.size(), item.survives_a_seek());
         let is_unwanted = |state: &State| state.is_over || state.seek.is_some() && !survives;
         let is_full = |state: &mut State| {
-            let has_room = state.items.len() < state.most && state.bytes + size <= MOST_BYTES;
+            let has_room = state.items.len() < state.most && state.bytes + size <= MAX_PREFETCH_BYTES;
             !is_unwanted(state) && !state.items.is_empty() && !has_room
         };
         let state = self.0.room.wait_while(self.state(), is_full);
@@ -207,7 +207,7 @@ impl Control {
         let item = state.items.pop_front()?;
         state.bytes -= item.size();
         // Wake the prefetching thread only when the queue is half empty, so that it reads in batches.
-        if state.items.len() <= state.most / 2 && state.bytes <= MOST_BYTES / 2 {
+        if state.items.len() <= state.most / 2 && state.bytes <= MAX_PREFETCH_BYTES / 2 {
             self.0.room.notify_all();
         }
         Some(item)

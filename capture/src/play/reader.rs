@@ -16,7 +16,7 @@ use crate::topic::overrides;
 use shoal_rmw::Durability;
 
 /// The most damage reports that the user sees. Further ones are only counted.
-const MOST_TROUBLES: usize = 10;
+const MAX_DAMAGE_REPORTS: usize = 10;
 
 /// A step back of more than this many nanoseconds begins another episode. Files of one episode may overlap a little.
 const MAX_OVERLAP_NS: u64 = 50_000_000;
@@ -139,7 +139,7 @@ impl Prefetcher {
             self.round(seek.or(self.start.filter(|_| skips)).unwrap_or(0))?;
             if std::mem::take(&mut self.is_first_round) {
                 self.queue_unused(!self.merge.is_described)?;
-                if let more @ 1.. = self.troubles.saturating_sub(MOST_TROUBLES) {
+                if let more @ 1.. = self.troubles.saturating_sub(MAX_DAMAGE_REPORTS) {
                     self.push(Item::Damage(format!("{more} more places are damaged")))?;
                 }
             }
@@ -291,7 +291,7 @@ impl Prefetcher {
         }
         for trouble in std::mem::take(&mut self.merge.troubles) {
             self.troubles += usize::from(self.is_first_round);
-            if self.is_first_round && self.troubles <= MOST_TROUBLES {
+            if self.is_first_round && self.troubles <= MAX_DAMAGE_REPORTS {
                 self.push(Item::Damage(trouble.to_string()))?;
             }
         }

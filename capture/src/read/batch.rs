@@ -6,7 +6,7 @@ use super::source::OpenMcap;
 use super::topics::Channels;
 use crate::file::fields::{message_header, MESSAGE_FIELDS};
 use crate::file::frame::Frame;
-use crate::file::items::{exactly, Item, Items, MOST_KEPT};
+use crate::file::items::{exactly, Item, Items, MAX_KEPT_BYTES};
 use crate::file::sender::Sender;
 use mcap::records::{op, ChunkHeader, MessageHeader};
 use std::io::{Error, Result};
@@ -102,7 +102,8 @@ impl Batch {
         data: u64,
         channels: &mut Channels<'_>,
     ) -> Result<()> {
-        let mut items = Items::new(&header.compression, source.part(data, data + header.compressed_size), MOST_KEPT)?;
+        let mut items =
+            Items::new(&header.compression, source.part(data, data + header.compressed_size), MAX_KEPT_BYTES)?;
         let mut number = 0;
         while let Some(item) = items.next(|message| is_wanted(message, channels))? {
             match item {
@@ -122,7 +123,7 @@ impl Batch {
         let mut from = source.part(frame.body(), frame.end);
         let header = message_header(&mut from)?;
         let length = if is_wanted(&header, channels) { frame.length() - MESSAGE_FIELDS } else { 0 };
-        if length > MOST_KEPT {
+        if length > MAX_KEPT_BYTES {
             return Err(Error::other("it has more than 1 GB"));
         }
         self.add(&header, exactly(&mut from, length)?, (frame.start, 0), channels);

@@ -15,7 +15,7 @@ use std::sync::Arc;
 const MAX_OPEN_BYTES: usize = 256 << 20;
 
 /// The most ranges that are open at the same time.
-const MOST_RANGES: usize = 1024;
+const MAX_RANGES: usize = 1024;
 
 /// A range that is being read.
 struct OpenRange {
@@ -52,7 +52,7 @@ impl Order {
             let soonest = (0..self.open.len()).min_by_key(|at| key(&self.open[*at]));
             let time = soonest.and_then(|at| self.open[at].messages.front()).map(|message| message.time);
             let size: usize = self.open.iter().map(|open| open.size).sum();
-            let has_room = self.open.is_empty() || size < MAX_OPEN_BYTES && self.open.len() < MOST_RANGES;
+            let has_room = self.open.is_empty() || size < MAX_OPEN_BYTES && self.open.len() < MAX_RANGES;
             let is_due = |range: &&Range| has_room && time.is_none_or(|time| range.first <= time);
             let is_overtaken = !has_room && self.closed.front().is_some_and(|range| Some(range.first) < time);
             if is_overtaken && !std::mem::replace(&mut self.has_warned, true) {

@@ -11,7 +11,7 @@ use mcap::records::{op, ChunkHeader, ChunkIndex, Record};
 use std::io::{Read, Result};
 
 /// The most ranges that are tracked. In a file with more, the remaining messages are read in file order.
-const MOST_RANGES: usize = 1 << 20;
+const MAX_RANGES: usize = 1 << 20;
 
 /// Chunks or single messages that are contiguous in the file and ascending in time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -138,7 +138,7 @@ impl Outline {
 
     /// Extends the last range by `new` if `new` follows it in time. Otherwise begins another range.
     fn add(&mut self, new: Range) {
-        let (has_room, has_gap) = (self.ranges.len() < MOST_RANGES, std::mem::take(&mut self.has_gap));
+        let (has_room, has_gap) = (self.ranges.len() < MAX_RANGES, std::mem::take(&mut self.has_gap));
         match self.ranges.last_mut() {
             Some(range) if !has_room || !has_gap && new.first >= range.last => {
                 // A chunk without messages may have any times.

@@ -7,7 +7,7 @@ use shoal_rmw::{Durability, History, Liveliness, Qos, Reliability};
 pub(crate) const TRANSFORMS: &str = "tf2_msgs/msg/TFMessage";
 
 /// How many static transform messages the player keeps for late joiners.
-const MOST_TRANSFORMS: u32 = 1000;
+const MAX_TRANSFORMS: u32 = 1000;
 
 const SECOND: i64 = 1_000_000_000;
 
@@ -83,7 +83,7 @@ fn duration(value: &Node) -> Option<i64> {
 pub(crate) fn offer(name: &str, type_name: &str, profiles: &[Qos]) -> Qos {
     let Some(first) = profiles.first() else {
         let is_static = type_name == TRANSFORMS && name.ends_with("/tf_static");
-        let latched = Qos { durability: Durability::TransientLocal, depth: MOST_TRANSFORMS, ..Qos::default() };
+        let latched = Qos { durability: Durability::TransientLocal, depth: MAX_TRANSFORMS, ..Qos::default() };
         return if is_static { latched } else { Qos::default() };
     };
     let kept = profiles.iter().map(|one| if one.history == History::KeepAll { u32::from(u16::MAX) } else { one.depth });
@@ -99,7 +99,7 @@ pub(crate) fn offer(name: &str, type_name: &str, profiles: &[Qos]) -> Qos {
         }
     }
     if type_name == TRANSFORMS && offer.durability == Durability::TransientLocal {
-        offer.depth = offer.depth.max(MOST_TRANSFORMS);
+        offer.depth = offer.depth.max(MAX_TRANSFORMS);
     }
     offer.depth = offer.depth.min(u32::from(u16::MAX));
     offer

@@ -16,7 +16,7 @@ const MAX_FILE_BYTES: u64 = 64 << 20;
 const DEEPEST: usize = 32;
 
 /// The most bytes that anchors and aliases may copy in one text.
-const MOST_COPIED: usize = 16 << 20;
+const MAX_COPIED_BYTES: usize = 16 << 20;
 
 /// A value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -128,7 +128,7 @@ impl TreeBuilder<'_> {
 
     fn count_copy(&mut self, node: &Node) -> Result<(), String> {
         self.copied += node.size();
-        (self.copied <= MOST_COPIED).then_some(()).ok_or_else(|| "its aliases repeat more than 16 MB".into())
+        (self.copied <= MAX_COPIED_BYTES).then_some(()).ok_or_else(|| "its aliases repeat more than 16 MB".into())
     }
 
     /// The values up to the end of a list or map.

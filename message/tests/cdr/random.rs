@@ -10,7 +10,7 @@ use crate::common::cdr::object::{decode, encode, size, Object};
 use shoal_message::cdr::{DecodeError, Plan, ENCAPSULATION};
 
 /// The tests truncate and forge bodies of up to this length at every byte.
-const MOST_BYTES: usize = 400;
+const MAX_BODY_BYTES: usize = 400;
 const BIG_ENDIAN: [u8; 4] = [0, 0, 0, 0];
 
 fn round_trip(ty: &Type, value: &Value, other: &Value, flavour: Flavour) {
@@ -100,14 +100,14 @@ proptest! {
 
     #[test]
     fn a_body_cut_anywhere_is_refused((ty, value, _) in case()) {
-        prop_assume!(reference(&ty, &value, false).len() <= MOST_BYTES);
+        prop_assume!(reference(&ty, &value, false).len() <= MAX_BODY_BYTES);
         truncated(&ty, &value, Flavour::Structs);
         truncated(&ty, &value, Flavour::Functions);
     }
 
     #[test]
     fn a_forged_body_costs_nothing_and_breaks_nothing((ty, value, _) in case(), noise in 1u8..) {
-        prop_assume!(reference(&ty, &value, false).len() <= MOST_BYTES);
+        prop_assume!(reference(&ty, &value, false).len() <= MAX_BODY_BYTES);
         forged(&ty, &value, Flavour::Structs, noise);
         forged(&ty, &value, Flavour::Functions, noise);
     }

@@ -50,11 +50,11 @@ fn value_of(ty: &Type) -> BoxedStrategy<Value> {
 }
 
 /// Limits the size of types, because nested arrays make the tests slow and find nothing.
-const MOST_MEMORY: usize = 8 << 10;
+const MAX_MEMORY: usize = 8 << 10;
 
 /// A type and two values of it.
 pub fn case() -> impl Strategy<Value = (Type, Value, Value)> {
     any_message()
-        .prop_filter("small enough to visit every byte", |ty| size_and_align(ty).0 <= MOST_MEMORY)
+        .prop_filter("small enough to visit every byte", |ty| size_and_align(ty).0 <= MAX_MEMORY)
         .prop_flat_map(|ty| (Just(ty.clone()), value_of(&ty), value_of(&ty)))
 }

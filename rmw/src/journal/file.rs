@@ -5,7 +5,7 @@ use std::fs::File;
 use std::io;
 use std::os::unix::fs::FileExt;
 
-use crate::journal::format::{Head, Header, Unusable, GRID, HEAD, HEADER_MOST};
+use crate::journal::format::{Head, Header, Unusable, GRID, HEAD, MAX_HEADER_BYTES};
 
 /// How many bytes are read at once, unless a record is longer.
 const READ_AHEAD: usize = 64 << 10;
@@ -33,7 +33,7 @@ impl FileReader {
     /// # Errors
     /// The outer error is an I/O error. The inner error says why the file's header is unusable.
     pub(crate) fn new(file: File) -> io::Result<Result<FileReader, Unusable>> {
-        let mut start = vec![0; HEADER_MOST];
+        let mut start = vec![0; MAX_HEADER_BYTES];
         let read = read_at(&file, &mut start, 0)?;
         start.truncate(read);
         Ok(Header::parse(&start).map(|(header, next)| FileReader {

@@ -13,7 +13,7 @@ use crate::values::error::{Error, Result};
 
 const ENDING: &str = ".journal";
 /// The longest part of a topic's name in the name of a file, in bytes.
-const TOPIC_MOST: usize = 200;
+const MAX_TOPIC_BYTES: usize = 200;
 
 /// A domain's journal directory, and the topic whose journals are accessed in it.
 pub(crate) struct Folder {
@@ -159,6 +159,6 @@ impl Folder {
 /// files.
 fn name_of(topic: &str) -> String {
     let plain = topic.trim_start_matches('/').replace('/', ".").replace(char::is_control, "_");
-    let end = (0..=TOPIC_MOST.min(plain.len())).rev().find(|end| plain.is_char_boundary(*end));
+    let end = (0..=MAX_TOPIC_BYTES.min(plain.len())).rev().find(|end| plain.is_char_boundary(*end));
     plain[..end.unwrap_or(0)].to_owned()
 }

@@ -12,7 +12,7 @@ pub(crate) const VERSION: u32 = 1;
 /// The offset of the topic and type names in a header.
 const NAMES: usize = 112;
 /// The longest header: two names of 255 bytes, padding, and the checksum.
-pub(crate) const HEADER_MOST: usize = 640;
+pub(crate) const MAX_HEADER_BYTES: usize = 640;
 /// Bytes of a record before its body.
 pub(crate) const HEAD: usize = 40;
 /// Records start at multiples of this.
@@ -82,7 +82,7 @@ impl Header {
     }
 
     /// Parses the header at the beginning of a file, and also returns the header's length. `start` must hold the first
-    /// [`HEADER_MOST`] bytes, or the whole file if it is shorter.
+    /// [`MAX_HEADER_BYTES`] bytes, or the whole file if it is shorter.
     pub(crate) fn parse(start: &[u8]) -> Result<(Header, u64), Unusable> {
         let bytes = Bytes(start);
         if !MAGIC.starts_with(&start[..start.len().min(MAGIC.len())]) {
@@ -93,7 +93,7 @@ impl Header {
             return Err(Unusable::Newer(version));
         }
         let length = length as usize;
-        if !(NAMES..=HEADER_MOST).contains(&length) {
+        if !(NAMES..=MAX_HEADER_BYTES).contains(&length) {
             return Err(Unusable::Damaged);
         }
         let header = start.get(..length).ok_or(Unusable::Unfinished)?;

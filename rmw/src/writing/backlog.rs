@@ -11,7 +11,7 @@ use shoal_registry::KEEP_ALL_DEPTH;
 use shoal_shm::segment::DomainDir;
 
 /// The largest size of a backlog, in bytes.
-const MOST_BYTES: u64 = 64 << 20;
+const MAX_BACKLOG_BYTES: u64 = 64 << 20;
 
 /// A backlog takes at most the free shared memory divided by this number.
 const SHARE: u64 = 16;
@@ -25,7 +25,7 @@ pub(crate) struct Backlog {
     /// The sizes of the samples in the backlog, oldest first.
     sizes: VecDeque<u64>,
     bytes: u64,
-    most_bytes: u64,
+    max_bytes: u64,
     /// The remote readers whose bridge has ended: each reader's registration flags, which identify it, and when its
     /// bridge ended.
     orphans: Vec<(u64, Instant)>,
@@ -35,8 +35,8 @@ impl Backlog {
     /// Notes that a running bridge represents the remote reader with these registration flags.
     pub(crate) fn adopt(&mut self, dir: &DomainDir, flags: u64) {
         self.orphans.retain(|(known, _)| *known != flags);
-        if self.most_bytes == 0 {
-            self.most_bytes = dir.space().map_or(MOST_BYTES, |space| MOST_BYTES.min(space.free / SHARE));
+        if self.max_bytes == 0 {
+            self.max_bytes = dir.space().map_or(MAX_BACKLOG_BYTES, |space| MAX_BACKLOG_BYTES.min(space.free / SHARE));
         }
     }
 
@@ -58,7 +58,7 @@ impl Backlog {
         let most = missing.map_or(0, |missing| missing.saturating_add(1).min(KEEP_ALL_DEPTH.into()));
         self.sizes.push_back(size as u64);
         self.bytes += size as u64;
-        while self.sizes.len() as u64 > most || self.bytes > self.most_bytes {
+        while self.sizes.len() as u64 > most || self.bytes > self.max_bytes {
             self.bytes -= self.sizes.pop_front().unwrap_or(self.bytes);
         }
         self.sizes.len() as u32
@@ -71,7 +71,7 @@ mod tests {
 
     #[test]
     fn a_backlog_is_bounded_by_bytes_and_by_samples() {
-        let mut backlog = Backlog { most_bytes: 100, ..Backlog::default() };
+        let mut backlog = Backlog { max_bytes: 100, ..Backlog::default() };
         let kept = [40, 40, 10, 40, 101, 1].map(|size| backlog.add(size, Some(u64::MAX)));
         assert_eq!(kept, [1, 2, 3, 3, 0, 1]);
         assert_eq!((0..70_000).map(|_| backlog.add(0, Some(u64::MAX))).max(), Some(KEEP_ALL_DEPTH));

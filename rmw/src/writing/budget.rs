@@ -26,7 +26,7 @@ use crate::writing::sample::{Prepared, Scratch};
 
 /// A data writer does not wait for its readers while it uses at most this many bytes, however small its share is,
 /// unless it has reached its [`ceiling`].
-const LEAST_IN_FLIGHT: u64 = 256 << 10;
+const MIN_BYTES_IN_FLIGHT: u64 = 256 << 10;
 
 /// What a data writer remembers of its memory between two sends.
 #[derive(Default)]
@@ -55,7 +55,7 @@ impl Budget {
 
     /// How many bytes the data writer may use before it waits for its readers. This is at least the share.
     pub(crate) fn in_flight(&self) -> u64 {
-        self.allowance.share_for_promises().max(LEAST_IN_FLIGHT).min(self.allowance.ceiling())
+        self.allowance.share_for_promises().max(MIN_BYTES_IN_FLIGHT).min(self.allowance.ceiling())
     }
 }
 

@@ -6,7 +6,7 @@
 //! Access is allowed afterwards, and only pages with data are loaded. The mapping stays locked, so a page that is read
 //! later is locked from then on.
 
-use super::fault::{Guard, MOST_BYTES};
+use super::fault::{Guard, MAX_MAPPING_BYTES};
 use super::protection::Protection;
 use super::sys;
 use std::fs::File;
@@ -37,7 +37,7 @@ impl Pages {
     fn map(file: &File, len: usize, protection: Protection, access: libc::c_int) -> io::Result<Pages> {
         match len {
             0 => return Err(io::Error::from_raw_os_error(libc::EINVAL)),
-            1..=MOST_BYTES => {}
+            1..=MAX_MAPPING_BYTES => {}
             _ => return Err(io::Error::from_raw_os_error(libc::ENOMEM)),
         }
         let flags = libc::MAP_NORESERVE | protection.sharing();

@@ -43,7 +43,7 @@ mod table;
 #[cfg(all(test, not(loom)))]
 mod tests;
 
-pub use table::{Table, TableError, MOST_ITEMS};
+pub use table::{Table, TableError, MAX_ITEMS};
 
 /// How many words a cell has.
 pub const CELL_WORDS: usize = 2;

@@ -19,7 +19,7 @@ const MAGIC_BITS: u32 = 15;
 const WINDOW_BITS: u32 = 17;
 
 /// The maximum number of unacknowledged items in a queue.
-pub const MOST_ITEMS: u32 = 1 << 16;
+pub const MAX_ITEMS: u32 = 1 << 16;
 
 /// Why the table of a queue cannot be used.
 #[derive(Debug)]
@@ -43,12 +43,12 @@ pub struct Table {
 }
 
 impl Table {
-    /// Makes the table for `window` items, at most [`MOST_ITEMS`], each of which is claimed for `lease` milliseconds.
+    /// Makes the table for `window` items, at most [`MAX_ITEMS`], each of which is claimed for `lease` milliseconds.
     ///
     /// # Errors
     /// There is no shared memory.
     pub fn create(dir: &DomainDir, name: &str, window: u32, lease: u32) -> Result<Table, CreateError> {
-        let window = u64::from(window.min(MOST_ITEMS));
+        let window = u64::from(window.min(MAX_ITEMS));
         let len = length(window);
         let segment = Segment::create_growing(dir, name, len)?;
         if let Err(error) = segment.commit(0, len) {
@@ -81,7 +81,7 @@ impl Table {
         let Some(head) = opened(HEADER)? else { return Ok(None) };
         let header = head.words(0, 1).map_or(0, |word| word[0].load(Ordering::Relaxed));
         let window = header >> MAGIC_BITS & ((1 << WINDOW_BITS) - 1);
-        if header & ((1 << MAGIC_BITS) - 1) != MAGIC || !(1..=u64::from(MOST_ITEMS)).contains(&window) {
+        if header & ((1 << MAGIC_BITS) - 1) != MAGIC || !(1..=u64::from(MAX_ITEMS)).contains(&window) {
             return Err(damaged());
         }
         let segment = opened(length(window))?;

@@ -2,13 +2,13 @@
 
 use clap::Parser;
 use shoal_tests::own::in_own_directory;
-use shoal_tests::work::{run, Options, MOST_ITEMS};
+use shoal_tests::work::{run, Options, MAX_ITEMS};
 
 #[derive(Parser)]
 #[command(about = "Kill and stop the consumers of a work queue, and check that each item is acknowledged once")]
 struct Arguments {
     /// How many items to send
-    #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..=MOST_ITEMS as u64))]
+    #[arg(long, default_value_t = 100_000, value_parser = clap::value_parser!(u64).range(1..=MAX_ITEMS as u64))]
     items: u64,
     /// How many consumers to kill
     #[arg(long, default_value_t = 50)]

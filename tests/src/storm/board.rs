@@ -7,9 +7,9 @@ use std::sync::OnceLock;
 /// How many victims can exist at a time, including stopped ones.
 pub const SLOTS: usize = 24;
 /// The highest supported number of crash points.
-pub const MOST_POINTS: usize = 128;
+pub const MAX_POINTS: usize = 128;
 /// The highest supported number of kinds of victims.
-pub const MOST_KINDS: usize = 32;
+pub const MAX_KINDS: usize = 32;
 /// Stands for "no crash point".
 pub const NONE: u32 = u32::MAX;
 /// How many items of the survivors' queue are tracked. Fewer than this are in flight.
@@ -88,7 +88,7 @@ pub struct Board {
     pub left: AtomicU32,
     pub slots: [Slot; SLOTS],
     /// How often each kind of victim has reached each crash point.
-    pub passes: [[AtomicU64; MOST_POINTS]; MOST_KINDS],
+    pub passes: [[AtomicU64; MAX_POINTS]; MAX_KINDS],
     faults: [AtomicU64; FAULTS.len()],
     /// How many rounds each survivor has made.
     pub rounds: [AtomicU64; 8],

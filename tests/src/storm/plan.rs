@@ -1,6 +1,6 @@
 //! Plans how each victim dies.
 
-use super::board::{Board, Slot, MOST_POINTS, NONE};
+use super::board::{Board, Slot, MAX_POINTS, NONE};
 use super::victims::VICTIMS;
 use shoal_test_support::Rng;
 use std::sync::atomic::Ordering;
@@ -79,7 +79,7 @@ fn rarest(random: &mut Rng, board: &Board, landed: &[u64]) -> Option<(usize, usi
     let passes = |kind: usize, point: usize| board.passes[kind][point].load(Ordering::Relaxed);
     let known = |point: &usize| (0..VICTIMS.len()).any(|kind| passes(kind, *point) > 0);
     // Draw two points and take the one with fewer kills. This way the other points get some, too.
-    let points: Vec<usize> = (0..landed.len().min(MOST_POINTS)).filter(known).collect();
+    let points: Vec<usize> = (0..landed.len().min(MAX_POINTS)).filter(known).collect();
     let draw = |random: &mut Rng| random.choice(&points).copied();
     let (one, two) = (draw(random)?, draw(random)?);
     let point = if landed[one] < landed[two] { one } else { two };

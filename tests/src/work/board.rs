@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicU32, AtomicU64, AtomicU8};
 
 /// The highest number of items in a run.
-pub const MOST_ITEMS: usize = 1 << 20;
+pub const MAX_ITEMS: usize = 1 << 20;
 /// How many consumers run at a time.
 pub(super) const CONSUMERS: usize = 5;
 
@@ -21,9 +21,9 @@ pub struct Options {
 /// Counters that the processes share. They are not in `/dev/shm`.
 pub struct Board {
     /// How often each item was acknowledged. A killed consumer may not have counted its last one.
-    pub(super) acked: [AtomicU8; MOST_ITEMS],
+    pub(super) acked: [AtomicU8; MAX_ITEMS],
     /// How often each item was claimed.
-    pub(super) claimed: [AtomicU8; MOST_ITEMS],
+    pub(super) claimed: [AtomicU8; MAX_ITEMS],
     /// The item that each consumer is about to acknowledge, or 0.
     pub(super) current: [AtomicU64; CONSUMERS],
     pub(super) done: AtomicU64,

@@ -17,7 +17,7 @@ use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
-pub use board::{Board, Options, MOST_ITEMS};
+pub use board::{Board, Options, MAX_ITEMS};
 
 /// How long a run may make no progress.
 const PATIENCE: Duration = Duration::from_secs(60);

@@ -27,7 +27,7 @@ use std::sync::Arc;
 
 /// More unacknowledged bytes may overflow a reader's socket, which has 212,992 bytes by default. A periodic heartbeat
 /// would repair that too late for a camera of depth 1.
-const MOST_WITHOUT_HEARTBEAT: u64 = 100_000;
+const MAX_BYTES_WITHOUT_HEARTBEAT: u64 = 100_000;
 
 type Callback = Box<dyn Fn() + Send + Sync>;
 
@@ -118,7 +118,7 @@ impl DdsWriter {
         }
         let may_overflow = |reader: &Guid| {
             let messages = self.deliveries.unacknowledged(reader).unwrap_or(0) + 1;
-            messages.saturating_mul(length as u64) > MOST_WITHOUT_HEARTBEAT
+            messages.saturating_mul(length as u64) > MAX_BYTES_WITHOUT_HEARTBEAT
         };
         good.quick_readers.extend(readers.iter().filter(|it| may_overflow(it) && self.deliveries.is_quick(now, it)));
         good

@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use shoal_registry::KEEP_ALL_DEPTH;
 use shoal_shm::segment::DomainDir;
-use shoal_shm::work_cell::{Table, TableError, MOST_ITEMS};
+use shoal_shm::work_cell::{Table, TableError, MAX_ITEMS};
 
 use crate::values::error::{Error, Result};
 
 // A KEEP_ALL reader must have room for the most items that a queue can have in flight, or items could be lost.
-const _: () = assert!(MOST_ITEMS <= KEEP_ALL_DEPTH);
+const _: () = assert!(MAX_ITEMS <= KEEP_ALL_DEPTH);
 
 /// The name of the file with the states of one publisher's items.
 fn name(context: u64, endpoint: u32) -> String {
@@ -24,9 +24,9 @@ fn name(context: u64, endpoint: u32) -> String {
 /// `window` (how many items may be in flight) or `lease` (how long a claim lasts) is out of range, or there is no
 /// shared memory.
 pub(crate) fn create(dir: &DomainDir, context: u64, endpoint: u32, window: usize, lease: Duration) -> Result<Table> {
-    let items = u32::try_from(window).ok().filter(|window| (1..=MOST_ITEMS).contains(window));
+    let items = u32::try_from(window).ok().filter(|window| (1..=MAX_ITEMS).contains(window));
     let items = items
-        .ok_or_else(|| Error::InvalidArgument(format!("a window of {window} items; a queue has 1 to {MOST_ITEMS}")))?;
+        .ok_or_else(|| Error::InvalidArgument(format!("a window of {window} items; a queue has 1 to {MAX_ITEMS}")))?;
     let milliseconds = u32::try_from(lease.as_millis()).ok().filter(|lease| *lease > 0).ok_or_else(|| {
         Error::InvalidArgument(format!(
             "a lease of {lease:?}; give 1 ms to {:?}",

@@ -11,7 +11,7 @@ use super::sources::Sources;
 use crate::values::spare_capacity::leave_room;
 
 /// One read gets the times of at most this many of a data writer's newest samples.
-const MOST_TIMES: u64 = 64;
+const MAX_TIMES: u64 = 64;
 
 /// When the newest samples were sent that have passed a filter since the last read.
 #[derive(Default)]
@@ -25,7 +25,7 @@ impl AcceptedTimes {
         if setup.qos.deadline == Qos::INFINITE {
             return;
         }
-        if self.times.len() as u64 == MOST_TIMES {
+        if self.times.len() as u64 == MAX_TIMES {
             self.times.pop_front();
             self.has_dropped_any = true;
         }
@@ -62,7 +62,7 @@ impl Arrivals {
     pub(super) fn read(&mut self, sources: &Sources, samples: &mut Samples, accepted: Option<&mut AcceptedTimes>) {
         self.is_open = true;
         std::mem::swap(&mut self.heads, &mut self.earlier);
-        self.times.reserve(MOST_TIMES as usize);
+        self.times.reserve(MAX_TIMES as usize);
         for source in sources.iter().filter(|source| !source.is_muted()) {
             let (Some(slot), Some(head)) = (source.id.slot(), sources.head(source)) else { continue };
             self.heads.push((slot, head));
@@ -71,7 +71,7 @@ impl Arrivals {
             }
             let earlier = self.earlier.binary_search_by_key(&slot.word(), |(known, _)| known.word());
             let next = earlier.map_or(source.start.max(source.base()), |at| self.earlier[at].1).saturating_add(1);
-            let first = next.max(head.saturating_sub(MOST_TIMES - 1));
+            let first = next.max(head.saturating_sub(MAX_TIMES - 1));
             let mut follows_gap = first != next;
             for sequence in first..=head {
                 let Some(meta) = samples.meta(sources, source, sequence).ok().flatten() else {

@@ -16,7 +16,7 @@
 //!    a peer may have written.
 //! 3. If the mapping may be edited, the handler notes the edit and makes the mapping writable. The kernel then copies
 //!    each page that the program writes to. A fault that is not a write, such as a jump into a message, repeats at
-//!    once. The signal does not tell the two apart on every CPU, so the handler counts: see [`MOST_WRITE_FAULTS`].
+//!    once. The signal does not tell the two apart on every CPU, so the handler counts: see [`MAX_WRITE_FAULTS`].
 //! 4. Every other fault goes to the handler that was installed before, or has its default effect.
 //!
 //! The handler calls only atomic operations and system calls, because nothing else is safe in a signal handler.
@@ -42,11 +42,11 @@ const MAX_MAPPINGS: usize = 1 << 16;
 const UNIT: usize = 4096;
 
 /// The longest mapping that fits into an entry, in bytes. No segment can be longer.
-pub(super) const MOST_BYTES: usize = UNIT << UNITS_BITS;
+pub(super) const MAX_MAPPING_BYTES: usize = UNIT << UNITS_BITS;
 
 /// Writes cause at most one SIGSEGV for each thread, because the mapping is writable after the first handler. A mapping
 /// with more faults than this has a fault that is not a write.
-const MOST_WRITE_FAULTS: u16 = 4096;
+const MAX_WRITE_FAULTS: u16 = 4096;
 
 const LOST: u64 = 1;
 const WRITABLE: u64 = 2;
@@ -79,7 +79,7 @@ pub fn has_lost_pages() -> bool {
 pub(super) struct Guard(Option<usize>);
 
 impl Guard {
-    /// Enters a mapping of at most [`MOST_BYTES`] into the table.
+    /// Enters a mapping of at most [`MAX_MAPPING_BYTES`] into the table.
     pub(super) fn new(start: *mut u8, len: usize, protection: Protection) -> Guard {
         static HINT: AtomicUsize = AtomicUsize::new(0);
         PAGE.store(page_size(), Ordering::Relaxed);
@@ -195,7 +195,7 @@ fn patch(at: usize) -> bool {
 #[allow(deprecated, reason = "the oldest supported Rust lacks the new name `try_update`")]
 fn let_edit(at: usize) -> bool {
     let Some((place, entry)) = find(at).filter(|(_, entry)| entry & EDITABLE != 0) else { return false };
-    let one_more = |faults| (faults < MOST_WRITE_FAULTS).then_some(faults + 1);
+    let one_more = |faults| (faults < MAX_WRITE_FAULTS).then_some(faults + 1);
     if FAULTS[place].fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_err() {
         return false;
     }

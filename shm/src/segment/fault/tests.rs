@@ -70,10 +70,10 @@ fn a_file_longer_than_any_segment_is_not_mapped() {
     let scratch = TempDir::in_shared_memory();
     let dir = domain(&scratch);
     drop(Segment::create(&dir, "a", length()).unwrap());
-    cut(&dir, "a", super::MOST_BYTES as u64 + 1);
+    cut(&dir, "a", super::MAX_MAPPING_BYTES as u64 + 1);
     assert!(matches!(View::open(&dir, "a"), Err(OpenError::AddressSpace { .. })));
-    cut(&dir, "a", super::MOST_BYTES as u64);
-    assert_eq!(View::open(&dir, "a").unwrap().len(), super::MOST_BYTES);
+    cut(&dir, "a", super::MAX_MAPPING_BYTES as u64);
+    assert_eq!(View::open(&dir, "a").unwrap().len(), super::MAX_MAPPING_BYTES);
 }
 
 #[test]

@@ -7,7 +7,7 @@ use shoal_test_fixtures::cdr::model::{layout, size_and_align, Count, Flavour, Ty
 use shoal_test_fixtures::cdr::object::{decode, encode, size, Object};
 
 /// The size limit of a message. Larger ones are slow and find no other errors.
-const MOST_MEMORY: usize = 8 << 10;
+const MAX_MEMORY: usize = 8 << 10;
 const BIG_ENDIAN: [u8; 4] = [0, 0, 0, 0];
 
 fn bound(input: &mut Input<'_>) -> Option<usize> {
@@ -45,7 +45,7 @@ pub(super) fn run(bytes: &[u8]) {
     let mut input = Input(bytes);
     let flavour = input.pick(&[Flavour::Structs, Flavour::Functions]);
     let ty = message(&mut input, 3);
-    if size_and_align(&ty).0 > MOST_MEMORY {
+    if size_and_align(&ty).0 > MAX_MEMORY {
         return;
     }
     let plan = Plan::compile(&layout(&ty, flavour)).expect("a layout by the rules of C compiles");

@@ -15,7 +15,7 @@ use crate::input::Input;
 const OWNER: u16 = 7;
 const HAZARDS: usize = 64;
 /// How often one read may access the memory. Each retry does so at most three times.
-const MOST_ACCESSES: u32 = 3 * 32;
+const MAX_ACCESSES: u32 = 3 * 32;
 
 /// A copy of a writer's memory after it has published.
 struct Image {
@@ -125,8 +125,7 @@ fn touch(payload: Payload) -> usize {
 }
 
 fn read_everywhere(memory: &WriterMemory<'_>, hazards: &HazardTable<'_>, seq: u64) {
-    let bounded =
-        |memory: &WriterMemory<'_>| assert!(memory.accesses.replace(0) <= MOST_ACCESSES, "a read without end");
+    let bounded = |memory: &WriterMemory<'_>| assert!(memory.accesses.replace(0) <= MAX_ACCESSES, "a read without end");
     let _ = read_meta(memory, memory.desc, seq);
     bounded(memory);
     if let Some(slot) = hazards.acquire() {

@@ -20,7 +20,7 @@ const DOMAIN: usize = 90;
 /// The size of messages that can be loaned. They are too large for a slot.
 const LARGE: usize = 4096;
 /// A limit for the number of samples that a reader gets. There are never that many, because all depths are below 100.
-const MOST_TAKES: usize = 1000;
+const MAX_TAKES: usize = 1000;
 
 pub(super) struct Bytes(pub(super) usize);
 
@@ -115,7 +115,7 @@ impl Writer {
     }
 
     fn answer(&self) {
-        for _ in 0..MOST_TAKES {
+        for _ in 0..MAX_TAKES {
             let Ok(Some(info)) = self.service.take(&mut sink) else { return };
             let _ = self.service.respond(info.client, info.sequence, &Bytes(60));
             let _ = self.service.respond(info.client, info.sequence, &Bytes(3000));
@@ -125,7 +125,7 @@ impl Writer {
 }
 
 pub(super) fn take_all(subscription: &Subscription) {
-    let ended = (0..MOST_TAKES).any(|_| !matches!(subscription.take(&mut sink), Ok(Some(_))));
+    let ended = (0..MAX_TAKES).any(|_| !matches!(subscription.take(&mut sink), Ok(Some(_))));
     assert!(ended, "samples without end");
 }
 
@@ -181,7 +181,7 @@ fn read(node: &Arc<Node>, client: &Client, damage: &mut dyn FnMut()) -> Option<(
     }
     let _ = (back.publish(&Bytes(20)), back.publish(&Bytes(2000)), back.matched_subscriptions());
     damage();
-    let taken = (0..MOST_TAKES).any(|_| !client.has_data() || !matches!(client.take(&mut sink), Ok(Some(_))));
+    let taken = (0..MAX_TAKES).any(|_| !client.has_data() || !matches!(client.take(&mut sink), Ok(Some(_))));
     assert!(taken, "responses without end");
     let _ = (client.server_available(), all.matched_publishers(), client.send(&Bytes(3000)));
     take_events(&back, &all);

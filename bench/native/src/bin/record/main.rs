@@ -36,7 +36,7 @@ const READERS: [(&str, &str); 2] = [
 const TARGET: f64 = 1.3;
 
 /// Validating and repairing must take less memory than this, however long the file is.
-const MOST_MEMORY: u64 = 64_000_000;
+const MAX_MEMORY: u64 = 64_000_000;
 
 /// Prints what each program costs. Returns false if a message was lost or a program failed.
 fn run(options: &Options) -> bool {
@@ -128,9 +128,9 @@ fn read(options: &Options, bag: &Path, images: u64) -> bool {
     }
     let small =
         [cost("validate", || roles::check(&file, images)), cost("repair", || roles::cut_and_repair(&file, images))];
-    let is_small = small.iter().all(|cost| cost.memory < MOST_MEMORY);
+    let is_small = small.iter().all(|cost| cost.memory < MAX_MEMORY);
     if !is_small {
-        println!("FAILED: validate and repair may take {} MB", MOST_MEMORY / 1_000_000);
+        println!("FAILED: validate and repair may take {} MB", MAX_MEMORY / 1_000_000);
     }
     is_small && costs.iter().chain(&small).all(|cost| cost.is_good)
 }
