@@ -259,8 +259,8 @@ impl RingMemory<'_> {
         {}
     }
 
-    /// Drops the small samples that only a recorder wants, as far as they exceed [their limit](shares::limit_of_recorded).
-    /// Returns whether they did.
+    /// Drops the small samples that only a recorder wants, as far as they exceed
+    /// [their limit](shares::limit_of_recorded). Returns whether they did.
     #[cold]
     fn drop_recorded(&mut self, more: &impl Fn(&Writer) -> u64) -> bool {
         let (size, kept) = (self.size as u64, self.writer.kept());
@@ -449,9 +449,9 @@ fn has_small_samples(writer: &Writer) -> bool {
     writer.kept_bytes() <= writer.kept() as u64 * LARGE
 }
 
-/// How many bytes a ring may use, so that its slots and small samples stay within their [limit](shares::limit_of_pinned).
-/// The ring needs `needed` bytes, of which `more` are for its next sample of `size` bytes. `u64::MAX` if that is within
-/// the limit.
+/// How many bytes a ring may use, so that its slots and small samples stay within their
+/// [limit](shares::limit_of_pinned). The ring needs `needed` bytes, of which `more` are for its next sample of `size`
+/// bytes. `u64::MAX` if that is within the limit.
 pub(crate) fn ceiling(context: &Context, found: Space, writer: &Writer, size: usize, more: u64, needed: u64) -> u64 {
     if !shares::is_tight(found) || needed <= MIN_QUEUE_BYTES + size as u64 {
         return u64::MAX;
