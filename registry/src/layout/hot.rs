@@ -85,7 +85,7 @@ impl HotCell {
         &self.0[2]
     }
 
-    /// For a subscription: how many samples it has taken and missed, as a packed [`Intake`](crate::Intake). Only the
+    /// For a subscription: how many samples it has taken and missed, as a packed [`Intake`]. Only the
     /// subscription writes this word.
     pub fn intake(&self) -> &AtomicU64 {
         &self.0[2]
