@@ -30,7 +30,7 @@ struct SenderCounters {
     total: u64,
     dropped: u64,
     newest: Option<Newest>,
-    /// The age of that message when it was read.
+    /// The age of that message at [`Counters::at`], so that the silences of two senders can be compared.
     silence: Option<u64>,
     recent: SendTimes,
     since: u64,
@@ -126,7 +126,7 @@ impl Counters {
         for detail in &snapshot.live {
             if let Some(sender) = senders.get_mut(&detail.slot).filter(|sender| sender.total > 0) {
                 sender.newest = peek.newest(observer, detail);
-                sender.silence = sender.newest.map(|newest| newest.age());
+                sender.silence = sender.newest.map(|newest| at.saturating_sub(newest.sent_at));
                 sender.recent = peek.send_times(observer, detail);
             }
         }
