@@ -1,9 +1,12 @@
 //! The folders of a run. Their paths have the same length in each run, because a longer path would move what a process
-//! allocates.
+//! allocates. The name of `TMPDIR` is even the same, because it enters hashes and sorted lists.
 
 use crate::error::{Context, Error};
 use crate::terminal;
-use std::fs::{create_dir, remove_dir, remove_dir_all};
+use std::fs::{create_dir, remove_dir, remove_dir_all, remove_file, rename, DirBuilder};
+use std::hash::{DefaultHasher, Hash, Hasher};
+use std::io::ErrorKind;
+use std::os::unix::fs::{symlink, DirBuilderExt};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
@@ -15,6 +18,10 @@ pub struct Folders {
     pub disk: PathBuf,
     /// When the folder on the disk was created, by the clock of the files.
     pub created: Option<SystemTime>,
+    /// The command's `TMPDIR`.
+    pub temporary: PathBuf,
+    /// Whether that has moved to the folder on the disk, so that its name is free for the next run.
+    is_temporary_moved: bool,
     is_kept: bool,
 }
 
@@ -23,14 +30,32 @@ fn create_in(parent: &Path) -> Result<PathBuf, Error> {
     nix::unistd::mkdtemp(&std::path::absolute(parent).to(what())?.join("shoal-sim-XXXXXX")).to(what())
 }
 
+/// Creates a folder whose name follows from `identity`, unless a run that is under way has that name.
+fn create_temporary(parent: &Path, identity: impl Hash) -> Result<PathBuf, Error> {
+    let mut hasher = DefaultHasher::new();
+    identity.hash(&mut hasher);
+    let mut number = hasher.finish() as u32;
+    loop {
+        let path = parent.join(format!("shoal-sim-tmp-{number:08x}"));
+        // This removes only the link to the files of an earlier run.
+        let _ = remove_file(&path);
+        match DirBuilder::new().mode(0o700).create(&path) {
+            Err(error) if error.kind() == ErrorKind::AlreadyExists => number = number.wrapping_add(1),
+            result => return result.to(format_args!("create {}", path.display())).map(|()| path),
+        }
+    }
+}
+
 impl Folders {
-    pub fn create(domains: &Path) -> Result<Self, Error> {
-        let mut folders = Self { memory: create_in(domains)?, disk: PathBuf::new(), created: None, is_kept: false };
+    /// Runs with the same `identity` get the same `TMPDIR`.
+    pub fn create(domains: &Path, identity: impl Hash) -> Result<Self, Error> {
+        let [disk, temporary] = Default::default();
+        let memory = create_in(domains)?;
+        let mut folders = Self { memory, disk, created: None, temporary, is_temporary_moved: false, is_kept: false };
+        create_dir(folders.domains()).to(format_args!("create {}", folders.domains().display()))?;
         folders.disk = create_in(&std::env::temp_dir())?;
         folders.created = folders.disk.metadata().and_then(|folder| folder.modified()).ok();
-        for folder in [folders.domains(), folders.temporary()] {
-            create_dir(&folder).to(format_args!("create {}", folder.display()))?;
-        }
+        folders.temporary = create_temporary(folders.disk.parent().unwrap_or(&folders.disk), identity)?;
         Ok(folders)
     }
 
@@ -44,9 +69,14 @@ impl Folders {
         self.memory.join("proc")
     }
 
-    /// The command's `TMPDIR`.
-    pub fn temporary(&self) -> PathBuf {
+    /// Where the files of `TMPDIR` are after the run.
+    fn results(&self) -> PathBuf {
         self.disk.join("tmp")
+    }
+
+    /// Call this when the run has ended.
+    pub fn move_temporary(&mut self) {
+        self.is_temporary_moved = rename(&self.temporary, self.results()).is_ok();
     }
 
     /// The command's `ROS_LOG_DIR`, which ROS 2 creates below the usual one. Logs are named by the time and a PID, so
@@ -59,25 +89,32 @@ impl Folders {
 
     /// Replaces the names of the folders in a line of output, so that lines of two runs can be compared.
     pub fn anonymize(&self, line: &str) -> String {
-        let names = [&self.memory, &self.disk].into_iter().filter_map(|folder| folder.file_name()?.to_str());
+        let names =
+            [&self.memory, &self.disk, &self.temporary].into_iter().filter_map(|folder| folder.file_name()?.to_str());
         names.fold(line.into(), |line, name| line.replace(name, "shoal-sim-XXXXXX"))
     }
 
-    /// Keeps the folder on the disk.
+    /// Keeps the folder on the disk. The paths that the command has printed stay valid until the same run starts again.
     pub fn keep(&mut self) {
         self.is_kept = true;
+        if remove_dir(self.results()).is_err() && self.results().exists() {
+            let _ = symlink(self.results(), &self.temporary);
+        }
     }
 
     /// Keeps the folder on the disk if the command has left something in its `TMPDIR`.
     pub fn keep_results(&mut self) {
-        if remove_dir(self.temporary()).is_err() && self.temporary().exists() {
-            terminal::say(format_args!("the command has left files in its TMPDIR, {}", self.temporary().display()));
+        if remove_dir(self.results()).is_err() && self.results().exists() {
+            terminal::say(format_args!("the command has left files in its TMPDIR, {}", self.results().display()));
             self.keep();
         }
     }
 
     pub fn remove(&self) {
         let _ = remove_dir_all(&self.memory);
+        if !self.is_temporary_moved {
+            let _ = remove_dir_all(&self.temporary);
+        }
         if !self.is_kept {
             let _ = remove_dir_all(&self.disk);
         }

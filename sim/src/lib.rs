@@ -6,9 +6,10 @@
 //! library (`sim/preload`) serves the clocks, and turns all other waits into requests to the supervisor. Pipes, sockets,
 //! files and the process tree stay with the kernel.
 //!
-//! From the bottom up: `protocol` is shared with the preloaded library; `scheduler` decides who runs, without system
-//! calls; `linux` has the system calls; `supervisor` connects the two; `run` starts a supervisor with a `plan`;
-//! `check`, `seeds` and `shrink` start several.
+//! From the bottom up: `protocol` is shared with the preloaded library; `scheduler` decides who runs, and `strategy`
+//! where a seed holds a thread, both without system calls; `linux` has the system calls; `supervisor` connects them; `run`
+//! starts a supervisor with a `plan`; `check`, `seeds` and `shrink` start several, and tell failures apart by their
+//! `symptom`.
 #![deny(unsafe_code)]
 
 mod check;
@@ -26,7 +27,10 @@ mod run;
 mod scheduler;
 mod seeds;
 mod shrink;
+mod stack;
+mod strategy;
 mod supervisor;
+mod symptom;
 mod terminal;
 mod times;
 

@@ -1,6 +1,6 @@
 //! The command line.
 
-use crate::point::Point;
+use crate::point::{Hold, Point};
 use crate::protocol::{Action, SECOND};
 use crate::times::{exact, time};
 use std::ffi::OsString;
@@ -9,11 +9,11 @@ use std::path::{Path, PathBuf};
 /// The options of `shoal sim`. Times are in nanoseconds.
 #[derive(clap::Args)]
 pub struct Options {
-    /// Decides the random numbers, and the delays and the order of threads. Seed 0, the default, delays nothing. With
+    /// Decides the random numbers, and where threads are switched and delayed. Seed 0, the default, delays nothing. With
     /// --seeds, this is the first seed (default: 1)
     #[arg(long, value_name = "N")]
     pub(crate) seed: Option<u64>,
-    /// Draw the random numbers that this seed draws, without its delays and its order of threads
+    /// Use the random numbers and the addresses of this seed, without its switches and delays
     #[arg(long, value_name = "N", conflicts_with_all = ["seed", "seeds"])]
     pub(crate) random_seed: Option<u64>,
     /// Search for races: run so many seeds, and print the command that repeats each failure
@@ -26,8 +26,8 @@ pub struct Options {
     /// Start no more seeds after the first failure
     #[arg(long, requires = "seeds")]
     pub(crate) fail_fast: bool,
-    /// Reduce a failing --seed, or the first failure of --seeds, to the fewest delays that still fail. Explains the
-    /// failure, and prints a command with --delay. This runs the command some dozens of times
+    /// Reduce a failing --seed, or the first cause of --seeds, to the fewest switches and delays that fail in the same
+    /// way. Shows their source lines, and prints a command that repeats them. This runs the command dozens of times
     #[arg(long, conflicts_with_all = ["check", "debug", "trace", "timeline", "random_seed"])]
     pub(crate) shrink: bool,
     /// Run twice, and name the first difference
@@ -37,6 +37,10 @@ pub struct Options {
     /// listener:take:/scan#3=50ms. The page "Simulation semantics" lists the actions. Can be repeated
     #[arg(long, value_name = "WHAT=TIME", value_parser = delay)]
     pub(crate) delay: Vec<Delay>,
+    /// Let the other threads run first when a thread reaches an action or a line of Python, such as
+    /// planner:at:planner.py:42#1. That takes no virtual time. Can be repeated
+    #[arg(long, value_name = "WHAT", value_parser = switch)]
+    pub(crate) switch: Vec<Delay>,
     /// Send SIGINT to all processes after so much virtual time, such as 90s
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub(crate) duration: Option<u64>,
@@ -106,10 +110,11 @@ pub struct Cost {
     pub time: u64,
 }
 
+/// A `--delay` or a `--switch`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Delay {
     pub pattern: Point,
-    pub time: u64,
+    pub hold: Hold,
 }
 
 /// A node or a program at a time after the start.
@@ -120,6 +125,10 @@ pub struct Target {
 }
 
 impl Options {
+    pub(crate) fn delays(&self) -> impl Iterator<Item = &Delay> {
+        self.delay.iter().chain(&self.switch)
+    }
+
     /// The longest time for which a seed delays an action.
     pub(crate) fn longest_delay(&self, action: Action) -> u64 {
         if action == Action::Start {
@@ -140,9 +149,9 @@ impl Options {
     }
 
     /// The command line of a single run: `words`, and then those of these options that shape each run.
-    pub(crate) fn command_line(&self, mut words: Vec<String>, needs_own_network: bool) -> String {
-        words.extend(self.delay.iter().map(Delay::to_string));
-        if needs_own_network {
+    pub(crate) fn command_line(&self, mut words: Vec<String>, has_own_network: bool) -> String {
+        words.extend(self.delays().map(Delay::to_string));
+        if has_own_network {
             words.push("--network=own".into());
         }
         words.extend(self.duration.map(|time| format!("--duration={}", exact(time))));
@@ -159,7 +168,10 @@ impl Options {
 
 impl std::fmt::Display for Delay {
     fn fmt(&self, f: &mut std::fmt::Formatter) -> std::fmt::Result {
-        write!(f, "--delay={}={}", self.pattern, exact(self.time))
+        match self.hold {
+            Hold::Switch => write!(f, "--switch={}", self.pattern),
+            Hold::Stall(length) => write!(f, "--delay={}={}", self.pattern, exact(length)),
+        }
     }
 }
 
@@ -181,7 +193,11 @@ fn cost(text: &str) -> Result<Cost, String> {
 
 fn delay(text: &str) -> Result<Delay, String> {
     let (pattern, length) = text.rsplit_once('=').ok_or("give a node or program and a time, such as listener=1.1s")?;
-    Ok(Delay { pattern: Point::parse(pattern)?, time: time(length)? })
+    Ok(Delay { pattern: Point::parse(pattern)?, hold: Hold::Stall(time(length)?) })
+}
+
+fn switch(text: &str) -> Result<Delay, String> {
+    Ok(Delay { pattern: Point::parse(text)?, hold: Hold::Switch })
 }
 
 fn target(text: &str) -> Result<Target, String> {
@@ -215,11 +231,11 @@ mod tests {
     #[test]
     fn the_printed_command_has_the_same_options() {
         let line = "sim --seeds 9 --cost /a=33ms --kill b@0.1 --duration 1h --max-stall 7us \
-                    --delay 'c:take:/a#2=1ms' -- sh -c 'echo \"$X\"' ''";
+                    --switch 'c:at:<string>:3#1' --delay 'c:take:/a#2=1ms' -- sh -c 'echo \"$X\"' ''";
         let first = Cli::parse_from(shlex::split(line).unwrap()).options;
         let printed = first.command_line(first.of_seed(4), true);
         let second = Cli::parse_from(&shlex::split(&printed).unwrap()[1..]).options;
-        assert!(second.network == Some(NetworkChoice::Own) && first.delay == second.delay);
+        assert!(second.network == Some(NetworkChoice::Own) && first.delays().eq(second.delays()));
         assert_eq!((second.seed, second.seeds), (Some(4), None));
         assert_eq!((first.cost, first.kill, first.command), (second.cost, second.kill, second.command));
         assert_eq!((first.duration, first.max_stall), (second.duration, second.max_stall));

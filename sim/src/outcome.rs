@@ -25,6 +25,8 @@ pub enum Reason {
     Deadlock,
     /// An option has named something that does not exist.
     Mistake,
+    /// A run of `--shrink` has taken far longer than the failure.
+    Overdue,
 }
 
 #[derive(serde::Serialize, serde::Deserialize)]
@@ -39,14 +41,17 @@ pub struct Outcome {
     pub schedule: u64,
     /// What the supervisor could not control. If there is anything, the run is not repeatable.
     pub uncontrolled: Vec<String>,
-    /// The reports of deadlocked nodes.
+    /// The reports of proven deadlocks.
     pub deadlocks: Vec<String>,
+    /// What was different from a run outside, and may explain a failure.
+    pub hints: Vec<String>,
     /// Whether every thread has come to wait without a timeout.
     pub has_stood_still: bool,
     /// Whether address randomization could not be switched off.
     pub has_random_addresses: bool,
-    /// Whether the run has had a network of its own, and has used it.
-    pub needs_own_network: bool,
+    pub has_own_network: bool,
+    /// The longest time for which the seed has held a thread.
+    pub longest_delay: u64,
     /// The IDs of all threads, in the order of their creation.
     pub thread_ids: Vec<i32>,
     pub real_seconds: f64,
@@ -61,6 +66,7 @@ impl Outcome {
             Reason::CommandEnded | Reason::Mistake => "",
             Reason::Duration => " (ended by --duration)",
             Reason::Interrupt => " (interrupted)",
+            Reason::Overdue => " (given up)",
             Reason::Deadlock => " (deadlock)",
         };
         format!("status {}{reason} after {}", self.status, Elapsed(self.end))

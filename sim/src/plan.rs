@@ -1,13 +1,15 @@
 //! What distinguishes the runs of one `shoal sim`.
 
 use crate::options::{Delay, Options};
-use crate::point::Point;
+use crate::point::{Hold, Point};
+use crate::protocol::NEVER;
 use std::collections::HashMap;
 
 // The files that a run may leave in its folder.
 pub const OUTPUT_FILE: &str = "output.txt";
 pub const TRACE_FILE: &str = "schedule.txt";
 pub const EVENTS_FILE: &str = "events.json";
+pub const STACKS_FILE: &str = "stacks.json";
 
 #[derive(Clone, Copy, PartialEq)]
 pub enum Purpose {
@@ -19,6 +21,8 @@ pub enum Purpose {
     Search,
     /// Like `Search`, and it leaves its events. It ends with the command, so that its output ends with the failure.
     Shrink,
+    /// Like `Shrink`, and it leaves the stacks of the threads that are held, and of those that run meanwhile.
+    Explain,
 }
 
 #[derive(Clone)]
@@ -30,13 +34,31 @@ pub struct Plan {
     pub random_seed: u64,
     /// In addition to those of the options. These need not occur.
     pub delays: Vec<Delay>,
-    /// A thread that reaches one of these points before its time is held, at most for as long as a seed could.
-    pub timetable: HashMap<Point, u64>,
+    /// Holds that a seed has made. Unlike a pattern, each names exactly one point, or each pass of one.
+    pub replay: HashMap<Point, Hold>,
+    /// Limits the replay to one thread.
+    pub replayed_thread: Option<u32>,
+    /// The virtual time at which the run is given up.
+    pub deadline: u64,
+}
+
+impl Purpose {
+    pub fn is_of_shrinking(self) -> bool {
+        matches!(self, Self::Shrink | Self::Explain)
+    }
 }
 
 impl Plan {
     pub fn of_seed(seed: u64, purpose: Purpose) -> Self {
-        Self { purpose, seed, random_seed: seed, delays: Vec::new(), timetable: HashMap::new() }
+        Self {
+            purpose,
+            seed,
+            random_seed: seed,
+            delays: Vec::new(),
+            replay: HashMap::new(),
+            replayed_thread: None,
+            deadline: NEVER,
+        }
     }
 
     pub fn of_options(options: &Options, purpose: Purpose) -> Self {

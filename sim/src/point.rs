@@ -1,12 +1,12 @@
 //! Names for the moments of a run, which stay the same when the code or the schedule changes: `WHO[:ACTION[:WHAT]][#N]`.
 
-use crate::protocol::Action;
+use crate::protocol::{places, Action};
 use crate::times::{exact, time};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 
 /// In the order of [`Action`].
-const ACTIONS: [(Action, &str); 16] = [
+const ACTIONS: [(Action, &str); 17] = [
     (Action::Start, "start"),
     (Action::Advertise, "advertise"),
     (Action::Subscribe, "subscribe"),
@@ -23,6 +23,7 @@ const ACTIONS: [(Action, &str); 16] = [
     (Action::Spawn, "spawn"),
     (Action::Run, "run"),
     (Action::Wake, "wake"),
+    (Action::At, "at"),
 ];
 
 impl Action {
@@ -68,7 +69,8 @@ pub struct Point {
     /// The full name of a node, or the name of a program.
     pub who: String,
     pub action: Action,
-    /// A topic, a service, the period of a timer, or the number of a thread in its process. In a pattern, empty means any.
+    /// A topic, a service, the period of a timer, the number of a thread in its process, or a place. In a pattern, empty
+    /// means any.
     pub what: String,
     /// Counts the points that are otherwise equal, from 1. In a pattern, `None` means each.
     pub number: Option<u32>,
@@ -96,7 +98,30 @@ impl Point {
         if action == Action::Timer && !what.is_empty() {
             what = exact(time(&what)?);
         }
-        Ok(Self { who: who.into(), action, what, number })
+        if action == Action::At {
+            what = what.rsplit('/').next().unwrap_or_default().to_owned();
+        }
+        let point = Self { who: who.into(), action, what, number };
+        if action == Action::At && point.place().is_none() {
+            return Err(format!("'{}' is no place. Give a line of Python, as in planner:at:planner.py:42", point.what));
+        }
+        Ok(point)
+    }
+
+    /// The number of the place, if this is one: a line of Python, or a number in hexadecimal for compiled code.
+    pub fn place(&self) -> Option<u32> {
+        if self.action != Action::At {
+            return None;
+        }
+        match self.what.rsplit_once(':') {
+            Some((file, line)) => Some(places::of_line(file.as_bytes(), line.parse().ok()?)),
+            None => u32::from_str_radix(self.what.strip_prefix("0x")?, 16).ok(),
+        }
+    }
+
+    /// The pattern for each such point.
+    pub fn each(&self) -> Self {
+        Self { number: None, ..self.clone() }
     }
 
     pub fn is_of_node(&self) -> bool {
@@ -135,6 +160,7 @@ impl Point {
             Action::Spawn => format!("{who} continues after creating its thread {what}"),
             Action::Run => format!("thread {what} of {who} starts"),
             Action::Wake => format!("thread {what} of {who} wakes from sleep{nth}"),
+            Action::At => format!("{who} passes {what}"),
         }
     }
 }
@@ -152,13 +178,41 @@ impl fmt::Display for Point {
     }
 }
 
-/// A point that a run has passed.
+/// How a thread is kept from going on.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
+pub enum Hold {
+    /// The other threads run first. That takes no time.
+    Switch,
+    /// For so many nanoseconds.
+    Stall(u64),
+}
+
+impl Hold {
+    pub fn length(self) -> u64 {
+        match self {
+            Self::Switch => 0,
+            Self::Stall(length) => length,
+        }
+    }
+
+    /// One after the other.
+    pub fn and(self, other: Self) -> Self {
+        match self.length() + other.length() {
+            0 => self.min(other),
+            length => Self::Stall(length),
+        }
+    }
+}
+
+/// A point that a run has passed. Places count only where a thread is held.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Event {
     pub point: Point,
     pub time: u64,
-    /// For how long `--delay` or a timetable has held the thread before.
+    /// For how long the thread has been held before.
     pub delay: u64,
+    /// The part of the hold that is not due to the options.
+    pub hold: Option<Hold>,
     /// Processes and threads have the numbers that the schedule shows.
     pub process: u32,
     pub thread: u32,
@@ -166,6 +220,13 @@ pub struct Event {
     pub sent_at: Option<u64>,
     /// Whether the endpoint that is created is transient local.
     pub is_latched: bool,
+}
+
+impl Event {
+    /// An event without its time and its hold.
+    pub fn new(point: Point, process: u32, thread: u32) -> Self {
+        Self { point, time: 0, delay: 0, hold: None, process, thread, sent_at: None, is_latched: false }
+    }
 }
 
 #[cfg(test)]
@@ -183,11 +244,12 @@ mod tests {
 
     #[test]
     fn a_point_reads_back_as_it_is_shown() {
-        for text in ["/listener", "planner.py#2", "/a/b:take:/scan#3", "/a:publish", "/a:timer:0.1s#7"] {
+        for text in ["/listener", "planner.py#2", "/a/b:take:/scan#3", "/a:publish", "/a:timer:0.1s#7", "a:at:0x1f#2"] {
             assert_eq!(point(text).to_string(), text);
         }
         assert_eq!(point("a:timer:100ms"), point("a:timer:0.1s"));
-        for wrong in ["", ":take", "a:tkae:/scan", "a#0", "a#x"] {
+        assert_eq!(point("a:at:src/b.py:7").place(), Some(places::of_line(b"b.py", 7)));
+        for wrong in ["", ":take", "a:tkae:/scan", "a#0", "a#x", "a:at", "a:at:b.py"] {
             assert!(Point::parse(wrong).is_err(), "{wrong}");
         }
     }

@@ -56,7 +56,7 @@ impl<'a> Runner<'a> {
     }
 
     pub fn start(&self, plan: Plan) -> Result<Run, Error> {
-        let folders = Folders::create(&self.host.domains)?;
+        let folders = Folders::create(&self.host.domains, (plan.random_seed, &self.options.command))?;
         let parent = Pid::this();
         let supervisor = family::fork(|| {
             let result = interrupts::follow(parent).to("watch the parent process");
@@ -89,6 +89,7 @@ impl<'a> Runner<'a> {
             return None;
         }
         self.own_children.borrow_mut().retain(|child| *child != run.supervisor);
+        run.folders.move_temporary();
         let path = run.folders.disk.join(OUTCOME_FILE);
         let text = std::fs::read(&path).unwrap_or_default();
         let _ = std::fs::remove_file(path);

@@ -6,19 +6,38 @@ use crate::outcome::{Outcome, Reason};
 use crate::plan::{Plan, Purpose, OUTPUT_FILE};
 use crate::run::{Run, Runner};
 use crate::shrink;
+use crate::symptom::{Digest, Symptom};
 use crate::terminal::{say, Progress};
-use std::collections::HashSet;
+use crate::times::rounded;
+use std::collections::{BTreeSet, HashSet};
 use std::num::NonZeroUsize;
 
 /// The files of later failures are removed, so that a thousand failures do not fill the disk.
-const MAX_KEPT_FAILURES: u64 = 20;
+const MAX_KEPT_FAILURES: usize = 20;
+/// The output of so many passing seeds shows which lines are usual.
+const MAX_USUAL_RUNS: u64 = 20;
+const MAX_LISTED_CAUSES: usize = 10;
+
+const NOT_VARIED: &str = "no seed makes discovery late, loses a message in transport, or lets computing take time. \
+    In compiled code, threads change only at locks, clocks, system calls and ROS calls";
+
+struct Failure {
+    outcome: Outcome,
+    output: Digest,
+}
+
+/// The failures with one symptom. The one with the least delay comes first.
+struct Group<'a> {
+    symptom: Symptom,
+    outcomes: Vec<&'a Outcome>,
+}
 
 #[derive(Default)]
 struct Tally {
     done: u64,
-    failed: u64,
-    /// The lowest seed that has failed.
-    first_failure: Option<u64>,
+    failures: Vec<Failure>,
+    /// The patterns of lines that passing seeds print.
+    usual: BTreeSet<String>,
     /// The seeds that have passed, although they have only waited for `--duration`.
     stood_still: u64,
     unrepeatable: u64,
@@ -28,7 +47,7 @@ struct Tally {
 }
 
 impl Tally {
-    fn add(&mut self, runner: &Runner, mut run: Run, outcome: &Outcome) {
+    fn add(&mut self, runner: &Runner, mut run: Run, outcome: Outcome) {
         if outcome.reason == Reason::Interrupt {
             return;
         }
@@ -39,7 +58,11 @@ impl Tally {
         for cause in outcome.uncontrolled.iter().filter(|cause| self.causes.insert(cause.to_string())) {
             say(format_args!("seed {} is not repeatable: {cause}", outcome.seed));
         }
+        let output_file = run.folders.disk.join(OUTPUT_FILE);
         if outcome.status == 0 {
+            if self.done - self.failures.len() as u64 <= MAX_USUAL_RUNS {
+                self.usual.extend(Digest::read(&output_file).patterns());
+            }
             self.stood_still += u64::from(outcome.has_stood_still);
             if outcome.has_stood_still && self.stood_still == 1 {
                 say(format_args!(
@@ -48,24 +71,64 @@ impl Tally {
                     outcome.seed
                 ));
             }
-            for deadlock in &outcome.deadlocks {
-                say(format_args!("seed {} has passed despite a {deadlock}", outcome.seed));
+            if !outcome.deadlocks.is_empty() {
+                say(format_args!("seed {} has passed despite its deadlock", outcome.seed));
             }
             return;
         }
-        self.failed += 1;
-        let Outcome { seed, schedule, strategy, .. } = outcome;
-        self.first_failure = Some(self.first_failure.unwrap_or(*seed).min(*seed));
+        let Outcome { seed, schedule, strategy, .. } = &outcome;
         let mut text =
             format!("seed {seed} FAILED: {}, schedule {schedule:016x}\n  strategy: {strategy}", outcome.ending());
-        text.extend(outcome.deadlocks.iter().map(|deadlock| format!("\n  {deadlock}")));
-        if self.failed <= MAX_KEPT_FAILURES {
+        if self.failures.len() < MAX_KEPT_FAILURES {
             run.folders.keep();
-            text += &format!("\n  output: {}", run.folders.disk.join(OUTPUT_FILE).display());
+            text += &format!("\n  output: {}", output_file.display());
         }
-        let repeat = runner.options.command_line(runner.options.of_seed(*seed), outcome.needs_own_network);
+        let repeat = runner.options.command_line(runner.options.of_seed(*seed), outcome.has_own_network);
         say(format_args!("{text}\n  repeat: {repeat}"));
+        self.failures.push(Failure { outcome, output: Digest::read(&output_file) });
     }
+
+    /// Those that need the least delay come first. They are the most likely to happen outside.
+    fn groups(&self) -> Vec<Group<'_>> {
+        let mut failures = Vec::from_iter(&self.failures);
+        failures.sort_by_key(|failure| (failure.outcome.longest_delay, failure.outcome.seed));
+        let mut groups: Vec<Group> = Vec::new();
+        for Failure { outcome, output } in failures {
+            let symptom = Symptom::of(outcome.status, output, &self.usual);
+            match groups.iter_mut().find(|group| group.symptom == symptom) {
+                Some(group) => group.outcomes.push(outcome),
+                None => groups.push(Group { symptom, outcomes: vec![outcome] }),
+            }
+        }
+        groups
+    }
+}
+
+fn summarize(groups: &[Group], done: u64) -> String {
+    let mut text = String::from("the failures by cause, those that need the least delay first:");
+    for Group { symptom, outcomes } in groups.iter().take(MAX_LISTED_CAUSES) {
+        let Outcome { seed, longest_delay, .. } = outcomes[0];
+        let more = if outcomes.len() > 1 { format!(", and {} more", outcomes.len() - 1) } else { String::new() };
+        let delay = match longest_delay {
+            0 => "without any delay".into(),
+            longest => format!("with delays of up to {}", rounded(*longest)),
+        };
+        text += &format!("\n  seed {seed} {delay}{more}: {symptom}");
+    }
+    if groups.len() > MAX_LISTED_CAUSES {
+        text += &format!("\n  and {} other causes", groups.len() - MAX_LISTED_CAUSES);
+    }
+    if groups.iter().any(|group| group.outcomes[0].longest_delay > 0) {
+        text +=
+            "\n  A long delay may only have exceeded a time limit of the test. --max-stall and --max-start-delay set \
+                 the longest ones";
+    }
+    // A difference from the outside is the same for each seed.
+    let all_failed = groups.iter().map(|group| group.outcomes.len() as u64).sum::<u64>() == done;
+    let hints: BTreeSet<&String> =
+        groups.iter().flat_map(|group| &group.outcomes[0].hints).filter(|_| all_failed).collect();
+    text.extend(hints.iter().map(|hint| format!("\n  If the command fails only here, note that {hint}")));
+    text
 }
 
 /// Returns 0 if all seeds have run and passed, and otherwise 1.
@@ -76,12 +139,18 @@ pub fn run(runner: &Runner, count: u64) -> Result<u8, Error> {
         runner.abandon(run);
     }
     let tally = result?;
-    let Tally { done, failed, stood_still, unrepeatable, command_cpu_seconds, supervisor_cpu_seconds, .. } = tally;
-    match tally.first_failure.filter(|_| interrupts::count() == 0) {
-        Some(seed) if runner.options.shrink => shrink::run(runner, seed).map_or_else(say, drop),
-        Some(_) => say("add --shrink to a command that repeats a failure, to get its cause"),
-        None => {}
+    let Tally { done, stood_still, unrepeatable, command_cpu_seconds, supervisor_cpu_seconds, .. } = tally;
+    let failed = tally.failures.len();
+    let groups = tally.groups();
+    if let Some(first) = groups.first() {
+        say(summarize(&groups, done));
+        if !runner.options.shrink {
+            say("add --shrink to a command that repeats a failure, to get its cause");
+        } else if interrupts::count() == 0 {
+            shrink::run(runner, first.outcomes[0].seed).map_or_else(say, drop);
+        }
     }
+    say(NOT_VARIED);
     let mut text = format!("{failed} of {done} seeds failed");
     if stood_still > 0 {
         text += &format!(", {stood_still} stood still until --duration");
@@ -102,19 +171,19 @@ fn run_all(runner: &Runner, count: u64, running: &mut Vec<Run>) -> Result<Tally,
     let mut tally = Tally::default();
     let mut progress = Progress::new(!runner.options.quiet);
     loop {
-        let is_stopping = interrupts::count() > 0 || (runner.options.fail_fast && tally.failed > 0);
+        let is_stopping = interrupts::count() > 0 || (runner.options.fail_fast && !tally.failures.is_empty());
         while running.len() < jobs && !is_stopping {
             let Some(seed) = seeds.next() else { break };
             running.push(runner.start(Plan::of_seed(seed, Purpose::Search))?);
         }
         let Some(oldest) = running.first() else { return Ok(tally) };
         progress.update(|| {
-            let Tally { done, failed, .. } = tally;
+            let (done, failed) = (tally.done, tally.failures.len());
             let seconds = oldest.started.elapsed().as_secs();
             format!("{done} of {count} seeds done, {failed} failed; seed {} has run for {seconds} s", oldest.plan.seed)
         });
         match running.iter_mut().enumerate().find_map(|(index, run)| Some((index, runner.poll(run)?))) {
-            Some((index, result)) => tally.add(runner, running.remove(index), &result?),
+            Some((index, result)) => tally.add(runner, running.remove(index), result?),
             None => runner.pause(),
         }
     }

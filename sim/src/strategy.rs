@@ -1,10 +1,32 @@
 //! How a seed disturbs a run.
 //!
-//! Races between nodes need long delays. Races inside a node need priorities and more scheduling points. No single mix
-//! finds both, so each seed draws its own.
+//! The scheduler itself is the same for all seeds. A seed only *holds* threads, at their actions and at places in their
+//! code. A *switch* lets the other threads run first, and takes no time. A *stall* and a late start take virtual time.
+//!
+//! A thread that has to be overtaken needs priorities, as in PCT: it is switched as soon as a higher thread is ready, and
+//! stays behind until the higher ones have nothing left to do. So does a thread after a random switch. Threads that
+//! have to alternate need many random switches. A race with a thread that sleeps needs a stall until that thread has
+//! woken, and a timeout needs a stall anywhere. No single mix finds them all, so each seed draws its own.
 
+use crate::point::Hold;
+use crate::protocol::places::{mix, CERTAIN};
+use crate::scheduler::{Rival, Rivals, ThreadId};
 use fastrand::Rng;
+use std::collections::{HashMap, HashSet};
 use std::fmt;
+
+/// A stall counts against the limit for so many times its length. A real node passes thousands of places in a second,
+/// so independent stalls would add up to a standstill that no timeout survives.
+const RECOVERY_FACTOR: u64 = 10;
+/// There are far fewer actions than places, so a stall is so many times more likely at an action.
+const ACTION_WEIGHT: u32 = 12;
+/// Each switch takes real time. After so many, the chance of another is halved, then divided by three, and so on.
+const MANY_SWITCHES: u32 = 3000;
+
+/// The same for the stalls that wait for a sleeper, which take virtual time.
+const MANY_SLEEPERS: u32 = 30;
+/// A sleeper gets so many nanoseconds for its work.
+const SLEEPERS_TIME: u64 = 300_000;
 
 /// The longest delays, in nanoseconds.
 #[derive(Clone, Copy)]
@@ -13,70 +35,166 @@ pub struct Limits {
     pub start_delay: u64,
 }
 
-/// Which of the ready threads runs next.
-#[derive(Clone, Copy, PartialEq, Debug)]
-pub enum Order {
-    /// The thread that has been ready for the longest time.
-    Arrival,
-    Random,
-    /// The thread with the highest of random priorities. In one of so many turns, that thread drops to the lowest.
-    Priorities(u32),
-}
-
 pub struct Strategy {
     random: Rng,
-    pub order: Order,
+    key: u64,
     limits: Limits,
-    /// One of so many scheduling points stalls its thread.
+    /// Ten stalls of this length may add up, within the limit.
+    longest_stall: u64,
+    has_priorities: bool,
+    /// The threads whose latest switch was a random one. While that lasts, they have the lowest priority.
+    lowered: HashSet<ThreadId>,
+    /// A thread that has a rival is switched at one of so many places.
+    switch_rarity: u32,
+    /// Whether a random switch has to wait while another one lasts, so that it does not end that one.
+    is_exclusive: bool,
+    /// Any thread is stalled at one of so many places.
     stall_rarity: u32,
-    /// Another thread may run after at most so many readings of a clock.
-    max_fuel: Option<u32>,
+    /// See [`Places`](crate::protocol::places::Places).
+    pub is_drawn_by_place: bool,
+    pub early_passes: u32,
+    switches: u32,
+    sleepers: u32,
+    /// When the stalls of a thread no longer count against the limit.
+    recovered_at: HashMap<ThreadId, u64>,
 }
 
 impl Strategy {
     /// Seed 0 disturbs nothing.
-    pub fn draw(seed: u64, limits: Limits) -> Self {
-        let mut random = Rng::with_seed(seed);
+    pub fn draw(seed: u64, limits: Limits) -> Option<Self> {
         if seed == 0 {
-            let limits = Limits { stall: 0, start_delay: 0 };
-            return Self { random, order: Order::Arrival, limits, stall_rarity: 1, max_fuel: None };
+            return None;
         }
-        let order = pick(&mut random, [Order::Random, Order::Priorities(30), Order::Priorities(1000)]);
-        let stall = pick(&mut random, [0, limits.stall, limits.stall, limits.stall]);
+        let mut random = Rng::with_seed(seed);
+        let longest_stall = pick(&mut random, [0, limits.stall / 500, limits.stall / 25, limits.stall, limits.stall]);
         let start_delay = pick(&mut random, [0, limits.start_delay]);
-        let stall_rarity = pick(&mut random, [10, 30, 100, 1000]);
-        let max_fuel = pick(&mut random, [None, Some(2), Some(10), Some(100)]);
-        Self { random, order, limits: Limits { stall, start_delay }, stall_rarity, max_fuel }
+        Some(Self {
+            key: random.u64(..),
+            limits: Limits { stall: limits.stall.min(10 * longest_stall), start_delay },
+            longest_stall,
+            has_priorities: pick(&mut random, [true, true, false]),
+            lowered: HashSet::new(),
+            switch_rarity: pick(&mut random, [3, 6, 12, 30, 150]),
+            is_exclusive: pick(&mut random, [true, true, false]),
+            stall_rarity: pick(&mut random, [40, 200, 1000]),
+            is_drawn_by_place: pick(&mut random, [false, false, true]),
+            early_passes: pick(&mut random, [2, 16, 500]),
+            switches: 0,
+            sleepers: 0,
+            recovered_at: HashMap::new(),
+            random,
+        })
     }
 
-    /// For how long a thread that could run now is stalled. Usually zero. Its recent stalls have `used` a part of the
-    /// limit.
-    pub fn stall(&mut self, used: u64) -> u64 {
-        if self.limits.stall == 0 || self.random.u32(..self.stall_rarity) != 0 {
+    /// The key for the tickets of a process, by its first thread.
+    pub fn key_of(&self, process: ThreadId) -> u64 {
+        mix(!self.key, process.0)
+    }
+
+    fn priority(&self, thread: ThreadId) -> u64 {
+        mix(self.key, thread.0)
+    }
+
+    fn is_lowered(&self, rival: &Rival) -> bool {
+        rival.is_switched && self.lowered.contains(&rival.id)
+    }
+
+    /// Switched threads go on in the order of their switches. So none is put behind a lower one.
+    fn is_outranked(&self, thread: ThreadId, Rivals { ready, .. }: &Rivals) -> bool {
+        let is_higher = |rival: &Rival| self.priority(rival.id) > self.priority(thread) && !self.is_lowered(rival);
+        self.has_priorities
+            && ready.iter().any(is_higher)
+            && ready.iter().filter(|rival| rival.is_switched).all(is_higher)
+    }
+
+    /// The stall that lets the next sleeper run, if it is not too long.
+    fn stall_for_sleeper(&self, rivals: &Rivals) -> Option<u64> {
+        Some(rivals.time_to_sleeper.saturating_add(SLEEPERS_TIME)).filter(|length| *length <= self.longest_stall)
+    }
+
+    /// The tickets below this are drawn.
+    pub fn chance(&self, thread: ThreadId, rivals: &Rivals) -> u32 {
+        let of_switch = CERTAIN / self.switch_rarity;
+        let chance = if self.is_outranked(thread, rivals) {
+            CERTAIN / (1 + self.switches / (10 * MANY_SWITCHES))
+        } else if self.is_exclusive && rivals.ready.iter().any(|rival| self.is_lowered(rival)) {
+            0
+        } else if !rivals.ready.is_empty() {
+            of_switch / (1 + self.switches / MANY_SWITCHES)
+        } else {
+            self.stall_for_sleeper(rivals).map_or(0, |_| of_switch / (1 + self.sleepers / MANY_SLEEPERS))
+        };
+        chance.max(self.stall_chance())
+    }
+
+    fn stall_chance(&self) -> u32 {
+        if self.limits.stall == 0 {
             return 0;
         }
-        self.delay(self.limits.stall.saturating_sub(used))
+        CERTAIN / self.stall_rarity
     }
 
-    /// The programs that have started this one have `used` a part of the limit.
+    /// The hold for a ticket that is drawn.
+    pub fn hold(&mut self, thread: ThreadId, rivals: &Rivals, ticket: u32, now: u64) -> Option<Hold> {
+        if ticket < self.stall_chance() {
+            return self.any_stall(thread, now);
+        }
+        if rivals.ready.is_empty() {
+            self.sleepers += 1;
+            return self.stall(thread, self.stall_for_sleeper(rivals)?, now);
+        }
+        self.switches += 1;
+        if self.is_outranked(thread, rivals) {
+            self.lowered.remove(&thread);
+        } else {
+            self.lowered.insert(thread);
+        }
+        Some(Hold::Switch)
+    }
+
+    pub fn hold_at_action(&mut self, thread: ThreadId, rivals: &Rivals, now: u64) -> Option<Hold> {
+        let ticket = self.random.u32(..CERTAIN);
+        if ticket / ACTION_WEIGHT < self.stall_chance() {
+            return self.any_stall(thread, now);
+        }
+        if self.random.u32(..CERTAIN) >= self.chance(thread, rivals) {
+            return None;
+        }
+        self.hold(thread, rivals, ticket, now)
+    }
+
+    fn any_stall(&mut self, thread: ThreadId, now: u64) -> Option<Hold> {
+        let length = self.mostly_short(self.longest_stall);
+        self.stall(thread, length, now)
+    }
+
+    /// `None` if the thread's recent stalls leave no room for this one.
+    fn stall(&mut self, thread: ThreadId, length: u64, now: u64) -> Option<Hold> {
+        let recovered_at = self.recovered_at.entry(thread).or_default();
+        let used = recovered_at.saturating_sub(now) / RECOVERY_FACTOR;
+        if length == 0 || used + length > self.limits.stall {
+            return None;
+        }
+        *recovered_at = now + (used + length) * RECOVERY_FACTOR;
+        Some(Hold::Stall(length))
+    }
+
+    /// The programs that have started this one have `used` a part of the limit. A test often gives a program most of
+    /// that limit, so the longest delays must not be rare.
     pub fn start_delay(&mut self, used: u64) -> u64 {
-        self.delay(self.limits.start_delay.saturating_sub(used))
+        let limit = self.limits.start_delay.saturating_sub(used);
+        match self.random.u32(..5) {
+            0 => self.random.u64(limit - limit / 4..=limit),
+            1 => self.random.u64(..=limit),
+            2 => self.mostly_short(limit),
+            _ => 0,
+        }
     }
 
-    /// A time up to `limit`. Short times are more likely, so that a run with many delays still gets on.
-    fn delay(&mut self, limit: u64) -> u64 {
+    /// A time up to `limit`, so that a run with many of them still gets on.
+    fn mostly_short(&mut self, limit: u64) -> u64 {
         let scale = limit >> self.random.u32(..8);
-        self.random.u64(..=scale)
-    }
-
-    /// After how many readings of a clock another thread may run.
-    pub fn fuel(&mut self) -> u32 {
-        self.max_fuel.map_or(u32::MAX, |max| self.random.u32(1..=max))
-    }
-
-    /// A number below `count`.
-    pub fn below(&mut self, count: u32) -> u32 {
-        self.random.u32(..count)
+        self.random.u64(scale / 2..=scale)
     }
 }
 
@@ -86,17 +204,80 @@ fn pick<T: Copy, const N: usize>(random: &mut Rng, choices: [T; N]) -> T {
 
 impl fmt::Display for Strategy {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        f.write_str(match self.order {
-            Order::Arrival => "threads in order of arrival",
-            Order::Random => "threads in random order",
-            Order::Priorities(_) => "random priorities",
-        })?;
+        if self.has_priorities {
+            f.write_str("random priorities, ")?;
+        }
+        write!(f, "a switch at 1 of {} places", self.switch_rarity)?;
+        if self.limits.stall > 0 {
+            write!(f, ", stalls of up to {}", crate::times::rounded(self.longest_stall))?;
+        }
         if self.limits.start_delay > 0 {
             f.write_str(", late starts")?;
         }
-        if self.limits.stall > 0 {
-            write!(f, ", a stall at 1 of {} scheduling points", self.stall_rarity)?;
-        }
         Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::protocol::{NEVER, SECOND, START};
+
+    const LIMITS: Limits = Limits { stall: SECOND, start_delay: 3 * SECOND };
+
+    fn ready(rivals: &[Rival]) -> Rivals {
+        Rivals { ready: rivals.to_vec(), time_to_sleeper: NEVER }
+    }
+
+    fn strategies() -> impl Iterator<Item = Strategy> {
+        (1..=1000).map(|seed| Strategy::draw(seed, LIMITS).unwrap())
+    }
+
+    #[test]
+    fn programs_that_start_each_other_share_the_limit_of_the_delay() {
+        for mut strategy in strategies() {
+            assert!((0..20).fold(0, |used, _| used + strategy.start_delay(used)) <= LIMITS.start_delay);
+        }
+    }
+
+    #[test]
+    fn a_tenth_of_the_seeds_start_a_program_very_late() {
+        let late = strategies().map(|mut strategy| strategy.start_delay(0)).filter(|delay| *delay > 2 * SECOND);
+        assert!(late.count() > 100);
+    }
+
+    #[test]
+    fn the_stalls_of_a_busy_thread_do_not_add_up_to_a_standstill() {
+        for mut strategy in strategies() {
+            let mut stall = |now| strategy.hold(ThreadId(0), &ready(&[]), 0, now).map_or(0, Hold::length);
+            let end = (0..500).fold(START, |now, _| now + stall(now));
+            assert!(end - START < LIMITS.stall * 12 / 10, "{} ns", end - START);
+        }
+    }
+
+    #[test]
+    fn a_thread_that_is_overtaken_stays_behind() {
+        for strategy in strategies().filter(|strategy| strategy.has_priorities) {
+            let mut threads = [0, 1, 2].map(ThreadId);
+            threads.sort_by_key(|thread| strategy.priority(*thread));
+            let [low, middle, high] = threads;
+            let [woken, switched] = [(high, false), (low, true)].map(|(id, is_switched)| Rival { id, is_switched });
+            assert_eq!(strategy.chance(middle, &ready(&[woken])), CERTAIN);
+            assert!(strategy.chance(middle, &ready(&[woken, switched])) < CERTAIN);
+            assert!(strategy.chance(high, &ready(&[Rival { id: low, ..woken }])) < CERTAIN);
+        }
+    }
+
+    #[test]
+    fn without_limits_a_seed_only_switches() {
+        for seed in 1..=50 {
+            let mut strategy = Strategy::draw(seed, Limits { stall: 0, start_delay: 0 }).unwrap();
+            assert_eq!(strategy.chance(ThreadId(0), &Rivals { time_to_sleeper: 1, ..ready(&[]) }), 0);
+            let rivals = ready(&[Rival { id: ThreadId(1), is_switched: false }]);
+            assert_eq!(
+                (strategy.start_delay(0), strategy.hold(ThreadId(0), &rivals, 0, START)),
+                (0, Some(Hold::Switch))
+            );
+        }
     }
 }

@@ -7,6 +7,15 @@ pub fn exact(nanoseconds: u64) -> String {
     format!("{}s", nanoseconds as f64 / SECOND as f64)
 }
 
+/// A time for a sentence.
+pub fn rounded(nanoseconds: u64) -> String {
+    if nanoseconds < SECOND {
+        format!("{} ms", (nanoseconds as f64 / 1e4).round() / 100.0)
+    } else {
+        format!("{} s", (nanoseconds as f64 / 1e7).round() / 100.0)
+    }
+}
+
 pub fn time(text: &str) -> Result<u64, String> {
     const YEAR: f64 = 365.0 * 86400e9;
     let time = shoal_rmw::parse_seconds(text)? * 1e9;

@@ -33,9 +33,14 @@ const LONG: Choice = Choice { only: String::new(), runs: 100, busy_loops: 2, see
 const SHORT: Choice = Choice { only: String::new(), runs: 3, busy_loops: 0, seeds: 30, faults: false };
 
 /// The cases of the gate.
-const SAMPLE: [&str; 10] = [
+const SAMPLE: [&str; 15] = [
     "the_status_is_that_of_the_command",
     "a_race_between_programs_of_one_name",
+    "a_race_between_two_free_mutexes",
+    "a_race_between_lines_of_python",
+    "failures_are_grouped_by_cause",
+    "batches_of_datagrams_arrive",
+    "a_signal_names_its_sender",
     "a_deadlocked_node_is_named",
     "tcp_between_processes",
     "parallel_seeds_do_not_meet",

@@ -1,5 +1,6 @@
 //! The clocks, and sleeping.
 
+use crate::places;
 use crate::protocol::{from_clock, offset_of_clock, Action, Timespec, SECOND, WALL_OFFSET};
 use crate::supervisor::{now, page, point, report, sleep_until};
 use crate::system::{EINTR, EINVAL};
@@ -29,9 +30,14 @@ impl Timeval {
     }
 }
 
-pub fn read_clock() -> u64 {
+pub fn tick() -> u64 {
     point();
     page().now.fetch_add(READING_TIME, Relaxed) + READING_TIME
+}
+
+fn read_clock() -> u64 {
+    places::pass();
+    tick()
 }
 
 #[no_mangle]

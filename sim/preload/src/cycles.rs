@@ -4,7 +4,8 @@
 //! CPU traps each reading with SIGSEGV. So this module keeps that signal unblocked and its own handler installed, and
 //! passes real faults on to the program's handler.
 
-use crate::clock::read_clock;
+use crate::clock::tick;
+use crate::handlers::{Action, SA_SIGINFO};
 use crate::protocol::request;
 use crate::redirect::{getauxval, redirect};
 use crate::supervisor::ask;
@@ -23,23 +24,12 @@ const RESERVED_BITS: u64 = 0b11 << 31;
 const SIG_UNBLOCK: c_int = 1;
 const SIG_DFL: usize = 0;
 const SIG_IGN: usize = 1;
-const SA_SIGINFO: u32 = 4;
 const SA_RESETHAND: u32 = 1 << 31;
 
 const PR_GET_TSC: usize = 25;
 const PR_SET_TSC: usize = 26;
 const ENABLED: c_int = 1;
 const TRAPPED: c_int = 2;
-
-/// glibc's `struct sigaction`.
-#[repr(C)]
-#[derive(Clone, Copy)]
-struct Action {
-    handler: usize,
-    mask: [u64; 16],
-    flags: u32,
-    restorer: usize,
-}
 
 const DEFAULT: Action = Action { handler: SIG_DFL, mask: [0; 16], flags: 0, restorer: 0 };
 
@@ -179,7 +169,7 @@ fn read_counter(reader: usize) -> u64 {
     const VDSO_SIZE: usize = 8192;
     // SAFETY: there are no pointers.
     if reader.wrapping_sub(unsafe { getauxval(AT_SYSINFO_EHDR) } as usize) >= VDSO_SIZE {
-        return read_clock() * CYCLES_PER_NANOSECOND;
+        return tick() * CYCLES_PER_NANOSECOND;
     }
     // The kernel's code would compute a wrong time from a virtual counter.
     ask(request::REAL_CLOCK, []);

@@ -4,8 +4,8 @@ use crate::kinds::{kind_of, Kind};
 use crate::protocol::{Timespec, SECOND};
 use crate::supervisor::{outside, report_io};
 use crate::system::{call, number, output, to_c, Polled, EAGAIN, POLLOUT};
-use crate::terminals;
 use crate::transfer::Transfer;
+use crate::{sockets, terminals};
 use core::ffi::{c_int, c_uint};
 
 /// Reads as `VMIN` and `VTIME` demand. `attempt` gets the number of bytes that have been read.
@@ -43,6 +43,8 @@ pub unsafe extern "C" fn read(descriptor: c_int, buffer: usize, length: usize) -
     to_c(match kind_of(descriptor) {
         // SAFETY: the caller passes a buffer of this length.
         Kind::Random => unsafe { call(number::GETRANDOM, [buffer, length, 0]) },
+        // SAFETY: these are the caller's arguments. This also reports who has sent a datagram.
+        Kind::Socket if length > 0 => return unsafe { sockets::recv(descriptor, buffer, length, 0) },
         kind if kind.is_terminal() => read_terminal(descriptor, kind, length, attempt),
         kind => Transfer::input(descriptor).on(kind, || attempt(0)),
     })

@@ -2,15 +2,18 @@
 //!
 //! An object without its own `__hash__` is hashed by its address, so the order of a set of such objects changes with
 //! each variable and path. rclpy's executors keep their nodes in a set. Here the hash is a serial number among the objects
-//! of the same class, drawn at first use. A table keeps it until Python frees the object.
+//! of the same class, drawn at first use. A table keeps it until Python frees the object. A seed scrambles it.
 //!
 //! Python calls these functions with the interpreter's lock held.
 
 use crate::heap;
+use crate::protocol::places::{hash_of, mix};
+use crate::supervisor::SALT;
 use crate::system::{kill_self, optional};
 use core::cell::UnsafeCell;
 use core::ffi::{c_char, c_int, c_ulong, CStr};
 use core::mem::transmute;
+use core::sync::atomic::Ordering::Relaxed;
 
 extern "C" {
     fn calloc(count: usize, size: usize) -> *mut Entry;
@@ -165,10 +168,14 @@ unsafe extern "C" fn hash(object: *const Object) -> isize {
     let hash = state.table.get_or_insert(object as usize - prefix_of(class), || {
         // SAFETY: each class has a name.
         let name = unsafe { CStr::from_ptr(class.name) }.to_bytes();
-        let first = name.iter().fold(0_u32, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193));
+        let first = hash_of(name);
         let counter = &mut state.counters[first as usize % COUNTERS];
         *counter = counter.wrapping_add(1);
-        first as isize + *counter as isize
+        let serial = first as isize + *counter as isize;
+        match SALT.load(Relaxed) {
+            0 => serial,
+            salt => (mix(salt, serial as u32) >> 16) as isize,
+        }
     });
     if state.free.is_none() {
         state.free = watch_allocator();

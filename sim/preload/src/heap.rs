@@ -4,18 +4,20 @@
 //! `malloc`, a longer path or another variable moves all later objects, and changes the order of callbacks. Here each
 //! place in the code that calls `new` has its own *pool* for each size. A pool's addresses follow from the position of
 //! that call in its page, which does not depend on where the library is loaded. So they also survive address
-//! randomization.
+//! randomization. Outside a run the order does change with the addresses, so a seed shuffles the pools.
 //!
 //! The pools of one size share a region. It holds the first object of each pool, then the next two of each, then the
 //! next four, and so on. So small pools share pages. Large objects, and those beyond a pool's capacity, use `malloc`.
 
+use crate::callers;
 use crate::redirect::is_of_libc;
+use crate::supervisor::SALT;
 use crate::system::{call, hidden, hidden_or_local, is_in_library, malloc, number};
 use core::cell::UnsafeCell;
-use core::ffi::CStr;
+use core::ffi::{c_int, CStr};
 use core::mem::transmute;
 use core::sync::atomic::Ordering::{Acquire, Relaxed, Release};
-use core::sync::atomic::{AtomicBool, AtomicU64, AtomicUsize};
+use core::sync::atomic::{AtomicBool, AtomicIsize, AtomicU64, AtomicUsize};
 
 /// Above a program and its `brk`, and below the other mappings, also with the 39 bits of a Raspberry Pi.
 const BASE: usize = 1 << 37;
@@ -60,8 +62,20 @@ static POOL_TABLE: Pools =
 static MAPPED: [AtomicU64; 2 * MAX_SIZE * REGION / BLOCK / 64] =
     [const { AtomicU64::new(0) }; 2 * MAX_SIZE * REGION / BLOCK / 64];
 
+/// Returns whether the process has forked since the last call.
+fn note_process() -> bool {
+    static PID: AtomicIsize = AtomicIsize::new(0);
+    // SAFETY: there are no pointers.
+    let pid = unsafe { call(number::GETPID, []) };
+    PID.swap(pid, Relaxed) != pid
+}
+
 fn with_pool<T>(size: usize, index: usize, work: impl FnOnce(&mut Pool) -> T) -> T {
     while POOL_TABLE.is_locked.swap(true, Acquire) {
+        // After a `fork`, the holder may have stayed in the parent. At worst, it has leaked an object.
+        if note_process() {
+            break;
+        }
         core::hint::spin_loop();
     }
     // SAFETY: this thread holds the lock.
@@ -88,9 +102,9 @@ fn map_block_of(address: usize) -> bool {
     is_mapped
 }
 
-fn allocate(size: usize, caller: usize) -> Option<usize> {
+fn allocate(size: usize) -> Option<usize> {
     let size = size.next_power_of_two().max(MIN_SIZE);
-    let index = caller % POOLS;
+    let index = (callers::position() ^ SALT.load(Relaxed) as usize) % POOLS;
     with_pool(size, index, |pool| {
         if pool.deleted != 0 {
             let address = pool.deleted;
@@ -138,7 +152,7 @@ const OPERATORS: [&CStr; 8] =
 /// Their addresses, or 0 if the program itself does not use C++.
 static HIDDEN: [AtomicUsize; OPERATORS.len()] = [const { AtomicUsize::new(0) }; OPERATORS.len()];
 static IS_RESOLVED: AtomicBool = AtomicBool::new(false);
-/// False if the program has chosen its own allocator, or has a sanitizer.
+/// False if the program has chosen its own allocator, counts its allocations, or has a sanitizer.
 static USES_POOLS: AtomicBool = AtomicBool::new(false);
 static FREE: AtomicUsize = AtomicUsize::new(0);
 static REALLOC: AtomicUsize = AtomicUsize::new(0);
@@ -146,6 +160,7 @@ static REALLOC: AtomicUsize = AtomicUsize::new(0);
 type Operator = unsafe extern "C" fn(usize, usize) -> usize;
 
 pub fn prepare() {
+    note_process();
     FREE.store(hidden(c"free"), Relaxed);
     REALLOC.store(hidden(c"realloc"), Relaxed);
 }
@@ -162,31 +177,42 @@ fn operator(index: usize) -> Option<Operator> {
             address.store(hidden(name), Relaxed);
         }
         let new = HIDDEN[0].load(Relaxed);
-        USES_POOLS.store(is_of_libc(FREE.load(Relaxed)) && (new == 0 || is_in_library(new, b"c++")), Relaxed);
+        let has_glibc_heap = is_of_libc(malloc as *const () as usize) && is_of_libc(FREE.load(Relaxed));
+        USES_POOLS.store(has_glibc_heap && (new == 0 || is_in_library(new, b"c++")), Relaxed);
         IS_RESOLVED.store(true, Release);
     }
     function(&HIDDEN[index])
 }
 
-/// `operator new`. It adds its return address to the arguments. Not each build of Rust 1.88 has naked functions.
-#[export_name = "_Znwm"]
-unsafe extern "C" fn new(size: usize) -> usize {
-    // SAFETY: sim/build.rs optimizes this library, so a function that uses no stack has no prologue. The jump is then a
-    // tail call. Each test with C++ depends on that.
-    unsafe {
-        #[cfg(target_arch = "x86_64")]
-        core::arch::asm!("mov rsi, [rsp]", "jmp {}", sym new_for, in("rdi") size, options(noreturn, nostack));
-        #[cfg(target_arch = "aarch64")]
-        core::arch::asm!("mov x1, x30", "b {}", sym new_for, in("x0") size, options(noreturn, nostack));
-    }
+/// A program that measures glibc's heap has to find its later objects there.
+macro_rules! measurements {
+    ($($function:ident, $name:literal, $field:ty;)*) => {$(
+        #[no_mangle]
+        extern "C" fn $function() -> Measurement<$field> {
+            operator(0);
+            USES_POOLS.store(false, Relaxed);
+            // SAFETY: a program that calls this function has a C library that defines it.
+            unsafe { transmute::<usize, extern "C" fn() -> Measurement<$field>>(hidden($name))() }
+        }
+    )*};
 }
 
-unsafe extern "C" fn new_for(size: usize, caller: usize) -> usize {
+#[repr(C)]
+struct Measurement<T>([T; 10]);
+
+measurements! {
+    mallinfo, c"mallinfo", c_int;
+    mallinfo2, c"mallinfo2", usize;
+}
+
+/// `operator new`.
+#[export_name = "_Znwm"]
+unsafe extern "C" fn new(size: usize) -> usize {
     let real = operator(0);
     // An object with a pointer has such a size. Most strings do not, and so stay out of the pools.
     let is_object = size <= MAX_SIZE && size % size_of::<usize>() == 0;
     if is_object && USES_POOLS.load(Relaxed) {
-        if let Some(address) = allocate(size, caller) {
+        if let Some(address) = allocate(size) {
             return address;
         }
     }

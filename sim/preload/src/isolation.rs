@@ -1,6 +1,6 @@
 //! Hides what else happens on the machine.
 
-use crate::protocol::request;
+use crate::protocol::{request, CPUS};
 use crate::supervisor::ask;
 use crate::system::{call, hidden, number, to_c};
 use core::ffi::{c_char, c_int, CStr};
@@ -24,20 +24,47 @@ unsafe extern "C" fn opendir(path: *const c_char) -> usize {
     }
 }
 
-/// Hides the states of the process's own threads. After a shutdown the plugin waits while one of them is runnable. In a
-/// run that would only show whether the machine has already put a thread to sleep whose turn is over.
+/// The files from which OpenCV and others learn the number of CPUs, and what they hold in a run. Those without contents
+/// do not exist.
+const CPU_FILES: [(&[u8], Option<&[u8]>); 7] = [
+    (b"/sys/devices/system/cpu/online", Some(CPU_LIST)),
+    (b"/sys/devices/system/cpu/possible", Some(CPU_LIST)),
+    (b"/sys/devices/system/cpu/present", Some(CPU_LIST)),
+    (b"/sys/fs/cgroup/cpu.max", None),
+    (b"/sys/fs/cgroup/cpu/cpu.cfs_quota_us", None),
+    (b"/sys/fs/cgroup/cpuset.cpus.effective", None),
+    (b"/sys/fs/cgroup/cpuset/cpuset.cpus", None),
+];
+const CPU_LIST: &[u8] = &[b'0', b'-', b'0' + CPUS as u8 - 1, b'\n'];
+
+/// Hides the machine's CPUs, and the states of the process's own threads. After a shutdown the plugin waits while one of
+/// those is runnable. In a run that would only show whether the machine has already put a thread to sleep whose turn is
+/// over.
 #[no_mangle]
-unsafe extern "C" fn open64(path: *const c_char, flags: c_int, mode: u32) -> c_int {
+pub unsafe extern "C" fn open64(path: *const c_char, flags: c_int, mode: u32) -> c_int {
     const AT_FDCWD: isize = -100;
-    const ENOENT: isize = 2;
-    let is_state = |path: &[u8]| path.starts_with(b"/proc/self/task/") && path.ends_with(b"/stat");
-    // SAFETY: the path is NULL or a C string. The kernel ignores the mode unless the flags make the caller pass one.
-    unsafe {
-        if !path.is_null() && is_state(CStr::from_ptr(path).to_bytes()) {
-            return to_c(-ENOENT) as c_int;
+    const ENOENT: isize = -2;
+    // SAFETY: the path is NULL or a C string.
+    let name = if path.is_null() { &[][..] } else { unsafe { CStr::from_ptr(path) }.to_bytes() };
+    let result = match CPU_FILES.iter().find(|(known, _)| *known == name) {
+        Some((_, Some(contents))) => {
+            let file = file_in_memory(c"cpus");
+            // SAFETY: the buffer has this length.
+            unsafe { call(number::PWRITE, [file as usize, contents.as_ptr() as usize, contents.len()]) };
+            file
         }
-        to_c(call(number::OPENAT, [AT_FDCWD as usize, path as usize, flags as usize, mode as usize])) as c_int
-    }
+        Some((_, None)) => ENOENT,
+        None if name.starts_with(b"/proc/self/task/") && name.ends_with(b"/stat") => ENOENT,
+        // SAFETY: these are the caller's arguments. The kernel ignores the mode unless the flags demand one.
+        None => unsafe { call(number::OPENAT, [AT_FDCWD as usize, path as usize, flags as usize, mode as usize]) },
+    };
+    to_c(result) as c_int
+}
+
+fn file_in_memory(name: &CStr) -> isize {
+    const MFD_CLOEXEC: usize = 1;
+    // SAFETY: the name is a C string.
+    unsafe { call(number::MEMFD_CREATE, [name.as_ptr() as usize, MFD_CLOEXEC]) }
 }
 
 /// LTTng, which ROS 2 loads, forks if its file in `/dev/shm` is missing. So the first run on a machine would differ from
@@ -45,14 +72,13 @@ unsafe extern "C" fn open64(path: *const c_char, flags: c_int, mode: u32) -> c_i
 #[no_mangle]
 unsafe extern "C" fn shm_open(name: *const c_char, flags: c_int, mode: u32) -> c_int {
     type Open = unsafe extern "C" fn(*const c_char, c_int, u32) -> c_int;
-    const MFD_CLOEXEC: usize = 1;
     const LARGEST_PAGE: usize = 65536;
     // SAFETY: the name is a C string, and a program that calls `shm_open` has loaded the library that defines it.
     unsafe {
         if !CStr::from_ptr(name).to_bytes().starts_with(b"/lttng-ust-wait") {
             return transmute::<usize, Open>(hidden(c"shm_open"))(name, flags, mode);
         }
-        let file = call(number::MEMFD_CREATE, [name as usize, MFD_CLOEXEC]);
+        let file = file_in_memory(CStr::from_ptr(name));
         call(number::FTRUNCATE, [file as usize, LARGEST_PAGE]);
         to_c(file) as c_int
     }

@@ -1,7 +1,7 @@
 //! What a descriptor leads to.
 
 use crate::peers;
-use crate::protocol::{request, FileId};
+use crate::protocol::{request, FileId, Timespec};
 use crate::supervisor::{ask, page};
 use crate::system::{call, number, output};
 use core::ffi::c_int;
@@ -10,14 +10,29 @@ use core::sync::atomic::Ordering::Relaxed;
 /// The fields of a `statx` that matter here. Unlike `stat`, it is the same on all architectures.
 #[repr(C)]
 #[derive(Default)]
-struct Status {
+pub struct Status {
     _before_mode: [u32; 7],
-    mode: u16,
+    pub mode: u16,
     inode: u64,
-    _sizes_and_times: [u64; 11],
+    _sizes_and_other_times: [u64; 9],
+    modified_seconds: i64,
+    modified_nanoseconds: u32,
+    _reserved: u32,
     device: [u32; 2],
     file_system: [u32; 2],
     _rest: [u64; 14],
+}
+
+impl Status {
+    pub fn modified(&self) -> Timespec {
+        Timespec { seconds: self.modified_seconds, nanoseconds: self.modified_nanoseconds.into() }
+    }
+
+    /// As a `dev_t`.
+    pub fn file_system_id(&self) -> u64 {
+        let [major, minor] = self.file_system.map(u64::from);
+        (major >> 12) << 44 | (minor >> 8) << 20 | (major & 0xfff) << 8 | minor & 0xff
+    }
 }
 
 #[derive(Clone, Copy, PartialEq)]

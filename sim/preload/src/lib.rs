@@ -5,30 +5,38 @@
 //! again when the supervisor answers. A thread that slept in the kernel would wake up out of turn.
 //!
 //! It reports what nodes do (`ros`), and keeps the order of their callbacks independent of addresses (`heap`, `hashes`).
+//! It counts the `places` at which a seed can hold a thread: at `locks`, clocks and waits, and at the calls of `python`.
 //!
 //! The exported functions replace those of other libraries, and have the same contracts. Those that may run in signal
 //! handlers, after `fork` or before the C library is initialized never allocate or lock.
 #![no_std]
 
+mod callers;
 mod cancellation;
 mod clock;
 #[cfg(target_arch = "x86_64")]
 mod cycles;
 mod descriptor_set;
 mod descriptors;
+mod files;
+mod handlers;
 mod hashes;
 mod heap;
 mod isolation;
 mod kinds;
+mod locks;
 mod peers;
+mod places;
 mod programs;
 #[allow(dead_code, reason = "the supervisor uses the rest")]
-#[path = "../../src/protocol.rs"]
+#[path = "../../src/protocol/mod.rs"]
 mod protocol;
+mod python;
 mod random;
 mod redirect;
 mod ros;
 mod sockets;
+mod stack;
 mod start;
 mod supervisor;
 mod system;

@@ -3,7 +3,7 @@
 use crate::protocol::{request, Action};
 use crate::supervisor::{ask, report};
 use crate::system::{call, hidden, is_in_library, malloc, number, origin, to_c, EAGAIN};
-use crate::{cancellation, cycles, heap};
+use crate::{cycles, handlers, heap, locks, places};
 use core::ffi::{c_char, c_int, CStr};
 use core::mem::transmute;
 use core::sync::atomic::{AtomicPtr, AtomicUsize, Ordering::Relaxed};
@@ -63,9 +63,11 @@ unsafe extern "C" fn pthread_create(handle: usize, attributes: usize, main: Thre
             return -EAGAIN as c_int;
         }
         (thread as *mut NewThread).write(NewThread { main, argument, is_background: is_background(main, argument) });
+        locks::HAS_THREADS.store(true, Relaxed);
+        places::prepare_for_thread(main as usize);
         let error = transmute::<usize, Create>(hidden(c"pthread_create"))(handle, attributes, run_thread, thread);
         if error == 0 {
-            cancellation::wrap_handlers();
+            handlers::wrap_those_of_glibc();
             report(Action::Spawn, [0; 3]);
         } else {
             heap::free(thread);
@@ -163,6 +165,11 @@ unsafe extern "C" fn syscall(which: usize, a: usize, b: usize, c: usize, d: usiz
         match which {
             number::EXECVE => execve(a, b, c as _) as isize,
             number::EXECVEAT => execveat(a as c_int, b, c, d as _, e as c_int) as isize,
+            number::FUTEX | number::FUTEX_WAITV => {
+                let result = call(which, [a, b, c, d, e, f]);
+                places::pass();
+                to_c(result)
+            }
             _ => to_c(call(which, [a, b, c, d, e, f])),
         }
     }

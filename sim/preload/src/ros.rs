@@ -1,13 +1,17 @@
 //! Reports what nodes do. These functions stand between rcl and the RMW, and between the client libraries and rcl.
 
 use crate::protocol::{request, Action};
+use crate::python;
 use crate::supervisor::{ask, page, report};
 use crate::system::{hidden_or_local, output};
 use core::ffi::{c_int, CStr};
-use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
 /// All arguments of these functions are pointers, and none has more than seven.
 type Arguments = [usize; 7];
+
+/// Whether the process may have a call for whose response nothing has waited yet.
+static HAS_NEW_CALLS: AtomicBool = AtomicBool::new(false);
 
 /// A function that this library hides.
 struct Real {
@@ -82,8 +86,10 @@ unsafe fn send(real: &Real, arguments: Arguments, action: Action) -> usize {
 
 /// A client notes its request only after it has sent it, so another thread may get the response before that.
 unsafe fn call(real: &Real, arguments: Arguments) -> usize {
+    report(Action::Call, [arguments[0], 0, python::is_in_synchronous_call().into()]);
+    HAS_NEW_CALLS.store(true, Relaxed);
     // SAFETY: these are the caller's arguments.
-    let status = unsafe { send(real, arguments, Action::Call) };
+    let status = unsafe { real.status(arguments) };
     report(Action::Called, [arguments[0], 0, 0]);
     status
 }
@@ -105,6 +111,11 @@ unsafe fn take(real: &Real, arguments: Arguments, action: Action, taken: usize, 
 
 unsafe fn wait(real: &Real, arguments: Arguments) -> usize {
     page().has_polled.store(true, Relaxed);
+    let [_, _, _, clients, ..] = arguments;
+    // SAFETY: an `rmw_clients_t` begins with the number of clients.
+    if HAS_NEW_CALLS.load(Relaxed) && unsafe { (clients as *const usize).as_ref() }.is_some_and(|count| *count > 0) {
+        HAS_NEW_CALLS.store(ask(request::CLIENTS, [clients]) == 1, Relaxed);
+    }
     // SAFETY: these are the caller's arguments.
     unsafe { real.status(arguments) }
 }

@@ -1,23 +1,33 @@
 //! The functions of sockets.
 
 use crate::peers::{address_of, announce, option, report, report_named, NO_ADDRESS, SOL_SOCKET, UNUSED};
-use crate::supervisor::report_io;
+use crate::protocol::{Timespec, NEVER};
+use crate::supervisor::{now, report_io};
 use crate::system::{call, input, number, output, to_c};
-use crate::tcp;
 use crate::transfer::Transfer;
-use core::ffi::c_int;
+use crate::{places, tcp};
+use core::ffi::{c_int, c_uint};
 
 const MSG_PEEK: c_int = 0x2;
 const MSG_DONTWAIT: c_int = 0x40;
 const MSG_WAITALL: c_int = 0x100;
+const MSG_WAITFORONE: c_int = 0x10000;
 
-/// The beginning of a `msghdr`.
+/// A `msghdr`.
 #[repr(C)]
 struct Header {
     address: *const u8,
     size: u32,
     parts: *const [usize; 2],
     part_count: usize,
+    _control_and_flags: [usize; 3],
+}
+
+/// An `mmsghdr`.
+#[repr(C)]
+struct Entry {
+    header: Header,
+    length: u32,
 }
 
 fn with_flags(transfer: Transfer, flags: c_int) -> Transfer {
@@ -99,6 +109,7 @@ unsafe extern "C" fn sendto(
             call(number::SENDTO, [socket as usize, buffer + done, count, flags as usize, to as usize, size as usize])
         });
         report_named(socket, result, to, size, true);
+        places::pass();
         to_c(result)
     }
 }
@@ -153,6 +164,7 @@ unsafe extern "C" fn sendmsg(socket: c_int, header: &Header, flags: c_int) -> is
             |buffer, length| call(number::SENDTO, [socket as usize, buffer, length, flags as usize]),
         );
         report_named(socket, result, header.address, header.size, true);
+        places::pass();
         to_c(result)
     }
 }
@@ -167,4 +179,48 @@ unsafe extern "C" fn recvmsg(socket: c_int, header: *mut Header, flags: c_int) -
         report_named(socket, result, (*header).address, room.min((*header).size), false);
         to_c(result)
     }
+}
+
+/// Moves one message after the other, until `transfer` fails or the time has come. It gets the index of the message.
+unsafe fn each_message(
+    entries: *mut Entry,
+    count: c_uint,
+    until: u64,
+    mut transfer: impl FnMut(*mut Header, usize) -> isize,
+) -> c_int {
+    for index in 0..count as usize {
+        // SAFETY: the caller passes so many entries.
+        let entry = unsafe { &mut *entries.add(index) };
+        match transfer(&mut entry.header, index) {
+            ..0 if index == 0 => return -1,
+            ..0 => return index as c_int,
+            length => entry.length = length as u32,
+        }
+        if now() >= until {
+            return index as c_int + 1;
+        }
+    }
+    count as c_int
+}
+
+#[no_mangle]
+unsafe extern "C" fn sendmmsg(socket: c_int, entries: *mut Entry, count: c_uint, flags: c_int) -> c_int {
+    // SAFETY: these are the caller's arguments.
+    unsafe { each_message(entries, count, NEVER, |header, _| sendmsg(socket, &*header, flags)) }
+}
+
+/// As in the kernel, the timeout counts only after a message.
+#[no_mangle]
+unsafe extern "C" fn recvmmsg(
+    socket: c_int,
+    entries: *mut Entry,
+    count: c_uint,
+    flags: c_int,
+    timeout: Option<&Timespec>,
+) -> c_int {
+    let until = now().saturating_add(timeout.and_then(|timeout| timeout.total()).unwrap_or(NEVER));
+    let later_flags = if flags & MSG_WAITFORONE != 0 { flags | MSG_DONTWAIT } else { flags };
+    let flags_of = |index| (if index == 0 { flags } else { later_flags }) & !MSG_WAITFORONE;
+    // SAFETY: these are the caller's arguments.
+    unsafe { each_message(entries, count, until, |header, index| recvmsg(socket, header, flags_of(index))) }
 }

@@ -4,7 +4,9 @@ use crate::protocol::{Action, CPUS};
 use crate::redirect::redirect;
 use crate::supervisor::{page, report};
 use crate::system::{call, number};
-use crate::{clock, cycles, descriptors, hashes, heap, programs, random, sockets, waits};
+use crate::{
+    clock, cycles, descriptors, files, handlers, hashes, heap, isolation, locks, programs, random, sockets, waits,
+};
 use core::ffi::{c_char, c_int};
 use core::sync::atomic::Ordering::Relaxed;
 
@@ -25,16 +27,20 @@ extern "C" fn start() {
         unsafe { call(number::PRCTL, [PR_SET_PTRACER, ANY_PROCESS]) };
     }
     heap::prepare();
+    handlers::prepare();
     hashes::prepare();
+    locks::prepare();
     programs::prepare();
     let replacements = [
         (c"clock_gettime", clock::clock_gettime as *const ()),
         (c"clock_nanosleep", clock::clock_nanosleep as _),
         (c"connect", sockets::connect as _),
         (c"execve", programs::execve as _),
+        (c"fstatat64", files::fstatat as _),
         (c"get_nprocs", count_cpus as _),
         (c"get_nprocs_conf", count_cpus as _),
         (c"getrandom", random::getrandom as _),
+        (c"open64", isolation::open64 as _),
         (c"poll", waits::poll as _),
         (c"ppoll", waits::ppoll as _),
         (c"read", descriptors::read as _),

@@ -1,9 +1,13 @@
 //! Requests to the supervisor, and the loop that replaces a sleep in the kernel.
 
 use crate::cancellation::{cancellable, pthread_testcancel};
+use crate::places::{self, Order};
 use crate::protocol::{event, request, Action, Page, Timespec, NEVER, RESTARTED};
 use crate::system::{self, call, number, output, EINTR, ENOSYS};
-use core::sync::atomic::{AtomicPtr, AtomicUsize, Ordering::Relaxed};
+use core::sync::atomic::{AtomicPtr, AtomicU64, AtomicUsize, Ordering::Relaxed};
+
+/// See [`request::HELLO`].
+pub static SALT: AtomicU64 = AtomicU64::new(0);
 
 /// Sends a request, and returns the answer or `EINTR`. Ends the process if the supervisor is gone.
 fn ask_once<const N: usize>(request: i32, arguments: [usize; N]) -> isize {
@@ -41,7 +45,9 @@ pub fn page() -> &'static Page {
 fn map_page() -> *mut Page {
     const READ_WRITE: usize = 3;
     const SHARED: usize = 1;
-    let descriptor = ask(request::HELLO, []) as usize;
+    let answer = ask(request::HELLO, []) as u64;
+    SALT.store(answer >> 32, Relaxed);
+    let descriptor = answer as u32 as usize;
     // SAFETY: the kernel chooses the address, and nothing else knows the descriptor.
     let address = unsafe {
         let address = call(number::MMAP, [0, size_of::<Page>(), READ_WRITE, SHARED, descriptor, 0]);
@@ -58,7 +64,7 @@ pub fn now() -> u64 {
     page().now.load(Relaxed)
 }
 
-/// A scheduling point: here the supervisor may let another thread run.
+/// A scheduling point: here the supervisor stops a signal handler, or a thread that does not sleep.
 pub fn point() {
     let fuel = page().fuel.load(Relaxed).saturating_sub(1);
     page().fuel.store(fuel, Relaxed);
@@ -70,7 +76,13 @@ pub fn point() {
 /// Reports an action. The supervisor may delay the thread here.
 pub fn report(action: Action, [a, b, c]: [usize; 3]) {
     point();
-    let cost = ask(request::ACTION, [action as usize, a, b, c]);
+    let cost = loop {
+        let answer = ask(request::ACTION, [action as usize, a, b, c]);
+        match Order::of(answer) {
+            Some(order) => order.obey(),
+            None => break answer,
+        }
+    };
     if cost > 0 {
         let until = now() + cost as u64;
         while !sleep_until(until) {}
@@ -122,6 +134,7 @@ impl Wait {
     pub fn retry(self, nothing: isize, mut attempt: impl FnMut() -> isize) -> isize {
         page().has_polled.store(true, Relaxed);
         point();
+        places::pass();
         let mut is_interrupted = false;
         loop {
             // SAFETY: each call that waits is a cancellation point, and no frame of this library has a destructor.

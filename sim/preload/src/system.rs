@@ -43,6 +43,7 @@ pub mod number {
         IOCTL = 16, 29; SETSOCKOPT = 54, 208; RT_SIGPROCMASK = 14, 135; GETTID = 186, 178;
         EPOLL_CTL = 233, 21; SPLICE = 275, 76; TEE = 276, 77; VMSPLICE = 278, 75; SENDFILE = 40, 71;
         EXECVE = 59, 221; EXECVEAT = 322, 281; RT_SIGACTION = 13, 134; OPENAT = 257, 56;
+        FUTEX = 202, 98; FUTEX_WAITV = 449, 449; NEWFSTATAT = 262, 79; PWRITE = 18, 68;
     }
 }
 
@@ -72,6 +73,7 @@ pub unsafe fn call<const N: usize>(number: usize, arguments: [usize; N]) -> isiz
 macro_rules! optional {
     ($name:literal) => {{
         let address: usize;
+        #[allow(unused_unsafe, reason = "the caller may be in such a block")]
         // SAFETY: this reads an entry of the global offset table.
         unsafe {
             #[cfg(target_arch = "x86_64")]
@@ -110,6 +112,7 @@ extern "C" {
     fn dladdr(address: usize, origin: *mut Origin) -> c_int;
     fn dlopen(path: *const c_char, flags: c_int) -> *mut c_void;
     fn dlsym(library: *mut c_void, name: *const c_char) -> usize;
+    fn dlvsym(library: *mut c_void, name: *const c_char, version: *const c_char) -> usize;
     fn dlerror() -> *const c_char;
     pub fn malloc(size: usize) -> usize;
 }
@@ -124,16 +127,28 @@ pub fn to_c(result: isize) -> isize {
     -1
 }
 
+const RTLD_NEXT: *mut c_void = usize::MAX as _;
+
 /// The address of the function that this library hides, or 0.
 pub fn hidden(name: &CStr) -> usize {
-    const RTLD_NEXT: *mut c_void = usize::MAX as _;
-    // SAFETY: the name is a C string. `black_box` prevents a tail call: `dlsym` has to see that this library calls it.
-    let address = core::hint::black_box(unsafe { dlsym(RTLD_NEXT, name.as_ptr()) });
+    // SAFETY: the name is a C string.
+    found(unsafe { dlsym(RTLD_NEXT, name.as_ptr()) }).unwrap_or(0)
+}
+
+/// Like [`hidden`], for one version of the function.
+pub fn hidden_version(name: &CStr, version: &CStr) -> Option<usize> {
+    // SAFETY: both are C strings.
+    found(unsafe { dlvsym(RTLD_NEXT, name.as_ptr(), version.as_ptr()) })
+}
+
+/// This also prevents a tail call: `dlsym` has to see that this library calls it.
+fn found(address: usize) -> Option<usize> {
     if address == 0 {
         // SAFETY: this only clears the error, which is none of the program's.
         unsafe { dlerror() };
+        return None;
     }
-    address
+    Some(address)
 }
 
 /// Like [`hidden`], but also finds a function of these libraries if they were loaded without making their symbols

@@ -5,9 +5,9 @@ use crate::kinds::{kind_of, Kind};
 use crate::peers::{option, SOL_SOCKET};
 use crate::protocol::{event, Timespec};
 use crate::supervisor::{outside, page, report_io, Wait};
-use crate::system::{call, number, EAGAIN};
-use crate::{tcp, terminals};
-use core::ffi::c_int;
+use crate::system::{call, number, output, Polled, EAGAIN};
+use crate::{places, tcp, terminals};
+use core::ffi::{c_int, c_short};
 use core::sync::atomic::Ordering::Relaxed;
 
 const F_GETFL: usize = 3;
@@ -100,6 +100,10 @@ impl Transfer {
 
     pub fn on(self, kind: Kind, mut attempt: impl FnMut() -> isize) -> isize {
         match kind {
+            Kind::File if self.is_output => {
+                places::pass();
+                attempt()
+            }
             Kind::File | Kind::Random => attempt(),
             Kind::Outer if self.is_output => outside(attempt),
             _ => {
@@ -126,7 +130,12 @@ impl Transfer {
             control(self.descriptor, F_SETFL, flags | O_NONBLOCK);
             let result = attempt();
             control(self.descriptor, F_SETFL, flags);
-            result
+            let is_at_end = result == EAGAIN && kind == Kind::Socket && !self.is_output && self.is_shut_down();
+            if is_at_end {
+                0
+            } else {
+                result
+            }
         });
         if result >= 0 {
             report_io();
@@ -134,7 +143,20 @@ impl Transfer {
         if result > 0 && self.is_output && kind.is_terminal() {
             terminals::after_write(self.descriptor, kind);
         }
+        // The supervisor has to learn the port of a socket before the peer can run.
+        if result > 0 && !(kind == Kind::Socket && self.is_output) {
+            places::pass();
+        }
         result
+    }
+
+    /// After `shutdown`, a datagram socket reports its end only to a call that would sleep.
+    fn is_shut_down(self) -> bool {
+        const POLLRDHUP: c_short = 0x2000;
+        let mut polled = Polled { descriptor: self.descriptor, events: POLLRDHUP, found: 0 };
+        // SAFETY: the pointers are those to one `pollfd`, and to the timeout.
+        unsafe { call(number::PPOLL, [output(&mut polled), 1, output(&mut Timespec::default())]) };
+        polled.found & POLLRDHUP != 0
     }
 
     fn socket_timeout(self) -> Option<Timespec> {

@@ -1,11 +1,12 @@
 //! Waits for several descriptors, for signals, for children and for file locks.
 
 use crate::clock::Timeval;
+use crate::handlers::Info;
 use crate::kinds::kind_of;
 use crate::protocol::{event, Timespec};
 use crate::supervisor::{now, report_io, Wait};
 use crate::system::{call, input, number, output, to_c, Polled, EAGAIN, EINVAL, POLLIN, SIGSET_SIZE};
-use crate::terminals;
+use crate::{places, terminals};
 use core::ffi::{c_int, c_uint};
 
 const WNOHANG: c_int = 1;
@@ -17,7 +18,9 @@ fn from_milliseconds(timeout: c_int) -> Option<Timespec> {
 /// Repeats `attempt`, which gets the address of a timeout of zero, until it returns something other than `nothing`.
 fn with_timeout(timeout: Option<&Timespec>, nothing: isize, mut attempt: impl FnMut(usize) -> isize) -> c_int {
     let retry = |wait: Wait| wait.retry(nothing, || attempt(output(&mut Timespec::default())));
-    to_c(Wait::for_io(timeout).map_or(EINVAL, retry)) as c_int
+    let result = Wait::for_io(timeout).map_or(EINVAL, retry);
+    places::pass();
+    to_c(result) as c_int
 }
 
 /// A wait for a device has to take real time, although nothing has been read yet.
@@ -170,9 +173,15 @@ unsafe extern "C" fn select(
 }
 
 #[no_mangle]
-pub unsafe extern "C" fn sigtimedwait(set: usize, info: usize, timeout: Option<&Timespec>) -> c_int {
+pub unsafe extern "C" fn sigtimedwait(set: usize, info: *mut Info, timeout: Option<&Timespec>) -> c_int {
     // SAFETY: these are the caller's arguments, with another timeout.
-    with_timeout(timeout, EAGAIN, |zero| unsafe { call(number::RT_SIGTIMEDWAIT, [set, info, zero, SIGSET_SIZE]) })
+    with_timeout(timeout, EAGAIN, |zero| unsafe {
+        let signal = call(number::RT_SIGTIMEDWAIT, [set, info as usize, zero, SIGSET_SIZE]);
+        if signal > 0 && !info.is_null() {
+            (*info).restore_code();
+        }
+        signal
+    })
 }
 
 #[no_mangle]

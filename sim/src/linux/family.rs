@@ -1,10 +1,11 @@
 //! Child processes.
 
 use super::procfs::{self, Status};
+use crate::protocol::FORWARDED_SIGNAL;
 use nix::errno::Errno;
 use nix::sys::signal::{kill, Signal};
 use nix::sys::wait::waitpid;
-use nix::unistd::{ForkResult, Pid};
+use nix::unistd::{getuid, ForkResult, Pid};
 use std::panic::{catch_unwind, AssertUnwindSafe};
 
 /// Runs `body` in a new process, which exits with the result. The calling process must have a single thread.
@@ -66,22 +67,30 @@ pub fn reap() -> Reaped {
     }
 }
 
-/// Sends any signal, also a real-time one, to a process or to one of its threads.
-pub fn send_signal(pid: Pid, tid: Option<Pid>, signal: i32) {
-    // SAFETY: these calls take no pointers.
+/// Sends any signal, also a real-time one, to a process or to one of its threads, as a [`FORWARDED_SIGNAL`].
+pub fn send_signal(pid: Pid, tid: Option<Pid>, signal: i32, sender: Pid) {
+    let code = if tid.is_some() { libc::SI_TKILL } else { libc::SI_USER };
+    let origin = u64::from(getuid().as_raw()) << 32 | sender.as_raw() as u64;
+    let info = signal_info(signal, libc::SI_QUEUE, origin, FORWARDED_SIGNAL | u64::from(code as u32));
+    // SAFETY: `info` has the size of a `siginfo_t`.
     unsafe {
         match tid {
-            Some(tid) => libc::syscall(libc::SYS_tgkill, pid.as_raw(), tid.as_raw(), signal),
-            None => libc::kill(pid.as_raw(), signal).into(),
+            Some(tid) => libc::syscall(libc::SYS_rt_tgsigqueueinfo, pid.as_raw(), tid.as_raw(), signal, &info),
+            None => libc::syscall(libc::SYS_rt_sigqueueinfo, pid.as_raw(), signal, &info),
         }
     };
 }
 
+/// A `siginfo_t`. `origin` has the PID and the user, or the ID of a timer and its overruns.
+fn signal_info(signal: i32, code: i32, origin: u64, value: u64) -> [u64; 16] {
+    let mut info = [0; 16];
+    info[..4].copy_from_slice(&[signal as u64, u64::from(code as u32), origin, value]);
+    info
+}
+
 /// Sends a signal as a POSIX timer does. `flock -w` ignores any other.
 pub fn send_timer_signal(pid: Pid, signal: i32, value: u64) {
-    // A `siginfo_t`: the signal and the error, the code, the ID and the overruns, and the value.
-    let mut info = [0_u64; 16];
-    info[..4].copy_from_slice(&[signal as u64, u64::from(libc::SI_TIMER as u32), 0, value]);
+    let info = signal_info(signal, libc::SI_TIMER, 0, value);
     // SAFETY: `info` has the size of a `siginfo_t`.
     unsafe { libc::syscall(libc::SYS_rt_sigqueueinfo, pid.as_raw(), signal, &info) };
 }

@@ -194,6 +194,18 @@ pub fn shared_mappings(tid: Pid) -> Vec<SharedMapping> {
     maps(tid).lines().filter_map(parse).collect()
 }
 
+/// The file that is mapped at an address, and where its mappings begin.
+pub fn file_at(maps: &str, address: u64) -> Option<(u64, &str)> {
+    let mappings = maps.lines().filter_map(|line| {
+        let (start, end) = line.split_once(' ')?.0.split_once('-')?;
+        let [start, end] = [start, end].map(|text| u64::from_str_radix(text, 16).ok());
+        Some((start?..end?, &line[line.find('/')?..]))
+    });
+    let (_, path) = mappings.clone().find(|(addresses, _)| addresses.contains(&address))?;
+    let (first, _) = mappings.clone().find(|(_, other)| *other == path)?;
+    Some((first.start, path))
+}
+
 /// The contents of `/proc/TID/maps`.
 pub fn maps(tid: Pid) -> String {
     String::from_utf8_lossy(&read(format!("/proc/{tid}/maps")).unwrap_or_default()).into_owned()

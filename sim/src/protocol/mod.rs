@@ -1,4 +1,6 @@
-//! What the supervisor and the preloaded library agree on. Both crates compile this file.
+//! What the supervisor and the preloaded library agree on. Both crates compile this module.
+
+pub mod places;
 
 use core::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
 
@@ -33,6 +35,11 @@ pub struct Page {
     pub allows_debugger: AtomicBool,
     /// The pipes and sockets that the command has inherited.
     pub outer: [FileId; 16],
+    /// When the run has started by the clock of the files, in nanoseconds since 1970.
+    pub real_start: AtomicU64,
+    /// The file system of `SHOAL_DIR`, as a `dev_t`.
+    pub memory_device: AtomicU64,
+    pub places: places::Places,
 }
 
 #[repr(C)]
@@ -45,7 +52,8 @@ pub struct FileId {
 /// A request is a call of `sched_getparam` with one of these numbers in place of a PID. Container runtimes allow that
 /// call. Up to four arguments follow, and then a serial number, by which the supervisor recognizes a restarted call.
 pub mod request {
-    /// A program has started. Returns a descriptor of the [`Page`](super::Page).
+    /// A program has started. Returns a descriptor of the [`Page`](super::Page) in the lower half, and a *salt* in the
+    /// upper half. Unless that is 0, it changes the addresses and hashes of objects.
     pub const HELLO: i32 = -7001;
     /// The thread has nothing to do until a time (first argument) or an [`event`](super::event) (second argument).
     /// Returns 0, [`RESTARTED`](super::RESTARTED) or `EINTR`.
@@ -56,7 +64,8 @@ pub mod request {
     pub const EXEC: i32 = -7004;
     pub const EXEC_FAILED: i32 = -7005;
     /// The thread has reached an [`Action`](super::Action) (first argument). The other arguments depend on that action.
-    /// Returns for how many nanoseconds the thread has to sleep because of `--cost`.
+    /// Returns an [`order`](super::order), after which the thread asks again. Otherwise it returns for how many
+    /// nanoseconds the thread has to sleep because of `--cost`.
     pub const ACTION: i32 = -7006;
     /// The thread uses a descriptor (the argument) whose data may come from outside the run.
     pub const OUTSIDE: i32 = -7007;
@@ -75,6 +84,27 @@ pub mod request {
     pub const CONGESTED: i32 = -7012;
     /// The thread has read the real clock through the vDSO.
     pub const REAL_CLOCK: i32 = -7013;
+    /// The thread has reached a [place](super::places) (upper half of the first argument) for the Nth time (lower
+    /// half), and has a ticket (second argument). In Python, the address of the file's name and the line follow. Returns an [`order`](super::order), or 0.
+    pub const PLACE: i32 = -7014;
+    /// The thread stays where it is until a time (the argument). With 0, it only lets the other threads run first.
+    pub const HOLD: i32 = -7015;
+    /// The thread shows its stack: the address and the length of a text with a line `NUMBER\tFUNCTION\tFILE` for each
+    /// frame of Python, and the address and the length of a list of return addresses.
+    pub const STACK: i32 = -7016;
+    /// The thread is about to wait for the clients in the `rmw_clients_t` to which the argument points. Returns 1 if its
+    /// process has other calls for whose responses nothing has waited yet.
+    pub const CLIENTS: i32 = -7017;
+    /// The thread has read the times of a file that has changed during the run.
+    pub const FILE_TIME: i32 = -7018;
+}
+
+/// The bits of an answer that makes a thread send further requests.
+pub mod order {
+    /// Send [`STACK`](super::request::STACK).
+    pub const SHOW_STACK: u64 = 1 << 62;
+    /// Then send [`HOLD`](super::request::HOLD), with the time in the bits below.
+    pub const HOLD: u64 = 1 << 61;
 }
 
 /// What a thread does, in the terms of its program. `--delay` names these, and the schedule records them.
@@ -91,6 +121,7 @@ pub enum Action {
     Connect,
     /// This and the next three have the endpoint.
     Publish,
+    /// Its third argument is 1 if the caller is known to wait for the response.
     Call,
     /// A request has been sent.
     Called,
@@ -109,6 +140,8 @@ pub enum Action {
     Run,
     /// A sleep has ended.
     Wake,
+    /// The thread passes a [place](places) in its code. It reports that with [`request::PLACE`].
+    At,
 }
 
 /// What ends [`request::IDLE`] before its time.
@@ -121,6 +154,10 @@ pub mod event {
 
 /// A signal handler with `SA_RESTART` has run during [`request::IDLE`].
 pub const RESTARTED: isize = 1;
+
+/// Linux lets no process send a signal in the name of another with the codes of `kill` and `tgkill`. So such a signal
+/// arrives as if from `sigqueue`, with this value and its true code in the lower half.
+pub const FORWARDED_SIGNAL: u64 = 0x5348_4f41 << 32;
 
 /// A `sockaddr_storage`. All zero stands for no address.
 pub type Address = [u8; 128];

@@ -3,31 +3,26 @@
 //!
 //! A thread is running, ready, or waiting. The supervisor reports what the running thread does, and calls
 //! [`Scheduler::next`] when that thread has given way. If no thread is ready, the answer is the time to which the clock
-//! may jump.
+//! may jump. Nothing here is random: threads run in the order in which they became ready.
 
 mod load;
-mod strategy;
 #[cfg(test)]
 mod tests;
 
-pub use strategy::{Limits, Strategy};
-
 use crate::protocol::{NEVER, SECOND, START};
 use load::Load;
-use strategy::Order;
 
 const MILLISECOND: u64 = SECOND / 1000;
 /// The shortest sleep, like the timer slack of Linux.
 const MIN_SLEEP: u64 = 50_000;
 /// Programs use timeouts of decades to mean "for ever".
 pub const HORIZON: u64 = START + 10 * 365 * 86_400 * SECOND;
-/// The longest time for which a publisher lets those run whom it has woken.
+/// The longest time for which a ready thread lets others run first.
 const MAX_COURTESY: u64 = 10 * MILLISECOND;
 /// Some events are not reported, such as the `close` inside `fclose`. Waiting threads notice them after this time.
 const SWEEP_PERIOD: u64 = 100 * MILLISECOND;
-/// A stall counts against the limit for so many times its length. A real node passes thousands of scheduling points in
-/// a second, so independent stalls would add up to a standstill that no timeout survives.
-const RECOVERY_FACTOR: u64 = 10;
+/// Python asks for its interpreter's lock again after this time.
+const LOCK_RETRY_TIME: u64 = 5 * MILLISECOND;
 
 /// Threads are numbered in the order of their creation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -42,7 +37,7 @@ pub enum FutexKey {
 
 /// What a thread waits for, besides its timeout.
 #[derive(Clone, PartialEq, Debug)]
-pub enum Cause {
+pub enum Awaited {
     Time,
     Io,
     Child,
@@ -72,26 +67,39 @@ pub enum Next {
     Idle(u64),
 }
 
-/// A time for which the strategy keeps a thread from running.
-pub struct Disturbance {
-    pub thread: ThreadId,
-    pub start: u64,
-    pub length: u64,
-    /// "stall" or "late start".
-    pub kind: &'static str,
+/// A thread that could run in the place of the running one.
+#[derive(Clone, Copy)]
+pub struct Rival {
+    pub id: ThreadId,
+    pub is_switched: bool,
+}
+
+pub struct Rivals {
+    pub ready: Vec<Rival>,
+    /// In how many nanoseconds the next of the other threads gets ready by itself.
+    pub time_to_sleeper: u64,
+}
+
+/// The ready threads run in this order.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Rank {
+    Usual,
+    /// It waits for the threads that it has woken.
+    Courteous,
+    Switched,
 }
 
 enum State {
     /// The scheduler does not hold the thread.
     Running,
-    /// The thread may run from `at` on. Until `courteous_until` it runs only if no other thread can.
+    /// The thread may run from `at` on. Its rank counts for [`MAX_COURTESY`].
     Ready {
         at: u64,
         wake: Wake,
-        courteous_until: u64,
+        rank: Rank,
     },
     Waiting {
-        cause: Cause,
+        cause: Awaited,
         until: u64,
     },
 }
@@ -101,15 +109,12 @@ struct Thread {
     state: State,
     /// Orders the threads by when they have entered their states.
     ticket: u64,
-    priority: i64,
     is_stopped: bool,
     /// It only serves logging or tracing, so its timeouts end no deadlock.
     is_background: bool,
     load: Load,
     /// Its load before its latest sleep.
     earlier_load: Load,
-    /// When its stalls so far no longer count against the limit.
-    recovered_at: u64,
 }
 
 impl Thread {
@@ -128,25 +133,25 @@ impl Thread {
 pub struct Scheduler {
     /// Sorted by ID.
     threads: Vec<Thread>,
-    strategy: Strategy,
     created: u32,
     tickets: u64,
     last_sweep: u64,
     has_run_since_sweep: bool,
-    /// The supervisor takes these for the trace.
-    pub disturbances: Vec<Disturbance>,
+    latest: Option<ThreadId>,
+    /// Whether the running thread has had the previous turn, too.
+    has_run_again: bool,
 }
 
 impl Scheduler {
-    pub fn new(strategy: Strategy) -> Self {
+    pub fn new() -> Self {
         Self {
             threads: Vec::new(),
-            strategy,
             created: 0,
             tickets: 0,
             last_sweep: START,
             has_run_since_sweep: false,
-            disturbances: Vec::new(),
+            latest: None,
+            has_run_again: false,
         }
     }
 
@@ -154,18 +159,15 @@ impl Scheduler {
     pub fn add(&mut self) -> ThreadId {
         let id = ThreadId(self.created);
         self.created += 1;
-        let priority = self.strategy.below(u32::MAX).into();
         let state = State::Running;
         self.threads.push(Thread {
             id,
             state,
             ticket: 0,
-            priority,
             is_stopped: false,
             is_background: false,
             load: Load::default(),
             earlier_load: Load::default(),
-            recovered_at: 0,
         });
         id
     }
@@ -187,25 +189,34 @@ impl Scheduler {
         thread.ticket = ticket;
     }
 
-    /// Makes a thread ready at a time, or later if the strategy stalls it.
     pub fn make_ready(&mut self, id: ThreadId, at: u64, wake: Wake) {
-        let recovered_at = self.thread(id).recovered_at.max(at);
-        let stall = self.strategy.stall((recovered_at - at) / RECOVERY_FACTOR);
-        self.thread(id).recovered_at = recovered_at.saturating_add(stall.saturating_mul(RECOVERY_FACTOR));
-        self.disturb(Disturbance { thread: id, start: at, length: stall, kind: "stall" }, wake);
+        self.enter(id, State::Ready { at, wake, rank: Rank::Usual });
     }
 
-    fn disturb(&mut self, disturbance: Disturbance, wake: Wake) {
-        let Disturbance { thread, start, length, .. } = disturbance;
-        self.enter(thread, State::Ready { at: start + length, wake, courteous_until: 0 });
-        if length > 0 {
-            self.disturbances.push(disturbance);
+    /// Lets the other threads run until they wait, or are switched themselves.
+    pub fn switch(&mut self, id: ThreadId, now: u64) {
+        self.enter(id, State::Ready { at: now, wake: Wake::Turn, rank: Rank::Switched });
+    }
+
+    /// The threads that a switch of the running one may let run. With `has_io`, those that wait for descriptors count.
+    pub fn rivals(&self, now: u64, has_io: bool) -> Rivals {
+        let is_rival = |thread: &&Thread| match &thread.state {
+            State::Waiting { cause: Awaited::Io, .. } if has_io => true,
+            // It may be waiting for the lock of Python's interpreter, unless a switch has just brought nothing.
+            State::Waiting { cause: Awaited::Futex { .. }, until } if !self.has_run_again => {
+                *until <= now + LOCK_RETRY_TIME
+            }
+            _ => thread.next_time() <= now,
+        };
+        let rival = |thread: &Thread| Rival {
+            id: thread.id,
+            is_switched: matches!(thread.state, State::Ready { rank: Rank::Switched, .. }),
+        };
+        let soonest = self.threads.iter().filter(|thread| !thread.is_background).map(Thread::next_time).min();
+        Rivals {
+            ready: self.threads.iter().filter(is_rival).map(rival).collect(),
+            time_to_sleeper: soonest.unwrap_or(NEVER).saturating_sub(now),
         }
-    }
-
-    /// Makes a thread ready at exactly this time.
-    pub fn hold(&mut self, id: ThreadId, until: u64) {
-        self.enter(id, State::Ready { at: until, wake: Wake::Turn, courteous_until: 0 });
     }
 
     pub fn set_background(&mut self, id: ThreadId) {
@@ -230,21 +241,9 @@ impl Scheduler {
         self.thread(id).is_stopped = is_stopped;
     }
 
-    /// How many scheduling points the thread may pass before it has to call [`preempt`](Self::preempt).
+    /// How many scheduling points the thread may pass before it may be in a busy loop.
     pub fn fuel(&mut self, id: ThreadId) -> u32 {
-        self.load(id).fuel().min(self.strategy.fuel())
-    }
-
-    /// A scheduling point. Returns whether the thread has given way.
-    pub fn preempt(&mut self, id: ThreadId, now: u64) -> bool {
-        if self.interrupt_busy_loop(id, now) {
-            return true;
-        }
-        let is_disturbed = self.strategy.order != Order::Arrival;
-        if is_disturbed {
-            self.make_ready(id, now, Wake::Turn);
-        }
-        is_disturbed
+        self.load(id).fuel()
     }
 
     /// Makes the thread give way if it is in a busy loop, and returns whether it is.
@@ -256,11 +255,11 @@ impl Scheduler {
         is_busy
     }
 
-    /// A scheduling point after the thread has woken a subscriber. Without disturbances, that subscriber finishes its
-    /// work before the thread goes on, so a burst of messages overflows no queue.
+    /// A scheduling point after the thread has woken a subscriber. That subscriber finishes its work before the thread
+    /// goes on, so a burst of messages overflows no queue.
     pub fn defer_to_woken(&mut self, id: ThreadId, now: u64) {
-        if !self.preempt(id, now) {
-            self.enter(id, State::Ready { at: now, wake: Wake::Turn, courteous_until: now + MAX_COURTESY });
+        if !self.interrupt_busy_loop(id, now) {
+            self.enter(id, State::Ready { at: now, wake: Wake::Turn, rank: Rank::Courteous });
         }
     }
 
@@ -270,15 +269,7 @@ impl Scheduler {
         self.make_ready(id, at, Wake::Turn);
     }
 
-    /// Delays a program that has just been loaded, and returns by how much. The programs that have started it have
-    /// `used` a part of the limit.
-    pub fn start_program(&mut self, id: ThreadId, now: u64, used: u64) -> u64 {
-        let length = self.strategy.start_delay(used);
-        self.disturb(Disturbance { thread: id, start: now, length, kind: "late start" }, Wake::Turn);
-        length
-    }
-
-    pub fn wait(&mut self, id: ThreadId, cause: Cause, until: u64, now: u64) {
+    pub fn wait(&mut self, id: ThreadId, cause: Awaited, until: u64, now: u64) {
         let Thread { load, earlier_load, .. } = self.thread(id);
         let until = if until > now {
             *earlier_load = std::mem::take(load);
@@ -303,7 +294,7 @@ impl Scheduler {
     }
 
     /// What a thread waits for, if it waits.
-    pub fn cause(&self, id: ThreadId) -> Option<&Cause> {
+    pub fn cause(&self, id: ThreadId) -> Option<&Awaited> {
         match &self.threads.iter().find(|thread| thread.id == id)?.state {
             State::Waiting { cause, .. } => Some(cause),
             _ => None,
@@ -313,7 +304,7 @@ impl Scheduler {
     /// The threads that a wake-up of a futex reaches, the longest waiting first, each with the index of that futex.
     pub fn waiters(&self, key: FutexKey, wake_bits: u32) -> Vec<(ThreadId, usize)> {
         let waiter = |thread: &Thread| match &thread.state {
-            State::Waiting { cause: Cause::Futex { keys, bits }, .. } if bits & wake_bits != 0 => {
+            State::Waiting { cause: Awaited::Futex { keys, bits }, .. } if bits & wake_bits != 0 => {
                 Some((thread.ticket, thread.id, keys.iter().position(|known| *known == key)?))
             }
             _ => None,
@@ -341,11 +332,11 @@ impl Scheduler {
         thread.load = if thread.earlier_load.work <= limit.work { thread.earlier_load } else { limit };
     }
 
-    /// Lets the threads that wait for [`Cause::Io`] or [`Cause::Child`] try again.
-    pub fn retry(&mut self, event: &Cause, now: u64) {
+    /// Lets the threads that wait for [`Awaited::Io`] or [`Awaited::Child`] try again.
+    pub fn retry(&mut self, event: &Awaited, now: u64) {
         for index in 0..self.threads.len() {
             if matches!(&self.threads[index].state, State::Waiting { cause, .. } if cause == event) {
-                self.enter(self.threads[index].id, State::Ready { at: now, wake: Wake::Retry, courteous_until: 0 });
+                self.make_ready(self.threads[index].id, now, Wake::Retry);
             }
         }
     }
@@ -355,6 +346,7 @@ impl Scheduler {
         self.end_timeouts(now);
         if let Some((id, wake)) = self.choose(now) {
             self.has_run_since_sweep |= wake != Wake::Retry;
+            self.has_run_again = self.latest.replace(id) == Some(id);
             self.release(id);
             return Next::Run(id, wake);
         }
@@ -362,8 +354,8 @@ impl Scheduler {
         if self.has_run_since_sweep && soonest - self.last_sweep > SWEEP_PERIOD {
             self.has_run_since_sweep = false;
             self.last_sweep = now;
-            self.retry(&Cause::Io, now);
-            self.retry(&Cause::Child, now);
+            self.retry(&Awaited::Io, now);
+            self.retry(&Awaited::Child, now);
             return self.next(now);
         }
         Next::Idle(soonest)
@@ -381,25 +373,17 @@ impl Scheduler {
         }
     }
 
-    fn choose(&mut self, now: u64) -> Option<(ThreadId, Wake)> {
-        let ready = self.threads.iter_mut().filter_map(|thread| match thread.state {
-            State::Ready { at, wake, courteous_until } if at <= now && !thread.is_stopped => {
-                Some((thread, wake, courteous_until > now))
+    fn choose(&self, now: u64) -> Option<(ThreadId, Wake)> {
+        let ready = self.threads.iter().filter_map(|thread| match thread.state {
+            State::Ready { at, wake, rank } if at <= now && !thread.is_stopped => {
+                Some((thread, wake, if now < at + MAX_COURTESY { rank } else { Rank::Usual }))
             }
             _ => None,
         });
-        let (thread, wake, _) = match self.strategy.order {
-            // Of the courteous threads the last one goes first, because the earlier ones wait for it.
-            Order::Arrival => ready.min_by_key(|(thread, _, is_courteous)| {
-                (*is_courteous, if *is_courteous { u64::MAX - thread.ticket } else { thread.ticket })
-            })?,
-            Order::Random => ready.map(|ready| (self.strategy.below(u32::MAX), ready)).max_by_key(|drawn| drawn.0)?.1,
-            Order::Priorities(_) => ready.max_by_key(|(thread, ..)| thread.priority)?,
-        };
-        let order = self.strategy.order;
-        if matches!(order, Order::Priorities(rarity) if self.strategy.below(rarity) == 0) {
-            thread.priority = -(self.tickets as i64);
-        }
+        // Of the courteous threads the last one goes first, because the earlier ones wait for it.
+        let (thread, wake, _) = ready.min_by_key(|(thread, _, rank)| {
+            (*rank, if *rank == Rank::Courteous { u64::MAX - thread.ticket } else { thread.ticket })
+        })?;
         Some((thread.id, wake))
     }
 }

@@ -1,9 +1,15 @@
 //! Says in the terms of ROS what a delay has changed, by comparing the failing run with an undisturbed one.
 
+use super::reduce::SHORTEST;
+use super::sources::Sources;
+use super::symbols::Line;
 use crate::options::Delay;
 use crate::outcome::Elapsed;
-use crate::point::{Event, Point};
-use crate::protocol::{Action, SECOND};
+use crate::point::{Event, Hold, Point};
+use crate::protocol::Action;
+use crate::symptom::pattern_of;
+use crate::times::rounded;
+use shoal_rmw::action_names;
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Each kind of finding has at most so many lines.
@@ -11,35 +17,45 @@ const MAX_OF_A_KIND: usize = 2;
 /// Every node has these, and hardly any test depends on them.
 pub const NOISE: [&str; 2] = ["/rosout", "/parameter_events"];
 
-pub fn condition(Delay { pattern, time }: &Delay) -> String {
-    // A comma keeps a number at the end of the sentence apart from the time.
+pub fn condition(Delay { pattern, hold }: &Delay, sources: &Sources) -> String {
+    let (thread, line) = sources.find(pattern).unzip();
+    let thread = thread.map_or("a thread".into(), |number| format!("thread {number}"));
     let action = pattern.describe();
-    let comma = if action.ends_with(|last: char| last.is_ascii_digit()) { "," } else { "" };
-    format!("{action}{comma} {} late", length(*time))
+    match (pattern.action, hold) {
+        (Action::At, _) => {
+            let place = line.flatten().map_or(pattern.what.clone(), Line::short);
+            let time = if *hold == Hold::Switch { String::new() } else { format!(" for {}", rounded(hold.length())) };
+            format!("{thread} of {} is preempted{time} at {place}", pattern.who)
+        }
+        (_, Hold::Switch) => format!("other threads run before {action}"),
+        (_, Hold::Stall(time)) => {
+            // A comma keeps a number at the end of the sentence apart from the time.
+            let comma = if action.ends_with(|last: char| last.is_ascii_digit()) { "," } else { "" };
+            format!("{action}{comma} {} late", rounded(*time))
+        }
+    }
 }
 
-/// The first and the last lines of an output that the `usual` one does not have, whatever their numbers are.
-pub fn new_lines(output: &str, usual: &str) -> String {
+/// The first and the last lines of an output that the `usual` one does not have, and those of its `symptom`.
+pub fn new_lines(output: &str, usual: &str, symptom: &[String]) -> String {
     const HALF: usize = 4;
-    let pattern = |line: &str| line.replace(|character: char| character.is_ascii_digit(), "");
-    let known: BTreeSet<String> = usual.lines().map(pattern).collect();
-    // The folders of a run have random names.
-    let is_new =
-        |line: &&str| !line.trim().is_empty() && !line.contains("shoal-sim-") && !known.contains(&pattern(line));
-    let mut lines: Vec<&str> = output.lines().filter(is_new).collect();
-    if lines.len() > 2 * HALF {
-        lines.splice(HALF..lines.len() - HALF, ["..."]);
+    let known: BTreeSet<String> = usual.lines().map(pattern_of).collect();
+    let is_new = |line: &&str| !line.trim().is_empty() && !known.contains(&pattern_of(line));
+    let all: Vec<&str> = output.lines().filter(is_new).collect();
+    let mut lines: Vec<&str> = Vec::new();
+    for (index, line) in all.iter().enumerate() {
+        let is_symptom = |line: &&str| symptom.iter().any(|part| line.contains(part));
+        // The values of a failed assertion follow it.
+        let is_near_symptom = all[index.saturating_sub(HALF)..=index].iter().any(is_symptom);
+        let is_shown = index < HALF || index + HALF >= all.len() || (is_near_symptom && lines.len() < 4 * HALF);
+        if is_shown {
+            lines.push(line);
+        } else if lines.last() != Some(&"...") {
+            lines.push("...");
+        }
     }
     let heading = if lines.is_empty() { "" } else { ". New in it:" };
     lines.iter().fold(heading.into(), |text, line| text + "\n    " + line)
-}
-
-fn length(time: u64) -> String {
-    if time < SECOND {
-        format!("{} ms", (time as f64 / 1e4).round() / 100.0)
-    } else {
-        format!("{} s", (time as f64 / 1e7).round() / 100.0)
-    }
 }
 
 /// The events of a run, by the action, the topic or service, and the node.
@@ -97,8 +113,11 @@ impl<'a> History<'a> {
     }
 }
 
-/// The differences that are likely to matter, as sentences.
-pub fn findings(failing: &[Event], end: u64, passing: &[Event]) -> Vec<String> {
+/// The differences that are likely to matter, as sentences. `has_overtaker` if the stacks show another thread at work.
+pub fn findings(mut failing: Vec<Event>, end: u64, mut passing: Vec<Event>, has_overtaker: bool) -> Vec<String> {
+    failing.sort_by_key(|event| event.time);
+    passing.sort_by_key(|event| event.time);
+    let (failing, passing) = (&failing[..], &passing[..]);
     let happened = &failing[..failing.partition_point(|event| event.time <= end)];
     let [bad, good] = [happened, passing].map(History::of);
     let kinds = [
@@ -116,7 +135,7 @@ pub fn findings(failing: &[Event], end: u64, passing: &[Event]) -> Vec<String> {
     if findings.is_empty() {
         findings = overtaking_threads(failing);
     }
-    if findings.is_empty() {
+    if findings.is_empty() && !has_overtaker {
         findings.extend(failing.iter().filter(|event| event.delay > 0).map(|event| {
             let [from, to] = [event.time - event.delay, event.time].map(Elapsed);
             format!(
@@ -155,7 +174,8 @@ fn sent_too_early(bad: &History, good: &History, creating: Action, sending: Acti
 
 fn slow_calls(bad: &History, good: &History, failing: &[Event]) -> Vec<String> {
     // A call is slow if it takes a good part of a delay longer than all calls of the other run.
-    let threshold = failing.iter().map(|event| event.delay).filter(|delay| *delay > 0).min().unwrap_or(0) / 2;
+    let shortest = failing.iter().map(|event| event.delay).filter(|delay| *delay > 0).min();
+    let threshold = shortest.unwrap_or(SHORTEST) / 2;
     let mut lines = Vec::new();
     for first in bad.firsts(Action::Call) {
         let Point { what, who, .. } = &first.point;
@@ -164,14 +184,14 @@ fn slow_calls(bad: &History, good: &History, failing: &[Event]) -> Vec<String> {
             continue;
         };
         let result = match time {
-            Some(time) if time > usual + threshold => format!("had the response only after {}", length(time)),
+            Some(time) if time > usual + threshold => format!("had the response only after {}", rounded(time)),
             Some(_) => continue,
             None => "never took the response".into(),
         };
         lines.push(format!(
             "{who} called {what} at {}, and {result}. Without the delay, such a call takes at most {}",
             Elapsed(call.time),
-            length(usual)
+            rounded(usual)
         ));
     }
     lines
@@ -186,7 +206,7 @@ fn reordered_topics(bad: &History, good: &History) -> Vec<String> {
         let Point { what, who, .. } = &taken.point;
         let Some(usual_time) = good.get(Action::Take, what, who).first().map(|event| event.time) else { continue };
         // The order of an action's status and feedback only follows from how its goal has ended.
-        let is_earlier = |event: &&&Event| event.time < usual_time && !event.point.what.contains("/_action/");
+        let is_earlier = |event: &&&Event| event.time < usual_time && !action_names::is_of_action(&event.point.what);
         for earlier in usual.iter().filter(|event| event.point.who == *who).filter(is_earlier) {
             let other = &earlier.point.what;
             let late = bad.get(earlier.point.action, other, who).first();

@@ -1,260 +1,120 @@
-//! `--shrink`: reduces a failing seed to the fewest delays that still fail.
+//! `--shrink`: reduces a failing seed to the fewest holds that fail in the same way.
 //!
-//! A seed disturbs a run at thousands of places that have no names, and in the order of threads. But all that it does to
-//! the nodes shows in *when* their actions happen. So an undisturbed run is held to the *timetable* of the failing one.
-//! Entries of a timetable stay valid when others are removed, so most of them can be. Those that remain become
-//! `--delay`s, which are then made short and round.
-//!
-//! A run counts as the same failure if it has the same status.
+//! A seed's run is an undisturbed run with a list of holds, so a replay of that list is the same run. Each hold is named
+//! by its process, its action or place, and a count. Most names stay valid when other holds are removed. `search` removes
+//! them while the [symptom](crate::symptom) remains, and `simplify` turns the rest into options that a user can keep. A
+//! last run shows the stacks for `sources`, and `explain` compares its actions with those of an undisturbed run.
 
 mod explain;
 mod reduce;
-mod timetable;
+mod search;
+mod simplify;
+mod sources;
+mod symbols;
+mod trials;
 
-use crate::error::{Context, Error};
+use crate::error::Error;
 use crate::options::Delay;
-use crate::outcome::{Outcome, Reason};
-use crate::plan::{Plan, Purpose, EVENTS_FILE, OUTPUT_FILE};
-use crate::point::{Event, Point};
-use crate::protocol::Action;
-use crate::run::{Run, Runner};
-use crate::terminal::{say, Progress};
-use std::io::BufReader;
+use crate::plan::{Plan, Purpose, STACKS_FILE};
+use crate::run::Runner;
+use crate::stack::Stack;
+use crate::terminal::say;
+use trials::{Trial, Trials};
 
-/// After so many runs, the delays that remain are reported as they are.
-const MAX_RUNS: u32 = 200;
-/// A failure that needs more delays than this is not explained by them.
-const MAX_DELAYS: usize = 8;
-/// So many programs and nodes are started late, one at a time, if no timetable fails.
-const MAX_LATE_STARTS: usize = 30;
-
-/// A run that has ended.
-struct Trial {
-    run: Run,
-    outcome: Outcome,
-}
-
-impl Trial {
-    /// In the order of time. Those after the end of the run were being delayed.
-    fn events(&self) -> Result<Vec<Event>, Error> {
-        let path = self.run.folders.disk.join(EVENTS_FILE);
-        let what = || format!("read {}", path.display());
-        let file = BufReader::new(std::fs::File::open(&path).to(what())?);
-        let mut events: Vec<Event> =
-            serde_json::Deserializer::from_reader(file).into_iter().collect::<Result<_, _>>().to(what())?;
-        events.sort_by_key(|event| event.time);
-        Ok(events)
-    }
-
-    fn output(&self) -> String {
-        String::from_utf8_lossy(&std::fs::read(self.run.folders.disk.join(OUTPUT_FILE)).unwrap_or_default()).into()
-    }
-}
-
-struct Shrinker<'a> {
-    runner: &'a Runner<'a>,
-    seed: u64,
-    /// The status of the failure.
-    status: u8,
-    /// An undisturbed run.
-    base: Plan,
-    runs: u32,
-    progress: Progress,
-}
+/// If many holds remain, the report shows the last ones, and the test is the seed.
+const MAX_SHOWN_OF_MANY: usize = 3;
 
 /// Returns the status of the seed.
 pub fn run(runner: &Runner, seed: u64) -> Result<u8, Error> {
-    let base = Plan::of_seed(0, Purpose::Shrink);
-    let progress = Progress::new(!runner.options.quiet);
-    let mut shrinker = Shrinker { runner, seed, status: 0, base, runs: 0, progress };
-    let failure = shrinker.try_plan(Plan::of_seed(seed, Purpose::Shrink))?;
-    shrinker.status = failure.outcome.status;
-    if shrinker.status == 0 {
+    let mut trials = Trials::new(runner, seed);
+    let failure = trials.run(Plan::of_seed(seed, Purpose::Shrink))?;
+    let status = failure.outcome.status;
+    if status == 0 {
         return Err(Error::Target { option: "--shrink".into(), problem: format!("seed {seed} does not fail") });
     }
     if let Some(cause) = failure.outcome.uncontrolled.first() {
         say(format_args!("seed {seed} is not repeatable, so what follows may be chance: {cause}"));
     }
-    say(shrinker.report(failure)?);
-    Ok(shrinker.status)
+    say(format_args!("seed {seed} {}", report(&mut trials, failure)?));
+    Ok(status)
 }
 
-impl Shrinker<'_> {
-    fn try_plan(&mut self, plan: Plan) -> Result<Trial, Error> {
-        self.runs += 1;
-        self.progress.update(|| format!("shrinking seed {}: run {}", self.seed, self.runs));
-        let mut run = self.runner.start(plan)?;
-        let outcome = self.runner.wait(&mut run)?;
-        if outcome.reason == Reason::Interrupt {
-            return Err(Error::Target { option: "--shrink".into(), problem: "interrupted".into() });
-        }
-        Ok(Trial { run, outcome })
+fn report(trials: &mut Trials, failure: Trial) -> Result<String, Error> {
+    let plain = trials.aim_at(&failure)?;
+    if trials.is_wanted(&plain) {
+        return report_undisturbed(trials, plain);
     }
+    let Some(replay) = search::fewest_holds(trials, &failure.holds()?)? else {
+        return Ok(format!(
+            "fails, but a replay of its switches and delays does not. The name of a node or a program may differ from \
+             run to run. --check shows whether the seed repeats{}",
+            ending(trials, failure, &plain.output())
+        ));
+    };
+    let Some(trial) = simplify::as_options(trials, &replay)? else {
+        let stacks = stacks(trials, &replay)?;
+        return Ok(format!(
+            "still needs {} switches and delays after {} runs. Another failing seed may need fewer. These are the last{}{}",
+            replay.holds()?.len(),
+            trials.count,
+            sources::describe(&stacks, MAX_SHOWN_OF_MANY).text,
+            ending(trials, failure, &plain.output())
+        ));
+    };
+    Ok(format!("fails if {}{}", conditions(trials, &trial, &plain)?, ending(trials, trial, &plain.output())))
+}
 
-    /// Returns the trial if it fails like the seed.
-    fn fails(&mut self, plan: Plan) -> Result<Option<Trial>, Error> {
-        Ok(Some(self.try_plan(plan)?).filter(|trial| trial.outcome.status == self.status))
-    }
-
-    fn fails_on_timetable(&mut self, events: &[Event]) -> Result<Option<Trial>, Error> {
-        let timetable = events.iter().map(|event| (event.point.clone(), event.time)).collect();
-        self.fails(Plan { timetable, ..self.base.clone() })
-    }
-
-    fn fails_with(&mut self, delays: &[Delay]) -> Result<Option<Trial>, Error> {
-        self.fails(Plan { delays: delays.to_vec(), ..self.base.clone() })
-    }
-
-    fn report(&mut self, mut failure: Trial) -> Result<String, Error> {
-        let seed = self.seed;
-        let events = failure.events()?;
-        let mut new_lines = String::new();
-        // A command without the seed's random numbers is simpler, and survives more changes.
-        for random_seed in if seed == 0 { vec![0] } else { vec![0, seed] } {
-            self.base.random_seed = random_seed;
-            let plain = self.try_plan(self.base.clone())?;
-            if plain.outcome.status == self.status {
-                let cause = if random_seed == 0 { "also without the seed" } else { "because of its random numbers" };
-                return Ok(self.conclude(&format!("fails without any delay, {cause}"), &[], plain, ""));
-            }
-            new_lines = explain::new_lines(&failure.output(), &plain.output());
-            let usual = plain.events()?;
-            let end = failure.outcome.end;
-            let mut found = self.find_delays(&timetable::of(&events, end, &usual))?;
-            if found.is_none() {
-                found = self.find_delays(&timetable::of(&timetable::sent_on_arrival(&events, end), end, &usual))?;
-            }
-            if found.is_none() {
-                found = self.find_late_start(&usual)?;
-            }
-            if let Some((delays, trial)) = found {
-                let conditions = Vec::from_iter(delays.iter().map(explain::condition)).join(", and ");
-                let findings = explain::findings(&trial.events()?, trial.outcome.end, &usual);
-                let text = format!(
-                    "fails if {conditions}{}",
-                    String::from_iter(findings.iter().map(|line| format!("\n  {line}")))
-                );
-                return Ok(self.conclude(&text, &delays, trial, &plain.output()));
-            }
-        }
-        failure.run.folders.keep();
-        Ok(format!(
-            "seed {seed} fails, but no {MAX_DELAYS} delays of single actions repeat that ({} runs). It may need many \
-             stalls together, or an order of threads between their actions. Try another failing seed, or repeat this one with \
-             --timeline or --debug. Its output is in {}{new_lines}",
-            self.runs,
-            failure.run.folders.disk.join(OUTPUT_FILE).display()
-        ))
-    }
-
-    fn conclude(&self, text: &str, delays: &[Delay], mut trial: Trial, usual_output: &str) -> String {
-        let mut words: Vec<String> = delays.iter().map(Delay::to_string).collect();
-        if self.base.random_seed != 0 {
-            words.push(format!("--random-seed={}", self.base.random_seed));
-        }
-        trial.run.folders.keep();
-        format!(
-            "seed {} {text}\n  it ends with {}. Its output is in {}{}\n  test: {}",
-            self.seed,
-            trial.outcome.ending(),
-            trial.run.folders.disk.join(OUTPUT_FILE).display(),
-            explain::new_lines(&trial.output(), usual_output),
-            self.runner.options.command_line(words, trial.outcome.needs_own_network)
-        )
-    }
-
-    /// Returns delays that fail, with their run.
-    fn find_delays(&mut self, events: &[Event]) -> Result<Option<(Vec<Delay>, Trial)>, Error> {
-        let Some(replay) = self.fails_on_timetable(events)? else { return Ok(None) };
-        let mut held = replay.events()?;
-        held.retain(|event| event.delay > 0);
-        let mut last = replay;
-        // Late starts are the plainest cause, and long delays come next. Most others only follow from those.
-        let filters: [fn(&Event) -> bool; 2] =
-            [|event| event.point.action == Action::Start, |event| event.delay >= reduce::SHORTEST];
-        for filter in filters {
-            let fewer: Vec<Event> = held.iter().filter(|event| filter(event)).cloned().collect();
-            if let Some(trial) = self.fails_on_timetable(&fewer)? {
-                (held, last) = (fewer, trial);
-                break;
-            }
-        }
-        let held = reduce::fewest(held, |fewer| {
-            let trial = if self.runs < MAX_RUNS { self.fails_on_timetable(fewer)? } else { None };
-            Ok(trial.map(|trial| last = trial).is_some())
-        })?;
-        let events = last.events()?;
-        let is_kept = |event: &&Event| event.delay > 0 && held.iter().any(|kept| kept.point == event.point);
-        let delay = |event: &Event| Delay { pattern: pattern_of(&event.point, &events), time: event.delay };
-        let delays: Vec<Delay> = events.iter().filter(is_kept).map(delay).collect();
-        if delays.len() > MAX_DELAYS {
-            return Ok(None);
-        }
-        let delays = self.prefer_starts(delays)?;
-        let delays = self.merge(delays)?;
-        let delays = self.round(delays)?;
-        Ok(self.fails_with(&delays)?.map(|trial| (delays, trial)))
-    }
-
-    /// Tries one late start after the other. A timetable confuses programs of the same name whose order the seed has changed.
-    fn find_late_start(&mut self, usual: &[Event]) -> Result<Option<(Vec<Delay>, Trial)>, Error> {
-        let time = self.runner.options.max_start_delay;
-        for start in usual.iter().filter(|event| event.point.action == Action::Start).take(MAX_LATE_STARTS) {
-            let delays = vec![Delay { pattern: pattern_of(&start.point, usual), time }];
-            if time > 0 && self.fails_with(&delays)?.is_some() {
-                let delays = self.round(delays)?;
-                return Ok(self.fails_with(&delays)?.map(|trial| (delays, trial)));
-            }
-        }
-        Ok(None)
-    }
-
-    /// A delay in what each node does when it is created, such as declaring parameters, is better named as a late start.
-    fn prefer_starts(&mut self, delays: Vec<Delay>) -> Result<Vec<Delay>, Error> {
-        let as_start = |delay: &Delay| {
-            let Point { who, action, what, .. } = &delay.pattern;
-            let is_of_every_node =
-                explain::NOISE.contains(&&**what) || (*action == Action::Serve && what.starts_with(who));
-            let start = Point { who: who.clone(), action: Action::Start, what: String::new(), number: None };
-            Delay { pattern: if is_of_every_node { start } else { delay.pattern.clone() }, time: delay.time }
+/// A race can also be lost in the undisturbed run. Then the holds that make the command pass show where it is.
+fn report_undisturbed(trials: &mut Trials, plain: Trial) -> Result<String, Error> {
+    let Some(failure) = trials.fails(Plan::of_seed(0, Purpose::Shrink))? else {
+        let cause = "its random numbers, or of its order of objects in sets and maps";
+        return Ok(format!("fails without any delay, because of {cause}{}", ending(trials, plain, "")));
+    };
+    let mut cure = String::new();
+    let mut usual_output = String::new();
+    if let Some(passing) = trials.find_passing_seed()? {
+        usual_output = passing.output();
+        let plain = trials.aim_at(&passing)?;
+        let replay = if trials.is_wanted(&plain) { None } else { search::fewest_holds(trials, &passing.holds()?)? };
+        cure = match replay.map(|replay| simplify::as_options(trials, &replay)).transpose()?.flatten() {
+            Some(trial) => format!(". It is a race: the command passes if {}", conditions(trials, &trial, &plain)?),
+            None => format!(". Seed {} passes", passing.outcome.seed),
         };
-        let starts: Vec<Delay> = delays.iter().map(as_start).collect();
-        Ok(if starts != delays && self.fails_with(&starts)?.is_some() { starts } else { delays })
     }
-
-    /// Several delays that add up can often be replaced by a longer one.
-    fn merge(&mut self, delays: Vec<Delay>) -> Result<Vec<Delay>, Error> {
-        let total: u64 = delays.iter().map(|delay| delay.time).sum();
-        for Delay { pattern, .. } in delays.iter().filter(|_| delays.len() > 1) {
-            let time = total.min(self.runner.options.longest_delay(pattern.action));
-            let one = vec![Delay { pattern: pattern.clone(), time }];
-            if self.fails_with(&one)?.is_some() {
-                return Ok(one);
-            }
-        }
-        Ok(delays)
-    }
-
-    fn round(&mut self, mut delays: Vec<Delay>) -> Result<Vec<Delay>, Error> {
-        for index in 0..delays.len() {
-            let Delay { time, ref pattern } = delays[index];
-            let limit = self.runner.options.longest_delay(pattern.action);
-            delays[index].time = reduce::round_time(time, limit, |time| {
-                let mut changed = delays.clone();
-                changed[index].time = time;
-                Ok(self.fails_with(&changed)?.is_some())
-            })?;
-        }
-        Ok(delays)
-    }
+    Ok(format!("fails without any delay, also without the seed{cure}{}", ending(trials, failure, &usual_output)))
 }
 
-/// A point needs no number if it occurs only once.
-fn pattern_of(point: &Point, events: &[Event]) -> Point {
-    let each = Point { number: None, ..point.clone() };
-    if events.iter().filter(|event| each.includes(&event.point)).count() > 1 {
-        point.clone()
-    } else {
-        each
+/// The options of a trial in words, what they have changed, and where they have held the threads.
+fn conditions(trials: &mut Trials, trial: &Trial, plain: &Trial) -> Result<String, Error> {
+    let delays = &trial.run.plan.delays;
+    let sources = sources::describe(&stacks(trials, trial)?, delays.len());
+    let conditions = Vec::from_iter(delays.iter().map(|delay| explain::condition(delay, &sources))).join(", and ");
+    let mut findings = Vec::new();
+    if trial.outcome.status != 0 {
+        findings = explain::findings(trial.events()?, trial.outcome.end, plain.events()?, sources.has_overtaker);
     }
+    Ok(findings.iter().fold(conditions, |text, line| text + "\n  " + line) + &sources.text)
+}
+
+/// Repeats a trial, for the stacks of its threads.
+fn stacks(trials: &mut Trials, trial: &Trial) -> Result<Vec<Stack>, Error> {
+    trials.run(Plan { purpose: Purpose::Explain, ..trial.run.plan.clone() })?.read(STACKS_FILE)
+}
+
+/// How a trial has ended, and the command that repeats it.
+fn ending(trials: &Trials, mut trial: Trial, usual_output: &str) -> String {
+    let options = trials.runner.options;
+    let Plan { seed, random_seed, ref delays, .. } = trial.run.plan;
+    let mut words = if seed == 0 { delays.iter().map(Delay::to_string).collect() } else { options.of_seed(seed) };
+    if random_seed != seed {
+        words.push(format!("--random-seed={random_seed}"));
+    }
+    trial.run.folders.keep();
+    format!(
+        "\n  the failure ends with {}. Its output is in {}{}\n  test: {}",
+        trial.outcome.ending(),
+        trial.output_file().display(),
+        explain::new_lines(&trial.output(), usual_output, &trials.symptom_of(&trial).lines),
+        options.command_line(words, trial.outcome.has_own_network)
+    )
 }

@@ -1,69 +1,88 @@
-//! Serves the reports of what nodes and threads do: names each action, delays it, and records it.
+//! Serves the reports of what nodes and threads do: names each action and place, holds the thread, and records it.
 
-use super::actors::{self, Endpoint};
+use super::actors::{self, Endpoint, Pending};
 use super::deadlocks::Deadlocks;
-use super::delays::{Delays, Hold};
-use super::members::Stage;
-use super::step::{value, Served, Step};
+use super::holds::{self, Holds};
+use super::setting::Setting;
+use super::stacks::Stacks;
+use super::step::{value, Served};
 use super::world::World;
 use crate::error::Error;
-use crate::options::{Cost, Options};
-use crate::plan::Plan;
+use crate::options::Cost;
 use crate::point::{Event, Point};
-use crate::protocol::{Action, WALL_OFFSET};
+use crate::protocol::{Action, Page, WALL_OFFSET};
 use crate::scheduler::ThreadId;
 use crate::times::exact;
 use std::collections::BTreeSet;
 
 pub struct Actions<'a> {
     pub deadlocks: Deadlocks,
-    delays: Delays<'a>,
+    pub holds: Holds<'a>,
+    pub stacks: Option<Stacks>,
     costs: &'a [Cost],
     /// The topics and services from which something has been taken.
     taken: BTreeSet<String>,
 }
 
 impl<'a> Actions<'a> {
-    pub fn new(options: &'a Options, plan: &'a Plan) -> Self {
-        let delays = Delays::new(options, plan);
-        Self { deadlocks: Deadlocks::default(), delays, costs: &options.cost, taken: BTreeSet::new() }
+    pub fn new(setting: Setting<'a>, page: &Page) -> Result<Self, Error> {
+        Ok(Self {
+            deadlocks: Deadlocks::default(),
+            holds: Holds::new(setting.options, setting.plan, &page.places),
+            stacks: setting.stacks()?,
+            costs: &setting.options.cost,
+            taken: BTreeSet::new(),
+        })
     }
 
-    /// [`request::ACTION`](crate::protocol::request::ACTION). After a delay, the request is served again.
+    /// Call this before a thread runs.
+    pub fn prepare(&mut self, world: &World, id: ThreadId) {
+        self.holds.prepare(world, id);
+        if let Some(stacks) = &mut self.stacks {
+            stacks.prepare(world, id);
+        }
+    }
+
+    /// The answer for a thread that is held before an event, or for one that only passes a place.
+    fn order(&mut self, world: &World, id: ThreadId, held_before: Option<&Event>) -> i64 {
+        let of_stack = self.stacks.as_mut().map_or(0, |stacks| stacks.order(world, id, held_before));
+        (of_stack | held_before.map_or(0, holds::order_of)) as i64
+    }
+
+    /// [`request::PLACE`](crate::protocol::request::PLACE).
+    pub fn serve_place(&mut self, world: &mut World, id: ThreadId, arguments: [u64; 4]) -> i64 {
+        let event = self.holds.reach_place(world, id, arguments);
+        self.order(world, id, event.as_ref())
+    }
+
+    /// [`request::ACTION`](crate::protocol::request::ACTION). After a hold, the request comes again.
     pub fn serve(&mut self, world: &mut World, id: ThreadId, arguments: [u64; 4]) -> Served {
         if arguments[..2] == [Action::Run as u64, 1] {
             world.scheduler.set_background(id);
             return value(0);
         }
-        let now = world.now();
-        let event = match world.members.thread(id).endeavor.hold.take_if(|hold| hold.arguments == arguments) {
-            Some(hold) => hold.event,
+        let pending = world.members.thread(id).endeavor.pending.take_if(|pending| pending.arguments == arguments);
+        let event = match pending {
+            Some(pending) => Event { time: world.now(), ..pending.event },
             None => {
                 // The RMW refuses a call whose arguments cannot be read.
                 let Some(mut event) = identify(world, id, arguments) else { return value(0) };
-                event.delay = self.delays.reach(&mut event.point, event.process, now);
-                event.time = now + event.delay;
+                let is_held = self.holds.reach_action(world, id, &mut event);
                 world.journal.record_plan(&event);
-                if event.delay > 0 {
-                    world.journal.record_delay(&world.members, id, now, event.delay, "delay");
+                if is_held {
+                    let order = self.order(world, id, Some(&event));
+                    world.members.thread(id).endeavor.pending = Some(Pending { arguments, event });
+                    return value(order);
                 }
                 event
             }
         };
-        if now < event.time {
-            world.scheduler.hold(id, event.time);
-            let thread = world.members.thread(id);
-            thread.stage = Stage::Arrived;
-            thread.endeavor.hold = Some(Hold { arguments, event });
-            return Ok(Step::Leave);
-        }
-        let event = Event { time: now, ..event };
         if event.point.action == Action::Start && event.point.is_of_node() {
             world.members.process_of(id).actor.nodes.push(event.point.who.clone());
         }
         world.journal.record_event(&world.members, id, &event);
         let cost = self.cost_of(&event.point);
-        self.deadlocks.observe(&mut world.members, id, event);
+        self.deadlocks.observe(&mut world.members, id, event, arguments);
         value(cost as i64)
     }
 
@@ -77,7 +96,7 @@ impl<'a> Actions<'a> {
 
     /// An error for each `--cost` and `--delay` that has named nothing.
     pub fn missed(&self) -> Vec<Error> {
-        let mut mistakes = self.delays.missed();
+        let mut mistakes = self.holds.missed();
         for cost in self.costs.iter().filter(|cost| !self.taken.contains(&cost.name)) {
             let taken = self.taken.iter().map(String::as_str).collect::<Vec<_>>().join(", ");
             let problem = format!("no node has taken a message or request of that name. Nodes have taken: [{taken}]");
@@ -97,8 +116,13 @@ pub fn note_endpoint(world: &mut World, id: ThreadId, [address, node, kind]: [u6
         name: actors::endpoint_name(&process.memory, pid, address)?,
         kind: Action::from_number(kind)?,
         is_used: false,
+        call: None,
     };
     process.actor.endpoints.insert(address, endpoint);
+    let middleware = process.memory.string(process.memory.long(node)?)?;
+    if middleware != "rmw_shoal" {
+        world.hint(id, &format!("uses {middleware}, and not rmw_shoal. Set RMW_IMPLEMENTATION=rmw_shoal"));
+    }
     Some(())
 }
 
@@ -140,7 +164,8 @@ fn identify(world: &mut World, id: ThreadId, [action, a, b, c]: [u64; 4]) -> Opt
         Action::Timer => (name, exact(a)),
         Action::Spawn => (name, (process.actor.created_threads + 1).to_string()),
         Action::Run | Action::Wake => (name, thread_number.to_string()),
+        Action::At => return None,
     };
     let point = Point { who, action, what, number: None };
-    Some(Event { point, time: 0, delay: 0, process: process.number.0, thread: id.0, sent_at, is_latched })
+    Some(Event { sent_at, is_latched, ..Event::new(point, process.number.0, id.0) })
 }

@@ -1,6 +1,5 @@
 //! The nodes and endpoints of a process, and what its threads are doing.
 
-use super::delays::Hold;
 use crate::linux::procfs::ProcessMemory;
 use crate::point::{Event, Point};
 use crate::protocol::{Action, SECOND};
@@ -34,24 +33,39 @@ pub struct Endpoint {
     /// The action that has created it.
     pub kind: Action,
     pub is_used: bool,
+    /// Of a client: the oldest call from a callback that has no response yet.
+    pub call: Option<OpenCall>,
+}
+
+/// An action that has been reached, and happens after a hold.
+pub struct Pending {
+    /// Those of the request, which comes again.
+    pub arguments: [u64; 4],
+    pub event: Event,
 }
 
 /// What a thread is in the middle of.
 #[derive(Default)]
 pub struct Endeavor {
-    /// The action before which it is being delayed.
-    pub hold: Option<Hold>,
+    pub pending: Option<Pending>,
     /// The message, request or timer that it has taken last, unless it has waited for more since.
     pub callback: Option<Event>,
     /// Its last request, until the response has been taken, or the thread has turned to something else.
     pub call: Option<OpenCall>,
 }
 
+#[derive(Clone)]
 pub struct OpenCall {
     pub point: Point,
     pub time: u64,
     /// The callback that has sent the request.
     pub callback: Option<Point>,
+    /// Whether the client library waits for the response before it returns.
+    pub is_synchronous: bool,
+    /// Without a server, the request is lost.
+    pub had_server: bool,
+    /// Whether the client has been in a wait set since.
+    pub was_awaited: bool,
 }
 
 impl Endeavor {

@@ -42,10 +42,6 @@ impl<'a> Contacts<'a> {
         }
     }
 
-    pub fn needs_own_network(&self) -> bool {
-        matches!(self.network, Network::Own { .. }) && !self.ports.is_empty()
-    }
-
     /// Acts before a socket gets an address. The arguments are those of
     /// [`request::ADDRESS`](crate::protocol::request::ADDRESS).
     pub fn prepare(&mut self, world: &mut World, id: ThreadId, [address, size, is_own]: [u64; 3]) {

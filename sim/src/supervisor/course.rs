@@ -1,5 +1,6 @@
 //! The main loop of a run.
 
+use super::deadlocks::SEARCH_PERIOD;
 use super::ending::Ending;
 use super::members::Stage;
 use super::server::Server;
@@ -10,7 +11,7 @@ use super::{deadlocks, futex};
 use crate::linux::interrupts;
 use crate::linux::procfs::{self, Activity};
 use crate::outcome::{Elapsed, Reason};
-use crate::protocol::{NEVER, SECOND};
+use crate::protocol::NEVER;
 use crate::scheduler::{Next, ThreadId};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
@@ -18,15 +19,14 @@ use std::time::{Duration, Instant};
 /// How often waiting threads try again while the run depends on something outside.
 const REAL_TIME_STEP: Duration = Duration::from_millis(5);
 
-/// At the end of a run, a node counts as deadlocked if it has been waiting for so long.
-const FINAL_PATIENCE: u64 = SECOND;
-
 pub struct Course<'a> {
     pub world: World,
     pub server: Server<'a>,
     pub staging: Staging<'a>,
     /// The virtual time at which `--duration` ends the run.
     pub limit: u64,
+    /// The virtual time at which the run is given up.
+    pub deadline: u64,
     pub ending: Option<Ending>,
     /// Whether the processes that outlive the command are killed at once.
     pub skips_shutdown: bool,
@@ -49,13 +49,13 @@ impl Course<'_> {
                 Next::Run(id, wake) => self.server.run_turn(&mut self.world, id, wake),
                 Next::Idle(until) => self.pass_time(until),
             }
-            self.world.record_disturbances();
         }
     }
 
     fn end(&mut self, reason: Reason) {
         if self.ending.is_none() {
-            self.has_deadlocked_node |= self.server.actions.deadlocks.report(&mut self.world, FINAL_PATIENCE);
+            let since = self.server.actions.deadlocks.report(&mut self.world, SEARCH_PERIOD, SEARCH_PERIOD);
+            self.has_deadlocked_node |= since.is_some();
             self.ending = Some(Ending::begin(&self.world, reason));
         }
     }
@@ -76,6 +76,9 @@ impl Course<'_> {
                 self.end(Reason::Mistake);
             } else if self.world.now() >= self.limit {
                 self.end(Reason::Duration);
+            } else if self.world.now() >= self.deadline {
+                self.end(Reason::Overdue);
+                return false;
             }
         }
         self.ending.as_mut().is_none_or(|ending| ending.escalate(&mut self.world, &mut self.server.signals))
@@ -88,8 +91,8 @@ impl Course<'_> {
         let threads = self.world.members.threads.iter();
         let loose: Vec<ThreadId> =
             threads.filter(|(_, thread)| thread.stage == Stage::Loose).map(|(id, _)| *id).collect();
-        if self.ending.is_none() {
-            self.server.actions.deadlocks.watch(&mut self.world);
+        if self.ending.is_none() && self.server.actions.deadlocks.watch(&mut self.world) {
+            return self.end(Reason::Deadlock);
         }
         if self.world.is_connected() || !loose.is_empty() {
             return self.pass_real_time(until, &loose);
@@ -108,7 +111,7 @@ impl Course<'_> {
             return;
         }
         self.server.actions.deadlocks.is_at_a_standstill = true;
-        let has_deadlocked_node = self.server.actions.deadlocks.report(&mut self.world, 0);
+        let has_deadlocked_node = self.server.actions.deadlocks.report(&mut self.world, 0, 0).is_some();
         let (now, waits) = (Elapsed(self.world.now()), deadlocks::describe_waits(&self.world));
         let problem = "every thread waits, and none has a timeout";
         if has_deadlocked_node || self.limit == NEVER {

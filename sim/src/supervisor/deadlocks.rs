@@ -1,7 +1,9 @@
 //! Finds the nodes that wait for ever, also while others go on, and describes what all threads wait for.
 //!
 //! A thread is *blocked* if it waits without a timeout for a futex that only its own process can wake. That alone is no
-//! deadlock: idle workers and programs that wait for a signal do the same. So each rule needs one more fact.
+//! deadlock: idle workers and programs that wait for a signal do the same. A call without a response is none either,
+//! because its caller may not need the response. A deadlock is *proven* only if it is known for what a thread waits, and
+//! that this cannot come. Everything else is only *likely*, and changes no status.
 
 use super::actors::OpenCall;
 use super::members::{Members, Thread};
@@ -9,14 +11,17 @@ use super::world::World;
 use crate::outcome::Elapsed;
 use crate::point::{Event, Point};
 use crate::protocol::{Action, SECOND};
-use crate::scheduler::{Cause, FutexKey, ThreadId};
+use crate::scheduler::{Awaited, FutexKey, ThreadId};
 use nix::unistd::Pid;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-/// While the run goes on, a call has to be so old before it is reported.
+/// While the run goes on, a likely deadlock has to be so old before it is reported. A proven one ends the run if no
+/// watchdog or signal has ended it within this time.
 const PATIENCE: u64 = 30 * SECOND;
 /// A callback's call is a likely deadlock if its own process has left it waiting for so long.
 const SUSPICIOUS_AGE: u64 = 5 * SECOND;
+/// How often the search runs, and how old a call has to be for any finding.
+pub const SEARCH_PERIOD: u64 = SECOND;
 
 #[derive(Clone, Copy, Default)]
 struct Service {
@@ -26,8 +31,16 @@ struct Service {
 }
 
 enum Finding {
-    Certain(String),
+    Proven(String),
     Likely(String),
+}
+
+/// A call whose request or response nothing has taken.
+struct Stuck {
+    /// The process that should take it.
+    taker: Pid,
+    is_request: bool,
+    text: String,
 }
 
 #[derive(Default)]
@@ -36,11 +49,14 @@ pub struct Deadlocks {
     next_search: u64,
     /// Whether every thread of the run has come to wait without a timeout.
     pub is_at_a_standstill: bool,
-    pub reported: BTreeSet<String>,
+    /// The reports, each with the time at which it was made.
+    pub proven: BTreeMap<String, u64>,
+    likely: BTreeSet<String>,
 }
 
 impl Deadlocks {
-    pub fn observe(&mut self, members: &mut Members, id: ThreadId, event: Event) {
+    /// Notes an action, with the arguments of its request.
+    pub fn observe(&mut self, members: &mut Members, id: ThreadId, event: Event, [_, endpoint, _, flag]: [u64; 4]) {
         let Point { who, action, what, .. } = &event.point;
         let pid = members.thread(id).pid;
         match action {
@@ -54,6 +70,7 @@ impl Deadlocks {
                 service.unanswered = service.unanswered.saturating_sub(1);
             }
             Action::Receive => {
+                members.process_of(id).actor.endpoints.entry(endpoint).and_modify(|client| client.call = None);
                 for thread in members.threads.values_mut().filter(|thread| thread.pid == pid) {
                     thread.endeavor.call.take_if(|call| call.point.what == *what && call.point.who == *who);
                 }
@@ -63,8 +80,19 @@ impl Deadlocks {
         let endeavor = &mut members.thread(id).endeavor;
         match action {
             Action::Call => {
-                let callback = endeavor.callback.as_ref().map(|callback| callback.point.clone());
-                endeavor.call = Some(OpenCall { point: event.point, time: event.time, callback });
+                let call = OpenCall {
+                    callback: endeavor.callback.as_ref().map(|callback| callback.point.clone()),
+                    had_server: server_of(members, what).is_some(),
+                    is_synchronous: flag == 1,
+                    was_awaited: false,
+                    point: event.point,
+                    time: event.time,
+                };
+                let client = members.process_of(id).actor.endpoints.get_mut(&endpoint);
+                if let Some(client) = client.filter(|_| call.callback.is_some() && call.had_server) {
+                    client.call.get_or_insert_with(|| call.clone());
+                }
+                members.thread(id).endeavor.call = Some(call);
             }
             Action::Take | Action::Handle | Action::Timer => {
                 endeavor.call = None;
@@ -76,80 +104,169 @@ impl Deadlocks {
         }
     }
 
-    /// Reports the deadlocks of single nodes, each once. Call this while no thread is ready.
-    pub fn watch(&mut self, world: &mut World) {
-        if world.now() >= self.next_search {
-            self.next_search = world.now() + PATIENCE / 3;
-            self.report(world, PATIENCE);
+    /// Reports the deadlocks of single nodes, each once. Call this while no thread is ready. Returns whether the run has
+    /// to end.
+    pub fn watch(&mut self, world: &mut World) -> bool {
+        if world.now() < self.next_search {
+            return false;
         }
+        self.next_search = world.now() + SEARCH_PERIOD;
+        self.report(world, SEARCH_PERIOD, PATIENCE).is_some_and(|since| since + PATIENCE <= world.now())
     }
 
-    /// Reports the deadlocks that have lasted for `age`, and returns whether one of them is certain.
-    pub fn report(&mut self, world: &mut World, age: u64) -> bool {
-        let is_old = |time: u64| time + age <= world.now();
-        let finding_of = |(id, thread): (&ThreadId, &Thread)| {
-            let call = thread.endeavor.call.as_ref().filter(|call| is_old(call.time));
-            let callback = thread.endeavor.callback.as_ref().filter(|callback| is_old(callback.time));
-            call.and_then(|call| self.stuck_call(world, *id, call))
-                .or_else(|| locked_in_a_circle(world, *id).map(Finding::Certain))
-                .or_else(|| stuck_callback(world, thread, callback?).map(Finding::Likely))
-        };
-        let findings: Vec<Finding> = world.members.threads.iter().filter_map(finding_of).collect();
-        let is_certain = findings.iter().any(|finding| matches!(finding, Finding::Certain(_)));
-        for finding in findings {
-            let text = match finding {
-                Finding::Certain(text) => format!("deadlock: {text}"),
-                Finding::Likely(text) => format!("likely deadlock: {text}"),
-            };
-            if self.reported.insert(text.clone()) {
-                world.journal.say(text);
+    /// Reports the deadlocks whose calls and callbacks have these ages. Returns when the oldest of the proven ones was
+    /// first reported.
+    pub fn report(&mut self, world: &mut World, proven_age: u64, likely_age: u64) -> Option<u64> {
+        let mut oldest = None;
+        for finding in self.find(world, proven_age, likely_age) {
+            match finding {
+                Finding::Proven(text) => {
+                    let text = format!("deadlock: {text}");
+                    if !self.proven.contains_key(&text) {
+                        world.journal.warn(&text);
+                    }
+                    let since = *self.proven.entry(text).or_insert(world.now());
+                    oldest = Some(oldest.map_or(since, |oldest: u64| oldest.min(since)));
+                }
+                Finding::Likely(text) if self.proven.contains_key(&format!("deadlock: {text}")) => {}
+                Finding::Likely(text) => {
+                    if self.likely.insert(text.clone()) {
+                        world.journal.warn(&format!("likely deadlock: {text}"));
+                    }
+                }
             }
         }
-        is_certain
+        oldest
     }
 
-    /// Nothing takes the request or the response of a call.
-    fn stuck_call(&self, world: &World, id: ThreadId, call: &OpenCall) -> Option<Finding> {
-        let Point { who, what, .. } = &call.point;
-        let own_pid = world.members.threads[&id].pid;
-        world.members.processes[&own_pid].actor.owner_of(Action::Connect, what)?;
-        let server_in = |pid| Some((world.members.processes[&pid].actor.owner_of(Action::Serve, what)?, pid));
-        let (server, server_pid) = world.members.pids().into_iter().find_map(server_in)?;
-        let service = self.services.get(what).copied().unwrap_or_default();
-        let (taker, problem) = if service.last_handled < call.time {
-            (server_pid, format!("{server} does not take the request"))
-        } else if service.unanswered == 0 {
-            (own_pid, "the response has come, and no executor takes it".into())
-        } else {
-            return None;
+    fn find(&self, world: &World, proven_age: u64, likely_age: u64) -> Vec<Finding> {
+        let age = |time: u64| world.now().saturating_sub(time);
+        let of_thread = |(id, thread): (&ThreadId, &Thread)| {
+            let call = thread.endeavor.call.as_ref().filter(|call| age(call.time) >= proven_age);
+            if let Some((call, stuck)) = call.and_then(|call| Some((call, self.stuck(world, thread.pid, call)?))) {
+                if self.is_proven(world, *id, call, &stuck) {
+                    return Some(Finding::Proven(stuck.text));
+                }
+                let blocks_itself = call.callback.is_some() && stuck.taker == thread.pid;
+                let is_likely = (is_blocked(world, *id) && is_at_rest(world, stuck.taker))
+                    || (blocks_itself && age(call.time) >= SUSPICIOUS_AGE);
+                if is_likely && call.had_server && age(call.time) >= likely_age {
+                    return Some(Finding::Likely(stuck.text));
+                }
+            }
+            let callback = thread.endeavor.callback.as_ref().filter(|callback| age(callback.time) >= likely_age);
+            waits_in_a_circle(world, *id)
+                .map(Finding::Proven)
+                .or_else(|| stuck_callback(world, thread, callback?).map(Finding::Likely))
         };
-        let (place, advice) = match &call.callback {
-            Some(callback) => (
-                format!(" in {}", callback_name(callback)),
-                "Let the callback return, or use another callback group and a multi-threaded executor",
-            ),
-            None => (String::new(), "Spin the node while it waits"),
-        };
-        let text = format!("{who} has called {what} at {}{place}, but {problem}. {advice}", Elapsed(call.time));
+        let mut findings: Vec<Finding> = world.members.threads.iter().filter_map(of_thread).collect();
 
-        let is_waiting = is_blocked(world, id);
-        let blocks_itself = call.callback.is_some() && taker == own_pid;
-        let age = world.now() - call.time;
-        let is_certain = (is_waiting && is_at_rest(world, taker))
-            || (is_waiting && blocks_itself && age >= PATIENCE)
-            || (call.callback.is_some() && self.is_at_a_standstill);
-        if is_certain {
-            return Some(Finding::Certain(text));
+        // A callback that awaits a call gives its thread back, but keeps its callback group.
+        for pid in world.members.pids() {
+            let clients = world.members.processes[&pid].actor.endpoints.values();
+            let mut calls: Vec<&OpenCall> = clients.filter_map(|client| client.call.as_ref()).collect();
+            calls.retain(|call| age(call.time) >= likely_age.max(SUSPICIOUS_AGE) || self.is_at_a_standstill);
+            calls.sort_by_key(|call| call.time);
+            for call in calls {
+                let stuck = self.stuck(world, pid, call);
+                let own = stuck.filter(|stuck| stuck.taker == pid && (stuck.is_request || !call.was_awaited));
+                findings.extend(own.map(|stuck| Finding::Likely(stuck.text)));
+            }
         }
-        (blocks_itself && age >= SUSPICIOUS_AGE).then_some(Finding::Likely(text))
+        findings
     }
+
+    /// `None` if the call of a process is under way.
+    fn stuck(&self, world: &World, caller: Pid, call: &OpenCall) -> Option<Stuck> {
+        let Point { who, what, .. } = &call.point;
+        world.members.processes[&caller].actor.owner_of(Action::Connect, what)?;
+        let (server, server_pid) = server_of(&world.members, what)?;
+        let service = self.services.get(what).copied().unwrap_or_default();
+        let is_request = service.last_handled < call.time;
+        if !is_request && service.unanswered > 0 {
+            return None;
+        }
+        let place = call.callback.as_ref().map_or(String::new(), |callback| format!(" in {}", callback_name(callback)));
+        let advice = match call.callback {
+            Some(_) => "Let the callback return, or use another callback group and a multi-threaded executor",
+            None => "Spin the node while it waits",
+        };
+        let problem = if !is_request {
+            format!("the response has come, and no executor takes it. {advice}")
+        } else if call.had_server {
+            format!("{server} does not take the request. {advice}")
+        } else {
+            format!("{server} did not serve it yet, so the request is lost. Wait for the service before the call")
+        };
+        let text = format!("{who} has called {what} at {}{place}, but {problem}", Elapsed(call.time));
+        Some(Stuck { taker: if is_request { server_pid } else { caller }, is_request, text })
+    }
+
+    fn is_proven(&self, world: &World, id: ThreadId, call: &OpenCall, stuck: &Stuck) -> bool {
+        if !awaits_its_response(world, id) {
+            return false;
+        }
+        let is_lost = stuck.is_request && !call.had_server;
+        let is_old = call.time + PATIENCE <= world.now();
+        is_wholly_blocked(world, stuck.taker) || (is_old && (is_lost || self.callbacks_wait_in_a_circle(world, id)))
+    }
+
+    /// Whether this thread is in a callback that waits for its own process, perhaps through the callbacks of others.
+    fn callbacks_wait_in_a_circle(&self, world: &World, id: ThreadId) -> bool {
+        let awaited_process = |id: ThreadId| {
+            let thread = &world.members.threads[&id];
+            let call = thread.endeavor.call.as_ref().filter(|call| call.callback.is_some())?;
+            let stuck = self.stuck(world, thread.pid, call).filter(|_| awaits_its_response(world, id))?;
+            // An executor that is only busy takes the call later.
+            let is_busy = |id| world.members.threads[&id].endeavor.callback.is_some() && !is_blocked(world, id);
+            (!world.members.threads_of(stuck.taker).any(is_busy)).then_some(stuck.taker)
+        };
+        let next = |pid: &Pid| world.members.threads_of(*pid).find_map(awaited_process);
+        let chain = std::iter::successors(awaited_process(id), next);
+        chain.take(world.members.processes.len()).any(|pid| pid == world.members.threads[&id].pid)
+    }
+}
+
+/// Serves [`request::CLIENTS`](crate::protocol::request::CLIENTS).
+pub fn note_wait(world: &mut World, id: ThreadId, clients: u64) -> bool {
+    const DATA_OFFSET: u64 = 8;
+    let process = world.members.process_of(id);
+    let memory = &process.memory;
+    let [count, list] = [clients, clients + 8].map(|field| memory.long(field).unwrap_or(0));
+    let mut has_others = false;
+    for (address, client) in &mut process.actor.endpoints {
+        if let Some(call) = client.call.as_mut().filter(|call| !call.was_awaited) {
+            let data = memory.long(address + DATA_OFFSET);
+            call.was_awaited = (0..count).map_while(|index| memory.long(list + 8 * index)).any(|it| Some(it) == data);
+            has_others |= !call.was_awaited;
+        }
+    }
+    has_others
+}
+
+/// The node that serves a service, with its process.
+fn server_of<'a>(members: &'a Members, service: &str) -> Option<(&'a str, Pid)> {
+    let in_process = |pid| Some((members.processes[&pid].actor.owner_of(Action::Serve, service)?, pid));
+    members.pids().into_iter().find_map(in_process)
+}
+
+/// Whether a thread is blocked in a synchronous call of rclpy, or on a `std::future` right after a call.
+fn awaits_its_response(world: &World, id: ThreadId) -> bool {
+    // libstdc++ waits for this value while a future is not ready.
+    const UNREADY_FUTURE: u32 = 1 << 31;
+    let thread = &world.members.threads[&id];
+    let is_on_future = thread.watched.first().is_some_and(|word| word.expected == Some(UNREADY_FUTURE));
+    is_blocked(world, id) && thread.endeavor.call.as_ref().is_some_and(|call| call.is_synchronous || is_on_future)
+}
+
+fn is_wholly_blocked(world: &World, pid: Pid) -> bool {
+    world.members.threads_of(pid).all(|id| world.scheduler.waits_in_background(id) || is_blocked(world, id))
 }
 
 /// A thread waits in a callback, and no other thread of its process can run or listens to anything. The
 /// callback may also have returned to a program that spins no more.
 fn stuck_callback(world: &World, thread: &Thread, callback: &Event) -> Option<String> {
-    let mut threads = world.members.threads_of(thread.pid);
-    threads.all(|id| world.scheduler.waits_in_background(id) || is_blocked(world, id)).then(|| {
+    is_wholly_blocked(world, thread.pid).then(|| {
         format!(
             "{} has been waiting in {} since {}, for something that only its own executor could do, such as finishing \
              a future or a Rate",
@@ -160,11 +277,13 @@ fn stuck_callback(world: &World, thread: &Thread, callback: &Event) -> Option<St
     })
 }
 
-/// A thread waits for a mutex whose owner, in the end, waits for this thread. Only the oldest of them is reported.
-fn locked_in_a_circle(world: &World, id: ThreadId) -> Option<String> {
+/// A thread waits for a mutex or joins a thread, and the other thread, in the end, waits for this one. Only the oldest of
+/// them is reported.
+fn waits_in_a_circle(world: &World, id: ThreadId) -> Option<String> {
     let mut circle = vec![id];
     loop {
-        let owner = owner_of_awaited_mutex(world, *circle.last()?)?;
+        let waiter = *circle.last()?;
+        let owner = joined_thread(world, waiter).or_else(|| owner_of_awaited_mutex(world, waiter))?;
         if owner == id {
             break;
         }
@@ -182,13 +301,27 @@ fn locked_in_a_circle(world: &World, id: ThreadId) -> Option<String> {
     let name = world.members.name_of(world.members.threads[&id].pid);
     Some(match &circle[..] {
         // Some programs let another thread unlock a mutex.
-        [_] if !is_at_rest(world, world.members.threads[&id].pid) => return None,
+        [_] if !is_wholly_blocked(world, world.members.threads[&id].pid) => return None,
         [only] => format!("in {name}, {} waits for a mutex that it holds itself", describe(only)),
-        _ => format!(
-            "in {name}, {} wait for each other's mutexes",
-            Vec::from_iter(circle.iter().map(describe)).join(" and ")
-        ),
+        _ => {
+            let threads = Vec::from_iter(circle.iter().map(describe)).join(" and ");
+            match circle.iter().find(|id| joined_thread(world, **id).is_some()) {
+                Some(joiner) => format!(
+                    "in {name}, {threads} wait for each other: thread {} joins a thread that needs a mutex",
+                    world.members.threads[joiner].number
+                ),
+                None => format!("in {name}, {threads} wait for each other's mutexes"),
+            }
+        }
     })
+}
+
+/// `pthread_join` waits on the ID of the thread, with a shared futex in private memory.
+fn joined_thread(world: &World, id: ThreadId) -> Option<ThreadId> {
+    let thread = &world.members.threads[&id];
+    let word = thread.watched.first().filter(|word| is_blocked(world, id) && !word.is_private)?;
+    let joined = world.members.find(Pid::from_raw(word.expected? as i32))?;
+    (joined != id && world.members.threads[&joined].pid == thread.pid).then_some(joined)
 }
 
 fn owner_of_awaited_mutex(world: &World, id: ThreadId) -> Option<ThreadId> {
@@ -211,14 +344,14 @@ fn callback_name(Point { action, what, .. }: &Point) -> String {
 
 fn is_blocked(world: &World, id: ThreadId) -> bool {
     world.scheduler.waits_for_ever(id)
-        && matches!(world.scheduler.cause(id), Some(Cause::Futex { .. }))
+        && matches!(world.scheduler.cause(id), Some(Awaited::Futex { .. }))
         && !is_listening(world, id)
 }
 
 /// Whether a thread waits for other processes, as the plugin does for messages.
 fn is_listening(world: &World, id: ThreadId) -> bool {
     let is_shared = |key: &FutexKey| matches!(key, FutexKey::Shared { .. });
-    matches!(world.scheduler.cause(id), Some(Cause::Futex { keys, .. }) if keys.iter().any(is_shared))
+    matches!(world.scheduler.cause(id), Some(Awaited::Futex { keys, .. }) if keys.iter().any(is_shared))
 }
 
 /// Whether a process is not in the middle of anything that ends by itself. A wait for messages with a timeout may be
@@ -243,12 +376,12 @@ pub fn describe_waits(world: &World) -> String {
         let wait = |id| match world.scheduler.cause(id) {
             _ if world.members.threads[&id].is_stopped => "SIGCONT".into(),
             _ if is_listening(world, id) && !process.actor.nodes.is_empty() => "messages".into(),
-            Some(Cause::Futex { .. }) => match &world.members.threads[&id].endeavor.call {
+            Some(Awaited::Futex { .. }) => match &world.members.threads[&id].endeavor.call {
                 Some(call) => format!("the response of {}", call.point.what),
                 None => "another thread".into(),
             },
-            Some(Cause::Io) => "a descriptor or a signal".into(),
-            Some(Cause::Child) => "a child".into(),
+            Some(Awaited::Io) => "a descriptor or a signal".into(),
+            Some(Awaited::Child) => "a child".into(),
             _ => "a signal".to_owned(),
         };
         let mut waits = BTreeMap::<String, Vec<String>>::new();

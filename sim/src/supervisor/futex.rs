@@ -5,7 +5,7 @@ use super::step::{value, Served, Step};
 use super::world::World;
 use crate::linux::listener::Answer;
 use crate::protocol::{from_clock, NEVER};
-use crate::scheduler::{Cause, FutexKey, ThreadId, Wake, HORIZON};
+use crate::scheduler::{Awaited, FutexKey, ThreadId, Wake, HORIZON};
 use libc::{CLOCK_MONOTONIC, CLOCK_REALTIME};
 use nix::errno::Errno;
 use nix::unistd::Pid;
@@ -27,9 +27,10 @@ pub fn deadline(world: &World, id: ThreadId, address: u64, clock: Option<i32>) -
 
 pub fn serve(world: &mut World, id: ThreadId, [address, operation, number, timeout, _, bits]: [u64; 6]) -> Served {
     let operation = operation as i32;
-    let key = world.members.futex_key(id, address, operation & libc::FUTEX_PRIVATE_FLAG != 0);
+    let is_private = operation & libc::FUTEX_PRIVATE_FLAG != 0;
+    let key = world.members.futex_key(id, address, is_private);
     let clock = if operation & libc::FUTEX_CLOCK_REALTIME != 0 { CLOCK_REALTIME } else { CLOCK_MONOTONIC };
-    let word = || vec![(key, Watched { address, expected: Some(number as u32) })];
+    let word = || vec![(key, Watched { address, expected: Some(number as u32), is_private })];
     match operation & libc::FUTEX_CMD_MASK {
         libc::FUTEX_WAIT => wait(world, id, word(), ALL_BITS, deadline(world, id, timeout, None)?),
         libc::FUTEX_WAIT_BITSET => wait(world, id, word(), bits as u32, deadline(world, id, timeout, Some(clock))?),
@@ -66,8 +67,9 @@ pub fn serve_vector(world: &mut World, id: ThreadId, [list, count, _, timeout, c
     for entry in (0..u64::from(count as u32)).map(|index| list + index * ENTRY_SIZE) {
         let field = |offset| world.members.memory(id).long(entry + offset).ok_or(Errno::EFAULT);
         let [expected, address, flags] = [field(0)?, field(8)?, field(16)?];
-        let key = world.members.futex_key(id, address, flags as i32 & libc::FUTEX_PRIVATE_FLAG != 0);
-        words.push((key, Watched { address, expected: Some(expected as u32) }));
+        let is_private = flags as i32 & libc::FUTEX_PRIVATE_FLAG != 0;
+        let key = world.members.futex_key(id, address, is_private);
+        words.push((key, Watched { address, expected: Some(expected as u32), is_private }));
     }
     wait(world, id, words, ALL_BITS, deadline(world, id, timeout, Some(clock as i32))?)
 }
@@ -82,11 +84,11 @@ fn write(world: &World, id: ThreadId, address: u64, word: u32) -> Result<(), Err
 
 /// Answers at a scheduling point.
 fn after_point(world: &mut World, id: ThreadId, answer: Answer) -> Served {
-    Ok(if world.scheduler.preempt(id, world.now()) { Step::Hold(answer) } else { Step::Go(answer) })
+    Ok(if world.scheduler.interrupt_busy_loop(id, world.now()) { Step::Hold(answer) } else { Step::Go(answer) })
 }
 
 fn wait(world: &mut World, id: ThreadId, words: Vec<(FutexKey, Watched)>, bits: u32, until: u64) -> Served {
-    for (_, Watched { address, expected }) in &words {
+    for (_, Watched { address, expected, .. }) in &words {
         if expected.is_some() && *expected != Some(read(world, id, *address)?) {
             return after_point(world, id, Answer::Error(Errno::EAGAIN));
         }
@@ -96,7 +98,7 @@ fn wait(world: &mut World, id: ThreadId, words: Vec<(FutexKey, Watched)>, bits: 
     world.members.thread(id).endeavor.note_wait(is_listening, timeout);
     let (keys, watched) = words.into_iter().unzip();
     world.members.thread(id).watched = watched;
-    world.scheduler.wait(id, Cause::Futex { keys, bits }, until, world.now());
+    world.scheduler.wait(id, Awaited::Futex { keys, bits }, until, world.now());
     Ok(Step::Hold(Answer::Error(Errno::ETIMEDOUT)))
 }
 
@@ -139,7 +141,7 @@ fn lock(world: &mut World, id: ThreadId, key: FutexKey, address: u64, until: u64
         return value(0);
     }
     write(world, id, address, read(world, id, address)? | HAS_WAITERS)?;
-    wait(world, id, vec![(key, Watched { address, expected: None })], ALL_BITS, until)
+    wait(world, id, vec![(key, Watched { address, expected: None, is_private: false })], ALL_BITS, until)
 }
 
 fn unlock(world: &mut World, id: ThreadId, key: FutexKey, address: u64) -> Served {
@@ -157,7 +159,7 @@ fn unlock(world: &mut World, id: ThreadId, key: FutexKey, address: u64) -> Serve
 /// mutexes. Only waiters of this process, and waiters on shared words, can be affected.
 pub fn recheck(world: &mut World, pid: Pid) {
     let is_affected = |id: ThreadId| match world.scheduler.cause(id) {
-        Some(Cause::Futex { keys, .. }) => {
+        Some(Awaited::Futex { keys, .. }) => {
             world.members.threads[&id].pid == pid || keys.iter().any(|key| matches!(key, FutexKey::Shared { .. }))
         }
         _ => false,
@@ -169,9 +171,9 @@ pub fn recheck(world: &mut World, pid: Pid) {
 }
 
 fn recheck_thread(world: &mut World, id: ThreadId) {
-    let Some(Cause::Futex { keys, .. }) = world.scheduler.cause(id) else { return };
+    let Some(Awaited::Futex { keys, .. }) = world.scheduler.cause(id) else { return };
     let key = keys[0];
-    let Watched { address, expected } = world.members.threads[&id].watched[0];
+    let Watched { address, expected, .. } = world.members.threads[&id].watched[0];
     let is_free = match expected {
         // If a process has changed a shared word and died before its wake-up, that wake-up stays lost, as in the kernel.
         Some(expected) => read(world, id, address).is_ok_and(|word| {

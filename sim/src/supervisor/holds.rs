@@ -1,60 +1,175 @@
-//! The delays that `--delay` and a timetable put before actions.
+//! Decides where threads are held: by the options, by the seed, or by the replay of a seed.
 
+use super::world::World;
 use crate::error::Error;
 use crate::options::{Delay, Options};
-use crate::plan::Plan;
-use crate::point::{Event, Point};
-use crate::protocol::Action;
+use crate::plan::{Plan, Purpose};
+use crate::point::{Event, Hold, Point};
+use crate::protocol::places::{self, EACH_PASS};
+use crate::protocol::{order, Action};
+use crate::scheduler::{Rivals, ThreadId};
+use crate::strategy::{Limits, Strategy};
 use std::collections::{BTreeSet, HashMap};
+use std::sync::atomic::Ordering::Relaxed;
 
-/// An action that has been reached, and happens at the time of its event.
-pub struct Hold {
-    /// Those of the request, which comes again after the delay or after a signal.
-    pub arguments: [u64; 4],
-    pub event: Event,
-}
-
-pub struct Delays<'a> {
+pub struct Holds<'a> {
     options: &'a Options,
     plan: &'a Plan,
-    /// How often each point has been reached. The keys have no number.
+    pub strategy: Option<Strategy>,
+    /// The longest time for which the seed has held a thread.
+    pub longest: u64,
+    /// How often each action has been reached. The keys have no number.
     counts: HashMap<Point, u32>,
     /// The index of each delay that has been applied, with the process.
     applied: BTreeSet<(usize, u32)>,
 }
 
-impl<'a> Delays<'a> {
-    pub fn new(options: &'a Options, plan: &'a Plan) -> Self {
-        Self { options, plan, counts: HashMap::new(), applied: BTreeSet::new() }
-    }
-
-    /// Numbers a point that a process has reached, and returns for how long the thread has to wait.
-    pub fn reach(&mut self, point: &mut Point, process: u32, now: u64) -> u64 {
-        let count = self.counts.entry(point.clone()).or_default();
-        *count += 1;
-        point.number = Some(*count);
-        let mut total = 0;
-        for (index, Delay { pattern, time }) in self.options.delay.iter().chain(&self.plan.delays).enumerate() {
-            // A program and its node often have the same name, but start late only once.
-            if pattern.includes(point) && (self.applied.insert((index, process)) || point.action != Action::Start) {
-                total += time;
+impl<'a> Holds<'a> {
+    pub fn new(options: &'a Options, plan: &'a Plan, places: &places::Places) -> Self {
+        let limits = Limits { stall: options.max_stall, start_delay: options.max_start_delay };
+        let strategy = Strategy::draw(plan.seed, limits);
+        let mut is_active = strategy.is_some() || !plan.replay.is_empty() || plan.purpose == Purpose::Explain;
+        let patterns = options.delays().chain(&plan.delays).map(|delay| &delay.pattern);
+        for point in patterns.chain(plan.replay.keys()) {
+            if let Some(place) = point.place() {
+                places.watch(place, point.number.unwrap_or(EACH_PASS));
+                is_active = true;
             }
         }
-        let until = self.plan.timetable.get(point).copied().unwrap_or(0);
-        total.max(until.saturating_sub(now).min(self.options.longest_delay(point.action)))
+        places.is_active.store(is_active, Relaxed);
+        if let Some(strategy) = &strategy {
+            places.is_drawn_by_place.store(strategy.is_drawn_by_place, Relaxed);
+            places.early_passes.store(strategy.early_passes, Relaxed);
+        }
+        Self { options, plan, strategy, longest: 0, counts: HashMap::new(), applied: BTreeSet::new() }
     }
 
-    /// An error for each `--delay` that has named nothing.
+    /// Tells the library which passes of a thread are drawn. Call this before the thread runs.
+    pub fn prepare(&self, world: &World, id: ThreadId) {
+        let places = &world.page.places;
+        if !places.is_active.load(Relaxed) {
+            return;
+        }
+        let pid = world.members.threads[&id].pid;
+        places.who.store(places::hash_of(world.members.name_of(pid).as_bytes()), Relaxed);
+        let Some(strategy) = &self.strategy else { return };
+        places.key.store(strategy.key_of(world.members.processes[&pid].number), Relaxed);
+        places.chance.store(strategy.chance(id, &world.scheduler.rivals(world.now(), false)), Relaxed);
+        places.chance_after_io.store(strategy.chance(id, &world.scheduler.rivals(world.now(), true)), Relaxed);
+    }
+
+    /// Numbers an action that a thread has reached, and returns whether the thread is held before it.
+    pub fn reach_action(&mut self, world: &mut World, id: ThreadId, event: &mut Event) -> bool {
+        let count = self.counts.entry(event.point.clone()).or_default();
+        *count += 1;
+        event.point.number = Some(*count);
+        let is_program_start = event.point.action == Action::Start && !event.point.is_of_node();
+        let drawn = match &mut self.strategy {
+            None => None,
+            Some(_) if is_program_start && world.members.thread(id).pid == world.command => None,
+            Some(strategy) if is_program_start => {
+                let used = &mut world.members.process_of(id).lineage.start_delay;
+                let length = strategy.start_delay(*used);
+                *used += length;
+                (length > 0).then_some(Hold::Stall(length))
+            }
+            Some(strategy) => strategy.hold_at_action(id, &rivals(world), world.now()),
+        };
+        self.decide(world, id, event, drawn)
+    }
+
+    /// Serves [`request::PLACE`](crate::protocol::request::PLACE). Returns an event if the thread is held.
+    pub fn reach_place(&mut self, world: &mut World, id: ThreadId, arguments: [u64; 4]) -> Option<Event> {
+        let [place_and_pass, ticket, file, line] = arguments;
+        let (place, pass, ticket) = ((place_and_pass >> 32) as u32, place_and_pass as u32, ticket as u32);
+        let is_drawn = world.page.places.is_drawn(ticket, world.page.has_io.load(Relaxed));
+        let drawn =
+            self.strategy.as_mut().filter(|_| is_drawn).and_then(|it| it.hold(id, &rivals(world), ticket, world.now()));
+        let what = match file {
+            0 => format!("{place:#x}"),
+            _ => format!("{}:{line}", world.members.memory(id).string(file)?),
+        };
+        let who = world.members.name_of(world.members.threads[&id].pid).to_owned();
+        let point = Point { who, action: Action::At, what, number: Some(pass) };
+        let mut event = Event::new(point, world.members.process_of(id).number.0, id.0);
+        if !self.decide(world, id, &mut event, drawn) {
+            return None;
+        }
+        world.journal.record_plan(&event);
+        Some(event)
+    }
+
+    /// Adds the options and the replay to what the seed has `drawn`, and completes the event. Returns whether
+    /// the thread is held.
+    fn decide(&mut self, world: &mut World, id: ThreadId, event: &mut Event, drawn: Option<Hold>) -> bool {
+        let point = &event.point;
+        self.longest = self.longest.max(drawn.map_or(0, Hold::length));
+        let replay = &self.plan.replay;
+        let replayed = replay.get(point).or_else(|| replay.get(&point.each())).copied();
+        event.hold = drawn.or(replayed.filter(|_| self.plan.replayed_thread.is_none_or(|thread| thread == id.0)));
+        let mut total = event.hold;
+        for (index, Delay { pattern, hold }) in self.options.delays().chain(&self.plan.delays).enumerate() {
+            let is_named = pattern.includes(point) || is_of_same_process(world, id, pattern, point);
+            // A program and its node often have the same name, but start late only once.
+            if is_named && (self.applied.insert((index, event.process)) || point.action != Action::Start) {
+                total = Some(total.map_or(*hold, |total| total.and(*hold)));
+            }
+        }
+        event.delay = total.map_or(0, Hold::length);
+        event.time = world.now() + event.delay;
+        if total.is_none_or(|hold| hold == Hold::Stall(0)) {
+            return false;
+        }
+        let kind = match drawn {
+            None => "delay",
+            Some(_) if point.action == Action::Start => "late start",
+            Some(_) => "stall",
+        };
+        world.journal.record_hold(&world.members, id, event, kind);
+        true
+    }
+
+    /// An error for each `--delay` and `--switch` that has named nothing.
     pub fn missed(&self) -> Vec<Error> {
         let is_applied = |index| self.applied.iter().any(|(applied, _)| *applied == index);
-        let missed = self.options.delay.iter().enumerate().filter(|(index, _)| !is_applied(*index));
-        let mistake = |Delay { pattern, .. }: &Delay| {
-            let similar = self.counts.iter().filter(|(point, _)| point.action == pattern.action);
-            let similar: BTreeSet<String> = similar.map(|(point, count)| format!("{point} ({count} times)")).collect();
-            let similar = Vec::from_iter(similar).join(", ").replace(" (1 times)", "");
-            let problem = format!("that has not occurred. The run has had: [{similar}]");
-            Error::Target { option: format!("--delay {pattern}"), problem }
+        let missed = self.options.delays().enumerate().filter(|(index, _)| !is_applied(*index));
+        let mistake = |Delay { pattern, hold }: &Delay| {
+            let option = if *hold == Hold::Switch { "--switch" } else { "--delay" };
+            Error::Target { option: format!("{option} {pattern}"), problem: self.why_missed(pattern) }
         };
         missed.map(|(_, delay)| mistake(delay)).collect()
     }
+
+    fn why_missed(&self, pattern: &Point) -> String {
+        if pattern.action == Action::At {
+            return format!(
+                "no thread of {} has passed that place so often. A line of Python is a place if it calls or begins a \
+                 function, once its program has started a thread. The places of compiled code change with each build",
+                pattern.who
+            );
+        }
+        let similar = self.counts.iter().filter(|(point, _)| point.action == pattern.action);
+        let similar: BTreeSet<String> = similar.map(|(point, count)| format!("{point} ({count} times)")).collect();
+        let similar = Vec::from_iter(similar).join(", ").replace(" (1 times)", "");
+        format!("that has not occurred. The run has had: [{similar}]")
+    }
+}
+
+/// A place belongs to no single node, so a pattern may name each node of the process, or its program.
+fn is_of_same_process(world: &World, id: ThreadId, pattern: &Point, point: &Point) -> bool {
+    if pattern.action != Action::At || pattern.what != point.what {
+        return false;
+    }
+    let process = &world.members.processes[&world.members.threads[&id].pid];
+    let mut names = process.actor.nodes.iter().chain([&process.program]);
+    names.any(|name| pattern.includes(&Point { who: name.clone(), ..point.clone() }))
+}
+
+fn rivals(world: &World) -> Rivals {
+    world.scheduler.rivals(world.now(), world.page.has_io.load(Relaxed))
+}
+
+/// The answer that makes a thread ask for the hold before an event.
+pub fn order_of(event: &Event) -> u64 {
+    order::HOLD | if event.delay > 0 { event.time } else { 0 }
 }

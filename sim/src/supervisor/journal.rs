@@ -28,6 +28,8 @@ pub struct Journal {
     pub events: Option<Sheet>,
     /// Where messages go instead of the terminal.
     pub log: Option<File>,
+    /// The seed of a run that nobody watches, although its warnings must not wait for its end.
+    pub unwatched_seed: Option<u64>,
     pub uncontrolled: Vec<String>,
     /// What may explain a failure.
     pub hints: BTreeSet<String>,
@@ -73,11 +75,15 @@ impl Journal {
         }
     }
 
-    /// Notes a time for which the seed or an option holds a thread.
-    pub fn record_delay(&mut self, members: &Members, id: ThreadId, start: u64, length: u64, kind: &str) {
-        self.trace(members, id, start, || format!("injected {kind} of {}", exact(length)));
+    /// Notes that the seed or an option holds a thread before an event.
+    pub fn record_hold(&mut self, members: &Members, id: ThreadId, event: &Event, kind: &str) {
+        let Event { point, time, delay, .. } = event;
+        if *delay == 0 {
+            return self.trace(members, id, *time, || format!("injected switch at {point}"));
+        }
+        self.trace(members, id, time - delay, || format!("injected {kind} of {} at {point}", exact(*delay)));
         if let Some(timeline) = &mut self.timeline {
-            timeline.add_delay(members, id, start, length, kind);
+            timeline.add_delay(members, id, time - delay, *delay, kind);
         }
     }
 
@@ -106,6 +112,14 @@ impl Journal {
                 let _ = log.write_all(format!("shoal sim: {text}\n").as_bytes());
             }
             None => terminal::say(text),
+        }
+    }
+
+    /// Like [`say`](Self::say), for something after which the run may never end.
+    pub fn warn(&mut self, text: &str) {
+        self.say(text);
+        if let Some(seed) = self.unwatched_seed {
+            terminal::say(format_args!("seed {seed}: {text}"));
         }
     }
 

@@ -94,13 +94,13 @@ pub fn serve_hello(world: &mut World, id: ThreadId, page: &File) -> Served {
     if given == Err(Errno::EINVAL) {
         world.failure = Some(Error::Filter("the kernel cannot pass descriptors".into()));
     }
-    let descriptor = given?;
+    let salt = world.members.process_of(id).lineage.salt >> 33;
+    let answer = Answer::Value(given? | (salt << 32) as i64);
     if world.members.thread(id).pid == world.command {
-        return Ok(Step::Go(Answer::Value(descriptor)));
+        return Ok(Step::Go(answer));
     }
-    let used = world.members.process_of(id).lineage.start_delay;
-    world.members.process_of(id).lineage.start_delay += world.scheduler.start_program(id, world.now(), used);
-    Ok(Step::Hold(Answer::Value(descriptor)))
+    world.scheduler.make_ready(id, world.now(), Wake::Turn);
+    Ok(Step::Hold(answer))
 }
 
 /// Lets a program run freely if this call shows that it lacks the preloaded library. Returns whether it does.

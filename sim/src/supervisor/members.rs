@@ -28,6 +28,8 @@ pub struct Watched {
     pub address: u64,
     /// The value at the start of the wait. `None` for a priority-inheriting lock.
     pub expected: Option<u32>,
+    /// Whether the call has `FUTEX_PRIVATE_FLAG`.
+    pub is_private: bool,
 }
 
 pub struct Thread {
@@ -82,17 +84,22 @@ pub struct Lineage {
     /// Each process has its own random numbers, so that they do not depend on when the others draw theirs.
     pub random: fastrand::Rng,
     for_children: fastrand::Rng,
+    /// See [`request::HELLO`].
+    pub salt: u64,
     /// By how much the seed has delayed this program and those that have started it.
     pub start_delay: u64,
 }
 
 impl Lineage {
     pub fn new(seed: u64, start_delay: u64) -> Self {
-        Self { random: fastrand::Rng::with_seed(!seed), for_children: fastrand::Rng::with_seed(seed), start_delay }
+        let [random, for_children] = [!seed, seed].map(fastrand::Rng::with_seed);
+        Self { random, for_children, salt: seed, start_delay }
     }
 
     pub fn child(&mut self) -> Self {
-        Self::new(self.for_children.u64(..), self.start_delay)
+        let child = Self::new(self.for_children.u64(..), self.start_delay);
+        // Seed 0 changes no address.
+        Self { salt: if self.salt == 0 { 0 } else { child.salt }, ..child }
     }
 }
 

@@ -10,9 +10,9 @@ mod actors;
 mod contacts;
 mod course;
 mod deadlocks;
-mod delays;
 mod ending;
 mod futex;
+mod holds;
 mod journal;
 mod lives;
 mod members;
@@ -20,6 +20,7 @@ mod server;
 mod setting;
 mod sheet;
 mod signals;
+mod stacks;
 mod staging;
 mod step;
 mod streams;
@@ -40,7 +41,7 @@ use crate::options::Options;
 use crate::outcome::{Outcome, Reason, DEADLOCKED, FAILED};
 use crate::plan::Purpose;
 use crate::protocol::{NEVER, START};
-use crate::scheduler::{Limits, Scheduler, Strategy};
+use crate::scheduler::Scheduler;
 use crate::terminal::{self, Progress};
 use course::Course;
 use members::Lineage;
@@ -49,9 +50,10 @@ use nix::sys::time::TimeValLike;
 use server::Server;
 use staging::Staging;
 use std::ffi::OsString;
+use std::os::unix::fs::MetadataExt;
 use std::process::Command;
 use std::sync::atomic::Ordering::Relaxed;
-use std::time::{Duration, Instant};
+use std::time::{Duration, Instant, UNIX_EPOCH};
 use world::{Birth, World};
 
 /// Settings for the command, unless the user has made them.
@@ -82,6 +84,9 @@ pub fn supervise(setting: Setting) -> Result<Outcome, Error> {
         if plan.random_seed == 0 { 0 } else { fastrand::Rng::with_seed(plan.random_seed).u64(..MAX_START_OFFSET) };
     let (page_file, page) = page::create(START + offset).to("create the virtual clock")?;
     page.allows_debugger.store(options.debug.is_some(), Relaxed);
+    let real_start = folders.created.and_then(|time| time.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
+    page.real_start.store(real_start.as_nanos() as u64, Relaxed);
+    page.memory_device.store(folders.domains().metadata().map_or(0, |folder| folder.dev()), Relaxed);
     let journal = setting.journal()?;
 
     let is_shown = matches!(plan.purpose, Purpose::Single | Purpose::Check { is_shown: true });
@@ -92,12 +97,10 @@ pub fn supervise(setting: Setting) -> Result<Outcome, Error> {
     // The supervisor keeps a file open for each process.
     let _ = getrlimit(Resource::RLIMIT_NOFILE).and_then(|(_, hard)| setrlimit(Resource::RLIMIT_NOFILE, hard, hard));
 
-    let strategy = Strategy::draw(plan.seed, Limits { stall: options.max_stall, start_delay: options.max_start_delay });
-    let strategy_text = strategy.to_string();
     let mut world = World {
         listener,
         page,
-        scheduler: Scheduler::new(strategy),
+        scheduler: Scheduler::new(),
         members: Default::default(),
         journal,
         birth: Birth::Program,
@@ -110,7 +113,7 @@ pub fn supervise(setting: Setting) -> Result<Outcome, Error> {
         command: pid,
         command_status: None,
         failure: None,
-        progress: Progress::new(!options.quiet && !matches!(plan.purpose, Purpose::Search | Purpose::Shrink)),
+        progress: Progress::new(!options.quiet && matches!(plan.purpose, Purpose::Single | Purpose::Check { .. })),
         started: Instant::now(),
     };
     if has_random_addresses && plan.purpose != (Purpose::Check { is_shown: false }) {
@@ -120,12 +123,13 @@ pub fn supervise(setting: Setting) -> Result<Outcome, Error> {
         );
     }
     let mut course = Course {
+        server: Server::new(setting, page_file, &world)?,
         world,
-        server: Server::new(setting, page_file),
         staging: Staging::new(options, host, folders.domains()),
         limit: options.duration.map_or(NEVER, |duration| START + duration),
+        deadline: plan.deadline,
         ending: None,
-        skips_shutdown: plan.purpose == Purpose::Shrink,
+        skips_shutdown: plan.purpose.is_of_shrinking(),
         has_deadlocked_node: false,
     };
     course.run();
@@ -138,7 +142,7 @@ pub fn supervise(setting: Setting) -> Result<Outcome, Error> {
         }
         terminal::erase_progress();
     }
-    conclude(course, plan.seed, strategy_text, has_random_addresses)
+    conclude(course, setting, has_random_addresses)
 }
 
 fn command(options: &Options, folders: &Folders, library: &Library) -> Command {
@@ -151,7 +155,7 @@ fn command(options: &Options, folders: &Folders, library: &Library) -> Command {
     command.args(&options.command[1..]).env("LD_PRELOAD", preload);
     command
         .env("SHOAL_DIR", folders.domains())
-        .env("TMPDIR", folders.temporary())
+        .env("TMPDIR", &folders.temporary)
         .env("ROS_LOG_DIR", folders.ros_logs());
     // A program with its own default options would hide those of the library.
     let mut sanitizer = OsString::from("verify_asan_link_order=0:");
@@ -161,11 +165,12 @@ fn command(options: &Options, folders: &Folders, library: &Library) -> Command {
     command
 }
 
-fn conclude(course: Course, seed: u64, strategy: String, has_random_addresses: bool) -> Result<Outcome, Error> {
-    let Course { mut world, server, staging, ending, has_deadlocked_node, .. } = course;
+fn conclude(course: Course, setting: Setting, has_random_addresses: bool) -> Result<Outcome, Error> {
+    let Course { mut world, mut server, staging, ending, has_deadlocked_node, .. } = course;
     if let Some(failure) = world.failure.take() {
         return Err(failure);
     }
+    server.actions.stacks.take().map(|stacks| stacks.sheet.close()).transpose()?;
     let unplanned = if interrupts::count() > 0 { Reason::Interrupt } else { Reason::CommandEnded };
     let command_status = world.command_status.unwrap_or(128 + libc::SIGKILL as u8);
     let reason = match ending.map_or(unplanned, |ending| ending.reason) {
@@ -184,23 +189,29 @@ fn conclude(course: Course, seed: u64, strategy: String, has_random_addresses: b
         (_, 0) if !mistakes.is_empty() => FAILED,
         (_, status) => status,
     };
-    if status != 0 && matches!(reason, Reason::CommandEnded | Reason::Deadlock) {
-        for hint in std::mem::take(&mut world.journal.hints) {
+    let hints = Vec::from_iter(std::mem::take(&mut world.journal.hints));
+    if status != 0
+        && matches!(reason, Reason::CommandEnded | Reason::Deadlock)
+        && !setting.plan.purpose.is_of_shrinking()
+    {
+        for hint in &hints {
             world.journal.say(format_args!("if the command fails only here, note that {hint}"));
         }
     }
     Ok(Outcome {
-        seed,
-        strategy,
+        seed: setting.plan.seed,
+        strategy: server.actions.holds.strategy.as_ref().map_or("none".into(), ToString::to_string),
         status,
         reason,
         end: world.now(),
         schedule: world.journal.close()?,
         uncontrolled: world.journal.uncontrolled,
-        deadlocks: server.actions.deadlocks.reported.iter().cloned().collect(),
+        deadlocks: server.actions.deadlocks.proven.keys().cloned().collect(),
+        hints,
         has_stood_still: server.actions.deadlocks.is_at_a_standstill,
         has_random_addresses,
-        needs_own_network: server.contacts.needs_own_network(),
+        has_own_network: matches!(setting.network, Network::Own { .. }),
+        longest_delay: server.actions.holds.longest,
         thread_ids: world.members.history,
         real_seconds: world.started.elapsed().as_secs_f64(),
         command_cpu_seconds: cpu_seconds(UsageWho::RUSAGE_CHILDREN),

@@ -8,10 +8,11 @@ use super::signals::Signals;
 use super::step::{value, Served, Step, PROCEED};
 use super::timers::Timers;
 use super::world::{Birth, World};
-use super::{futex, lives, watch};
+use super::{deadlocks, futex, lives, watch};
+use crate::error::Error;
 use crate::linux::listener::{name_of, Answer, Call};
 use crate::protocol::{event, offset_of_clock, request, Timespec, CPUS, RESTARTED, SECOND};
-use crate::scheduler::{Cause, ThreadId, Wake};
+use crate::scheduler::{Awaited, ThreadId, Wake};
 use nix::errno::Errno;
 use std::collections::HashSet;
 use std::fs::File;
@@ -41,17 +42,17 @@ pub struct Server<'a> {
 }
 
 impl<'a> Server<'a> {
-    pub fn new(setting: Setting<'a>, page: File) -> Self {
-        Self {
+    pub fn new(setting: Setting<'a>, page: File, world: &World) -> Result<Self, Error> {
+        Ok(Self {
             signals: Signals::default(),
             timers: Timers::default(),
-            actions: Actions::new(setting.options, setting.plan),
+            actions: Actions::new(setting, world.page)?,
             contacts: Contacts::new(setting.network),
             page,
             process_list: setting.folders.process_list(),
             quiet_calls: 0,
             charged: HashSet::new(),
-        }
+        })
     }
 
     /// Lets a thread run until it gives way.
@@ -66,12 +67,13 @@ impl<'a> Server<'a> {
         };
         self.quiet_calls = 0;
         while let Some(given) = answer {
-            if self.quiet_calls == 0 {
+            if self.quiet_calls == 0 && !is_traceless(&world.members.thread(id).notification.call) {
                 let is_urgent = world.is_turn_ending || world.birth != Birth::None;
                 let fuel = if is_urgent { 1 } else { world.scheduler.fuel(id) };
                 world.page.fuel.store(fuel, Relaxed);
             }
             let fuel = world.page.fuel.load(Relaxed);
+            self.actions.prepare(world, id);
             world.restarted.clear();
             world.answer(id, given);
             if !watch::await_call(world, id) {
@@ -97,6 +99,9 @@ impl<'a> Server<'a> {
         let call = world.members.thread(id).notification.call;
         if lives::release_if_unprepared(world, id, &call) {
             return None;
+        }
+        if is_traceless(&call) {
+            return Some(Answer::Value(self.serve_traceless(world, id, &call)));
         }
         if self.quiet_calls < MAX_QUIET_CALLS && is_quiet(world, id, &call) {
             self.quiet_calls += 1;
@@ -127,6 +132,20 @@ impl<'a> Server<'a> {
         None
     }
 
+    fn serve_traceless(&mut self, world: &mut World, id: ThreadId, call: &Call) -> i64 {
+        let [_, a, b, c, d, _] = call.arguments;
+        match (call.request(), &mut self.actions.stacks) {
+            (Some(request::PLACE), _) => return self.actions.serve_place(world, id, [a, b, c, d]),
+            (Some(request::CLIENTS), _) => return deadlocks::note_wait(world, id, a).into(),
+            (Some(request::STACK), Some(stacks)) => stacks.note(world, id, [a, b, c, d]),
+            (Some(request::FILE_TIME), _) => {
+                world.hint(id, "has asked for the times of a new file. File times are real, and the clock is virtual");
+            }
+            _ => {}
+        }
+        0
+    }
+
     fn report_charge(&mut self, world: &mut World, id: ThreadId) {
         let load = world.scheduler.load(id);
         if load.charged < NOTABLE_CHARGE {
@@ -151,11 +170,12 @@ impl<'a> Server<'a> {
                 world.scheduler.make_ready(id, world.now(), Wake::Turn);
                 return Ok(Step::Hold(Answer::Value(0)));
             }
-            request::POINT if world.scheduler.preempt(id, world.now()) => {
+            request::POINT if world.scheduler.interrupt_busy_loop(id, world.now()) => {
                 self.report_charge(world, id);
                 return Ok(Step::Hold(Answer::Value(0)));
             }
             request::POINT => {}
+            request::HOLD => return hold(world, id, a),
             request::EXEC => world.members.process_of(id).control = Control::Loading,
             request::EXEC_FAILED => world.members.process_of(id).control = Control::Full,
             request::ACTION => return self.actions.serve(world, id, [a, b, c, d]),
@@ -237,6 +257,11 @@ impl<'a> Server<'a> {
     }
 }
 
+/// Whether nothing in the run may depend on a call. The replay of a seed makes other such calls than the seed.
+fn is_traceless(call: &Call) -> bool {
+    matches!(call.request(), Some(request::PLACE | request::STACK | request::CLIENTS | request::FILE_TIME))
+}
+
 /// Whether a call leaves the schedule as it is: it takes no time, and is no scheduling point. How many of these a
 /// program makes depends on its locale, its `PATH` and its user.
 fn is_quiet(world: &mut World, id: ThreadId, call: &Call) -> bool {
@@ -247,14 +272,23 @@ fn is_quiet(world: &mut World, id: ThreadId, call: &Call) -> bool {
     }
 }
 
+fn hold(world: &mut World, id: ThreadId, until: u64) -> Served {
+    if until == 0 {
+        world.scheduler.switch(id, world.now());
+    } else {
+        world.scheduler.make_ready(id, until, Wake::Turn);
+    }
+    Ok(Step::Hold(Answer::Value(0)))
+}
+
 fn idle(world: &mut World, id: ThreadId, call: &Call) -> Served {
     if world.members.thread(id).interrupted.take_if(|interrupted| interrupted == call).is_some() {
         return value(RESTARTED as i64);
     }
     let cause = match call.arguments[2] as usize {
-        event::IO => Cause::Io,
-        event::CHILD => Cause::Child,
-        _ => Cause::Time,
+        event::IO => Awaited::Io,
+        event::CHILD => Awaited::Child,
+        _ => Awaited::Time,
     };
     // The thread has seen all that has happened so far, so only the others have to try again.
     world.report_io();
@@ -265,6 +299,6 @@ fn idle(world: &mut World, id: ThreadId, call: &Call) -> Served {
 /// A sleep that has bypassed the preloaded library.
 fn sleep(world: &mut World, id: ThreadId, time: u64, clock: Option<i32>) -> Served {
     let until = futex::deadline(world, id, time, clock)?;
-    world.scheduler.wait(id, Cause::Time, until, world.now());
+    world.scheduler.wait(id, Awaited::Time, until, world.now());
     Ok(Step::Hold(Answer::Value(0)))
 }

@@ -2,12 +2,13 @@
 
 use super::journal::Journal;
 use super::sheet::Sheet;
+use super::stacks::Stacks;
 use super::timeline::Timeline;
 use crate::error::{Context, Error};
 use crate::folders::Folders;
 use crate::network::Network;
 use crate::options::{Host, Options};
-use crate::plan::{Plan, Purpose, EVENTS_FILE, OUTPUT_FILE, TRACE_FILE};
+use crate::plan::{Plan, Purpose, EVENTS_FILE, OUTPUT_FILE, STACKS_FILE, TRACE_FILE};
 use std::fs::File;
 
 #[derive(Clone, Copy)]
@@ -29,6 +30,13 @@ impl Setting<'_> {
         File::options().create(true).append(true).open(&path).map(Some).to(format_args!("create {}", path.display()))
     }
 
+    pub(super) fn stacks(&self) -> Result<Option<Stacks>, Error> {
+        if self.plan.purpose != Purpose::Explain {
+            return Ok(None);
+        }
+        Ok(Some(Stacks::new(Sheet::create(&self.folders.disk.join(STACKS_FILE))?)))
+    }
+
     pub(super) fn journal(&self) -> Result<Journal, Error> {
         let own = |name| Sheet::create(&self.folders.disk.join(name)).map(Some);
         let mut journal = Journal::default();
@@ -39,8 +47,11 @@ impl Setting<'_> {
             }
             // The log is compared, so it gets only the command's output.
             Purpose::Check { .. } => journal.trace = own(TRACE_FILE)?,
-            Purpose::Search => journal.log = self.log()?,
-            Purpose::Shrink => {
+            Purpose::Search => {
+                journal.log = self.log()?;
+                journal.unwatched_seed = Some(self.plan.seed);
+            }
+            Purpose::Shrink | Purpose::Explain => {
                 journal.log = self.log()?;
                 journal.events = own(EVENTS_FILE)?;
             }

@@ -20,11 +20,13 @@ pub struct Signal {
     pub number: i32,
     /// The `sigev_value`, if a POSIX timer sends the signal.
     pub timer_value: Option<u64>,
+    /// The process of the run that has sent it.
+    pub sender: Option<Pid>,
 }
 
 impl Signal {
     pub fn new(pid: Pid, number: i32) -> Self {
-        Self { pid, tid: None, number, timer_value: None }
+        Self { pid, tid: None, number, timer_value: None, sender: None }
     }
 }
 
@@ -41,7 +43,8 @@ pub struct Signals {
 impl Signals {
     /// Like the kernel, this merges a signal with an equal one that is pending, unless they are real-time signals.
     pub fn queue(&mut self, signal: Signal) {
-        if signal.number > libc::SIGSYS || !self.queue.contains(&signal) {
+        let is_pending = self.queue.iter().any(|pending| Signal { sender: signal.sender, ..*pending } == signal);
+        if signal.number > libc::SIGSYS || !is_pending {
             self.queue.push(signal);
         }
     }
@@ -64,11 +67,11 @@ impl Signals {
             return false;
         };
         self.waiting_since = None;
-        let Signal { pid, tid, number, timer_value } = self.queue.remove(index);
+        let Signal { pid, tid, number, timer_value, sender } = self.queue.remove(index);
         prepare_for_handlers(world);
         match timer_value {
             Some(value) => family::send_timer_signal(pid, number, value),
-            None => family::send_signal(pid, tid, number),
+            None => family::send_signal(pid, tid, number, sender.unwrap_or(Pid::this())),
         }
         watch::settle(world, pid, if number == libc::SIGCONT { Restarts::Harmless } else { Restarts::ByHandlers });
         futex::recheck(world, pid);
@@ -118,7 +121,7 @@ impl Signals {
             if number == libc::SIGINT && pid != own && self.interrupted.contains(&pid) {
                 continue;
             }
-            self.queue(Signal::new(pid, number));
+            self.queue(Signal { sender: Some(own), ..Signal::new(pid, number) });
         }
         let_signal_arrive(world)
     }
@@ -132,7 +135,7 @@ impl Signals {
         if !world.members.processes.contains_key(&pid) {
             return outside(world, id, pid.as_raw());
         }
-        self.queue(Signal { tid: Some(tid), ..Signal::new(pid, number) });
+        self.queue(Signal { tid: Some(tid), sender: Some(world.members.thread(id).pid), ..Signal::new(pid, number) });
         let_signal_arrive(world)
     }
 }

@@ -9,7 +9,7 @@ use crate::linux::listener::{Answer, Listener, Notification};
 use crate::linux::procfs::{self, ProcessMemory, Status};
 use crate::outcome::Elapsed;
 use crate::protocol::{request, Page, SECOND, START};
-use crate::scheduler::{Cause, Disturbance, Scheduler, ThreadId, Wake};
+use crate::scheduler::{Awaited, Scheduler, ThreadId, Wake};
 use crate::terminal::Progress;
 use nix::unistd::Pid;
 use std::sync::atomic::Ordering::Relaxed;
@@ -70,14 +70,6 @@ impl World {
         self.mark(id, format_args!("{what}. From now on, virtual time passes like real time"));
     }
 
-    pub fn record_disturbances(&mut self) {
-        for Disturbance { thread, start, length, kind } in std::mem::take(&mut self.scheduler.disturbances) {
-            if self.members.threads.contains_key(&thread) {
-                self.journal.record_delay(&self.members, thread, start, length, kind);
-            }
-        }
-    }
-
     /// Whether all processes have to be killed at once.
     pub fn is_aborted(&self) -> bool {
         self.failure.is_some() || interrupts::count() > 1 || interrupts::is_orphan()
@@ -117,13 +109,13 @@ impl World {
     /// Lets all threads try again that wait for a descriptor, a signal or a child.
     pub fn retry_all(&mut self) {
         self.page.has_io.store(true, Relaxed);
-        self.scheduler.retry(&Cause::Child, self.now());
+        self.scheduler.retry(&Awaited::Child, self.now());
     }
 
     /// Lets the threads that wait for descriptors try again, if anything has happened to a descriptor.
     pub fn report_io(&mut self) {
         if self.page.has_io.swap(false, Relaxed) {
-            self.scheduler.retry(&Cause::Io, self.now());
+            self.scheduler.retry(&Awaited::Io, self.now());
         }
     }
 

@@ -100,6 +100,7 @@ void * lock_both(void * first) {
 }
 int main(void) { pthread_t thread; pthread_create(&thread, 0, lock_both, locks); lock_both(0); }
 """
+JOINS = MUTEXES.replace("lock_both(0);", "pthread_mutex_lock(locks); pthread_join(thread, 0);")
 
 
 @case(limit=600)
@@ -114,17 +115,28 @@ def a_deadlocked_node_is_named_and_fails_the_run(t: Trial) -> None:
         (script("ticks", "calls_in_a_callback", then=ENDING), "/calls_in_a_callback does not take the request"),
         (script("ticks", "serves_slowly", "calls_another_node_in_a_callback", then=ENDING), "no executor takes it"),
         (script("ticks", then=f"{compiled(t, MUTEXES, '-pthread')} & {ENDING}"), "wait for each other's mutexes"),
+        (script("ticks", then=f"{compiled(t, JOINS, '-pthread', name='joins')} & {ENDING}"), "thread 1 joins a thread"),
     ]:
-        run = sim(t, "--duration=3min", *command)
+        run = sim(t, *command)
         t.check(run.status == 124 and text in run.messages, f"{text}: {run}")
-    run = sim(t, "--duration=3min", *script("ticks", "sleeps_on_its_rate", then=ENDING))
-    t.check("likely deadlock: /sleeps_on_its_rate has been waiting in its callback of /scan" in run.messages, f"{run}")
-    run = sim(t, "--duration=3min", *script("awaits_in_a_callback", then=ENDING))
-    t.check(run.status == 124 and "/awaits_in_a_callback has called /ping" in run.messages, f"{run}")
     run = sim(t, "--seeds=2", "--duration=1min", *script("counts_scans", then=ENDING))
     t.check(run.status == 0 and "2 stood still until --duration" in run.messages, f"{run}")
-    run = sim(t, "--seeds=2", "--duration=1min", *script("calls_in_a_callback", then=ENDING))
-    t.check("2 of 2 seeds failed" in run.messages and "/ping" in run.messages, f"{run}")
+    run = sim(t, "--seeds=2", *script("ticks", "calls_in_a_callback", then=ENDING))
+    t.check("2 of 2 seeds failed" in run.messages and "seed 2: deadlock: /calls_in" in run.messages, f"{run}")
+
+
+@case()
+def a_likely_deadlock_is_a_warning(t: Trial) -> None:
+    """An `await` and a call whose response nobody needs look the same."""
+    for roles, text in [
+        (["ticks", "sleeps_on_its_rate"], "/sleeps_on_its_rate has been waiting in its callback of /scan"),
+        (["awaits_in_a_callback"], "/awaits_in_a_callback has called /ping"),
+        (["serves_slowly", "awaits_beside_a_timer"], "/awaits_beside_a_timer has called /slow"),
+    ]:
+        run = passes(t, "--duration=3min", *script(*roles, then=ENDING))
+        t.check(f"likely deadlock: {text}" in run.messages, f"{run}")
+    run = passes(t, "--seeds=1", "--duration=3min", *script("awaits_in_a_callback", then=ENDING))
+    t.check("seed 1: likely deadlock" in run.messages, f"{run}")
 
 
 @case()
@@ -135,9 +147,11 @@ def a_slow_service_and_an_idle_node_are_no_deadlock(t: Trial) -> None:
         ["--duration=1min", "python3", str(HERE / "nodes.py"), "stops_spinning"],
         ["--duration=50s", *script("serves_slowly", "serves_between_calls", "calls_the_front", then=ENDING)],
         ["--duration=1min", *script("counts_scans", then=ENDING)],
+        ["--duration=1min", "--delay=serves_slowly=1s", *script("serves_slowly", "needs_no_response", then=ENDING)],
     ]:
         run = passes(t, *words)
         t.check("deadlock" not in run.messages, f"{run}")
+    passes(t, *script("waits_for_a_worker_after_a_call"))
 
 
 @case()

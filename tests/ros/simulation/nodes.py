@@ -191,6 +191,39 @@ def awaits_in_a_callback(node: Node) -> None:
     rclpy.spin(node)
 
 
+def awaits_beside_a_timer(node: Node) -> None:
+    """The client is in the group of the callback that awaits it."""
+    async def call() -> None:
+        await client.call_async(Empty.Request())
+    client = node.create_client(Empty, "slow")
+    node.create_timer(1.0, call)
+    node.create_timer(1.0, lambda: None, ReentrantCallbackGroup())
+    rclpy.spin(node)
+
+
+def needs_no_response(node: Node) -> None:
+    """Is right: the service is optional."""
+    node.create_timer(1.0, lambda: None)
+    spinner = threading.Thread(target=spin_quietly, args=[lambda: rclpy.spin(node)], daemon=True)
+    spinner.start()
+    node.create_client(Empty, "slow").call_async(Empty.Request())
+    spinner.join()
+
+
+def waits_for_a_worker_after_a_call(node: Node) -> None:
+    """Is right, but slow: its callback waits for something else than the response."""
+    def call() -> None:
+        client.call_async(Empty.Request())
+        worker = threading.Thread(target=time.sleep, args=[200])
+        worker.start()
+        worker.join()
+        sys.exit(0)
+    node.create_service(Empty, "ping", lambda _, response: response)
+    client = node.create_client(Empty, "ping")
+    node.create_timer(1.0, call)
+    rclpy.spin(node)
+
+
 def calls_another_node_in_a_callback(node: Node) -> None:
     client = node.create_client(Empty, "slow")
     node.create_subscription(String, "scan", lambda _: client.call(Empty.Request()), 1)

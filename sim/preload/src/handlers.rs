@@ -1,0 +1,108 @@
+//! Shows a signal handler how its signal was sent. In a run, each signal comes from the supervisor, as a
+//! [`FORWARDED_SIGNAL`]. glibc, for one, ignores its own two signals unless they come from `tgkill`.
+
+use crate::protocol::FORWARDED_SIGNAL;
+use crate::system::{call, hidden, input, number, output, SIGSET_SIZE};
+use core::ffi::c_int;
+use core::mem::transmute;
+use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
+
+const SIG_IGN: usize = 1;
+/// With these, glibc cancels a thread, and changes the user of all threads.
+const GLIBC_SIGNALS: [usize; 2] = [32, 33];
+/// SIGILL, SIGTRAP, SIGABRT, SIGBUS, SIGFPE and SIGSEGV. The handlers of faults look at the stack, and stay as they are.
+const FAULTS: [usize; 6] = [4, 5, 6, 7, 8, 11];
+
+/// The handlers that [`on_signal`] stands for, by the signal.
+static HANDLERS: [AtomicUsize; 65] = [const { AtomicUsize::new(0) }; 65];
+static SET_ACTION: AtomicUsize = AtomicUsize::new(0);
+
+/// The beginning of a `siginfo_t`.
+#[repr(C)]
+pub struct Info {
+    _signal_and_error: [c_int; 2],
+    code: c_int,
+    _sender: u64,
+    value: u64,
+}
+
+impl Info {
+    pub fn restore_code(&mut self) {
+        const SI_QUEUE: c_int = -1;
+        if self.code == SI_QUEUE && self.value >> 32 == FORWARDED_SIGNAL >> 32 {
+            self.code = core::mem::take(&mut self.value) as c_int;
+        }
+    }
+}
+
+/// glibc's `struct sigaction`.
+#[repr(C)]
+#[derive(Clone, Copy)]
+pub struct Action {
+    pub handler: usize,
+    pub mask: [u64; 16],
+    pub flags: u32,
+    pub restorer: usize,
+}
+
+pub const SA_SIGINFO: u32 = 4;
+
+pub fn prepare() {
+    SET_ACTION.store(hidden(c"sigaction"), Relaxed);
+}
+
+unsafe extern "C" fn on_signal(signal: c_int, info: Option<&mut Info>, context: usize) {
+    type Handler = unsafe extern "C" fn(c_int, Option<&mut Info>, usize);
+    let info = info.map(|info| {
+        info.restore_code();
+        info
+    });
+    // SAFETY: the handler of this signal was stored before this function was installed.
+    unsafe { transmute::<usize, Handler>(HANDLERS[signal as usize].load(Relaxed))(signal, info, context) };
+}
+
+/// Puts [`on_signal`] in the place of a handler.
+fn wrap(signal: usize, handler: &mut usize) {
+    let own = on_signal as *const () as usize;
+    if *handler > SIG_IGN && *handler != own {
+        HANDLERS[signal].store(core::mem::replace(handler, own), Relaxed);
+    }
+}
+
+#[no_mangle]
+unsafe extern "C" fn sigaction(signal: c_int, new: *const Action, old: *mut Action) -> c_int {
+    type Set = unsafe extern "C" fn(c_int, Option<&Action>, *mut Action) -> c_int;
+    // A sanitizer may come before the constructor.
+    if SET_ACTION.load(Relaxed) == 0 {
+        prepare();
+    }
+    let index = signal as usize;
+    let wrapped_before = HANDLERS.get(index).map(|handler| handler.load(Relaxed));
+    let can_wrap = wrapped_before.is_some() && !FAULTS.contains(&index) && !GLIBC_SIGNALS.contains(&index);
+    // SAFETY: the caller passes an action and room for one, or null. The C library has the function.
+    unsafe {
+        let mut new = new.as_ref().copied();
+        if let Some(action) = new.as_mut().filter(|action| can_wrap && action.flags & SA_SIGINFO != 0) {
+            wrap(index, &mut action.handler);
+        }
+        let result = transmute::<usize, Set>(SET_ACTION.load(Relaxed))(signal, new.as_ref(), old);
+        if result == 0 && !old.is_null() && (*old).handler == on_signal as *const () as usize {
+            (*old).handler = wrapped_before.unwrap_or(0);
+        }
+        result
+    }
+}
+
+/// Call this after a function that may have installed one of them, and before the next scheduling point.
+pub fn wrap_those_of_glibc() {
+    for signal in GLIBC_SIGNALS {
+        // The kernel's `struct sigaction` begins with the handler.
+        let mut action = [0_usize; 4];
+        // SAFETY: `action` is large enough, and the new handler has the signature of the old one.
+        unsafe {
+            call(number::RT_SIGACTION, [signal, 0, output(&mut action), SIGSET_SIZE]);
+            wrap(signal, &mut action[0]);
+            call(number::RT_SIGACTION, [signal, input(&action), 0, SIGSET_SIZE]);
+        }
+    }
+}

@@ -1,0 +1,143 @@
+//! Makes locks, condition variables and semaphores places at which a thread can be held, also if they need no futex.
+
+use crate::places::{self, Order};
+use crate::python;
+use crate::redirect::is_of_libc;
+use crate::system::{hidden, hidden_version};
+use core::ffi::{c_int, CStr};
+use core::mem::transmute;
+use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+
+/// Whether the process has ever created a thread.
+pub static HAS_THREADS: AtomicBool = AtomicBool::new(false);
+
+/// A wake-up is lost if it comes between the check of a condition and the wait. That is one place, and a common race.
+const WEIGHT_BEFORE_WAIT: u32 = 4;
+
+/// None of these functions has more than four arguments.
+type Arguments = [usize; 4];
+
+/// A function of the C library, or of a sanitizer.
+struct Real {
+    /// A zero follows the name.
+    name: &'static str,
+    address: AtomicUsize,
+}
+
+impl Real {
+    #[cold]
+    fn resolve(&self) -> usize {
+        let name = CStr::from_bytes_with_nul(self.name.as_bytes()).unwrap_or_default();
+        let mut address = hidden(name);
+        // Before glibc 2.36, `dlsym` finds the condition variables of the year 2002.
+        if is_of_libc(address) {
+            address = hidden_version(name, c"GLIBC_2.3.2").unwrap_or(address);
+        }
+        self.address.store(address, Relaxed);
+        address
+    }
+
+    /// # Safety
+    /// The C library must have the function, and the arguments must be valid for it.
+    unsafe fn call(&self, [a, b, c, d]: Arguments) -> c_int {
+        type Function = unsafe extern "C" fn(usize, usize, usize, usize) -> c_int;
+        let address = match self.address.load(Relaxed) {
+            0 => self.resolve(),
+            address => address,
+        };
+        // SAFETY: on both architectures, a function ignores the arguments that it does not have.
+        unsafe { transmute::<usize, Function>(address)(a, b, c, d) }
+    }
+}
+
+/// Python takes locks for each system call, and some of those depend on variables and paths.
+fn reach(weight: u32) -> Option<Order> {
+    if !HAS_THREADS.load(Relaxed) || !places::are_counted() || python::is_its_thread() {
+        return None;
+    }
+    places::reach_caller(weight)
+}
+
+fn pass(weight: u32) {
+    if let Some(order) = reach(weight) {
+        order.obey();
+    }
+}
+
+unsafe fn before(real: &Real, arguments: Arguments) -> c_int {
+    pass(1);
+    // SAFETY: these are the caller's arguments.
+    unsafe { real.call(arguments) }
+}
+
+unsafe fn after(real: &Real, arguments: Arguments) -> c_int {
+    // SAFETY: these are the caller's arguments.
+    let result = unsafe { real.call(arguments) };
+    pass(1);
+    result
+}
+
+/// A thread that wakes up late has not taken its mutex yet.
+unsafe fn condition(real: &Real, arguments: Arguments) -> c_int {
+    const ETIMEDOUT: c_int = 110;
+    let mutex = [arguments[1], 0, 0, 0];
+    pass(WEIGHT_BEFORE_WAIT);
+    // SAFETY: these are the caller's arguments. With both results, the thread holds the mutex.
+    unsafe {
+        let mut result = real.call(arguments);
+        if let Some(order) = reach(1).filter(|_| [0, ETIMEDOUT].contains(&result)) {
+            let lock_again = |_| match real::pthread_mutex_lock.call(mutex) {
+                0 => {}
+                error => result = error,
+            };
+            order.obey_with(|| real::pthread_mutex_unlock.call(mutex), lock_again);
+        }
+        result
+    }
+}
+
+macro_rules! hooks {
+    ($($function:ident: $hook:ident;)*) => {
+        #[allow(non_upper_case_globals, reason = "these are the names of the functions")]
+        mod real {
+            use super::{AtomicUsize, Real};
+            $(pub static $function: Real =
+                Real { name: concat!(stringify!($function), "\0"), address: AtomicUsize::new(0) };)*
+        }
+
+        /// Finds the functions. Later, a thread that is held might have the lock of the dynamic loader.
+        pub fn prepare() {
+            $(real::$function.resolve();)*
+        }
+
+        $(
+            #[no_mangle]
+            unsafe extern "C" fn $function(a: usize, b: usize, c: usize, d: usize) -> c_int {
+                // SAFETY: these are the caller's arguments.
+                unsafe { $hook(&real::$function, [a, b, c, d]) }
+            }
+        )*
+    };
+}
+
+hooks! {
+    pthread_mutex_lock: before;
+    pthread_mutex_trylock: before;
+    pthread_mutex_timedlock: before;
+    pthread_mutex_clocklock: before;
+    pthread_mutex_unlock: after;
+    pthread_rwlock_rdlock: before;
+    pthread_rwlock_wrlock: before;
+    pthread_rwlock_unlock: after;
+    pthread_spin_unlock: after;
+    pthread_cond_wait: condition;
+    pthread_cond_timedwait: condition;
+    pthread_cond_clockwait: condition;
+    pthread_cond_signal: after;
+    pthread_cond_broadcast: after;
+    pthread_barrier_wait: after;
+    pthread_join: after;
+    sem_wait: after;
+    sem_timedwait: after;
+    sem_post: after;
+}

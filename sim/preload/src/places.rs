@@ -1,0 +1,92 @@
+//! Counts and reports the [places](crate::protocol::places) at which a thread can be held.
+
+use crate::protocol::{order, places, request};
+use crate::supervisor::{ask, page};
+use crate::{callers, python, stack};
+use core::ffi::c_int;
+use core::sync::atomic::Ordering::Relaxed;
+
+/// What the supervisor wants from a thread before it goes on.
+#[derive(Clone, Copy)]
+pub struct Order {
+    bits: u64,
+    /// Where a thread of Python is.
+    frame: Option<python::Frame>,
+}
+
+impl Order {
+    /// `None` if the answer has no order.
+    pub fn of(answer: isize) -> Option<Self> {
+        let bits = u64::try_from(answer).ok().filter(|bits| bits & (order::SHOW_STACK | order::HOLD) != 0)?;
+        Some(Self { bits, frame: None })
+    }
+
+    /// Does what is wanted. The thread calls `release` before it is held, and `resume` afterwards.
+    pub fn obey_with<T>(self, release: impl FnOnce() -> T, resume: impl FnOnce(T)) {
+        if self.bits & order::SHOW_STACK != 0 {
+            stack::show(self.frame);
+        }
+        if self.bits & order::HOLD != 0 {
+            let released = release();
+            ask(request::HOLD, [(self.bits % order::HOLD) as usize]);
+            resume(released);
+        }
+    }
+
+    pub fn obey(self) {
+        self.obey_with(|| (), drop);
+    }
+}
+
+/// Without fuel, the thread may be in a signal handler and outside of its turn.
+pub fn are_counted() -> bool {
+    page().places.is_active.load(Relaxed) && page().fuel.load(Relaxed) != 0
+}
+
+/// Counts a pass, which has `weight` times the usual chance. In Python, `source` is the address of the file's name, and
+/// the line.
+fn reach(place: u32, weight: u32, source: [usize; 2]) -> Option<Order> {
+    let places = &page().places;
+    let pass = places.count(place)?;
+    let ticket = places.ticket(place, pass, weight);
+    if !places.is_drawn(ticket, page().has_io.load(Relaxed)) && !places.is_watched(place, pass) {
+        return None;
+    }
+    Order::of(ask(request::PLACE, [(place as usize) << 32 | pass as usize, ticket as usize, source[0], source[1]]))
+}
+
+/// Counts a pass of the call of this library that is under way.
+pub fn reach_caller(weight: u32) -> Option<Order> {
+    if !are_counted() || python::has_own_places() {
+        return None;
+    }
+    reach(callers::place(), weight, [0; 2])
+}
+
+/// The thread may be held here.
+pub fn pass() {
+    if let Some(order) = reach_caller(1) {
+        order.obey();
+    }
+}
+
+/// Call this before a thread is created with the function `main`. Once a Python program has threads, its lines are its
+/// places, and a thread that is held there lets the others have the interpreter.
+pub fn prepare_for_thread(main: usize) {
+    if page().places.is_active.load(Relaxed) {
+        python::profile_if_its_own(main, on_python_event);
+    }
+}
+
+unsafe extern "C" fn on_python_event(_: usize, frame: python::Frame, event: c_int) -> c_int {
+    let Some(frame) = frame.at_switch(event).filter(|_| are_counted()) else { return 0 };
+    let path = frame.path();
+    let name = path.rsplit('/').next().unwrap_or(path);
+    let line = frame.line();
+    if let Some(order) = reach(places::of_line(name.as_bytes(), line), 1, [name.as_ptr() as usize, line as usize]) {
+        let order = Order { frame: Some(frame), ..order };
+        // SAFETY: this is the profiler.
+        order.obey_with(|| unsafe { python::unlock() }, |state| unsafe { python::lock(state) });
+    }
+    0
+}

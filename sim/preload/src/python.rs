@@ -1,0 +1,190 @@
+//! The frames of a Python program, through the interpreter's public functions. They exist from Python 3.9 on.
+
+use crate::system::{optional, origin};
+use core::ffi::{c_char, c_int, CStr};
+use core::mem::transmute;
+use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+
+/// Calls a function of Python whose arguments are pointers. The result is 0 if the program does not have it.
+macro_rules! python {
+    ($name:literal $(, $argument:expr)*) => {
+        invoke(optional!($name), [$($argument),*])
+    };
+}
+
+/// # Safety
+/// The arguments must be valid for the function, and the thread must hold the interpreter's lock if it needs that.
+unsafe fn invoke<const N: usize>(function: usize, arguments: [usize; N]) -> usize {
+    type Function = unsafe extern "C" fn(usize, usize, usize) -> usize;
+    let [a, b, c] = core::array::from_fn(|index| arguments.get(index).copied().unwrap_or(0));
+    // SAFETY: on both architectures, a function ignores the arguments that it does not have.
+    unsafe { transmute::<usize, Option<Function>>(function).map_or(0, |function| function(a, b, c)) }
+}
+
+/// `PyTrace_CALL`, `PyTrace_RETURN` and `PyTrace_C_RETURN`.
+const CALL: c_int = 0;
+const RETURN: c_int = 3;
+const RETURN_FROM_C: c_int = 6;
+
+/// The profile function of all threads.
+pub type Profiler = unsafe extern "C" fn(usize, Frame, c_int) -> c_int;
+
+static IS_PROFILED: AtomicBool = AtomicBool::new(false);
+
+/// A frame of the current thread, which holds the interpreter's lock. The thread's stack keeps it alive.
+#[repr(transparent)]
+#[derive(Clone, Copy)]
+pub struct Frame(usize);
+
+impl Frame {
+    fn caller(self) -> Option<Self> {
+        // SAFETY: the type vouches for the frame and the lock.
+        unsafe {
+            let caller = python!("PyFrame_GetBack", self.0);
+            python!("Py_DecRef", caller);
+            (caller != 0).then_some(Self(caller))
+        }
+    }
+
+    pub fn line(self) -> u32 {
+        // SAFETY: the type vouches for the frame and the lock.
+        unsafe { python!("PyFrame_GetLineNumber", self.0) as c_int }.max(0) as u32
+    }
+
+    /// A zero follows the text.
+    pub fn path(&self) -> &str {
+        static KEY: AtomicUsize = AtomicUsize::new(0);
+        self.text_of_code(c"co_filename", &KEY)
+    }
+
+    pub fn function(&self) -> &str {
+        static KEY: AtomicUsize = AtomicUsize::new(0);
+        self.text_of_code(c"co_name", &KEY)
+    }
+
+    /// `key` keeps the name of the attribute as an object.
+    fn text_of_code(&self, attribute: &CStr, key: &AtomicUsize) -> &str {
+        // SAFETY: the type vouches for the frame and the lock. The frame keeps its code alive, and the code its texts.
+        unsafe {
+            if key.load(Relaxed) == 0 {
+                key.store(python!("PyUnicode_InternFromString", attribute.as_ptr() as usize), Relaxed);
+            }
+            let code = python!("PyFrame_GetCode", self.0);
+            let text = python!("PyObject_GetAttr", code, key.load(Relaxed));
+            let bytes = python!("PyUnicode_AsUTF8", text) as *const c_char;
+            python!("Py_DecRef", text);
+            python!("Py_DecRef", code);
+            if bytes.is_null() {
+                python!("PyErr_Clear");
+                return &"\0"[..0];
+            }
+            core::str::from_utf8_unchecked(CStr::from_ptr(bytes).to_bytes())
+        }
+    }
+
+    /// This frame, its caller, and so on.
+    pub fn outwards(self) -> impl Iterator<Item = Self> {
+        core::iter::successors(Some(self), |frame| frame.caller())
+    }
+
+    /// Whether the frame belongs to the standard library, whose loops depend on variables and paths.
+    fn is_standard(self) -> bool {
+        let path = self.path();
+        path.starts_with("<frozen") || (path.contains("/lib/python3") && !path.contains("-packages/"))
+    }
+
+    /// The frame outside the standard library in which an event of the profiler lets another thread run. The interpreter
+    /// itself changes threads at the start of a function, and after a call of C.
+    pub fn at_switch(self, event: c_int) -> Option<Self> {
+        match event {
+            CALL => self.caller().into_iter().chain([self]).find(|frame| !frame.is_standard()),
+            RETURN_FROM_C if !self.is_standard() => Some(self),
+            RETURN if self.is_standard() => self.caller().filter(|caller| !caller.is_standard()),
+            _ => None,
+        }
+    }
+}
+
+/// Whether the current thread runs Python code.
+pub fn is_its_thread() -> bool {
+    // SAFETY: this needs no lock, and works at any time.
+    optional!("PyFrame_GetCode") != 0 && unsafe { python!("PyGILState_GetThisThreadState") } != 0
+}
+
+fn holds_lock() -> bool {
+    // SAFETY: this needs no lock.
+    is_its_thread() && unsafe { python!("PyGILState_Check") } as c_int != 0
+}
+
+/// Whether the profiler finds the places of the current thread.
+pub fn has_own_places() -> bool {
+    IS_PROFILED.load(Relaxed) && is_its_thread()
+}
+
+/// Sets the profiler of all threads, if the interpreter is about to start one with the function `main`.
+pub fn profile_if_its_own(main: usize, profiler: Profiler) {
+    let library_of = |address| origin(address).map(|origin| origin.base);
+    if !holds_lock() || library_of(main) != library_of(optional!("PyFrame_GetCode")) {
+        return;
+    }
+    IS_PROFILED.store(true, Relaxed);
+    // SAFETY: the thread holds the lock, and is in a call from Python. The new thread has its state already.
+    unsafe {
+        if optional!("PyEval_SetProfileAllThreads") != 0 {
+            python!("PyEval_SetProfileAllThreads", profiler as usize);
+            return;
+        }
+        let mut thread = python!("PyInterpreterState_ThreadHead", python!("PyInterpreterState_Get"));
+        while thread != 0 {
+            python!("_PyEval_SetProfile", thread, profiler as usize);
+            thread = python!("PyThreadState_Next", thread);
+        }
+    }
+}
+
+/// Gives up the interpreter's lock, and returns the state of the thread.
+///
+/// # Safety
+/// The thread must be in the profiler, and must call [`lock`] before it leaves that.
+pub unsafe fn unlock() -> usize {
+    // SAFETY: the profiler has the lock, and may let other threads run, like any Python function.
+    unsafe { python!("PyEval_SaveThread") }
+}
+
+/// # Safety
+/// `state` must be the result of [`unlock`].
+pub unsafe fn lock(state: usize) {
+    // SAFETY: the caller vouches for the state.
+    unsafe { python!("PyEval_RestoreThread", state) };
+}
+
+fn current_frames() -> impl Iterator<Item = Frame> {
+    // SAFETY: the callers hold the lock.
+    let innermost = unsafe { python!("PyEval_GetFrame") };
+    (innermost != 0).then_some(Frame(innermost)).into_iter().flat_map(Frame::outwards)
+}
+
+/// Calls `visit` with the frames of the current thread, from the innermost on, while it returns true. It visits none
+/// if the thread might have to wait for the interpreter's lock.
+pub fn visit_frames(visit: impl FnMut(Frame) -> bool) {
+    if holds_lock() {
+        current_frames().all(visit);
+    } else if is_its_thread() && !IS_PROFILED.load(Relaxed) {
+        // SAFETY: the thread has a state, and gives the lock back.
+        unsafe {
+            let before = python!("PyGILState_Ensure");
+            current_frames().all(visit);
+            python!("PyGILState_Release", before);
+        }
+    }
+}
+
+/// Whether a function `NAME` has called the current one, `NAME_async`, in the same file. So rclpy makes the calls that wait.
+pub fn is_in_synchronous_call() -> bool {
+    if !holds_lock() {
+        return false;
+    }
+    let mut frames = current_frames();
+    let (Some(inner), Some(outer)) = (frames.next(), frames.next()) else { return false };
+    inner.function().strip_suffix("_async") == Some(outer.function()) && inner.path() == outer.path()
+}

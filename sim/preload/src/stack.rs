@@ -1,0 +1,47 @@
+//! Shows the supervisor where a thread is. Only the last run of `--shrink` asks for that.
+
+use crate::protocol::request;
+use crate::python::{self, Frame};
+use crate::supervisor::{ask, page};
+use core::ffi::c_int;
+use core::fmt::{self, Write};
+use core::sync::atomic::Ordering::Relaxed;
+
+const MAX_FRAMES: usize = 32;
+
+extern "C" {
+    fn backtrace(addresses: *mut usize, count: c_int) -> c_int;
+}
+
+/// Takes no more once it is full.
+struct Text {
+    bytes: [u8; 4096],
+    length: usize,
+}
+
+impl Write for Text {
+    fn write_str(&mut self, text: &str) -> fmt::Result {
+        let room = self.bytes.get_mut(self.length..self.length + text.len()).ok_or(fmt::Error)?;
+        room.copy_from_slice(text.as_bytes());
+        self.length += text.len();
+        Ok(())
+    }
+}
+
+/// The stack begins at a frame of Python, if one is given.
+#[inline(never)]
+pub fn show(innermost: Option<Frame>) {
+    // The unwinder takes locks, which are no places of the program.
+    page().places.is_active.store(false, Relaxed);
+    let mut text = Text { bytes: [0; 4096], length: 0 };
+    let add = |frame: Frame| writeln!(text, "{}\t{}\t{}", frame.line(), frame.function(), frame.path()).is_ok();
+    match innermost {
+        Some(frame) => _ = frame.outwards().all(add),
+        None => python::visit_frames(add),
+    }
+    let mut addresses = [0; MAX_FRAMES];
+    // SAFETY: the list has room for so many addresses.
+    let count = if text.length == 0 { unsafe { backtrace(addresses.as_mut_ptr(), MAX_FRAMES as c_int) } } else { 0 };
+    page().places.is_active.store(true, Relaxed);
+    ask(request::STACK, [text.bytes.as_ptr() as usize, text.length, addresses.as_ptr() as usize, count as usize]);
+}

@@ -1,0 +1,101 @@
+//! The *places* in a program's code at which a thread can be held.
+//!
+//! A run passes millions of them, so the library counts the passes itself, and reports only those that may matter: the
+//! ones that the seed has drawn, and the ones that an option watches. Whether a pass is drawn depends only on the seed,
+//! the place and the count. So a pass that is not held leaves no trace in the run, and the list of the holds repeats it.
+
+use core::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
+
+const COUNTERS: usize = 1 << 18;
+/// The search for a free counter ends after so many others.
+const MAX_PROBES: usize = 16;
+const WATCH_WORDS: usize = 1 << 13;
+/// Stands for each pass of a place. Passes count from 1.
+pub const EACH_PASS: u32 = 0;
+/// The chance that draws each ticket.
+pub const CERTAIN: u32 = u32::MAX;
+
+#[repr(C)]
+pub struct Places {
+    /// Whether passes are counted at all.
+    pub is_active: AtomicBool,
+    /// Whether each pass is reported.
+    pub are_all_watched: AtomicBool,
+    /// A hash of the name of the running process. Processes of one name share their counts, as they do for actions.
+    pub who: AtomicU32,
+    /// Decides the tickets of the running process.
+    pub key: AtomicU64,
+    /// Whether the passes of a place share their luck.
+    pub is_drawn_by_place: AtomicBool,
+    /// The first so many passes of a place have the full chance, the next so many half of it, and so on. Otherwise a
+    /// loop would get all the holds.
+    pub early_passes: AtomicU32,
+    /// The tickets below this are drawn.
+    pub chance: AtomicU32,
+    /// The same, once the running thread may have ended another one's wait for a descriptor.
+    pub chance_after_io: AtomicU32,
+    /// A Bloom filter of the watched passes.
+    watched: [AtomicU64; WATCH_WORDS],
+    /// A hash table. Each entry has a tag in its upper half, and the count in its lower half.
+    counters: [AtomicU64; COUNTERS],
+}
+
+#[allow(dead_code, reason = "only the library counts")]
+impl Places {
+    /// Counts a pass of the running process, and returns its number. `None` if the table is full.
+    pub fn count(&self, place: u32) -> Option<u32> {
+        let hash = mix(self.who.load(Relaxed).into(), place);
+        let tag = hash >> 32 | 1;
+        let mut entries = (0..MAX_PROBES).map(|step| &self.counters[(hash as u32 as usize + step) % COUNTERS]);
+        let entry = entries.find(|entry| [0, tag].contains(&(entry.load(Relaxed) >> 32)))?;
+        let pass = (entry.load(Relaxed) as u32).checked_add(1)?;
+        entry.store(tag << 32 | u64::from(pass), Relaxed);
+        Some(pass)
+    }
+
+    /// A random number for a pass. The lower it is, the more likely is a hold.
+    pub fn ticket(&self, place: u32, pass: u32, weight: u32) -> u32 {
+        let of_place = mix(self.key.load(Relaxed), place);
+        let random = if self.is_drawn_by_place.load(Relaxed) { of_place } else { mix(of_place, pass) };
+        (random as u32 / weight).saturating_mul(pass.div_ceil(self.early_passes.load(Relaxed).max(1))).min(CERTAIN - 1)
+    }
+
+    pub fn is_drawn(&self, ticket: u32, has_io: bool) -> bool {
+        let chance = if has_io { &self.chance_after_io } else { &self.chance };
+        ticket < chance.load(Relaxed)
+    }
+
+    pub fn watch(&self, place: u32, pass: u32) {
+        let (word, bit) = self.watch_bit(place, pass);
+        word.fetch_or(bit, Relaxed);
+    }
+
+    /// May also be true of other passes.
+    pub fn is_watched(&self, place: u32, pass: u32) -> bool {
+        let is_set = |(word, bit): (&AtomicU64, u64)| word.load(Relaxed) & bit != 0;
+        self.are_all_watched.load(Relaxed) || [pass, EACH_PASS].iter().any(|pass| is_set(self.watch_bit(place, *pass)))
+    }
+
+    fn watch_bit(&self, place: u32, pass: u32) -> (&AtomicU64, u64) {
+        let hash = mix(place.into(), pass);
+        (&self.watched[(hash / 64) as usize % WATCH_WORDS], 1 << (hash % 64))
+    }
+}
+
+/// The place of a line of Python. The name of the file has no folders.
+pub fn of_line(file_name: &[u8], line: u32) -> u32 {
+    mix(hash_of(file_name).into(), line) as u32
+}
+
+/// FNV-1a, from 0 on.
+pub fn hash_of(text: &[u8]) -> u32 {
+    text.iter().fold(0, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193))
+}
+
+/// A step of SplitMix64.
+pub fn mix(state: u64, value: u32) -> u64 {
+    let mut bits = state.rotate_left(32) ^ (u64::from(value) + 1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
+    bits = (bits ^ (bits >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
+    bits = (bits ^ (bits >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
+    bits ^ (bits >> 31)
+}

@@ -1,0 +1,106 @@
+//! Removes holds from a seed's list while its failure remains.
+
+use super::reduce;
+use super::trials::{Trial, Trials};
+use crate::error::Error;
+use crate::options::Delay;
+use crate::plan::Plan;
+use crate::point::{Hold, Point};
+use crate::protocol::Action;
+use std::collections::{HashMap, HashSet};
+
+/// After so many runs, the holds that remain are reported as they are.
+const MAX_RUNS: u32 = 200;
+/// The passes of single points need the remaining runs.
+const MAX_RUNS_FOR_POINTS: u32 = 110;
+/// So many of the remaining points are tried on their own.
+const MAX_SINGLE_POINTS: usize = 8;
+
+/// The shortest list that is known to fail, and its run.
+struct Search<'a, 'b> {
+    trials: &'a mut Trials<'b>,
+    holds: Vec<Delay>,
+    last: Trial,
+}
+
+/// Returns the replay with the fewest holds, or `None` if not even that of all holds fails.
+pub fn fewest_holds(trials: &mut Trials, holds: &[Delay]) -> Result<Option<Trial>, Error> {
+    let Some(last) = trials.fails_in_replay(holds)? else { return Ok(None) };
+    let mut search = Search { trials, holds: holds.to_vec(), last };
+    // A failure without any delay cannot be a time limit that is too short. Late starts are the next plainest cause.
+    let kinds: [fn(&Delay) -> bool; 3] = [
+        |delay| delay.hold == Hold::Switch,
+        |delay| delay.hold != Hold::Switch && delay.pattern.action == Action::Start,
+        |delay| delay.hold != Hold::Switch,
+    ];
+    for kind in kinds {
+        search.keep_only(kind)?;
+    }
+    search.remove_points()?;
+    search.remove_passes()?;
+    if search.holds.len() > 1 && search.switch_at_one_point()? {
+        search.remove_passes()?;
+    }
+    Ok(Some(search.last))
+}
+
+impl Search<'_, '_> {
+    /// Goes on with the holds of a trial if it has failed, and returns whether it has.
+    fn adopt(&mut self, trial: Option<Trial>) -> Result<bool, Error> {
+        let Some(trial) = trial else { return Ok(false) };
+        self.holds = trial.holds()?;
+        self.last = trial;
+        Ok(true)
+    }
+
+    /// Needs no run if that removes nothing, or everything.
+    fn keep_only(&mut self, is_kept: impl Fn(&Delay) -> bool) -> Result<bool, Error> {
+        let fewer: Vec<Delay> = self.holds.iter().filter(|delay| is_kept(delay)).cloned().collect();
+        if fewer.is_empty() || fewer.len() == self.holds.len() {
+            return Ok(!fewer.is_empty());
+        }
+        let trial = self.trials.fails_in_replay(&fewer)?;
+        self.adopt(trial)
+    }
+
+    /// The points of the holds, without their numbers, in the order of their first holds.
+    fn points(&self) -> Vec<Point> {
+        let mut known = HashSet::new();
+        self.holds.iter().map(|delay| delay.pattern.each()).filter(|point| known.insert(point.clone())).collect()
+    }
+
+    /// The holds at one point stay or go together. They often have the same effect in each round of a loop.
+    fn remove_points(&mut self) -> Result<(), Error> {
+        reduce::fewest(self.points(), |points| {
+            let points: HashSet<&Point> = points.iter().collect();
+            Ok(self.trials.count < MAX_RUNS_FOR_POINTS
+                && self.keep_only(|delay| points.contains(&delay.pattern.each()))?)
+        })?;
+        Ok(())
+    }
+
+    fn remove_passes(&mut self) -> Result<(), Error> {
+        reduce::fewest(self.holds.iter().map(|delay| delay.pattern.clone()).collect(), |passes| {
+            let passes: HashSet<&Point> = passes.iter().collect();
+            Ok(self.trials.count < MAX_RUNS && self.keep_only(|delay| passes.contains(&delay.pattern))?)
+        })?;
+        Ok(())
+    }
+
+    /// Some holds may be needed only because they change the count of another. A switch at each pass of one
+    /// thread needs no count.
+    fn switch_at_one_point(&mut self) -> Result<bool, Error> {
+        let mut known = HashSet::new();
+        let held = self.last.events()?.into_iter().rev().filter(|event| event.hold.is_some());
+        let points = held.map(|event| (event.point.each(), event.thread)).filter(|point| known.insert(point.clone()));
+        for (point, thread) in points.take(MAX_SINGLE_POINTS) {
+            let replay = HashMap::from([(point, Hold::Switch)]);
+            let trial =
+                self.trials.fails(Plan { replay, replayed_thread: Some(thread), ..self.trials.base.clone() })?;
+            if self.adopt(trial)? {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+}

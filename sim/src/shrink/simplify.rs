@@ -1,0 +1,124 @@
+//! Turns a few holds into options that are easy to read, and that survive a change of the code.
+
+use super::trials::{Trial, Trials};
+use super::{explain, reduce};
+use crate::error::Error;
+use crate::options::Delay;
+use crate::plan::Plan;
+use crate::point::{Event, Hold, Point};
+use crate::protocol::Action;
+
+const MAX_OPTIONS: usize = 8;
+/// A thread of Python keeps the interpreter's lock at an action. Another one has to wait 5 ms before it can ask for it.
+const TIME_FOR_INTERPRETER: u64 = 10_000_000;
+
+/// The options that are known to fail, in the plan of their run.
+struct Simplifier<'a, 'b> {
+    trials: &'a mut Trials<'b>,
+    last: Trial,
+}
+
+/// Returns a run whose plan has the options. `None` if the replay has too many holds, or if those do not fail as options.
+pub fn as_options(trials: &mut Trials, replay: &Trial) -> Result<Option<Trial>, Error> {
+    let events = replay.events()?;
+    let mut delays = replay.holds()?;
+    if delays.len() > MAX_OPTIONS {
+        return Ok(None);
+    }
+    for delay in &mut delays {
+        delay.pattern = pattern_of(&delay.pattern, &events);
+    }
+    let Some(last) = trials.fails_with(&delays)? else { return Ok(None) };
+    let mut simplifier = Simplifier { trials, last };
+    simplifier.merge()?;
+    for index in 0..simplifier.delays().len() {
+        simplifier.prefer_switch_or_action(index)?;
+        simplifier.prefer_start(index)?;
+        simplifier.round(index)?;
+    }
+    // A command without the seed's random numbers is simpler, too.
+    let Simplifier { trials, last } = simplifier;
+    Ok(Some(trials.fails(Plan { random_seed: 0, ..last.run.plan.clone() })?.unwrap_or(last)))
+}
+
+impl Simplifier<'_, '_> {
+    fn delays(&self) -> Vec<Delay> {
+        self.last.run.plan.delays.clone()
+    }
+
+    /// Goes on with these options if they fail, and returns whether they do.
+    fn adopt(&mut self, delays: &[Delay]) -> Result<bool, Error> {
+        let Some(trial) = self.trials.fails_with(delays)? else { return Ok(false) };
+        self.last = trial;
+        Ok(true)
+    }
+
+    fn replace(&mut self, index: usize, pattern: Point, hold: Hold) -> Result<bool, Error> {
+        let mut delays = self.delays();
+        delays[index] = Delay { pattern, hold };
+        self.adopt(&delays)
+    }
+
+    /// Several stalls that add up can often be replaced by a longer one.
+    fn merge(&mut self) -> Result<(), Error> {
+        let delays = self.delays();
+        let total: u64 = delays.iter().map(|delay| delay.hold.length()).sum();
+        for Delay { pattern, .. } in delays.iter().rev().filter(|_| delays.len() > 1 && total > 0) {
+            let hold = Hold::Stall(total.min(self.trials.runner.options.longest_delay(pattern.action)));
+            if self.adopt(&[Delay { pattern: pattern.clone(), hold }])? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// A stall at a place may need no time at all. If it does, it often works at the thread's next or previous action.
+    fn prefer_switch_or_action(&mut self, index: usize) -> Result<(), Error> {
+        let Delay { pattern, hold } = self.delays().swap_remove(index);
+        if pattern.action != Action::At || hold == Hold::Switch || self.replace(index, pattern.clone(), Hold::Switch)? {
+            return Ok(());
+        }
+        let events = self.last.events()?;
+        let Some(position) = events.iter().position(|event| pattern.includes(&event.point)) else { return Ok(()) };
+        let is_action = |event: &&Event| event.thread == events[position].thread && event.point.action != Action::At;
+        let neighbours = [events[position..].iter().find(is_action), events[..position].iter().rfind(is_action)];
+        let limit = self.trials.runner.options.max_stall;
+        let hold = Hold::Stall((hold.length() + TIME_FOR_INTERPRETER).min(limit));
+        for neighbour in neighbours.into_iter().flatten() {
+            if self.replace(index, pattern_of(&neighbour.point, &events), hold)? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// A delay in what each node does when it is created, such as declaring parameters, is better named as a late start.
+    fn prefer_start(&mut self, index: usize) -> Result<(), Error> {
+        let Delay { pattern: Point { who, action, what, .. }, hold } = self.delays().swap_remove(index);
+        let is_of_every_node = explain::NOISE.contains(&&*what) || (action == Action::Serve && what.starts_with(&who));
+        if is_of_every_node && hold != Hold::Switch {
+            self.replace(index, Point { who, action: Action::Start, what: String::new(), number: None }, hold)?;
+        }
+        Ok(())
+    }
+
+    fn round(&mut self, index: usize) -> Result<(), Error> {
+        let Delay { pattern, hold: Hold::Stall(length) } = self.delays().swap_remove(index) else { return Ok(()) };
+        let limit = self.trials.runner.options.longest_delay(pattern.action);
+        let round = reduce::round_time(length, limit, |time| self.replace(index, pattern.clone(), Hold::Stall(time)))?;
+        if self.delays()[index].hold != Hold::Stall(round) {
+            self.replace(index, pattern, Hold::Stall(round))?;
+        }
+        Ok(())
+    }
+}
+
+/// An action needs no number if it occurs only once.
+fn pattern_of(point: &Point, events: &[Event]) -> Point {
+    let each = point.each();
+    if point.action == Action::At || events.iter().filter(|event| each.includes(&event.point)).count() > 1 {
+        point.clone()
+    } else {
+        each
+    }
+}

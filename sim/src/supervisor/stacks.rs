@@ -1,0 +1,92 @@
+//! Asks threads for their stacks, in the run that explains a failure.
+
+use super::sheet::Sheet;
+use super::world::World;
+use crate::linux::procfs::{self, ProcessMemory};
+use crate::point::Event;
+use crate::protocol::{order, request};
+use crate::scheduler::ThreadId;
+use crate::stack::{Frame, Stack};
+use nix::unistd::Pid;
+use std::collections::HashMap;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// So many passes of other threads are noted during one hold.
+const MAX_PASSES: u32 = 5000;
+const MAX_TEXT_LENGTH: u64 = 1 << 16;
+
+pub struct Stacks {
+    pub sheet: Sheet,
+    /// The threads that are held now.
+    held: Vec<ThreadId>,
+    passes: u32,
+    /// The event of the thread that is about to show its stack.
+    next: Option<Event>,
+    /// The contents of `/proc/PID/maps`, as they were first needed since the latest hold.
+    maps: HashMap<Pid, String>,
+}
+
+impl Stacks {
+    pub fn new(sheet: Sheet) -> Self {
+        Self { sheet, held: Vec::new(), passes: 0, next: None, maps: HashMap::new() }
+    }
+
+    /// Lets a thread report each place while another one is held. Call this before the thread runs.
+    pub fn prepare(&mut self, world: &World, id: ThreadId) {
+        let thread = &world.members.threads[&id];
+        if thread.notification.call.request() == Some(request::HOLD) {
+            self.held.retain(|held| *held != id);
+        }
+        self.held.retain(|held| world.members.threads.contains_key(held));
+        let is_watched = self.passes < MAX_PASSES && !self.held.is_empty();
+        world.page.places.are_all_watched.store(is_watched, Relaxed);
+    }
+
+    /// The order for a thread that has reached a place or an action, and may be held before an event.
+    pub fn order(&mut self, world: &World, id: ThreadId, held_before: Option<&Event>) -> u64 {
+        self.next = held_before.cloned();
+        if held_before.is_some() {
+            self.held.push(id);
+            self.passes = 0;
+            self.maps.clear();
+        } else if world.page.places.are_all_watched.load(Relaxed) {
+            self.passes += 1;
+        } else {
+            return 0;
+        }
+        order::SHOW_STACK
+    }
+
+    /// Serves [`request::STACK`].
+    pub fn note(&mut self, world: &World, id: ThreadId, [text, length, addresses, count]: [u64; 4]) {
+        let thread = &world.members.threads[&id];
+        let process = &world.members.processes[&thread.pid];
+        let mut bytes = vec![0; length.min(MAX_TEXT_LENGTH) as usize];
+        process.memory.read_into(text, &mut bytes);
+        let mut frames: Vec<Frame> = String::from_utf8_lossy(&bytes).lines().filter_map(python_frame).collect();
+        let returns = (0..count).map_while(|index| process.memory.long(addresses + 8 * index));
+        let maps = self.maps.entry(thread.pid).or_insert_with(|| procfs::maps(thread.tid));
+        frames.extend(returns.filter_map(|address| compiled_frame(maps, &process.memory, address.checked_sub(1)?)));
+        self.sheet.line(serde_json::json!(Stack {
+            held_before: self.next.take(),
+            process: process.number.0,
+            thread: thread.number,
+            who: world.members.name_of(thread.pid).into(),
+            frames,
+        }));
+    }
+}
+
+fn compiled_frame(maps: &str, memory: &ProcessMemory, address: u64) -> Option<Frame> {
+    const TYPE_OFFSET: u64 = 16;
+    const FIXED_EXECUTABLE: [u8; 2] = 2_u16.to_ne_bytes();
+    let (start, binary) = procfs::file_at(maps, address)?;
+    let is_fixed = memory.read(start + TYPE_OFFSET)? == FIXED_EXECUTABLE;
+    Some(Frame::Compiled { binary: binary.into(), address: if is_fixed { address } else { address - start } })
+}
+
+fn python_frame(line: &str) -> Option<Frame> {
+    let mut fields = line.splitn(3, '\t');
+    let line = fields.next()?.parse().ok()?;
+    Some(Frame::Source { line, function: fields.next()?.into(), file: fields.next()?.into() })
+}

@@ -1,0 +1,170 @@
+//! Tells failures apart. Nearly each has the status 1, so the output has to decide: the first test that it calls failed,
+//! and the first error. Lines that a passing run prints too do not count.
+
+use std::collections::{BTreeSet, VecDeque};
+use std::fmt;
+use std::io::{BufRead, BufReader};
+use std::path::Path;
+
+const MAX_ALARMS: usize = 300;
+const MAX_LAST_LINES: usize = 20;
+const MAX_LINE_LENGTH: usize = 300;
+/// From this status on, a signal has ended the command, and its last line says nothing.
+const KILLED: u8 = 128;
+
+/// What a line says about a failure.
+#[derive(Clone, Copy, PartialEq)]
+enum Alarm {
+    /// It names a failed test.
+    Verdict,
+    /// A failed assertion, an exception or a deadlock.
+    Error,
+    /// It has a word that passing runs use, too.
+    Complaint,
+}
+
+fn alarm_of(line: &str) -> Option<Alarm> {
+    if let Some(message) = line.strip_prefix("shoal sim: ") {
+        return message.starts_with("deadlock").then_some(Alarm::Error);
+    }
+    let mut words = line.split(|character: char| !character.is_alphanumeric());
+    if words.any(|word| word == "FAIL" || word == "FAILED") || line.starts_with("ERROR") || line.ends_with("... ERROR")
+    {
+        return Some(Alarm::Verdict);
+    }
+    let name = line.split([':', ' ']).next().unwrap_or_default();
+    let is_exception = name.ends_with("Error") || (name.ends_with("Exception") && !line.starts_with("Exception "));
+    let marks = [": Failure", "Assertion", "terminate called", "Sanitizer:", "process has died"];
+    if is_exception || line.starts_with("E   ") || marks.iter().any(|mark| line.contains(mark)) {
+        return Some(Alarm::Error);
+    }
+    let lowercase = line.to_lowercase();
+    ["error", "fail", "fatal"].iter().any(|word| lowercase.contains(word)).then_some(Alarm::Complaint)
+}
+
+/// A line without what differs from run to run: times, counts, PIDs, addresses and random names. The numbers in `test_2`,
+/// `test[2]` and `test.cpp:42` stay.
+pub fn pattern_of(line: &str) -> String {
+    const MAX_DIGITS_OF_A_NAME: usize = 2;
+    let is_of_word = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_';
+    let mut pattern = Vec::new();
+    for piece in line.trim().as_bytes().chunk_by(|a, b| is_of_word(a) == is_of_word(b)) {
+        let digits = piece.iter().filter(|byte| byte.is_ascii_digit()).count();
+        let is_name = !piece[0].is_ascii_digit() && digits <= MAX_DIGITS_OF_A_NAME;
+        let is_index =
+            digits <= 4 && matches!(pattern[..], [.., before, b':' | b'['] if u8::is_ascii_lowercase(&before));
+        let is_folder = pattern.ends_with(b"shoal-sim-") || pattern.ends_with(b"shoal-sim-#-");
+        let is_kept = (digits == 0 || is_name || is_index) && !is_folder;
+        pattern.extend_from_slice(if is_kept { piece } else { b"#" });
+    }
+    String::from_utf8_lossy(&pattern).into_owned()
+}
+
+/// The lines of an output that can tell of a failure.
+#[derive(Default)]
+pub struct Digest {
+    alarms: Vec<(Alarm, String)>,
+    last_lines: VecDeque<String>,
+}
+
+impl Digest {
+    pub fn read(path: &Path) -> Self {
+        let Ok(file) = std::fs::File::open(path) else { return Self::default() };
+        let lines = BufReader::new(file).split(b'\n').map_while(Result::ok);
+        Self::of(lines.map(|line| String::from_utf8_lossy(&line).chars().take(MAX_LINE_LENGTH).collect()))
+    }
+
+    fn of(lines: impl Iterator<Item = String>) -> Self {
+        let mut digest = Self::default();
+        let mut known = BTreeSet::new();
+        for line in lines.filter(|line| !line.trim().is_empty()) {
+            let has_room = |alarm: &Alarm| known.len() < MAX_ALARMS * if *alarm == Alarm::Complaint { 1 } else { 2 };
+            if let Some(alarm) = alarm_of(line.trim_end()).filter(has_room) {
+                if known.insert(pattern_of(&line)) {
+                    digest.alarms.push((alarm, line.clone()));
+                }
+            }
+            if !line.starts_with("shoal sim: ") {
+                digest.last_lines.push_front(line);
+                digest.last_lines.truncate(MAX_LAST_LINES);
+            }
+        }
+        digest
+    }
+
+    pub fn patterns(&self) -> impl Iterator<Item = String> + '_ {
+        self.alarms.iter().map(|(_, line)| line).chain(&self.last_lines).map(|line| pattern_of(line))
+    }
+}
+
+/// Two failures are the same if their symptoms are equal.
+pub struct Symptom {
+    status: u8,
+    pub lines: Vec<String>,
+}
+
+impl Symptom {
+    /// `usual` has the patterns of runs without this failure.
+    pub fn of(status: u8, output: &Digest, usual: &BTreeSet<String>) -> Self {
+        let is_new = |line: &&String| status != 0 && !usual.contains(&pattern_of(line));
+        let first = |kind| output.alarms.iter().filter(|(alarm, _)| *alarm == kind).map(|(_, line)| line).find(is_new);
+        let mut lines = Vec::from_iter([Alarm::Verdict, Alarm::Error].into_iter().filter_map(first));
+        if lines.is_empty() && status < KILLED {
+            lines.extend(first(Alarm::Complaint).or(output.last_lines.iter().find(is_new)));
+        }
+        Self { status, lines: lines.iter().map(|line| line.trim_start_matches("shoal sim: ").trim().into()).collect() }
+    }
+}
+
+impl PartialEq for Symptom {
+    fn eq(&self, other: &Self) -> bool {
+        let patterns = |symptom: &Self| Vec::from_iter(symptom.lines.iter().map(|line| pattern_of(line)));
+        self.status == other.status && patterns(self) == patterns(other)
+    }
+}
+
+/// The status, and each line on a line of its own.
+impl fmt::Display for Symptom {
+    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
+        write!(f, "status {}", self.status)?;
+        self.lines.iter().try_for_each(|line| write!(f, "\n    {line}"))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const USUAL: &str = "[ERROR] [1800000000.1] [a]: no map yet\n2 passed in 0.31s";
+
+    fn symptom(status: u8, output: &str) -> Symptom {
+        let digest = |text: &str| Digest::of(text.lines().map(String::from));
+        Symptom::of(status, &digest(output), &digest(USUAL).patterns().collect())
+    }
+
+    #[test]
+    fn times_pids_and_folders_make_no_other_failure() {
+        let died = |pid, folder| symptom(1, &format!("process has died [pid {pid}] /tmp/shoal-sim-{folder}/a_{pid}"));
+        assert!(died(1234, "aBcDeF") == died(98765, "x1y2z3"));
+        assert!(symptom(1, "[  FAILED  ] A.b (12 ms)") == symptom(1, "[  FAILED  ] A.b (1003 ms)"));
+        assert!(symptom(139, "step 1") == symptom(139, "done"));
+    }
+
+    #[test]
+    fn another_test_or_assertion_is_another_failure() {
+        for [one, other] in [
+            ["FAILED t.py::test_1", "FAILED t.py::test_2"],
+            ["FAILED t.py::test[1]", "FAILED t.py::test[2]"],
+            ["t.cpp:41: Failure\n[  FAILED  ] A.b", "t.cpp:45: Failure\n[  FAILED  ] A.b"],
+            ["KeyError: 'a'\nFAIL: test_a", "TimeoutError\nFAIL: test_a"],
+            ["the goal was lost", "the result was lost"],
+        ] {
+            assert!(symptom(1, one) != symptom(1, other), "{one}");
+        }
+    }
+
+    #[test]
+    fn lines_of_a_passing_run_are_no_symptom() {
+        assert_eq!(symptom(1, "[ERROR] [1800000002.7] [a]: no map yet\nit is lost").lines, ["it is lost"]);
+    }
+}
