@@ -18,8 +18,9 @@ const MAX_KEPT_FAILURES: usize = 20;
 const MAX_USUAL_RUNS: u64 = 20;
 const MAX_LISTED_CAUSES: usize = 10;
 
-const NOT_VARIED: &str = "no seed makes discovery late, loses a message in transport, or lets computing take time. \
-    In compiled code, threads change only at locks, clocks, system calls and ROS calls";
+const NOT_VARIED: &str =
+    "seeds do not vary how long discovery and computing take, and lose no message in transport. In \
+    compiled code, they switch threads only at locks, clocks, system calls and ROS calls";
 
 struct Failure {
     outcome: Outcome,

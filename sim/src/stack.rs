@@ -18,9 +18,18 @@ pub enum Frame {
 }
 
 #[derive(Serialize, Deserialize)]
+pub enum Occasion {
+    /// The thread is held before this event.
+    Held(Event),
+    /// It runs while another one is held.
+    Meanwhile,
+    /// It waits at the end of a run that hangs.
+    Hang,
+}
+
+#[derive(Serialize, Deserialize)]
 pub struct Stack {
-    /// The event before which the thread is held. `None` if the thread runs while another one is held.
-    pub held_before: Option<Event>,
+    pub occasion: Occasion,
     pub process: u32,
     /// The number of the thread in its process.
     pub thread: u32,

@@ -25,10 +25,11 @@ enum Alarm {
 
 fn alarm_of(line: &str) -> Option<Alarm> {
     if let Some(message) = line.strip_prefix("shoal sim: ") {
-        return message.starts_with("deadlock").then_some(Alarm::Error);
+        return ["deadlock", "nothing happens"].iter().any(|start| message.starts_with(start)).then_some(Alarm::Error);
     }
     let mut words = line.split(|character: char| !character.is_alphanumeric());
-    if words.any(|word| word == "FAIL" || word == "FAILED") || line.starts_with("ERROR") || line.ends_with("... ERROR")
+    if words.any(|word| word == "FAILED")
+        || ["FAIL: ", "FAIL ", "ERROR: ", "ERROR "].iter().any(|start| line.starts_with(start))
     {
         return Some(Alarm::Verdict);
     }

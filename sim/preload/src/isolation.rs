@@ -1,5 +1,6 @@
 //! Hides what else happens on the machine.
 
+use crate::places;
 use crate::protocol::{request, CPUS};
 use crate::supervisor::ask;
 use crate::system::{call, hidden, number, to_c};
@@ -44,6 +45,10 @@ const CPU_LIST: &[u8] = &[b'0', b'-', b'0' + CPUS as u8 - 1, b'\n'];
 pub unsafe extern "C" fn open64(path: *const c_char, flags: c_int, mode: u32) -> c_int {
     const AT_FDCWD: isize = -100;
     const ENOENT: isize = -2;
+    const O_CREAT: c_int = 0o100;
+    if flags & O_CREAT != 0 {
+        places::pass_before_change();
+    }
     // SAFETY: the path is NULL or a C string.
     let name = if path.is_null() { &[][..] } else { unsafe { CStr::from_ptr(path) }.to_bytes() };
     let result = match CPU_FILES.iter().find(|(known, _)| *known == name) {

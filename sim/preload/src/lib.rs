@@ -5,7 +5,7 @@
 //! again when the supervisor answers. A thread that slept in the kernel would wake up out of turn.
 //!
 //! It reports what nodes do (`ros`), and keeps the order of their callbacks independent of addresses (`heap`, `hashes`).
-//! It counts the `places` at which a seed can hold a thread: at `locks`, clocks and waits, and at the calls of `python`.
+//! It counts the `places` at which a seed can hold a thread: at `shared_state`, clocks and waits, and at the calls of `python`.
 //!
 //! The exported functions replace those of other libraries, and have the same contracts. Those that may run in signal
 //! handlers, after `fork` or before the C library is initialized never allocate or lock.
@@ -24,7 +24,6 @@ mod hashes;
 mod heap;
 mod isolation;
 mod kinds;
-mod locks;
 mod peers;
 mod places;
 mod programs;
@@ -35,6 +34,7 @@ mod python;
 mod random;
 mod redirect;
 mod ros;
+mod shared_state;
 mod sockets;
 mod stack;
 mod start;

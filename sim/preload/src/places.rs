@@ -6,6 +6,10 @@ use crate::{callers, python, stack};
 use core::ffi::c_int;
 use core::sync::atomic::Ordering::Relaxed;
 
+/// Many races are between a check and the call that relies on it: a wait for a condition variable, or a new file. Those
+/// places have so many times the usual chance.
+pub const WEIGHT_AFTER_CHECK: u32 = 4;
+
 /// What the supervisor wants from a thread before it goes on.
 #[derive(Clone, Copy)]
 pub struct Order {
@@ -66,6 +70,13 @@ pub fn reach_caller(weight: u32) -> Option<Order> {
 /// The thread may be held here.
 pub fn pass() {
     if let Some(order) = reach_caller(1) {
+        order.obey();
+    }
+}
+
+/// The same, before the thread creates or removes a file or a folder.
+pub fn pass_before_change() {
+    if let Some(order) = reach_caller(WEIGHT_AFTER_CHECK) {
         order.obey();
     }
 }

@@ -3,7 +3,7 @@
 use crate::protocol::{request, Action};
 use crate::supervisor::{ask, report};
 use crate::system::{call, hidden, is_in_library, malloc, number, origin, to_c, EAGAIN};
-use crate::{cycles, handlers, heap, locks, places};
+use crate::{cycles, handlers, heap, places, shared_state};
 use core::ffi::{c_char, c_int, CStr};
 use core::mem::transmute;
 use core::sync::atomic::{AtomicPtr, AtomicUsize, Ordering::Relaxed};
@@ -63,7 +63,7 @@ unsafe extern "C" fn pthread_create(handle: usize, attributes: usize, main: Thre
             return -EAGAIN as c_int;
         }
         (thread as *mut NewThread).write(NewThread { main, argument, is_background: is_background(main, argument) });
-        locks::HAS_THREADS.store(true, Relaxed);
+        shared_state::HAS_THREADS.store(true, Relaxed);
         places::prepare_for_thread(main as usize);
         let error = transmute::<usize, Create>(hidden(c"pthread_create"))(handle, attributes, run_thread, thread);
         if error == 0 {

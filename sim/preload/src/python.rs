@@ -170,12 +170,20 @@ pub fn visit_frames(visit: impl FnMut(Frame) -> bool) {
     if holds_lock() {
         current_frames().all(visit);
     } else if is_its_thread() && !IS_PROFILED.load(Relaxed) {
-        // SAFETY: the thread has a state, and gives the lock back.
-        unsafe {
-            let before = python!("PyGILState_Ensure");
-            current_frames().all(visit);
-            python!("PyGILState_Release", before);
-        }
+        with_lock(|| _ = current_frames().all(visit));
+    }
+}
+
+/// In a thread of Python, this first waits for the interpreter's lock.
+pub fn with_lock(work: impl FnOnce()) {
+    if !is_its_thread() {
+        return work();
+    }
+    // SAFETY: the thread has a state, and gives the lock back.
+    unsafe {
+        let before = python!("PyGILState_Ensure");
+        work();
+        python!("PyGILState_Release", before);
     }
 }
 

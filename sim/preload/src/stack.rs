@@ -1,6 +1,6 @@
 //! Shows the supervisor where a thread is. Only the last run of `--shrink` asks for that.
 
-use crate::protocol::request;
+use crate::protocol::{request, STACK_SIGNAL};
 use crate::python::{self, Frame};
 use crate::supervisor::{ask, page};
 use core::ffi::c_int;
@@ -11,6 +11,7 @@ const MAX_FRAMES: usize = 32;
 
 extern "C" {
     fn backtrace(addresses: *mut usize, count: c_int) -> c_int;
+    fn signal(number: c_int, handler: extern "C" fn()) -> usize;
 }
 
 /// Takes no more once it is full.
@@ -28,11 +29,26 @@ impl Write for Text {
     }
 }
 
+/// Call this at the start of a program.
+pub fn prepare() {
+    /// The run is over, so this may wait for the interpreter's lock for ever.
+    extern "C" fn on_signal() {
+        page().places.is_active.store(false, Relaxed);
+        python::with_lock(|| show(None));
+        // The thread must not go on with its program.
+        ask(request::HOLD, []);
+    }
+    if page().shows_stacks.load(Relaxed) {
+        // SAFETY: a handler may ignore its argument.
+        unsafe { signal(STACK_SIGNAL, on_signal) };
+    }
+}
+
 /// The stack begins at a frame of Python, if one is given.
 #[inline(never)]
 pub fn show(innermost: Option<Frame>) {
     // The unwinder takes locks, which are no places of the program.
-    page().places.is_active.store(false, Relaxed);
+    let was_active = page().places.is_active.swap(false, Relaxed);
     let mut text = Text { bytes: [0; 4096], length: 0 };
     let add = |frame: Frame| writeln!(text, "{}\t{}\t{}", frame.line(), frame.function(), frame.path()).is_ok();
     match innermost {
@@ -42,6 +58,6 @@ pub fn show(innermost: Option<Frame>) {
     let mut addresses = [0; MAX_FRAMES];
     // SAFETY: the list has room for so many addresses.
     let count = if text.length == 0 { unsafe { backtrace(addresses.as_mut_ptr(), MAX_FRAMES as c_int) } } else { 0 };
-    page().places.is_active.store(true, Relaxed);
+    page().places.is_active.store(was_active, Relaxed);
     ask(request::STACK, [text.bytes.as_ptr() as usize, text.length, addresses.as_ptr() as usize, count as usize]);
 }

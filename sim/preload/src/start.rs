@@ -5,7 +5,8 @@ use crate::redirect::redirect;
 use crate::supervisor::{page, report};
 use crate::system::{call, number};
 use crate::{
-    clock, cycles, descriptors, files, handlers, hashes, heap, isolation, locks, programs, random, sockets, waits,
+    clock, cycles, descriptors, files, handlers, hashes, heap, isolation, programs, random, shared_state, sockets,
+    stack, waits,
 };
 use core::ffi::{c_char, c_int};
 use core::sync::atomic::Ordering::Relaxed;
@@ -29,8 +30,9 @@ extern "C" fn start() {
     heap::prepare();
     handlers::prepare();
     hashes::prepare();
-    locks::prepare();
+    shared_state::prepare();
     programs::prepare();
+    stack::prepare();
     let replacements = [
         (c"clock_gettime", clock::clock_gettime as *const ()),
         (c"clock_nanosleep", clock::clock_nanosleep as _),

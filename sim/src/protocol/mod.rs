@@ -33,6 +33,8 @@ pub struct Page {
     /// Whether the run depends on something outside. Virtual time is then no faster than real time.
     pub is_connected: AtomicBool,
     pub allows_debugger: AtomicBool,
+    /// Whether the processes answer [`STACK_SIGNAL`].
+    pub shows_stacks: AtomicBool,
     /// The pipes and sockets that the command has inherited.
     pub outer: [FileId; 16],
     /// When the run has started by the clock of the files, in nanoseconds since 1970.
@@ -158,6 +160,9 @@ pub const RESTARTED: isize = 1;
 /// Linux lets no process send a signal in the name of another with the codes of `kill` and `tgkill`. So such a signal
 /// arrives as if from `sigqueue`, with this value and its true code in the lower half.
 pub const FORWARDED_SIGNAL: u64 = 0x5348_4f41 << 32;
+
+/// Makes a thread send [`request::STACK`], at the end of a run that hangs. It is a real-time signal.
+pub const STACK_SIGNAL: i32 = 61;
 
 /// A `sockaddr_storage`. All zero stands for no address.
 pub type Address = [u8; 128];

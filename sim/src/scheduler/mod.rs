@@ -223,6 +223,10 @@ impl Scheduler {
         self.thread(id).is_background = true;
     }
 
+    pub fn is_background(&self, id: ThreadId) -> bool {
+        self.threads.iter().any(|thread| thread.id == id && thread.is_background)
+    }
+
     pub fn waits_in_background(&self, id: ThreadId) -> bool {
         self.threads.iter().any(|thread| thread.id == id && thread.waits_in_background())
     }

@@ -138,10 +138,9 @@ pub fn findings(mut failing: Vec<Event>, end: u64, mut passing: Vec<Event>, has_
     if findings.is_empty() && !has_overtaker {
         findings.extend(failing.iter().filter(|event| event.delay > 0).map(|event| {
             let [from, to] = [event.time - event.delay, event.time].map(Elapsed);
-            format!(
-                "{} at {to} instead of {from}. No message is lost or reordered, so look for a timeout",
-                event.point.describe()
-            )
+            let late =
+                if event.point.action == Action::At { "the thread goes on".into() } else { event.point.describe() };
+            format!("{late} at {to} instead of {from}. No message is lost or reordered, so look for a timeout")
         }));
     }
     findings
@@ -264,6 +263,7 @@ fn overtaking_threads(failing: &[Event]) -> Vec<String> {
             event.process == delayed.process
                 && event.thread != delayed.thread
                 && during.contains(&event.time)
+                && event.point.action != Action::At
                 && !NOISE.contains(&&*event.point.what)
                 // The threads of ROS 2 itself start while the first node is created.
                 && (event.point.action != Action::Run || delayed.point.action != Action::Start)
@@ -277,5 +277,5 @@ fn overtaking_threads(failing: &[Event]) -> Vec<String> {
             other.point.describe()
         ))
     };
-    failing.iter().filter(|event| event.delay > 0).filter_map(line).collect()
+    failing.iter().filter(|event| event.delay > 0 && event.point.action != Action::At).filter_map(line).collect()
 }

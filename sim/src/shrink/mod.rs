@@ -15,6 +15,7 @@ mod trials;
 
 use crate::error::Error;
 use crate::options::Delay;
+use crate::outcome::Reason;
 use crate::plan::{Plan, Purpose, STACKS_FILE};
 use crate::run::Runner;
 use crate::stack::Stack;
@@ -48,27 +49,27 @@ fn report(trials: &mut Trials, failure: Trial) -> Result<String, Error> {
         return Ok(format!(
             "fails, but a replay of its switches and delays does not. The name of a node or a program may differ from \
              run to run. --check shows whether the seed repeats{}",
-            ending(trials, failure, &plain.output())
+            ending(trials, failure, &plain.output())?
         ));
     };
     let Some(trial) = simplify::as_options(trials, &replay)? else {
-        let stacks = stacks(trials, &replay)?;
+        let runs = trials.count;
+        let last = sources::describe(&stacks(trials, &replay)?, MAX_SHOWN_OF_MANY, &failure.output()).text;
         return Ok(format!(
-            "still needs {} switches and delays after {} runs. Another failing seed may need fewer. These are the last{}{}",
+            "still needs {} switches and delays after {runs} runs. Another failing seed may need fewer. These are the \
+             last:{last}{}",
             replay.holds()?.len(),
-            trials.count,
-            sources::describe(&stacks, MAX_SHOWN_OF_MANY).text,
-            ending(trials, failure, &plain.output())
+            ending(trials, failure, &plain.output())?
         ));
     };
-    Ok(format!("fails if {}{}", conditions(trials, &trial, &plain)?, ending(trials, trial, &plain.output())))
+    Ok(format!("fails if {}{}", conditions(trials, &trial, &plain)?, ending(trials, trial, &plain.output())?))
 }
 
 /// A race can also be lost in the undisturbed run. Then the holds that make the command pass show where it is.
 fn report_undisturbed(trials: &mut Trials, plain: Trial) -> Result<String, Error> {
     let Some(failure) = trials.fails(Plan::of_seed(0, Purpose::Shrink))? else {
         let cause = "its random numbers, or of its order of objects in sets and maps";
-        return Ok(format!("fails without any delay, because of {cause}{}", ending(trials, plain, "")));
+        return Ok(format!("fails without any delay, because of {cause}{}", ending(trials, plain, "")?));
     };
     let mut cure = String::new();
     let mut usual_output = String::new();
@@ -81,13 +82,13 @@ fn report_undisturbed(trials: &mut Trials, plain: Trial) -> Result<String, Error
             None => format!(". Seed {} passes", passing.outcome.seed),
         };
     }
-    Ok(format!("fails without any delay, also without the seed{cure}{}", ending(trials, failure, &usual_output)))
+    Ok(format!("fails without any delay, also without the seed{cure}{}", ending(trials, failure, &usual_output)?))
 }
 
 /// The options of a trial in words, what they have changed, and where they have held the threads.
 fn conditions(trials: &mut Trials, trial: &Trial, plain: &Trial) -> Result<String, Error> {
     let delays = &trial.run.plan.delays;
-    let sources = sources::describe(&stacks(trials, trial)?, delays.len());
+    let sources = sources::describe(&stacks(trials, trial)?, delays.len(), &trial.output());
     let conditions = Vec::from_iter(delays.iter().map(|delay| explain::condition(delay, &sources))).join(", and ");
     let mut findings = Vec::new();
     if trial.outcome.status != 0 {
@@ -102,7 +103,9 @@ fn stacks(trials: &mut Trials, trial: &Trial) -> Result<Vec<Stack>, Error> {
 }
 
 /// How a trial has ended, and the command that repeats it.
-fn ending(trials: &Trials, mut trial: Trial, usual_output: &str) -> String {
+fn ending(trials: &mut Trials, mut trial: Trial, usual_output: &str) -> Result<String, Error> {
+    let hangs = trial.outcome.has_stood_still || matches!(trial.outcome.reason, Reason::Deadlock | Reason::Duration);
+    let waits = if hangs { sources::describe_hang(&stacks(trials, &trial)?) } else { String::new() };
     let options = trials.runner.options;
     let Plan { seed, random_seed, ref delays, .. } = trial.run.plan;
     let mut words = if seed == 0 { delays.iter().map(Delay::to_string).collect() } else { options.of_seed(seed) };
@@ -110,11 +113,11 @@ fn ending(trials: &Trials, mut trial: Trial, usual_output: &str) -> String {
         words.push(format!("--random-seed={random_seed}"));
     }
     trial.run.folders.keep();
-    format!(
-        "\n  the failure ends with {}. Its output is in {}{}\n  test: {}",
+    Ok(format!(
+        "{waits}\n  the failure ends with {}. Its output is in {}{}\n  test: {}",
         trial.outcome.ending(),
         trial.output_file().display(),
         explain::new_lines(&trial.output(), usual_output, &trials.symptom_of(&trial).lines),
         options.command_line(words, trial.outcome.has_own_network)
-    )
+    ))
 }

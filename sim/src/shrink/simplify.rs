@@ -59,12 +59,13 @@ impl Simplifier<'_, '_> {
         self.adopt(&delays)
     }
 
-    /// Several stalls that add up can often be replaced by a longer one.
+    /// Several stalls that add up can often be replaced by a longer one, and several switches by a short one.
     fn merge(&mut self) -> Result<(), Error> {
         let delays = self.delays();
         let total: u64 = delays.iter().map(|delay| delay.hold.length()).sum();
-        for Delay { pattern, .. } in delays.iter().rev().filter(|_| delays.len() > 1 && total > 0) {
-            let hold = Hold::Stall(total.min(self.trials.runner.options.longest_delay(pattern.action)));
+        for Delay { pattern, .. } in delays.iter().rev().filter(|_| delays.len() > 1) {
+            let hold =
+                Hold::Stall(total.max(reduce::SHORTEST).min(self.trials.runner.options.longest_delay(pattern.action)));
             if self.adopt(&[Delay { pattern: pattern.clone(), hold }])? {
                 break;
             }

@@ -60,8 +60,19 @@ impl Course<'_> {
         }
     }
 
+    fn hangs(&self) -> bool {
+        let is_deadlocked = self.ending.as_ref().is_some_and(|ending| ending.reason == Reason::Deadlock);
+        is_deadlocked || self.server.actions.deadlocks.is_at_a_standstill || self.world.now() >= self.limit
+    }
+
     /// Returns false if the remaining processes have to be killed.
     fn do_what_is_due(&mut self) -> bool {
+        if self.hangs() {
+            if let Some(stacks) = &mut self.server.actions.stacks {
+                stacks.note_hang(&self.world);
+                return false;
+            }
+        }
         self.server.timers.fire(&self.world, &mut self.server.signals);
         if self.ending.is_none() {
             if self.world.command_status.is_some() {

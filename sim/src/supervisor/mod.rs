@@ -84,6 +84,7 @@ pub fn supervise(setting: Setting) -> Result<Outcome, Error> {
         if plan.random_seed == 0 { 0 } else { fastrand::Rng::with_seed(plan.random_seed).u64(..MAX_START_OFFSET) };
     let (page_file, page) = page::create(START + offset).to("create the virtual clock")?;
     page.allows_debugger.store(options.debug.is_some(), Relaxed);
+    page.shows_stacks.store(plan.purpose == Purpose::Explain, Relaxed);
     let real_start = folders.created.and_then(|time| time.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
     page.real_start.store(real_start.as_nanos() as u64, Relaxed);
     page.memory_device.store(folders.domains().metadata().map_or(0, |folder| folder.dev()), Relaxed);

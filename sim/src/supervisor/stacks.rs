@@ -2,17 +2,23 @@
 
 use super::sheet::Sheet;
 use super::world::World;
+use crate::linux::family;
+use crate::linux::listener::Answer;
 use crate::linux::procfs::{self, ProcessMemory};
 use crate::point::Event;
-use crate::protocol::{order, request};
+use crate::protocol::{order, request, STACK_SIGNAL};
 use crate::scheduler::ThreadId;
-use crate::stack::{Frame, Stack};
+use crate::stack::{Frame, Occasion, Stack};
 use nix::unistd::Pid;
 use std::collections::HashMap;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::{Duration, Instant};
 
 /// So many passes of other threads are noted during one hold.
 const MAX_PASSES: u32 = 5000;
+/// A thread that blocks the signal, or cannot get the lock of its interpreter, shows no stack.
+const PATIENCE: Duration = Duration::from_millis(500);
+const MAX_WAITING_THREADS: usize = 100;
 const MAX_TEXT_LENGTH: u64 = 1 << 16;
 
 pub struct Stacks {
@@ -20,15 +26,15 @@ pub struct Stacks {
     /// The threads that are held now.
     held: Vec<ThreadId>,
     passes: u32,
-    /// The event of the thread that is about to show its stack.
-    next: Option<Event>,
+    /// Why the next thread shows its stack.
+    occasion: Occasion,
     /// The contents of `/proc/PID/maps`, as they were first needed since the latest hold.
     maps: HashMap<Pid, String>,
 }
 
 impl Stacks {
     pub fn new(sheet: Sheet) -> Self {
-        Self { sheet, held: Vec::new(), passes: 0, next: None, maps: HashMap::new() }
+        Self { sheet, held: Vec::new(), passes: 0, occasion: Occasion::Meanwhile, maps: HashMap::new() }
     }
 
     /// Lets a thread report each place while another one is held. Call this before the thread runs.
@@ -38,13 +44,13 @@ impl Stacks {
             self.held.retain(|held| *held != id);
         }
         self.held.retain(|held| world.members.threads.contains_key(held));
-        let is_watched = self.passes < MAX_PASSES && !self.held.is_empty();
+        let is_watched = self.passes < MAX_PASSES && !self.held.is_empty() && !world.scheduler.is_background(id);
         world.page.places.are_all_watched.store(is_watched, Relaxed);
     }
 
     /// The order for a thread that has reached a place or an action, and may be held before an event.
     pub fn order(&mut self, world: &World, id: ThreadId, held_before: Option<&Event>) -> u64 {
-        self.next = held_before.cloned();
+        self.occasion = held_before.cloned().map_or(Occasion::Meanwhile, Occasion::Held);
         if held_before.is_some() {
             self.held.push(id);
             self.passes = 0;
@@ -55,6 +61,33 @@ impl Stacks {
             return 0;
         }
         order::SHOW_STACK
+    }
+
+    /// Notes where each thread waits. The threads run outside of the schedule for that, so the run cannot go on.
+    pub fn note_hang(&mut self, world: &World) {
+        self.maps.clear();
+        let threads = world.members.threads.iter().filter(|(id, _)| !world.scheduler.is_background(**id));
+        for (id, thread) in threads.take(MAX_WAITING_THREADS) {
+            family::send_signal(thread.pid, Some(thread.tid), STACK_SIGNAL, Pid::this());
+            let end = Instant::now() + PATIENCE;
+            while let Some(notification) =
+                end.checked_duration_since(Instant::now()).and_then(|left| world.listener.receive(left))
+            {
+                if notification.tid != thread.tid {
+                    continue;
+                }
+                let [_, a, b, c, d, _] = notification.call.arguments;
+                let is_stack = notification.call.request() == Some(request::STACK);
+                if is_stack {
+                    self.occasion = Occasion::Hang;
+                    self.note(world, *id, [a, b, c, d]);
+                }
+                world.listener.answer(notification.id, Answer::Proceed);
+                if is_stack {
+                    break;
+                }
+            }
+        }
     }
 
     /// Serves [`request::STACK`].
@@ -68,7 +101,7 @@ impl Stacks {
         let maps = self.maps.entry(thread.pid).or_insert_with(|| procfs::maps(thread.tid));
         frames.extend(returns.filter_map(|address| compiled_frame(maps, &process.memory, address.checked_sub(1)?)));
         self.sheet.line(serde_json::json!(Stack {
-            held_before: self.next.take(),
+            occasion: std::mem::replace(&mut self.occasion, Occasion::Meanwhile),
             process: process.number.0,
             thread: thread.number,
             who: world.members.name_of(thread.pid).into(),

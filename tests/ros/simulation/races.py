@@ -163,6 +163,46 @@ def a_race_that_seed_zero_loses_is_shown_by_the_switch_that_wins_it(t: Trial) ->
 
 
 @case()
+def a_race_between_processes_for_a_folder_is_found(t: Trial) -> None:
+    code = "import os; path = os.environ['TMPDIR'] + '/results'; os.path.exists(path) or os.mkdir(path)"
+    command = ["sh", "-c", 'python3 -S -c "$0" & python3 -S -c "$0" && wait $!', code]
+    passes(t, *command)
+    search, test = shrunk(t, "--seeds=100", "--fail-fast", *command)
+    t.check("is preempted" in search.messages and "FileExistsError" in test.messages, f"{search}{test}")
+
+
+OPPOSITE_ORDERS = """
+import threading
+first, second = threading.Lock(), threading.Lock()
+def work():
+    pass
+def forwards():
+    with first:
+        work()
+        with second:  # one wait
+            work()
+def backwards():
+    with second:
+        work()
+        with first:  # the other wait
+            work()
+for _ in range(5):
+    thread = threading.Thread(target=backwards)
+    thread.start()
+    forwards()
+    thread.join()
+"""
+
+
+@case()
+def a_hang_is_explained_with_the_lines_at_which_the_threads_wait(t: Trial) -> None:
+    search, test = shrunk(t, "--seeds=100", "--fail-fast", "python3", source_file(t, "locks.py", OPPOSITE_ORDERS))
+    waits = re.findall(r"waits in:\n *locks.py:(\d+)", search.messages)
+    t.equal(waits, [str(line_of(OPPOSITE_ORDERS, mark)) for mark in ("one wait", "other wait")], f"lines in {search}")
+    t.equal(test.status, 124, "the status of the printed test")
+
+
+@case()
 def seeds_vary_the_order_of_objects_in_a_set(t: Trial) -> None:
     code = "numbers = {object(): n for n in range(4)}; assert [numbers[key] for key in set(numbers)] == ORDER"
     order = passes(t, "python3", "-c", code.replace("assert", "print(").replace("== ORDER", ")")).output.strip()

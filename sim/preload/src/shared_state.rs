@@ -1,6 +1,7 @@
-//! Makes locks, condition variables and semaphores places at which a thread can be held, also if they need no futex.
+//! Makes the functions on what threads and processes share places at which a thread can be held: locks, condition
+//! variables and semaphores, also if they need no futex, and the names in folders.
 
-use crate::places::{self, Order};
+use crate::places::{self, Order, WEIGHT_AFTER_CHECK};
 use crate::python;
 use crate::redirect::is_of_libc;
 use crate::system::{hidden, hidden_version};
@@ -11,11 +12,8 @@ use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 /// Whether the process has ever created a thread.
 pub static HAS_THREADS: AtomicBool = AtomicBool::new(false);
 
-/// A wake-up is lost if it comes between the check of a condition and the wait. That is one place, and a common race.
-const WEIGHT_BEFORE_WAIT: u32 = 4;
-
-/// None of these functions has more than four arguments.
-type Arguments = [usize; 4];
+/// None of these functions has more than five arguments.
+type Arguments = [usize; 5];
 
 /// A function of the C library, or of a sanitizer.
 struct Real {
@@ -39,14 +37,14 @@ impl Real {
 
     /// # Safety
     /// The C library must have the function, and the arguments must be valid for it.
-    unsafe fn call(&self, [a, b, c, d]: Arguments) -> c_int {
-        type Function = unsafe extern "C" fn(usize, usize, usize, usize) -> c_int;
+    unsafe fn call(&self, [a, b, c, d, e]: Arguments) -> c_int {
+        type Function = unsafe extern "C" fn(usize, usize, usize, usize, usize) -> c_int;
         let address = match self.address.load(Relaxed) {
             0 => self.resolve(),
             address => address,
         };
         // SAFETY: on both architectures, a function ignores the arguments that it does not have.
-        unsafe { transmute::<usize, Function>(address)(a, b, c, d) }
+        unsafe { transmute::<usize, Function>(address)(a, b, c, d, e) }
     }
 }
 
@@ -77,11 +75,17 @@ unsafe fn after(real: &Real, arguments: Arguments) -> c_int {
     result
 }
 
+unsafe fn changes_folder(real: &Real, arguments: Arguments) -> c_int {
+    places::pass_before_change();
+    // SAFETY: these are the caller's arguments.
+    unsafe { real.call(arguments) }
+}
+
 /// A thread that wakes up late has not taken its mutex yet.
 unsafe fn condition(real: &Real, arguments: Arguments) -> c_int {
     const ETIMEDOUT: c_int = 110;
-    let mutex = [arguments[1], 0, 0, 0];
-    pass(WEIGHT_BEFORE_WAIT);
+    let mutex = [arguments[1], 0, 0, 0, 0];
+    pass(WEIGHT_AFTER_CHECK);
     // SAFETY: these are the caller's arguments. With both results, the thread holds the mutex.
     unsafe {
         let mut result = real.call(arguments);
@@ -112,9 +116,9 @@ macro_rules! hooks {
 
         $(
             #[no_mangle]
-            unsafe extern "C" fn $function(a: usize, b: usize, c: usize, d: usize) -> c_int {
+            unsafe extern "C" fn $function(a: usize, b: usize, c: usize, d: usize, e: usize) -> c_int {
                 // SAFETY: these are the caller's arguments.
-                unsafe { $hook(&real::$function, [a, b, c, d]) }
+                unsafe { $hook(&real::$function, [a, b, c, d, e]) }
             }
         )*
     };
@@ -140,4 +144,17 @@ hooks! {
     sem_wait: after;
     sem_timedwait: after;
     sem_post: after;
+    mkdir: changes_folder;
+    mkdirat: changes_folder;
+    rmdir: changes_folder;
+    unlink: changes_folder;
+    unlinkat: changes_folder;
+    remove: changes_folder;
+    rename: changes_folder;
+    renameat: changes_folder;
+    renameat2: changes_folder;
+    symlink: changes_folder;
+    symlinkat: changes_folder;
+    link: changes_folder;
+    linkat: changes_folder;
 }
