@@ -76,7 +76,7 @@ impl Folders {
 
     /// Call this when the run has ended.
     pub fn move_temporary(&mut self) {
-        self.is_temporary_moved = rename(&self.temporary, self.results()).is_ok();
+        self.is_temporary_moved = rename(&self.temporary, self.results()).is_ok() || !self.temporary.exists();
     }
 
     /// The command's `ROS_LOG_DIR`, which ROS 2 creates below the usual one. Logs are named by the time and a PID, so

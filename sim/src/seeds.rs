@@ -42,7 +42,8 @@ struct Tally {
     /// The seeds that have passed, although they have only waited for `--duration`.
     stood_still: u64,
     unrepeatable: u64,
-    causes: HashSet<String>,
+    /// Why seeds were not repeatable.
+    uncontrolled: HashSet<String>,
     command_cpu_seconds: f64,
     supervisor_cpu_seconds: f64,
 }
@@ -56,7 +57,7 @@ impl Tally {
         self.command_cpu_seconds += outcome.command_cpu_seconds;
         self.supervisor_cpu_seconds += outcome.supervisor_cpu_seconds;
         self.unrepeatable += u64::from(!outcome.uncontrolled.is_empty());
-        for cause in outcome.uncontrolled.iter().filter(|cause| self.causes.insert(cause.to_string())) {
+        for cause in outcome.uncontrolled.iter().filter(|cause| self.uncontrolled.insert(cause.to_string())) {
             say(format_args!("seed {} is not repeatable: {cause}", outcome.seed));
         }
         let output_file = run.folders.disk.join(OUTPUT_FILE);

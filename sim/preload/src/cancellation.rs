@@ -15,7 +15,7 @@ extern "C" {
 unsafe extern "C" fn pthread_cancel(thread: usize) -> c_int {
     // SAFETY: the C library has this function, and this is the caller's argument.
     let result = unsafe { transmute::<usize, unsafe extern "C" fn(usize) -> c_int>(hidden(c"pthread_cancel"))(thread) };
-    handlers::wrap_those_of_glibc();
+    handlers::wrap_glibc_handlers();
     result
 }
 

@@ -1,8 +1,10 @@
 //! The clocks, and sleeping.
 
+use crate::actions::report;
+use crate::idle::sleep_until;
 use crate::places;
 use crate::protocol::{from_clock, offset_of_clock, Action, Timespec, SECOND, WALL_OFFSET};
-use crate::supervisor::{now, page, point, report, sleep_until};
+use crate::supervisor::{now, page, point};
 use crate::system::{EINTR, EINVAL};
 use core::ffi::c_int;
 use core::sync::atomic::Ordering::Relaxed;

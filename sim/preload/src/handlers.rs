@@ -3,7 +3,7 @@
 
 use crate::protocol::FORWARDED_SIGNAL;
 use crate::system::{call, hidden, input, number, output, SIGSET_SIZE};
-use core::ffi::c_int;
+use core::ffi::{c_int, CStr};
 use core::mem::transmute;
 use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
@@ -16,6 +16,7 @@ const FAULTS: [usize; 6] = [4, 5, 6, 7, 8, 11];
 /// The handlers that [`on_signal`] stands for, by the signal.
 static HANDLERS: [AtomicUsize; 65] = [const { AtomicUsize::new(0) }; 65];
 static SET_ACTION: AtomicUsize = AtomicUsize::new(0);
+static SET_HANDLER: AtomicUsize = AtomicUsize::new(0);
 
 /// The beginning of a `siginfo_t`.
 #[repr(C)]
@@ -47,18 +48,27 @@ pub struct Action {
 
 pub const SA_SIGINFO: u32 = 4;
 
+/// A handler must not call the dynamic loader.
 pub fn prepare() {
-    SET_ACTION.store(hidden(c"sigaction"), Relaxed);
+    resolved(&SET_ACTION, c"sigaction");
+    resolved(&SET_HANDLER, c"signal");
 }
 
-unsafe extern "C" fn on_signal(signal: c_int, info: Option<&mut Info>, context: usize) {
-    type Handler = unsafe extern "C" fn(c_int, Option<&mut Info>, usize);
-    let info = info.map(|info| {
-        info.restore_code();
-        info
-    });
-    // SAFETY: the handler of this signal was stored before this function was installed.
-    unsafe { transmute::<usize, Handler>(HANDLERS[signal as usize].load(Relaxed))(signal, info, context) };
+/// A sanitizer may need a function before [`prepare`] has run.
+fn resolved(address: &AtomicUsize, name: &CStr) -> usize {
+    if address.load(Relaxed) == 0 {
+        address.store(hidden(name), Relaxed);
+    }
+    address.load(Relaxed)
+}
+
+unsafe extern "C" fn on_signal(signal: c_int, info: *mut Info, context: usize) {
+    type Handler = unsafe extern "C" fn(c_int, *mut Info, usize);
+    // SAFETY: only the kernel knows this function. The handler of the signal was stored before it was installed.
+    unsafe {
+        (*info).restore_code();
+        transmute::<usize, Handler>(HANDLERS[signal as usize].load(Relaxed))(signal, info, context);
+    }
 }
 
 /// Puts [`on_signal`] in the place of a handler.
@@ -72,10 +82,6 @@ fn wrap(signal: usize, handler: &mut usize) {
 #[no_mangle]
 unsafe extern "C" fn sigaction(signal: c_int, new: *const Action, old: *mut Action) -> c_int {
     type Set = unsafe extern "C" fn(c_int, Option<&Action>, *mut Action) -> c_int;
-    // A sanitizer may come before the constructor.
-    if SET_ACTION.load(Relaxed) == 0 {
-        prepare();
-    }
     let index = signal as usize;
     let wrapped_before = HANDLERS.get(index).map(|handler| handler.load(Relaxed));
     let can_wrap = wrapped_before.is_some() && !FAULTS.contains(&index) && !GLIBC_SIGNALS.contains(&index);
@@ -85,7 +91,7 @@ unsafe extern "C" fn sigaction(signal: c_int, new: *const Action, old: *mut Acti
         if let Some(action) = new.as_mut().filter(|action| can_wrap && action.flags & SA_SIGINFO != 0) {
             wrap(index, &mut action.handler);
         }
-        let result = transmute::<usize, Set>(SET_ACTION.load(Relaxed))(signal, new.as_ref(), old);
+        let result = transmute::<usize, Set>(resolved(&SET_ACTION, c"sigaction"))(signal, new.as_ref(), old);
         if result == 0 && !old.is_null() && (*old).handler == on_signal as *const () as usize {
             (*old).handler = wrapped_before.unwrap_or(0);
         }
@@ -93,8 +99,20 @@ unsafe extern "C" fn sigaction(signal: c_int, new: *const Action, old: *mut Acti
     }
 }
 
-/// Call this after a function that may have installed one of them, and before the next scheduling point.
-pub fn wrap_those_of_glibc() {
+/// A program may call the handler that this returns with only one argument.
+#[no_mangle]
+pub unsafe extern "C" fn signal(number: c_int, handler: usize) -> usize {
+    type Set = unsafe extern "C" fn(c_int, usize) -> usize;
+    // SAFETY: the C library has the function, and these are the caller's arguments.
+    let old = unsafe { transmute::<usize, Set>(resolved(&SET_HANDLER, c"signal"))(number, handler) };
+    if old == on_signal as *const () as usize {
+        return HANDLERS[number as usize].load(Relaxed);
+    }
+    old
+}
+
+/// Call this after a function that may have installed a handler of glibc, and before the next scheduling point.
+pub fn wrap_glibc_handlers() {
     for signal in GLIBC_SIGNALS {
         // The kernel's `struct sigaction` begins with the handler.
         let mut action = [0_usize; 4];

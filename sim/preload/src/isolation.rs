@@ -49,21 +49,26 @@ pub unsafe extern "C" fn open64(path: *const c_char, flags: c_int, mode: u32) ->
     if flags & O_CREAT != 0 {
         places::pass_before_change();
     }
-    // SAFETY: the path is NULL or a C string.
-    let name = if path.is_null() { &[][..] } else { unsafe { CStr::from_ptr(path) }.to_bytes() };
-    let result = match CPU_FILES.iter().find(|(known, _)| *known == name) {
-        Some((_, Some(contents))) => {
-            let file = file_in_memory(c"cpus");
-            // SAFETY: the buffer has this length.
-            unsafe { call(number::PWRITE, [file as usize, contents.as_ptr() as usize, contents.len()]) };
-            file
-        }
-        Some((_, None)) => ENOENT,
-        None if name.starts_with(b"/proc/self/task/") && name.ends_with(b"/stat") => ENOENT,
-        // SAFETY: these are the caller's arguments. The kernel ignores the mode unless the flags demand one.
-        None => unsafe { call(number::OPENAT, [AT_FDCWD as usize, path as usize, flags as usize, mode as usize]) },
+    // SAFETY: these are the caller's arguments. The kernel ignores the mode unless the flags demand one.
+    let file = unsafe { call(number::OPENAT, [AT_FDCWD as usize, path as usize, flags as usize, mode as usize]) };
+    if file < 0 {
+        return to_c(file) as c_int;
+    }
+    // SAFETY: the kernel has accepted the path.
+    let name = unsafe { CStr::from_ptr(path) }.to_bytes();
+    let contents = match CPU_FILES.iter().find(|(known, _)| *known == name) {
+        Some((_, contents)) => *contents,
+        None if name.starts_with(b"/proc/self/task/") && name.ends_with(b"/stat") => None,
+        None => return file as c_int,
     };
-    to_c(result) as c_int
+    // SAFETY: nothing else knows the descriptor, and the buffer has this length.
+    unsafe {
+        call(number::CLOSE, [file as usize]);
+        let Some(contents) = contents else { return to_c(ENOENT) as c_int };
+        let substitute = file_in_memory(c"cpus");
+        call(number::PWRITE, [substitute as usize, contents.as_ptr() as usize, contents.len()]);
+        to_c(substitute) as c_int
+    }
 }
 
 fn file_in_memory(name: &CStr) -> isize {

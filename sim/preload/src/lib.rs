@@ -11,6 +11,7 @@
 //! handlers, after `fork` or before the C library is initialized never allocate or lock.
 #![no_std]
 
+mod actions;
 mod callers;
 mod cancellation;
 mod clock;
@@ -22,6 +23,7 @@ mod files;
 mod handlers;
 mod hashes;
 mod heap;
+mod idle;
 mod isolation;
 mod kinds;
 mod peers;

@@ -85,7 +85,7 @@ pub fn pass_before_change() {
 /// places, and a thread that is held there lets the others have the interpreter.
 pub fn prepare_for_thread(main: usize) {
     if page().places.is_active.load(Relaxed) {
-        python::profile_if_its_own(main, on_python_event);
+        python::profile_if_python_starts_thread(main, on_python_event);
     }
 }
 

@@ -1,7 +1,8 @@
 //! Starting threads, processes and programs.
 
+use crate::actions::report;
 use crate::protocol::{request, Action};
-use crate::supervisor::{ask, report};
+use crate::supervisor::ask;
 use crate::system::{call, hidden, is_in_library, malloc, number, origin, to_c, EAGAIN};
 use crate::{cycles, handlers, heap, places, shared_state};
 use core::ffi::{c_char, c_int, CStr};
@@ -67,7 +68,7 @@ unsafe extern "C" fn pthread_create(handle: usize, attributes: usize, main: Thre
         places::prepare_for_thread(main as usize);
         let error = transmute::<usize, Create>(hidden(c"pthread_create"))(handle, attributes, run_thread, thread);
         if error == 0 {
-            handlers::wrap_those_of_glibc();
+            handlers::wrap_glibc_handlers();
             report(Action::Spawn, [0; 3]);
         } else {
             heap::free(thread);

@@ -1,5 +1,6 @@
 //! The frames of a Python program, through the interpreter's public functions. They exist from Python 3.9 on.
 
+use crate::protocol::places;
 use crate::system::{optional, origin};
 use core::ffi::{c_char, c_int, CStr};
 use core::mem::transmute;
@@ -89,8 +90,7 @@ impl Frame {
 
     /// Whether the frame belongs to the standard library, whose loops depend on variables and paths.
     fn is_standard(self) -> bool {
-        let path = self.path();
-        path.starts_with("<frozen") || (path.contains("/lib/python3") && !path.contains("-packages/"))
+        places::is_of_standard_library(self.path())
     }
 
     /// The frame outside the standard library in which an event of the profiler lets another thread run. The interpreter
@@ -106,23 +106,23 @@ impl Frame {
 }
 
 /// Whether the current thread runs Python code.
-pub fn is_its_thread() -> bool {
+pub fn is_python_thread() -> bool {
     // SAFETY: this needs no lock, and works at any time.
     optional!("PyFrame_GetCode") != 0 && unsafe { python!("PyGILState_GetThisThreadState") } != 0
 }
 
 fn holds_lock() -> bool {
     // SAFETY: this needs no lock.
-    is_its_thread() && unsafe { python!("PyGILState_Check") } as c_int != 0
+    is_python_thread() && unsafe { python!("PyGILState_Check") } as c_int != 0
 }
 
 /// Whether the profiler finds the places of the current thread.
 pub fn has_own_places() -> bool {
-    IS_PROFILED.load(Relaxed) && is_its_thread()
+    IS_PROFILED.load(Relaxed) && is_python_thread()
 }
 
 /// Sets the profiler of all threads, if the interpreter is about to start one with the function `main`.
-pub fn profile_if_its_own(main: usize, profiler: Profiler) {
+pub fn profile_if_python_starts_thread(main: usize, profiler: Profiler) {
     let library_of = |address| origin(address).map(|origin| origin.base);
     if !holds_lock() || library_of(main) != library_of(optional!("PyFrame_GetCode")) {
         return;
@@ -169,14 +169,14 @@ fn current_frames() -> impl Iterator<Item = Frame> {
 pub fn visit_frames(visit: impl FnMut(Frame) -> bool) {
     if holds_lock() {
         current_frames().all(visit);
-    } else if is_its_thread() && !IS_PROFILED.load(Relaxed) {
+    } else if is_python_thread() && !IS_PROFILED.load(Relaxed) {
         with_lock(|| _ = current_frames().all(visit));
     }
 }
 
 /// In a thread of Python, this first waits for the interpreter's lock.
 pub fn with_lock(work: impl FnOnce()) {
-    if !is_its_thread() {
+    if !is_python_thread() {
         return work();
     }
     // SAFETY: the thread has a state, and gives the lock back.

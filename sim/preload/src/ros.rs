@@ -1,8 +1,9 @@
 //! Reports what nodes do. These functions stand between rcl and the RMW, and between the client libraries and rcl.
 
+use crate::actions::report;
 use crate::protocol::{request, Action};
 use crate::python;
-use crate::supervisor::{ask, page, report};
+use crate::supervisor::{ask, page};
 use crate::system::{hidden_or_local, output};
 use core::ffi::{c_int, CStr};
 use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};

@@ -1,10 +1,9 @@
-//! Makes the functions on what threads and processes share places at which a thread can be held: locks, condition
-//! variables and semaphores, also if they need no futex, and the names in folders.
+//! A thread can be held at locks, condition variables and semaphores, also if they need no futex, and before it changes
+//! a folder.
 
 use crate::places::{self, Order, WEIGHT_AFTER_CHECK};
 use crate::python;
-use crate::redirect::is_of_libc;
-use crate::system::{hidden, hidden_version};
+use crate::system::{hidden, hidden_version, origin};
 use core::ffi::{c_int, CStr};
 use core::mem::transmute;
 use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
@@ -26,11 +25,11 @@ impl Real {
     #[cold]
     fn resolve(&self) -> usize {
         let name = CStr::from_bytes_with_nul(self.name.as_bytes()).unwrap_or_default();
-        let mut address = hidden(name);
-        // Before glibc 2.36, `dlsym` finds the condition variables of the year 2002.
-        if is_of_libc(address) {
-            address = hidden_version(name, c"GLIBC_2.3.2").unwrap_or(address);
-        }
+        let any_version = hidden(name);
+        // Before glibc 2.36, `dlsym` finds the condition variables of the year 2002. A sanitizer has no versions.
+        let library_of = |address| origin(address).map(|origin| origin.base);
+        let newer = hidden_version(name, c"GLIBC_2.3.2").filter(|newer| library_of(*newer) == library_of(any_version));
+        let address = newer.unwrap_or(any_version);
         self.address.store(address, Relaxed);
         address
     }
@@ -50,7 +49,7 @@ impl Real {
 
 /// Python takes locks for each system call, and some of those depend on variables and paths.
 fn reach(weight: u32) -> Option<Order> {
-    if !HAS_THREADS.load(Relaxed) || !places::are_counted() || python::is_its_thread() {
+    if !HAS_THREADS.load(Relaxed) || !places::are_counted() || python::is_python_thread() {
         return None;
     }
     places::reach_caller(weight)

@@ -1,5 +1,6 @@
 //! Shows the supervisor where a thread is. Only the last run of `--shrink` asks for that.
 
+use crate::handlers;
 use crate::protocol::{request, STACK_SIGNAL};
 use crate::python::{self, Frame};
 use crate::supervisor::{ask, page};
@@ -11,7 +12,6 @@ const MAX_FRAMES: usize = 32;
 
 extern "C" {
     fn backtrace(addresses: *mut usize, count: c_int) -> c_int;
-    fn signal(number: c_int, handler: extern "C" fn()) -> usize;
 }
 
 /// Takes no more once it is full.
@@ -40,7 +40,7 @@ pub fn prepare() {
     }
     if page().shows_stacks.load(Relaxed) {
         // SAFETY: a handler may ignore its argument.
-        unsafe { signal(STACK_SIGNAL, on_signal) };
+        unsafe { handlers::signal(STACK_SIGNAL, on_signal as *const () as usize) };
     }
 }
 

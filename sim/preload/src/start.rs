@@ -1,8 +1,9 @@
 //! The start of a program.
 
+use crate::actions::report;
 use crate::protocol::{Action, CPUS};
 use crate::redirect::redirect;
-use crate::supervisor::{page, report};
+use crate::supervisor::page;
 use crate::system::{call, number};
 use crate::{
     clock, cycles, descriptors, files, handlers, hashes, heap, isolation, programs, random, shared_state, sockets,

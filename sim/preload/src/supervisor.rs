@@ -1,8 +1,6 @@
-//! Requests to the supervisor, and the loop that replaces a sleep in the kernel.
+//! Requests to the supervisor.
 
-use crate::cancellation::{cancellable, pthread_testcancel};
-use crate::places::{self, Order};
-use crate::protocol::{event, request, Action, Page, Timespec, NEVER, RESTARTED};
+use crate::protocol::{request, Page, Timespec};
 use crate::system::{self, call, number, output, EINTR, ENOSYS};
 use core::sync::atomic::{AtomicPtr, AtomicU64, AtomicUsize, Ordering::Relaxed};
 
@@ -10,7 +8,7 @@ use core::sync::atomic::{AtomicPtr, AtomicU64, AtomicUsize, Ordering::Relaxed};
 pub static SALT: AtomicU64 = AtomicU64::new(0);
 
 /// Sends a request, and returns the answer or `EINTR`. Ends the process if the supervisor is gone.
-fn ask_once<const N: usize>(request: i32, arguments: [usize; N]) -> isize {
+pub fn ask_once<const N: usize>(request: i32, arguments: [usize; N]) -> isize {
     static SERIAL: AtomicUsize = AtomicUsize::new(0);
     let [a, b, c, d] = core::array::from_fn(|index| arguments.get(index).copied().unwrap_or(0));
     // SAFETY: the kernel refuses a negative PID without using the other arguments, and the supervisor only reads.
@@ -73,22 +71,6 @@ pub fn point() {
     }
 }
 
-/// Reports an action. The supervisor may delay the thread here.
-pub fn report(action: Action, [a, b, c]: [usize; 3]) {
-    point();
-    let cost = loop {
-        let answer = ask(request::ACTION, [action as usize, a, b, c]);
-        match Order::of(answer) {
-            Some(order) => order.obey(),
-            None => break answer,
-        }
-    };
-    if cost > 0 {
-        let until = now() + cost as u64;
-        while !sleep_until(until) {}
-    }
-}
-
 /// Makes a call that may sleep in the kernel, but not for a thread of the run. Virtual time stands still meanwhile.
 pub fn outside<T>(work: impl FnOnce() -> T) -> T {
     page().is_outside.store(true, Relaxed);
@@ -106,57 +88,4 @@ pub fn await_kernel(nanoseconds: u64) {
 /// Makes the threads that wait for descriptors try again.
 pub fn report_io() {
     page().has_io.store(true, Relaxed);
-}
-
-/// How a call waits.
-#[derive(Clone, Copy)]
-pub struct Wait {
-    pub until: u64,
-    /// One of [`event`].
-    pub event: usize,
-    /// Whether the call continues after a signal handler with `SA_RESTART`.
-    pub restarts: bool,
-}
-
-impl Wait {
-    /// The wait of `poll` and its relatives. `None` if the timeout is invalid.
-    pub fn for_io(timeout: Option<&Timespec>) -> Option<Self> {
-        let length = timeout.map_or(Some(NEVER), |timeout| timeout.total())?;
-        Some(Self { until: now().saturating_add(length), event: event::IO, restarts: false })
-    }
-
-    /// A wait without a timeout, or none at all.
-    pub fn blocking(is_blocking: bool, event: usize) -> Self {
-        Self { until: if is_blocking { NEVER } else { 0 }, event, restarts: true }
-    }
-
-    /// Calls `attempt` until it returns something other than `nothing`, or the time is up, or a signal interrupts.
-    pub fn retry(self, nothing: isize, mut attempt: impl FnMut() -> isize) -> isize {
-        page().has_polled.store(true, Relaxed);
-        point();
-        places::pass();
-        let mut is_interrupted = false;
-        loop {
-            // SAFETY: each call that waits is a cancellation point, and no frame of this library has a destructor.
-            unsafe { pthread_testcancel() };
-            let result = attempt();
-            if result != nothing || now() >= self.until {
-                return result;
-            }
-            if is_interrupted {
-                return EINTR;
-            }
-            let answer = cancellable(|| ask_once(request::IDLE, [self.until as usize, self.event]));
-            is_interrupted = answer == EINTR || (answer == RESTARTED && !self.restarts);
-            // Only a wait for a child prefers its result to the signal, which is SIGCHLD.
-            if is_interrupted && self.event != event::CHILD {
-                return EINTR;
-            }
-        }
-    }
-}
-
-/// Sleeps until a virtual time. Returns false if a signal has interrupted the sleep.
-pub fn sleep_until(until: u64) -> bool {
-    Wait { until, event: event::NONE, restarts: false }.retry(0, || 0) == 0
 }

@@ -4,9 +4,10 @@
 //! until its bytes are with the receiver, while virtual time stands still. Receive buffers are large and senders give
 //! way, so that the window stays open: how much a full connection holds differs from run to run.
 
+use crate::idle::sleep_until;
 use crate::peers::{option, set_option, SOL_SOCKET};
 use crate::protocol::request;
-use crate::supervisor::{ask, await_kernel, now, page, sleep_until};
+use crate::supervisor::{ask, await_kernel, now, page};
 use crate::system::{call, number, output, EAGAIN};
 use core::ffi::c_int;
 use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};

@@ -1,10 +1,11 @@
 //! Makes a call on a descriptor wait in virtual time.
 
 use crate::clock::Timeval;
+use crate::idle::Wait;
 use crate::kinds::{kind_of, Kind};
 use crate::peers::{option, SOL_SOCKET};
 use crate::protocol::{event, Timespec};
-use crate::supervisor::{outside, page, report_io, Wait};
+use crate::supervisor::{outside, page, report_io};
 use crate::system::{call, number, output, Polled, EAGAIN};
 use crate::{places, tcp, terminals};
 use core::ffi::{c_int, c_short};

@@ -2,9 +2,10 @@
 
 use crate::clock::Timeval;
 use crate::handlers::Info;
+use crate::idle::Wait;
 use crate::kinds::kind_of;
 use crate::protocol::{event, Timespec};
-use crate::supervisor::{now, report_io, Wait};
+use crate::supervisor::{now, report_io};
 use crate::system::{call, input, number, output, to_c, Polled, EAGAIN, EINVAL, POLLIN, SIGSET_SIZE};
 use crate::{places, terminals};
 use core::ffi::{c_int, c_uint};

@@ -87,6 +87,12 @@ pub fn of_line(file_name: &[u8], line: u32) -> u32 {
     mix(hash_of(file_name).into(), line) as u32
 }
 
+/// Whether a file belongs to Python's standard library, which has no places.
+pub fn is_of_standard_library(path: &str) -> bool {
+    let is_installed = path.contains("/lib/python3") || path.contains("/lib64/python3");
+    path.starts_with("<frozen") || (is_installed && !path.contains("-packages/"))
+}
+
 /// FNV-1a, from 0 on.
 pub fn hash_of(text: &[u8]) -> u32 {
     text.iter().fold(0, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193))

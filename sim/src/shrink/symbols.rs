@@ -1,6 +1,7 @@
 //! Finds the source lines of compiled code in its debug information.
 
 use crate::linux::page::Library;
+use crate::protocol::places;
 use crate::stack::Frame;
 use addr2line::Loader;
 use std::collections::HashMap;
@@ -36,8 +37,8 @@ impl Line {
 
     /// Whether it belongs to the language, to the C library, to `shoal sim` or to the plugin.
     pub fn is_of_system(&self) -> bool {
-        const FOLDERS: [&str; 4] = ["/include/c++/", "/bits/", "/rustc/", "<frozen"];
-        let is_of_python = self.file.contains("/lib/python3") && !self.file.contains("-packages/");
+        const FOLDERS: [&str; 3] = ["/include/c++/", "/bits/", "/rustc/"];
+        let is_of_python = places::is_of_standard_library(&self.file);
         let function = self.function.trim_start_matches("void ");
         let is_reserved = function.starts_with("std::") || (function.starts_with('_') && self.number == 0);
         let is_in_folder = FOLDERS.iter().any(|folder| self.file.contains(folder));

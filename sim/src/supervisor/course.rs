@@ -113,7 +113,8 @@ impl Course<'_> {
         if self.ending.is_none() && !is_anything_due && !is_known && self.world.scheduler.is_stuck() {
             return self.handle_standstill();
         }
-        self.world.page.now.fetch_max(until, Relaxed);
+        let next_search = if self.ending.is_none() { self.server.actions.deadlocks.next_search } else { NEVER };
+        self.world.page.now.fetch_max(until.min(next_search), Relaxed);
     }
 
     /// Every thread waits without a timeout. With `--duration`, that may be how a script waits for its end.

@@ -10,7 +10,7 @@ use super::members::{Members, Thread};
 use super::world::World;
 use crate::outcome::Elapsed;
 use crate::point::{Event, Point};
-use crate::protocol::{Action, SECOND};
+use crate::protocol::{Action, NEVER, SECOND};
 use crate::scheduler::{Awaited, FutexKey, ThreadId};
 use nix::unistd::Pid;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -46,7 +46,10 @@ struct Stuck {
 #[derive(Default)]
 pub struct Deadlocks {
     services: HashMap<String, Service>,
-    next_search: u64,
+    /// The clock must not jump beyond this time.
+    pub next_search: u64,
+    /// The latest count of [`World::changes`], and since when it has not changed.
+    unchanged: (u64, u64),
     /// Whether every thread of the run has come to wait without a timeout.
     pub is_at_a_standstill: bool,
     /// The reports, each with the time at which it was made.
@@ -110,8 +113,13 @@ impl Deadlocks {
         if world.now() < self.next_search {
             return false;
         }
-        self.next_search = world.now() + SEARCH_PERIOD;
-        self.report(world, SEARCH_PERIOD, PATIENCE).is_some_and(|since| since + PATIENCE <= world.now())
+        if self.unchanged.0 != world.changes {
+            self.unchanged = (world.changes, world.now());
+        }
+        let end = self.report(world, SEARCH_PERIOD, PATIENCE).map_or(NEVER, |since| since + PATIENCE);
+        // A long sleep of all threads needs only a few searches.
+        self.next_search = end.min(world.now().saturating_add(SEARCH_PERIOD.max(world.now() - self.unchanged.1)));
+        end <= world.now()
     }
 
     /// Reports the deadlocks whose calls and callbacks have these ages. Returns when the oldest of the proven ones was
@@ -206,7 +214,7 @@ impl Deadlocks {
         if !awaits_its_response(world, id) {
             return false;
         }
-        let is_lost = stuck.is_request && !call.had_server;
+        let is_lost = stuck.is_request && !call.had_server && call.is_synchronous;
         let is_old = call.time + PATIENCE <= world.now();
         is_wholly_blocked(world, stuck.taker) || (is_old && (is_lost || self.callbacks_wait_in_a_circle(world, id)))
     }
@@ -250,13 +258,17 @@ fn server_of<'a>(members: &'a Members, service: &str) -> Option<(&'a str, Pid)> 
     members.pids().into_iter().find_map(in_process)
 }
 
-/// Whether a thread is blocked in a synchronous call of rclpy, or on a `std::future` right after a call.
+/// Whether a thread is blocked in a synchronous call of rclpy, or on a `std::future` right after a call. Beside a worker
+/// that will go on by itself, the future may be that worker's.
 fn awaits_its_response(world: &World, id: ThreadId) -> bool {
     // libstdc++ waits for this value while a future is not ready.
     const UNREADY_FUTURE: u32 = 1 << 31;
     let thread = &world.members.threads[&id];
     let is_on_future = thread.watched.first().is_some_and(|word| word.expected == Some(UNREADY_FUTURE));
-    is_blocked(world, id) && thread.endeavor.call.as_ref().is_some_and(|call| call.is_synchronous || is_on_future)
+    let is_worker = |id| !world.scheduler.waits_in_background(id) && !is_blocked(world, id) && !is_listening(world, id);
+    let awaits =
+        |call: &OpenCall| call.is_synchronous || (is_on_future && !world.members.threads_of(thread.pid).any(is_worker));
+    is_blocked(world, id) && thread.endeavor.call.as_ref().is_some_and(awaits)
 }
 
 fn is_wholly_blocked(world: &World, pid: Pid) -> bool {

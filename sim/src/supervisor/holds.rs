@@ -143,8 +143,8 @@ impl<'a> Holds<'a> {
     fn why_missed(&self, pattern: &Point) -> String {
         if pattern.action == Action::At {
             return format!(
-                "no thread of {} has passed that place so often. A line of Python is a place if it calls or begins a \
-                 function, once its program has started a thread. The places of compiled code change with each build",
+                "no thread of {} has passed that place so often. A line of Python is a place if it calls a function, \
+                 but not a built-in type, once its program has started a thread. The places of compiled code change with each build",
                 pattern.who
             );
         }

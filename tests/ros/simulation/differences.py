@@ -102,7 +102,7 @@ int main(void) {
   if (!child) _exit(kill(getppid(), SIGUSR2));
   siginfo_t info;
   sigwaitinfo(&set, &info);
-  printf("%d %d\\n", info.si_pid == child, info.si_code);
+  printf("%d %d %d\\n", info.si_pid == child, info.si_code, (void *)signal(SIGUSR1, SIG_DFL) == (void *)note);
 }
 """
 

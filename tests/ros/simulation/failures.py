@@ -119,6 +119,8 @@ def a_deadlocked_node_is_named_and_fails_the_run(t: Trial) -> None:
     ]:
         run = sim(t, *command)
         t.check(run.status == 124 and text in run.messages, f"{text}: {run}")
+    run = sim(t, "sh", "-c", f"{compiled(t, MUTEXES, '-pthread')} & sleep 1000")
+    t.check(run.status == 124 and 31 <= run.seconds <= 32, f"beside one long sleep: {run}")
     run = sim(t, "--seeds=2", "--duration=1min", *script("counts_scans", then=ENDING))
     t.check(run.status == 0 and "2 stood still until --duration" in run.messages, f"{run}")
     run = sim(t, "--seeds=2", *script("ticks", "calls_in_a_callback", then=ENDING))

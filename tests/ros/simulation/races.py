@@ -98,7 +98,7 @@ def a_race_between_lines_of_python_is_found_and_can_be_kept_as_a_test(t: Trial) 
     passes(t, "python3", script)
     search, test = shrunk(t, "--seeds=100", "--fail-fast", "python3", script)
     place = f"cache.py:{line_of(CACHE, '= connect()')}"
-    t.check(f"is preempted at {place}\n" in search.messages and "cache[key] = connect()" in search.messages, f"{search}")
+    t.check(f"is preempted at {place}\n" in search.messages and "[key] = connect()" in search.messages, f"{search}")
     t.check(test.status == 1 and "two connections" in test.messages, f"{test}")
     t.equal(sim(t, f"--switch=cache.py:at:{place}", "python3", script).status, 1, "a switch that is written by hand")
     run = sim(t, "--switch=cache.py:at:cache.py:99", "python3", script)

@@ -1,0 +1,61 @@
+//! The loop that replaces a sleep in the kernel.
+
+use crate::cancellation::{cancellable, pthread_testcancel};
+use crate::places;
+use crate::protocol::{event, request, Timespec, NEVER, RESTARTED};
+use crate::supervisor::{ask_once, now, page, point};
+use crate::system::EINTR;
+use core::sync::atomic::Ordering::Relaxed;
+
+/// How a call waits.
+#[derive(Clone, Copy)]
+pub struct Wait {
+    pub until: u64,
+    /// One of [`event`].
+    pub event: usize,
+    /// Whether the call continues after a signal handler with `SA_RESTART`.
+    pub restarts: bool,
+}
+
+impl Wait {
+    /// The wait of `poll` and its relatives. `None` if the timeout is invalid.
+    pub fn for_io(timeout: Option<&Timespec>) -> Option<Self> {
+        let length = timeout.map_or(Some(NEVER), |timeout| timeout.total())?;
+        Some(Self { until: now().saturating_add(length), event: event::IO, restarts: false })
+    }
+
+    /// A wait without a timeout, or none at all.
+    pub fn blocking(is_blocking: bool, event: usize) -> Self {
+        Self { until: if is_blocking { NEVER } else { 0 }, event, restarts: true }
+    }
+
+    /// Calls `attempt` until it returns something other than `nothing`, or the time is up, or a signal interrupts.
+    pub fn retry(self, nothing: isize, mut attempt: impl FnMut() -> isize) -> isize {
+        page().has_polled.store(true, Relaxed);
+        point();
+        places::pass();
+        let mut is_interrupted = false;
+        loop {
+            // SAFETY: each call that waits is a cancellation point, and no frame of this library has a destructor.
+            unsafe { pthread_testcancel() };
+            let result = attempt();
+            if result != nothing || now() >= self.until {
+                return result;
+            }
+            if is_interrupted {
+                return EINTR;
+            }
+            let answer = cancellable(|| ask_once(request::IDLE, [self.until as usize, self.event]));
+            is_interrupted = answer == EINTR || (answer == RESTARTED && !self.restarts);
+            // Only a wait for a child prefers its result to the signal, which is SIGCHLD.
+            if is_interrupted && self.event != event::CHILD {
+                return EINTR;
+            }
+        }
+    }
+}
+
+/// Sleeps until a virtual time. Returns false if a signal has interrupted the sleep.
+pub fn sleep_until(until: u64) -> bool {
+    Wait { until, event: event::NONE, restarts: false }.retry(0, || 0) == 0
+}
