@@ -90,13 +90,27 @@ impl Tally {
         self.failures.push(Failure { outcome, output: Digest::read(&output_file) });
     }
 
-    /// Those that need the least delay come first. They are the most likely to happen outside.
+    /// The patterns of the lines that each seed prints, if none has passed. A test may fail whatever the seed is.
+    fn common_lines(&self) -> BTreeSet<String> {
+        if self.failures.len() as u64 != self.done {
+            return BTreeSet::new();
+        }
+        let patterns = self.failures.iter().map(|failure| BTreeSet::from_iter(failure.output.patterns()));
+        patterns.reduce(|common, other| &common & &other).unwrap_or_default()
+    }
+
+    /// Those that need the least delay come first. They are the most likely to happen outside. What each seed has comes
+    /// last.
     fn groups(&self) -> Vec<Group<'_>> {
+        let common = self.common_lines();
+        let is_common = |output: &Digest| !common.is_empty() && !output.has_other_verdict(&common);
         let mut failures = Vec::from_iter(&self.failures);
-        failures.sort_by_key(|failure| (failure.outcome.longest_delay, failure.outcome.seed));
+        failures
+            .sort_by_cached_key(|Failure { outcome, output }| (is_common(output), outcome.longest_delay, outcome.seed));
         let mut groups: Vec<Group> = Vec::new();
         for Failure { outcome, output } in failures {
-            let symptom = Symptom::of(outcome.status, output, &self.usual);
+            let usual = if common.is_empty() || is_common(output) { &self.usual } else { &common };
+            let symptom = Symptom::of(outcome.status, output, usual);
             match groups.iter_mut().find(|group| group.symptom == symptom) {
                 Some(group) => group.outcomes.push(outcome),
                 None => groups.push(Group { symptom, outcomes: vec![outcome] }),

@@ -43,6 +43,12 @@ fn alarm_of(line: &str) -> Option<Alarm> {
     ["error", "fail", "fatal"].iter().any(|word| lowercase.contains(word)).then_some(Alarm::Complaint)
 }
 
+/// `FILE:LINE`, if this is a frame of a traceback.
+fn python_frame(line: &str) -> Option<String> {
+    let (path, rest) = line.strip_prefix("  File \"")?.split_once("\", line ")?;
+    Some(format!("{}:{}", path.rsplit('/').next()?, rest.split(',').next()?))
+}
+
 /// A line without what differs from run to run: times, counts, PIDs, addresses and random names. The numbers in `test_2`,
 /// `test[2]` and `test.cpp:42` stay.
 pub fn pattern_of(line: &str) -> String {
@@ -78,7 +84,13 @@ impl Digest {
     fn of(lines: impl Iterator<Item = String>) -> Self {
         let mut digest = Self::default();
         let mut known = BTreeSet::new();
-        for line in lines.filter(|line| !line.trim().is_empty()) {
+        let mut frame = None;
+        for mut line in lines.filter(|line| !line.trim().is_empty()) {
+            frame = python_frame(&line).or(frame);
+            // The exception comes after the indented lines of its traceback.
+            if let Some(place) = frame.take_if(|_| !line.starts_with(' ')) {
+                line += &format!(" (at {place})");
+            }
             let has_room = |alarm: &Alarm| known.len() < MAX_ALARMS * if *alarm == Alarm::Complaint { 1 } else { 2 };
             if let Some(alarm) = alarm_of(line.trim_end()).filter(has_room) {
                 if known.insert(pattern_of(&line)) {
@@ -91,6 +103,11 @@ impl Digest {
             }
         }
         digest
+    }
+
+    /// Whether it names a failed test that is not among these patterns.
+    pub fn has_other_verdict(&self, patterns: &BTreeSet<String>) -> bool {
+        self.alarms.iter().any(|(alarm, line)| *alarm == Alarm::Verdict && !patterns.contains(&pattern_of(line)))
     }
 
     pub fn patterns(&self) -> impl Iterator<Item = String> + '_ {
@@ -158,6 +175,10 @@ mod tests {
             ["FAILED t.py::test[1]", "FAILED t.py::test[2]"],
             ["t.cpp:41: Failure\n[  FAILED  ] A.b", "t.cpp:45: Failure\n[  FAILED  ] A.b"],
             ["KeyError: 'a'\nFAIL: test_a", "TimeoutError\nFAIL: test_a"],
+            [
+                "  File \"t.py\", line 8, in f\n    assert a\nAssertionError",
+                "  File \"t.py\", line 9, in f\nAssertionError",
+            ],
             ["the goal was lost", "the result was lost"],
         ] {
             assert!(symptom(1, one) != symptom(1, other), "{one}");

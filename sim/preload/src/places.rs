@@ -2,6 +2,7 @@
 
 use crate::protocol::{order, places, request};
 use crate::supervisor::{ask, page};
+use crate::system::{call, number};
 use crate::{callers, python, stack};
 use core::ffi::c_int;
 use core::sync::atomic::Ordering::Relaxed;
@@ -9,6 +10,9 @@ use core::sync::atomic::Ordering::Relaxed;
 /// Many races are between a check and the call that relies on it: a wait for a condition variable, or a new file. Those
 /// places have so many times the usual chance.
 pub const WEIGHT_AFTER_CHECK: u32 = 4;
+
+/// A loop that only takes a lock may be waiting for a thread that is held. It has to let time pass.
+const PASSES_PER_YIELD: u32 = 1 << 13;
 
 /// What the supervisor wants from a thread before it goes on.
 #[derive(Clone, Copy)]
@@ -52,6 +56,10 @@ pub fn are_counted() -> bool {
 fn reach(place: u32, weight: u32, source: [usize; 2]) -> Option<Order> {
     let places = &page().places;
     let pass = places.count(place)?;
+    if pass % PASSES_PER_YIELD == 0 {
+        // SAFETY: there are no pointers.
+        unsafe { call(number::SCHED_YIELD, []) };
+    }
     let ticket = places.ticket(place, pass, weight);
     if !places.is_drawn(ticket, page().has_io.load(Relaxed)) && !places.is_watched(place, pass) {
         return None;

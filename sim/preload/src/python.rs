@@ -121,7 +121,7 @@ pub fn has_own_places() -> bool {
     IS_PROFILED.load(Relaxed) && is_python_thread()
 }
 
-/// Sets the profiler of all threads, if the interpreter is about to start one with the function `main`.
+/// Sets the profiler of this thread and the new one, if the interpreter is about to start one with the function `main`.
 pub fn profile_if_python_starts_thread(main: usize, profiler: Profiler) {
     let library_of = |address| origin(address).map(|origin| origin.base);
     if !holds_lock() || library_of(main) != library_of(optional!("PyFrame_GetCode")) {
@@ -134,11 +134,14 @@ pub fn profile_if_python_starts_thread(main: usize, profiler: Profiler) {
             python!("PyEval_SetProfileAllThreads", profiler as usize);
             return;
         }
-        let mut thread = python!("PyInterpreterState_ThreadHead", python!("PyInterpreterState_Get"));
-        while thread != 0 {
-            python!("_PyEval_SetProfile", thread, profiler as usize);
-            thread = python!("PyThreadState_Next", thread);
+        // Here cProfile has the same slot.
+        let own = python!("PyObject_CallNoArgs", python!("PySys_GetObject", c"getprofile".as_ptr() as usize));
+        python!("Py_DecRef", own);
+        if own == optional!("_Py_NoneStruct") {
+            python!("PyEval_SetProfile", profiler as usize);
         }
+        let newest = python!("PyInterpreterState_ThreadHead", python!("PyInterpreterState_Get"));
+        python!("_PyEval_SetProfile", newest, profiler as usize);
     }
 }
 

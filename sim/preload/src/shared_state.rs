@@ -3,7 +3,7 @@
 
 use crate::places::{self, Order, WEIGHT_AFTER_CHECK};
 use crate::python;
-use crate::system::{hidden, hidden_version, origin};
+use crate::system::{hidden, hidden_version, optional, origin};
 use core::ffi::{c_int, CStr};
 use core::mem::transmute;
 use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
@@ -36,6 +36,7 @@ impl Real {
 
     /// # Safety
     /// The C library must have the function, and the arguments must be valid for it.
+    #[inline(always)]
     unsafe fn call(&self, [a, b, c, d, e]: Arguments) -> c_int {
         type Function = unsafe extern "C" fn(usize, usize, usize, usize, usize) -> c_int;
         let address = match self.address.load(Relaxed) {
@@ -55,12 +56,14 @@ fn reach(weight: u32) -> Option<Order> {
     places::reach_caller(weight)
 }
 
+#[inline(never)]
 fn pass(weight: u32) {
     if let Some(order) = reach(weight) {
         order.obey();
     }
 }
 
+#[inline(always)]
 unsafe fn before(real: &Real, arguments: Arguments) -> c_int {
     pass(1);
     // SAFETY: these are the caller's arguments.
@@ -116,6 +119,11 @@ macro_rules! hooks {
         $(
             #[no_mangle]
             unsafe extern "C" fn $function(a: usize, b: usize, c: usize, d: usize, e: usize) -> c_int {
+                // The suppressions of ThreadSanitizer go by the caller of a function. `before` ends in a tail call.
+                if optional!("__tsan_init") != 0 {
+                    // SAFETY: these are the caller's arguments.
+                    return unsafe { before(&real::$function, [a, b, c, d, e]) };
+                }
                 // SAFETY: these are the caller's arguments.
                 unsafe { $hook(&real::$function, [a, b, c, d, e]) }
             }

@@ -44,7 +44,8 @@ pub fn new_lines(output: &str, usual: &str, symptom: &[String]) -> String {
     let all: Vec<&str> = output.lines().filter(is_new).collect();
     let mut lines: Vec<&str> = Vec::new();
     for (index, line) in all.iter().enumerate() {
-        let is_symptom = |line: &&str| symptom.iter().any(|part| line.contains(part));
+        let is_symptom =
+            |line: &&str| symptom.iter().any(|part| line.contains(part.split(" (at ").next().unwrap_or(part)));
         // The values of a failed assertion follow it.
         let is_near_symptom = all[index.saturating_sub(HALF)..=index].iter().any(is_symptom);
         let is_shown = index < HALF || index + HALF >= all.len() || (is_near_symptom && lines.len() < 4 * HALF);

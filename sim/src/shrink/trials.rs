@@ -105,9 +105,10 @@ impl<'a> Trials<'a> {
         self.base.deadline = failure.outcome.end + (failure.outcome.end - START) + EXTRA_TIME;
         let plain = self.run(self.base.clone())?;
         self.wanted = Some(self.symptom_of(failure));
-        // A suite may have another test that always fails.
-        if !self.is_wanted(&plain) {
-            self.usual = plain.digest().patterns().collect();
+        let usual = plain.digest().patterns().collect();
+        // A suite may have another test that always fails, also before the one that the seed has made fail.
+        if !self.is_wanted(&plain) || failure.digest().has_other_verdict(&usual) {
+            self.usual = usual;
             self.wanted = Some(self.symptom_of(failure));
         }
         Ok(plain)

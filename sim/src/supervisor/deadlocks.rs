@@ -226,7 +226,10 @@ impl Deadlocks {
             let call = thread.endeavor.call.as_ref().filter(|call| call.callback.is_some())?;
             let stuck = self.stuck(world, thread.pid, call).filter(|_| awaits_its_response(world, id))?;
             // An executor that is only busy takes the call later.
-            let is_busy = |id| world.members.threads[&id].endeavor.callback.is_some() && !is_blocked(world, id);
+            let is_busy = |id| {
+                let may_go_on = !is_blocked(world, id) || has_worker(world, stuck.taker);
+                world.members.threads[&id].endeavor.callback.is_some() && may_go_on && !awaits_its_response(world, id)
+            };
             (!world.members.threads_of(stuck.taker).any(is_busy)).then_some(stuck.taker)
         };
         let next = |pid: &Pid| world.members.threads_of(*pid).find_map(awaited_process);
@@ -265,10 +268,14 @@ fn awaits_its_response(world: &World, id: ThreadId) -> bool {
     const UNREADY_FUTURE: u32 = 1 << 31;
     let thread = &world.members.threads[&id];
     let is_on_future = thread.watched.first().is_some_and(|word| word.expected == Some(UNREADY_FUTURE));
-    let is_worker = |id| !world.scheduler.waits_in_background(id) && !is_blocked(world, id) && !is_listening(world, id);
-    let awaits =
-        |call: &OpenCall| call.is_synchronous || (is_on_future && !world.members.threads_of(thread.pid).any(is_worker));
+    let awaits = |call: &OpenCall| call.is_synchronous || (is_on_future && !has_worker(world, thread.pid));
     is_blocked(world, id) && thread.endeavor.call.as_ref().is_some_and(awaits)
+}
+
+/// Whether a thread of the process will go on by itself, and does not only wait for messages.
+fn has_worker(world: &World, pid: Pid) -> bool {
+    let is_worker = |id| !world.scheduler.waits_in_background(id) && !is_blocked(world, id) && !is_listening(world, id);
+    world.members.threads_of(pid).any(is_worker)
 }
 
 fn is_wholly_blocked(world: &World, pid: Pid) -> bool {

@@ -129,3 +129,44 @@ def tmpdir_and_the_list_of_cpus_are_the_same_in_each_run(t: Trial) -> None:
     kept = first.find(r"left files in its TMPDIR, (.*)")
     t.equal([Path(place, "file").read_text() for place in (kept, folder)], ["text\n"] * 2, "the files of both runs")
     t.check(not os.path.samefile(kept, folder), "the runs have shared their TMPDIR")
+
+
+OPPOSITE_ORDERS = """
+#include <pthread.h>
+pthread_mutex_t locks[2] = {PTHREAD_MUTEX_INITIALIZER, PTHREAD_MUTEX_INITIALIZER};
+void lock_both(int first) {
+  pthread_mutex_lock(locks + first);
+  pthread_mutex_lock(locks + !first);
+  for (int i = 0; i < 2; i++) pthread_mutex_unlock(locks + i);
+}
+"""
+
+
+@case()
+def the_thread_sanitizer_still_sees_who_takes_a_lock(t: Trial) -> None:
+    library = compiled(t, OPPOSITE_ORDERS, "-shared", "-fPIC", name="liborders.so")
+    source = "void lock_both(int); int main(void) { lock_both(0); lock_both(1); }"
+    program = compiled(t, source, "-fsanitize=thread", "-xnone", library)
+    plain = dict(environment(t), LD_PRELOAD="")
+    t.equal(sim(t, program, env=plain).status, 66, "the status without a suppression")
+    Path(t.work, "suppressions").write_text("called_from_lib:liborders.so\n")
+    passes(t, "--seeds=3", program, env=dict(plain, TSAN_OPTIONS=f"suppressions={t.work}/suppressions"))
+
+
+#: The worker only takes a lock, until the main thread has gone on.
+SPINS_ON_A_LOCK = """
+#include <pthread.h>
+#include <unistd.h>
+pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER;
+volatile int is_set;
+void * spin(void * unused) {
+  while (!is_set) { pthread_mutex_lock(&lock); pthread_mutex_unlock(&lock); }
+  return unused;
+}
+int main(void) { pthread_t t; pthread_create(&t, 0, spin, 0); usleep(1000); is_set = 1; return pthread_join(t, 0); }
+"""
+
+
+@case()
+def under_a_seed_a_loop_on_a_lock_lets_time_pass(t: Trial) -> None:
+    passes(t, "--seeds=10", "--max-stall=10ms", compiled(t, SPINS_ON_A_LOCK, "-pthread"))

@@ -146,6 +146,14 @@ def failures_are_grouped_by_cause_and_each_is_shrunk_to_itself(t: Trial) -> None
         t.check(option in report.messages and test.output == f"FAILED {name}\n", f"{report}{test}")
 
 
+@case()
+def a_test_that_always_fails_does_not_hide_a_race(t: Trial) -> None:
+    source = SUITE.replace("  pthread_t thread;", '  puts("FAILED test_style");\n  pthread_t thread;')
+    search, test = shrunk(t, "--seeds=30", compiled(t, source.replace("return count", "return 1 || count"), "-pthread"))
+    t.equal(search.find(r"least delay first:\n.*\n *(.*)"), "FAILED test_counter", "the first cause")
+    t.check("    FAILED test_style" in search.messages and "FAILED test_counter" in test.output, f"{search}{test}")
+
+
 #: Trusts that its thread has run before it goes on.
 HASTY = """
 #include <pthread.h>
