@@ -79,12 +79,14 @@ fn context_options(options: &sys::rmw_init_options_t, domain_id: usize) -> Resul
 
 fn shutdown(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
     let data = context.shared().initialized()?;
+    // After a signal, the main thread of rclpy may finalize the context while another thread is still in this call.
+    let (context, entities) = (data.context.clone(), data.entities.clone());
     let _call = ShutdownCall::begin();
     exit::note_shutdown();
-    data.context.shutdown()?;
+    context.shutdown()?;
     // Wait briefly, so that action servers can finish their current requests. rcl marks its context invalid when this
     // returns.
-    data.entities.grace.wait();
+    entities.grace.wait();
     Ok(())
 }
 
