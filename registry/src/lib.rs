@@ -44,10 +44,10 @@ mod wakeup;
 
 pub use cleanup::context_files::ContextFiles;
 pub use cleanup::dead_domains::Deserted;
-pub use diagnostics::distribution::set_distribution;
 pub use diagnostics::entity_stats::{Departed, EntityStats};
 pub use diagnostics::loss_cause::{LossCause, LossCauses};
 pub use diagnostics::observer::{has_survivors, layout_version, ContextLife, ContextView, ObserveError, Observer};
+pub use diagnostics::ros_distribution::set_distribution;
 pub use diagnostics::sample_ages::AgeSum;
 pub use diagnostics::take_counts::Intake;
 pub use diagnostics::version::Version;

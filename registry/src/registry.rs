@@ -10,7 +10,7 @@ use crate::graph::lookup::Graph;
 use crate::layout::bitmap;
 use crate::layout::Skips;
 use crate::layout::{effective_uid, random_u64, ContextEntry, ContextState, KnownSlot, Map, SlotWords};
-use crate::liveness::lock::{LivenessLock, LivenessProbe};
+use crate::liveness::life_bytes::{LivenessLock, LivenessProbe};
 use crate::membership::domain_files::{Arrival, Entered};
 use crate::memory::closed_writers::store_sent;
 use crate::removed_files::beacon::Beacon;

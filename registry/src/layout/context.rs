@@ -20,7 +20,7 @@
 
 use super::sizes::{CONTEXT_LEN, HAZARDS};
 use super::text::{read_text, write_text};
-use crate::diagnostics::distribution;
+use crate::diagnostics::ros_distribution;
 use crate::diagnostics::version::Version;
 use crate::membership::capability::{Capabilities, Capability};
 use shoal_shm::doorbell::{Doorbells, DOORBELLS};
@@ -150,7 +150,7 @@ impl<'a> ContextEntry<'a> {
 
     /// The ROS 2 distribution of the context `id`. `None` if that context has named none, or has left.
     pub(crate) fn distribution(&self, id: u64) -> Option<String> {
-        let name = distribution::name_in(self.0[DISTRIBUTION].load(Ordering::Relaxed));
+        let name = ros_distribution::name_in(self.0[DISTRIBUTION].load(Ordering::Relaxed));
         name.filter(|_| self.0[DISTRIBUTION_OWNER].load(Ordering::Relaxed) == id)
     }
 
@@ -203,7 +203,7 @@ impl<'a> ContextEntry<'a> {
         self.0[2].store(u64::from(pid) | u64::from(uid) << 32, Ordering::Relaxed);
         self.0[CAPABILITIES].store(Capabilities::OWN.word(id), Ordering::Relaxed);
         self.0[DISTRIBUTION_OWNER].store(id, Ordering::Relaxed);
-        self.0[DISTRIBUTION].store(distribution::own_word(), Ordering::Relaxed);
+        self.0[DISTRIBUTION].store(ros_distribution::own_word(), Ordering::Relaxed);
         self.0[VERSION].store(Version::OWN.word(), Ordering::Relaxed);
         for (word, value) in self.0[ENCLAVE..].iter().zip(text) {
             word.store(value, Ordering::Relaxed);

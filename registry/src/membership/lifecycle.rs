@@ -248,7 +248,7 @@ mod tests {
         fill_the_table(&first);
         // Suppress the periodic sweep for dead contexts.
         first.map.header().last_sweep().store(u64::MAX / 2, shoal_shm::sync::Ordering::Relaxed);
-        let living = crate::liveness::lock::hold_all(&first.dir, 2..MAX_CONTEXTS);
+        let living = crate::liveness::life_bytes::hold_all(&first.dir, 2..MAX_CONTEXTS);
         let second = Registry::join(&options(&root)).expect("one of the dead makes room");
         assert_eq!(second.context_index(), 1);
         let refused = Registry::join(&options(&root)).err().expect("all the others live");

@@ -12,7 +12,7 @@ use super::hooks::Hooks;
 use super::samples::ReadResult;
 use super::take::{Location, ReadOne, SampleQueue, Taken};
 use super::work::Work;
-use super::{bounds, counting, joining};
+use super::{bounds, counting, rejoining};
 use crate::domain::callbacks::interface::{wake_thread, ArrivalCount, QueueDepth};
 use crate::domain::context::Context;
 use crate::domain::endpoint_lock::{EndpointLock, Invalidate};
@@ -222,11 +222,11 @@ impl ReaderState {
         wake_thread(&self.queue.sources.registry);
     }
 
-    pub(super) fn for_joining(&mut self) -> joining::Joiner<'_> {
+    pub(super) fn for_joining(&mut self) -> rejoining::Joiner<'_> {
         bounds::leave_rejoining_to_user(&mut self.queue.sources);
         self.queue.scan().if_changed();
         let filtered = if let TakeMode::Filtered(filtered) = &mut self.take_mode { Some(filtered) } else { None };
-        joining::Joiner { queue: &mut self.queue, filtered }
+        rejoining::Joiner { queue: &mut self.queue, filtered }
     }
 
     pub(super) fn count_arrivals(&mut self, context: &Context) -> ArrivalCount {

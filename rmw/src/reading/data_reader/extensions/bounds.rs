@@ -7,7 +7,7 @@ use shoal_registry::Gid;
 use super::streams::ReaderStreams;
 use crate::reading::data_reader::bounds::{self, SourceLag};
 use crate::reading::data_reader::sources::Overflow;
-use crate::reading::data_reader::{joining, DataReader};
+use crate::reading::data_reader::{rejoining, DataReader};
 use crate::values::error::Result;
 use crate::values::options::bounds::Limits;
 
@@ -42,13 +42,13 @@ impl ReaderBounds<'_> {
 
     /// The publisher's newest sample when the reader joined. `None`: the reader does not read this publisher.
     pub(crate) fn join_bound(&self, publisher: &Gid) -> Result<Option<u64>> {
-        self.0.scanned(|queue| joining::find(&queue.sources, publisher).map(|index| queue.sources[index].bound))
+        self.0.scanned(|queue| rejoining::find(&queue.sources, publisher).map(|index| queue.sources[index].bound))
     }
 
     /// Joins a publisher again. Returns the new [`join_bound`](Self::join_bound).
     pub(crate) fn rejoin(&self, publisher: &Gid) -> Result<Option<u64>> {
         self.0.locked(|state| {
-            let bound = joining::rejoin(state.for_joining(), publisher);
+            let bound = rejoining::rejoin(state.for_joining(), publisher);
             state.announce_history();
             Ok(bound)
         })
@@ -62,7 +62,7 @@ impl ReaderBounds<'_> {
         readers.dedup_by_key(|reader| Arc::as_ptr(&reader.state));
         let _using = readers.iter().map(|reader| reader.context().using()).collect::<Result<Vec<_>>>()?;
         let mut states: Vec<_> = readers.iter().map(|reader| reader.state.lock()).collect();
-        joining::join_many(states.iter_mut().map(|state| state.for_joining()).collect())?;
+        rejoining::join_many(states.iter_mut().map(|state| state.for_joining()).collect())?;
         for state in &mut states {
             state.announce_history();
         }
