@@ -17,6 +17,8 @@ const MAX_KEPT_FAILURES: usize = 20;
 /// The output of so many passing seeds shows which lines are usual.
 const MAX_USUAL_RUNS: u64 = 20;
 const MAX_LISTED_CAUSES: usize = 10;
+/// Few tests have a time limit below this, in nanoseconds.
+const LONG_DELAY: u64 = 5_000_000;
 
 const NOT_VARIED: &str =
     "seeds do not vary how long discovery and computing take, and lose no message in transport. In \
@@ -134,7 +136,7 @@ fn summarize(groups: &[Group], done: u64) -> String {
     if groups.len() > MAX_LISTED_CAUSES {
         text += &format!("\n  and {} other causes", groups.len() - MAX_LISTED_CAUSES);
     }
-    if groups.iter().any(|group| group.outcomes[0].longest_delay > 0) {
+    if groups.iter().any(|group| group.outcomes[0].longest_delay >= LONG_DELAY) {
         text +=
             "\n  A long delay may only have exceeded a time limit of the test. --max-stall and --max-start-delay set \
                  the longest ones";

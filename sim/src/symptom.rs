@@ -23,9 +23,13 @@ enum Alarm {
     Complaint,
 }
 
+fn is_of_hang(line: &str) -> bool {
+    line.starts_with("shoal sim: deadlock") || line.starts_with("shoal sim: nothing happens")
+}
+
 fn alarm_of(line: &str) -> Option<Alarm> {
-    if let Some(message) = line.strip_prefix("shoal sim: ") {
-        return ["deadlock", "nothing happens"].iter().any(|start| message.starts_with(start)).then_some(Alarm::Error);
+    if line.starts_with("shoal sim: ") {
+        return is_of_hang(line).then_some(Alarm::Error);
     }
     let mut words = line.split(|character: char| !character.is_alphanumeric());
     if words.any(|word| word == "FAILED")
@@ -41,6 +45,14 @@ fn alarm_of(line: &str) -> Option<Alarm> {
     }
     let lowercase = line.to_lowercase();
     ["error", "fail", "fatal"].iter().any(|word| lowercase.contains(word)).then_some(Alarm::Complaint)
+}
+
+/// The text without the escape sequences of a terminal.
+pub fn without_colors(bytes: &[u8]) -> String {
+    let text = String::from_utf8_lossy(bytes);
+    let mut pieces = text.split("\x1b[");
+    let first = pieces.next().unwrap_or_default().to_owned();
+    pieces.fold(first, |text, piece| text + piece.split_once(char::is_alphabetic).map_or("", |(_, rest)| rest))
 }
 
 /// `FILE:LINE`, if this is a frame of a traceback.
@@ -78,18 +90,27 @@ impl Digest {
     pub fn read(path: &Path) -> Self {
         let Ok(file) = std::fs::File::open(path) else { return Self::default() };
         let lines = BufReader::new(file).split(b'\n').map_while(Result::ok);
-        Self::of(lines.map(|line| String::from_utf8_lossy(&line).chars().take(MAX_LINE_LENGTH).collect()))
+        Self::of(lines.map(|line| without_colors(&line).chars().take(MAX_LINE_LENGTH).collect()))
     }
 
     fn of(lines: impl Iterator<Item = String>) -> Self {
         let mut digest = Self::default();
         let mut known = BTreeSet::new();
         let mut frame = None;
+        // After a crash or a hang, only this tells which test of googletest it was.
+        let mut running: Option<String> = None;
         for mut line in lines.filter(|line| !line.trim().is_empty()) {
             frame = python_frame(&line).or(frame);
             // The exception comes after the indented lines of its traceback.
             if let Some(place) = frame.take_if(|_| !line.starts_with(' ')) {
                 line += &format!(" (at {place})");
+            }
+            if let Some(test) = line.strip_prefix("[ RUN      ] ") {
+                running = Some(format!("{test} has not ended"));
+            } else if ["[       OK ]", "[  FAILED  ]", "[  SKIPPED ]"].iter().any(|result| line.contains(result)) {
+                running = None;
+            } else if is_of_hang(&line) {
+                digest.alarms.extend(running.take().map(|test| (Alarm::Verdict, test)));
             }
             let has_room = |alarm: &Alarm| known.len() < MAX_ALARMS * if *alarm == Alarm::Complaint { 1 } else { 2 };
             if let Some(alarm) = alarm_of(line.trim_end()).filter(has_room) {
@@ -102,6 +123,7 @@ impl Digest {
                 digest.last_lines.truncate(MAX_LAST_LINES);
             }
         }
+        digest.alarms.extend(running.map(|test| (Alarm::Verdict, test)));
         digest
     }
 
@@ -183,6 +205,19 @@ mod tests {
         ] {
             assert!(symptom(1, one) != symptom(1, other), "{one}");
         }
+    }
+
+    #[test]
+    fn a_crash_belongs_to_the_test_that_has_not_ended() {
+        assert_eq!(
+            symptom(139, "[ RUN      ] A.a\n[       OK ] A.a\n[ RUN      ] A.b\nwork").lines,
+            ["A.b has not ended"]
+        );
+    }
+
+    #[test]
+    fn colors_are_no_part_of_a_line() {
+        assert_eq!(without_colors(b"\x1b[31mFAILED\x1b[0m t.py::\x1b[1;4mtest_a\x1b[m"), "FAILED t.py::test_a");
     }
 
     #[test]

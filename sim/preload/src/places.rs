@@ -82,7 +82,7 @@ pub fn pass() {
     }
 }
 
-/// The same, before the thread creates or removes a file or a folder.
+/// The same, before the thread creates or removes a file or a folder, or opens a port.
 pub fn pass_before_change() {
     if let Some(order) = reach_caller(WEIGHT_AFTER_CHECK) {
         order.obey();

@@ -36,6 +36,7 @@ fn with_flags(transfer: Transfer, flags: c_int) -> Transfer {
 
 #[no_mangle]
 unsafe extern "C" fn bind(socket: c_int, address: *const u8, size: u32) -> c_int {
+    places::pass();
     announce(address, size, true);
     // SAFETY: these are the caller's arguments.
     let result = unsafe { call(number::BIND, [socket as usize, address as usize, size as usize]) };
@@ -45,6 +46,7 @@ unsafe extern "C" fn bind(socket: c_int, address: *const u8, size: u32) -> c_int
 
 #[no_mangle]
 extern "C" fn listen(socket: c_int, backlog: c_int) -> c_int {
+    places::pass_before_change();
     tcp::enlarge_buffer(socket);
     // SAFETY: there are no pointers.
     let result = unsafe { call(number::LISTEN, [socket as usize, backlog as usize]) };
@@ -56,6 +58,7 @@ extern "C" fn listen(socket: c_int, backlog: c_int) -> c_int {
 pub unsafe extern "C" fn connect(socket: c_int, address: *const u8, size: u32) -> c_int {
     const SO_TYPE: usize = 3;
     const SOCK_DGRAM: c_int = 2;
+    places::pass();
     announce(address, size, false);
     tcp::enlarge_buffer(socket);
     report_io();

@@ -41,6 +41,9 @@ pub fn fewest_holds(trials: &mut Trials, holds: &[Delay]) -> Result<Option<Trial
     if search.holds.len() > 1 && search.switch_at_one_point()? {
         search.remove_passes()?;
     }
+    if search.holds.len() > 1 {
+        search.stall_at_one_pass()?;
+    }
     Ok(Some(search.last))
 }
 
@@ -84,6 +87,20 @@ impl Search<'_, '_> {
             let passes: HashSet<&Point> = passes.iter().collect();
             Ok(self.trials.count < MAX_RUNS && self.keep_only(|delay| passes.contains(&delay.pattern))?)
         })?;
+        Ok(())
+    }
+
+    /// Several stalls that add up can often be replaced by a longer one, and several switches by a short one.
+    fn stall_at_one_pass(&mut self) -> Result<(), Error> {
+        let total: u64 = self.holds.iter().map(|delay| delay.hold.length()).sum();
+        for Delay { pattern, .. } in self.holds.clone().into_iter().rev().take(MAX_SINGLE_POINTS) {
+            let limit = self.trials.runner.options.longest_delay(pattern.action);
+            let hold = Hold::Stall((2 * total).max(reduce::SHORTEST).min(limit));
+            let trial = self.trials.fails_in_replay(&[Delay { pattern, hold }])?;
+            if self.adopt(trial)? {
+                break;
+            }
+        }
         Ok(())
     }
 

@@ -30,7 +30,6 @@ pub fn as_options(trials: &mut Trials, replay: &Trial) -> Result<Option<Trial>, 
     }
     let Some(last) = trials.fails_with(&delays)? else { return Ok(None) };
     let mut simplifier = Simplifier { trials, last };
-    simplifier.merge()?;
     for index in 0..simplifier.delays().len() {
         simplifier.prefer_switch_or_action(index)?;
         simplifier.prefer_start(index)?;
@@ -46,31 +45,13 @@ impl Simplifier<'_, '_> {
         self.last.run.plan.delays.clone()
     }
 
-    /// Goes on with these options if they fail, and returns whether they do.
-    fn adopt(&mut self, delays: &[Delay]) -> Result<bool, Error> {
-        let Some(trial) = self.trials.fails_with(delays)? else { return Ok(false) };
-        self.last = trial;
-        Ok(true)
-    }
-
+    /// Goes on with another option if that fails too, and returns whether it does.
     fn replace(&mut self, index: usize, pattern: Point, hold: Hold) -> Result<bool, Error> {
         let mut delays = self.delays();
         delays[index] = Delay { pattern, hold };
-        self.adopt(&delays)
-    }
-
-    /// Several stalls that add up can often be replaced by a longer one, and several switches by a short one.
-    fn merge(&mut self) -> Result<(), Error> {
-        let delays = self.delays();
-        let total: u64 = delays.iter().map(|delay| delay.hold.length()).sum();
-        for Delay { pattern, .. } in delays.iter().rev().filter(|_| delays.len() > 1) {
-            let hold =
-                Hold::Stall(total.max(reduce::SHORTEST).min(self.trials.runner.options.longest_delay(pattern.action)));
-            if self.adopt(&[Delay { pattern: pattern.clone(), hold }])? {
-                break;
-            }
-        }
-        Ok(())
+        let Some(trial) = self.trials.fails_with(&delays)? else { return Ok(false) };
+        self.last = trial;
+        Ok(true)
     }
 
     /// A stall at a place may need no time at all. If it does, it often works at the thread's next or previous action.

@@ -21,7 +21,7 @@ pub struct Sources {
     pub text: String,
     /// The point of each hold, with its thread and its line.
     holds: Vec<(Point, u32, Option<Line>)>,
-    /// Whether another thread of the process has run during a hold.
+    /// Whether the lines of another thread explain a hold.
     pub has_overtaker: bool,
 }
 
@@ -61,9 +61,10 @@ pub fn describe(stacks: &[Stack], count: usize, output: &str) -> Sources {
         let mut excerpts = Vec::from_iter(excerpts.filter(|(excerpt, _)| !excerpt.lines.is_empty()));
         excerpts.sort_by_key(|(excerpt, other)| (other.process != held.process, excerpt.distance));
         for (excerpt, Stack { process, thread, who, .. }) in excerpts.into_iter().take(MAX_OTHER_THREADS) {
-            sources.text +=
-                &listed(&format!("meanwhile thread {thread} of {who} runs, in this order:"), &excerpt.lines);
-            sources.has_overtaker |= *process == held.process;
+            let another = if *process != held.process && *who == held.who { "another " } else { "" };
+            let heading = format!("meanwhile thread {thread} of {another}{who} runs, in this order:");
+            sources.text += &listed(&heading, &excerpt.lines);
+            sources.has_overtaker |= *process == held.process || event.point.action == Action::At;
         }
     }
     sources

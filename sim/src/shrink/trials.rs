@@ -7,7 +7,7 @@ use crate::plan::{Plan, Purpose, EVENTS_FILE, OUTPUT_FILE};
 use crate::point::Event;
 use crate::protocol::{SECOND, START};
 use crate::run::{Run, Runner};
-use crate::symptom::{Digest, Symptom};
+use crate::symptom::{without_colors, Digest, Symptom};
 use crate::terminal::Progress;
 use serde::de::DeserializeOwned;
 use std::collections::BTreeSet;
@@ -51,7 +51,7 @@ impl Trial {
     }
 
     pub fn output(&self) -> String {
-        String::from_utf8_lossy(&std::fs::read(self.output_file()).unwrap_or_default()).into()
+        without_colors(&std::fs::read(self.output_file()).unwrap_or_default())
     }
 
     fn digest(&self) -> Digest {

@@ -144,7 +144,7 @@ impl<'a> Holds<'a> {
         if pattern.action == Action::At {
             return format!(
                 "no thread of {} has passed that place so often. A line of Python is a place if it calls a function, \
-                 but not a built-in type, once its program has started a thread. The places of compiled code change with each build",
+                 but not a built-in type, once its program has started a thread. The places of compiled code change with each build, and with LD_PRELOAD",
                 pattern.who
             );
         }
