@@ -142,7 +142,7 @@ fn summarize(groups: &[Group], done: u64) -> String {
                  the longest ones";
     }
     // A difference from the outside is the same for each seed.
-    let all_failed = groups.iter().map(|group| group.outcomes.len() as u64).sum::<u64>() == done;
+    let all_failed = done > 1 && groups.iter().map(|group| group.outcomes.len() as u64).sum::<u64>() == done;
     let hints: BTreeSet<&String> =
         groups.iter().flat_map(|group| &group.outcomes[0].hints).filter(|_| all_failed).collect();
     text.extend(hints.iter().map(|hint| format!("\n  If the command fails only here, note that {hint}")));

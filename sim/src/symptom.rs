@@ -19,6 +19,8 @@ enum Alarm {
     Verdict,
     /// A failed assertion, an exception or a deadlock.
     Error,
+    /// The line of that error, which pytest prints after it.
+    Place,
     /// It has a word that passing runs use, too.
     Complaint,
 }
@@ -36,6 +38,9 @@ fn alarm_of(line: &str) -> Option<Alarm> {
         || ["FAIL: ", "FAIL ", "ERROR: ", "ERROR "].iter().any(|start| line.starts_with(start))
     {
         return Some(Alarm::Verdict);
+    }
+    if pytest_place(line).is_some_and(|(_, exception)| !exception.is_empty() && !exception.contains(' ')) {
+        return Some(Alarm::Place);
     }
     let name = line.split([':', ' ']).next().unwrap_or_default();
     let is_exception = name.ends_with("Error") || (name.ends_with("Exception") && !line.starts_with("Exception "));
@@ -55,8 +60,16 @@ pub fn without_colors(bytes: &[u8]) -> String {
     pieces.fold(first, |text, piece| text + piece.split_once(char::is_alphabetic).map_or("", |(_, rest)| rest))
 }
 
+/// Splits a line such as `test_dock.py:8: AssertionError`.
+fn pytest_place(line: &str) -> Option<(&str, &str)> {
+    line.split_once(": ").filter(|(place, _)| place.contains(".py:") && !place.contains(' ') && !place.contains("::"))
+}
+
 /// `FILE:LINE`, if this is a frame of a traceback.
 fn python_frame(line: &str) -> Option<String> {
+    if let Some((place, _)) = pytest_place(line).filter(|(_, rest)| rest.starts_with("in ")) {
+        return Some(place.rsplit('/').next()?.into());
+    }
     let (path, rest) = line.strip_prefix("  File \"")?.split_once("\", line ")?;
     Some(format!("{}:{}", path.rsplit('/').next()?, rest.split(',').next()?))
 }
@@ -100,9 +113,10 @@ impl Digest {
         // After a crash or a hang, only this tells which test of googletest it was.
         let mut running: Option<String> = None;
         for mut line in lines.filter(|line| !line.trim().is_empty()) {
-            frame = python_frame(&line).or(frame);
-            // The exception comes after the indented lines of its traceback.
-            if let Some(place) = frame.take_if(|_| !line.starts_with(' ')) {
+            if let Some(place) = python_frame(&line) {
+                frame = Some(place);
+            } else if let Some(place) = frame.take_if(|_| !line.starts_with(' ')) {
+                // The exception comes after the indented lines of its traceback.
                 line += &format!(" (at {place})");
             }
             if let Some(test) = line.strip_prefix("[ RUN      ] ") {
@@ -140,6 +154,8 @@ impl Digest {
 /// Two failures are the same if their symptoms are equal.
 pub struct Symptom {
     status: u8,
+    /// The status then does not count, because a later test may have decided it.
+    names_a_test: bool,
     pub lines: Vec<String>,
 }
 
@@ -148,18 +164,22 @@ impl Symptom {
     pub fn of(status: u8, output: &Digest, usual: &BTreeSet<String>) -> Self {
         let is_new = |line: &&String| status != 0 && !usual.contains(&pattern_of(line));
         let first = |kind| output.alarms.iter().filter(|(alarm, _)| *alarm == kind).map(|(_, line)| line).find(is_new);
-        let mut lines = Vec::from_iter([Alarm::Verdict, Alarm::Error].into_iter().filter_map(first));
+        let mut lines = Vec::from_iter([Alarm::Verdict, Alarm::Error, Alarm::Place].into_iter().filter_map(first));
         if lines.is_empty() && status < KILLED {
             lines.extend(first(Alarm::Complaint).or(output.last_lines.iter().find(is_new)));
         }
-        Self { status, lines: lines.iter().map(|line| line.trim_start_matches("shoal sim: ").trim().into()).collect() }
+        Self {
+            status,
+            names_a_test: first(Alarm::Verdict).is_some(),
+            lines: lines.iter().map(|line| line.trim_start_matches("shoal sim: ").trim().into()).collect(),
+        }
     }
 }
 
 impl PartialEq for Symptom {
     fn eq(&self, other: &Self) -> bool {
         let patterns = |symptom: &Self| Vec::from_iter(symptom.lines.iter().map(|line| pattern_of(line)));
-        self.status == other.status && patterns(self) == patterns(other)
+        (self.status == other.status || self.names_a_test) && patterns(self) == patterns(other)
     }
 }
 
@@ -201,6 +221,11 @@ mod tests {
                 "  File \"t.py\", line 8, in f\n    assert a\nAssertionError",
                 "  File \"t.py\", line 9, in f\nAssertionError",
             ],
+            [
+                "E   assert False\nt.py:8: AssertionError\nFAILED t.py::a",
+                "E   assert False\nt.py:9: AssertionError\nFAILED t.py::a",
+            ],
+            ["t.py:8: in a\n    assert x\nE   assert False", "t.py:9: in a\n    assert y\nE   assert False"],
             ["the goal was lost", "the result was lost"],
         ] {
             assert!(symptom(1, one) != symptom(1, other), "{one}");
@@ -213,6 +238,12 @@ mod tests {
             symptom(139, "[ RUN      ] A.a\n[       OK ] A.a\n[ RUN      ] A.b\nwork").lines,
             ["A.b has not ended"]
         );
+    }
+
+    #[test]
+    fn a_later_hang_leaves_the_first_failure_as_it_is() {
+        let first = "t.cpp:9: Failure\n[  FAILED  ] A.a";
+        assert!(symptom(1, first) == symptom(124, &format!("{first}\n[ RUN      ] A.b\nshoal sim: deadlock")));
     }
 
     #[test]

@@ -2,7 +2,7 @@
 
 use super::symbols::{Line, Symbols};
 use crate::outcome::Elapsed;
-use crate::point::{Event, Point};
+use crate::point::Point;
 use crate::protocol::Action;
 use crate::stack::{Occasion, Stack};
 use std::collections::{BTreeMap, HashSet};
@@ -48,7 +48,12 @@ pub fn describe(stacks: &[Stack], count: usize, output: &str) -> Sources {
         }
         let innermost = lines.iter().find(|line| line.number > 0).or(lines.first());
         sources.holds.push((event.point.clone(), held.thread, innermost.cloned()));
-        sources.text += &listed(&heading(held.thread, event), &shortened(&lines));
+        let heading =
+            format!("thread {} of {} is held at {}", held.thread, event.point.who, Elapsed(event.time - event.delay));
+        if lines.is_empty() {
+            sources.text += &format!("\n  {heading}");
+        }
+        sources.text += &listed(&format!("{heading}, in:"), &shortened(&lines));
         sources.text.extend(innermost.map(context));
 
         let mut by_thread = BTreeMap::<(u32, u32), (&Stack, Vec<Vec<Line>>)>::new();
@@ -110,10 +115,6 @@ fn shortened(lines: &[Line]) -> Vec<Line> {
         lines.drain(MAX_FRAMES - 1..lines.len() - 1);
     }
     lines
-}
-
-fn heading(thread: u32, Event { point, time, delay, .. }: &Event) -> String {
-    format!("thread {thread} of {} is held at {}, in:", point.who, Elapsed(time - delay))
 }
 
 /// The code around a line. It shows what the thread has just done, and what it has not done yet.
