@@ -3,6 +3,7 @@
 
 use crate::places::{self, Order, WEIGHT_AFTER_CHECK};
 use crate::python;
+use crate::supervisor::page;
 use crate::system::{hidden, hidden_version, optional, origin};
 use core::ffi::{c_int, CStr};
 use core::mem::transmute;
@@ -56,8 +57,17 @@ fn reach(weight: u32) -> Option<Order> {
     places::reach_caller(weight)
 }
 
-#[inline(never)]
+/// With seed 0, a lock must cost hardly more than outside.
+#[inline(always)]
 fn pass(weight: u32) {
+    if page().places.is_active.load(Relaxed) {
+        pass_slow(weight);
+    }
+}
+
+#[cold]
+#[inline(never)]
+fn pass_slow(weight: u32) {
     if let Some(order) = reach(weight) {
         order.obey();
     }

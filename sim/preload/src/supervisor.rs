@@ -30,6 +30,7 @@ pub fn ask<const N: usize>(request: i32, arguments: [usize; N]) -> isize {
 }
 
 /// The shared page. The first call maps it.
+#[inline(always)]
 pub fn page() -> &'static Page {
     static PAGE: AtomicPtr<Page> = AtomicPtr::new(core::ptr::null_mut());
     if PAGE.load(Relaxed).is_null() {

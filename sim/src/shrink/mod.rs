@@ -52,7 +52,7 @@ fn report(trials: &mut Trials, failure: Trial) -> Result<String, Error> {
             ending(trials, failure, &plain.output())?
         ));
     };
-    let Some(trial) = simplify::as_options(trials, &replay)? else {
+    let Some(trial) = simplify::as_options(trials, &replay, &plain)? else {
         let runs = trials.count;
         let last = sources::describe(&stacks(trials, &replay)?, MAX_SHOWN_OF_MANY, &failure.output()).text;
         return Ok(format!(
@@ -77,7 +77,7 @@ fn report_undisturbed(trials: &mut Trials, plain: Trial) -> Result<String, Error
         usual_output = passing.output();
         let plain = trials.aim_at(&passing)?;
         let replay = if trials.is_wanted(&plain) { None } else { search::fewest_holds(trials, &passing.holds()?)? };
-        cure = match replay.map(|replay| simplify::as_options(trials, &replay)).transpose()?.flatten() {
+        cure = match replay.map(|replay| simplify::as_options(trials, &replay, &plain)).transpose()?.flatten() {
             Some(trial) => format!(". It is a race: the command passes if {}", conditions(trials, &trial, &plain)?),
             None => format!(". Seed {} passes", passing.outcome.seed),
         };

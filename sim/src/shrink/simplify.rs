@@ -19,7 +19,7 @@ struct Simplifier<'a, 'b> {
 }
 
 /// Returns a run whose plan has the options. `None` if the replay has too many holds, or if those do not fail as options.
-pub fn as_options(trials: &mut Trials, replay: &Trial) -> Result<Option<Trial>, Error> {
+pub fn as_options(trials: &mut Trials, replay: &Trial, plain: &Trial) -> Result<Option<Trial>, Error> {
     let events = replay.events()?;
     let mut delays = replay.holds()?;
     if delays.len() > MAX_OPTIONS {
@@ -29,9 +29,10 @@ pub fn as_options(trials: &mut Trials, replay: &Trial) -> Result<Option<Trial>, 
         delay.pattern = pattern_of(&delay.pattern, &events);
     }
     let Some(last) = trials.fails_with(&delays)? else { return Ok(None) };
+    let usual = plain.events()?;
     let mut simplifier = Simplifier { trials, last };
     for index in 0..simplifier.delays().len() {
-        simplifier.prefer_switch_or_action(index)?;
+        simplifier.prefer_switch_or_action(index, &usual)?;
         simplifier.prefer_start(index)?;
         simplifier.round(index)?;
     }
@@ -55,7 +56,8 @@ impl Simplifier<'_, '_> {
     }
 
     /// A stall at a place may need no time at all. If it does, it often works at the thread's next or previous action.
-    fn prefer_switch_or_action(&mut self, index: usize) -> Result<(), Error> {
+    /// The failure may keep the thread from the action that comes next in the `usual` run.
+    fn prefer_switch_or_action(&mut self, index: usize, usual: &[Event]) -> Result<(), Error> {
         let Delay { pattern, hold } = self.delays().swap_remove(index);
         if pattern.action != Action::At || hold == Hold::Switch || self.replace(index, pattern.clone(), Hold::Switch)? {
             return Ok(());
@@ -63,11 +65,17 @@ impl Simplifier<'_, '_> {
         let events = self.last.events()?;
         let Some(position) = events.iter().position(|event| pattern.includes(&event.point)) else { return Ok(()) };
         let is_action = |event: &&Event| event.thread == events[position].thread && event.point.action != Action::At;
-        let neighbours = [events[position..].iter().find(is_action), events[..position].iter().rfind(is_action)];
+        let previous = events[..position].iter().rfind(is_action);
+        let usual_next = previous.and_then(|previous| {
+            let mut later = usual.iter().skip_while(|event| event.point != previous.point);
+            let thread = later.next()?.thread;
+            later.find(|event| event.thread == thread)
+        });
+        let neighbours = [events[position..].iter().find(is_action), previous, usual_next];
         let limit = self.trials.runner.options.max_stall;
         let hold = Hold::Stall((hold.length() + TIME_FOR_INTERPRETER).min(limit));
         for neighbour in neighbours.into_iter().flatten() {
-            if self.replace(index, pattern_of(&neighbour.point, &events), hold)? {
+            if self.replace(index, pattern_of(&neighbour.point, usual), hold)? {
                 break;
             }
         }

@@ -20,7 +20,7 @@ def is_explained(t: Trial, symptom: str, cause: str, *roles: str) -> None:
     t.check(cause in search.messages, f"no {cause!r} in: {search}")
     words = shlex.split(search.find(r"test: shoal sim (.*)"))
     delays = [word for word in words if word.startswith("--delay")]
-    t.check(len(delays) in (1, 2) and not any(word.startswith("--seed") for word in words), f"{words}")
+    t.check(len(delays) in (1, 2) and not any("--seed" in word or ":at:" in word for word in words), f"{words}")
     edited = Path(t.work, "nodes.py")
     edit = "rclpy.create_node('unrelated').create_publisher(String, 'news', 1).publish(String())"
     edited.write_text((HERE / "nodes.py").read_text().replace("rclpy.init()", f"rclpy.init(); {edit}"))
