@@ -1,18 +1,12 @@
 //! `--check`: runs twice, and compares the schedules and the output.
 
+use crate::changed_files;
 use crate::error::{Context, Error};
 use crate::outcome::{Outcome, Reason};
 use crate::plan::{Plan, Purpose, OUTPUT_FILE, TRACE_FILE};
 use crate::run::{Run, Runner};
 use crate::terminal::say;
-use std::collections::VecDeque;
 use std::io::{BufRead, BufReader};
-use std::path::{Path, PathBuf};
-use std::time::SystemTime;
-
-/// The search for changed files ends after so many entries.
-const MAX_ENTRIES: usize = 200_000;
-const MAX_NAMED_FILES: usize = 5;
 
 struct Finished {
     run: Run,
@@ -41,13 +35,13 @@ pub fn run(runner: &Runner) -> Result<u8, Error> {
     if first.outcome.reason == Reason::Interrupt {
         return Ok(first.outcome.status.max(1));
     }
-    let changed = changed_files(&first);
+    let changed = changed_files::since(first.run.folders.created);
     let mut second = Finished::of(runner, false)?;
     if let Some(difference) = difference(&first, &second)? {
         first.run.folders.keep();
         second.run.folders.keep();
         let [one, other] = [&first, &second].map(|finished| finished.run.folders.disk.display());
-        let cause = likely_cause(&first, &second, &changed);
+        let cause = likely_cause(&first, &second, changed);
         say(format_args!("{difference}\n{cause}\nThe schedules and the output are in {one} and {other}"));
         return Ok(1);
     }
@@ -60,29 +54,7 @@ pub fn run(runner: &Runner) -> Result<u8, Error> {
     Ok(first.outcome.status)
 }
 
-/// The files and folders below the working directory that have changed since the run has started.
-fn changed_files(finished: &Finished) -> Vec<PathBuf> {
-    let modified = |path: &Path| path.symlink_metadata().and_then(|file| file.modified()).ok();
-    let start = finished.run.folders.created.unwrap_or(SystemTime::now());
-    let mut changed = Vec::new();
-    let mut queue = VecDeque::from([PathBuf::from(".")]);
-    let mut budget = MAX_ENTRIES;
-    while let Some(folder) = queue.pop_front() {
-        let mut entries: Vec<_> = std::fs::read_dir(folder).into_iter().flatten().flatten().take(budget).collect();
-        budget -= entries.len();
-        entries.sort_by_key(std::fs::DirEntry::file_name);
-        for entry in entries.iter().filter(|entry| !entry.file_name().to_string_lossy().starts_with("shoal-sim-")) {
-            if modified(&entry.path()).is_some_and(|time| time >= start) {
-                changed.push(entry.path());
-            } else if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
-                queue.push_back(entry.path());
-            }
-        }
-    }
-    changed
-}
-
-fn likely_cause(first: &Finished, second: &Finished, changed: &[PathBuf]) -> String {
+fn likely_cause(first: &Finished, second: &Finished, changed: Option<String>) -> String {
     if let Some(cause) = first.outcome.uncontrolled.iter().chain(&second.outcome.uncontrolled).next() {
         return format!("The likely cause: {cause}");
     }
@@ -93,15 +65,12 @@ fn likely_cause(first: &Finished, second: &Finished, changed: &[PathBuf]) -> Str
     if first.outcome.has_random_addresses {
         others += "; an address, since they are random here";
     }
-    if changed.is_empty() {
+    let Some(changed) = changed else {
         return format!("The first run has changed nothing in the working directory. Likely causes: {others}");
-    }
-    let names: Vec<_> = changed.iter().take(MAX_NAMED_FILES).map(|path| path.display().to_string()).collect();
-    let more = if changed.len() > names.len() { " and more" } else { "" };
+    };
     format!(
-        "The likely cause: the second run has found {}{more}, which changed during the first. Run the check again, or \
-         let the command write to $TMPDIR. Other causes: {others}",
-        names.join(", ")
+        "The likely cause: the second run has found {changed}, which changed during the first. Run the check again, or \
+         let the command write to $TMPDIR. Other causes: {others}"
     )
 }
 

@@ -12,6 +12,7 @@
 //! `symptom`.
 #![deny(unsafe_code)]
 
+mod changed_files;
 mod check;
 mod error;
 mod folders;

@@ -1,5 +1,6 @@
 //! `--seeds`: runs many seeds in parallel.
 
+use crate::changed_files;
 use crate::error::Error;
 use crate::linux::interrupts;
 use crate::outcome::{Outcome, Reason};
@@ -11,6 +12,7 @@ use crate::terminal::{say, Progress};
 use crate::times::rounded;
 use std::collections::{BTreeSet, HashSet};
 use std::num::NonZeroUsize;
+use std::time::SystemTime;
 
 /// The files of later failures are removed, so that a thousand failures do not fill the disk.
 const MAX_KEPT_FAILURES: usize = 20;
@@ -37,6 +39,8 @@ struct Group<'a> {
 
 #[derive(Default)]
 struct Tally {
+    /// When the first seed has started, by the clock of the files.
+    start: Option<SystemTime>,
     done: u64,
     failures: Vec<Failure>,
     /// The patterns of lines that passing seeds print.
@@ -55,6 +59,7 @@ impl Tally {
         if outcome.reason == Reason::Interrupt {
             return;
         }
+        self.start = self.start.or(run.folders.created);
         self.done += 1;
         self.command_cpu_seconds += outcome.command_cpu_seconds;
         self.supervisor_cpu_seconds += outcome.supervisor_cpu_seconds;
@@ -162,6 +167,12 @@ pub fn run(runner: &Runner, count: u64) -> Result<u8, Error> {
     let groups = tally.groups();
     if let Some(first) = groups.first() {
         say(summarize(&groups, done));
+        if let Some(changed) = changed_files::since(tally.start) {
+            say(format_args!(
+                "{changed} changed during the search. If the command reads such files, as ctest -j and pytest do, a seed \
+                 may not repeat. Let the command remove them first, or write them to $TMPDIR"
+            ));
+        }
         if !runner.options.shrink {
             say("add --shrink to a command that repeats a failure, to get its cause");
         } else if interrupts::count() == 0 {

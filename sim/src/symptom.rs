@@ -15,6 +15,8 @@ const KILLED: u8 = 128;
 /// What a line says about a failure.
 #[derive(Clone, Copy, PartialEq)]
 enum Alarm {
+    /// ctest names a failed program.
+    Program,
     /// It names a failed test.
     Verdict,
     /// A failed assertion, an exception or a deadlock.
@@ -33,10 +35,13 @@ fn alarm_of(line: &str) -> Option<Alarm> {
     if line.starts_with("shoal sim: ") {
         return is_of_hang(line).then_some(Alarm::Error);
     }
-    let mut words = line.split(|character: char| !character.is_alphanumeric());
-    if words.any(|word| word == "FAILED")
-        || ["FAIL: ", "FAIL ", "ERROR: ", "ERROR "].iter().any(|start| line.starts_with(start))
-    {
+    if line.contains("Test ") && line.contains(" #") && line.contains("***") {
+        return Some(Alarm::Program);
+    }
+    let has_failed = line.split(|character: char| !character.is_alphanumeric()).any(|word| word == "FAILED");
+    // A log that pytest has captured has several spaces after its level.
+    let is_named = |start: &&str| line.strip_prefix(start).is_some_and(|name| !name.starts_with(' '));
+    if (has_failed && !line.ends_with("FAILED:")) || ["FAIL: ", "FAIL ", "ERROR: ", "ERROR "].iter().any(is_named) {
         return Some(Alarm::Verdict);
     }
     if pytest_place(line).is_some_and(|(_, exception)| !exception.is_empty() && !exception.contains(' ')) {
@@ -58,6 +63,13 @@ pub fn without_colors(bytes: &[u8]) -> String {
     let mut pieces = text.split("\x1b[");
     let first = pieces.next().unwrap_or_default().to_owned();
     pieces.fold(first, |text, piece| text + piece.split_once(char::is_alphabetic).map_or("", |(_, rest)| rest))
+}
+
+/// A line without the number that `ctest -V` puts before it, and without the message that pytest cuts off anywhere.
+fn essence(line: &str) -> &str {
+    let numbered = line.split_once(": ").filter(|(number, _)| number.parse::<u32>().is_ok());
+    let line = numbered.map_or(line, |(_, rest)| rest);
+    line.split_once(" - ").filter(|_| line.starts_with("FAILED ")).map_or(line, |(test, _)| test)
 }
 
 /// Splits a line such as `test_dock.py:8: AssertionError`.
@@ -112,7 +124,7 @@ impl Digest {
         let mut frame = None;
         // After a crash or a hang, only this tells which test of googletest it was.
         let mut running: Option<String> = None;
-        for mut line in lines.filter(|line| !line.trim().is_empty()) {
+        for mut line in lines.map(|line| essence(&line).to_owned()).filter(|line| !line.trim().is_empty()) {
             if let Some(place) = python_frame(&line) {
                 frame = Some(place);
             } else if let Some(place) = frame.take_if(|_| !line.starts_with(' ')) {
@@ -120,7 +132,8 @@ impl Digest {
                 line += &format!(" (at {place})");
             }
             if let Some(test) = line.strip_prefix("[ RUN      ] ") {
-                running = Some(format!("{test} has not ended"));
+                let crashed = running.replace(format!("{test} has not ended"));
+                digest.alarms.extend(crashed.map(|test| (Alarm::Verdict, test)));
             } else if ["[       OK ]", "[  FAILED  ]", "[  SKIPPED ]"].iter().any(|result| line.contains(result)) {
                 running = None;
             } else if is_of_hang(&line) {
@@ -143,7 +156,9 @@ impl Digest {
 
     /// Whether it names a failed test that is not among these patterns.
     pub fn has_other_verdict(&self, patterns: &BTreeSet<String>) -> bool {
-        self.alarms.iter().any(|(alarm, line)| *alarm == Alarm::Verdict && !patterns.contains(&pattern_of(line)))
+        self.alarms.iter().any(|(alarm, line)| {
+            matches!(alarm, Alarm::Program | Alarm::Verdict) && !patterns.contains(&pattern_of(line))
+        })
     }
 
     pub fn patterns(&self) -> impl Iterator<Item = String> + '_ {
@@ -164,7 +179,8 @@ impl Symptom {
     pub fn of(status: u8, output: &Digest, usual: &BTreeSet<String>) -> Self {
         let is_new = |line: &&String| status != 0 && !usual.contains(&pattern_of(line));
         let first = |kind| output.alarms.iter().filter(|(alarm, _)| *alarm == kind).map(|(_, line)| line).find(is_new);
-        let mut lines = Vec::from_iter([Alarm::Verdict, Alarm::Error, Alarm::Place].into_iter().filter_map(first));
+        let mut lines =
+            Vec::from_iter([Alarm::Program, Alarm::Verdict, Alarm::Error, Alarm::Place].into_iter().filter_map(first));
         if lines.is_empty() && status < KILLED {
             lines.extend(first(Alarm::Complaint).or(output.last_lines.iter().find(is_new)));
         }
@@ -244,6 +260,23 @@ mod tests {
     fn a_later_hang_leaves_the_first_failure_as_it_is() {
         let first = "t.cpp:9: Failure\n[  FAILED  ] A.a";
         assert!(symptom(1, first) == symptom(124, &format!("{first}\n[ RUN      ] A.b\nshoal sim: deadlock")));
+    }
+
+    #[test]
+    fn ctest_names_the_program_and_passes_its_lines_on() {
+        let result = "2/3 Test #2: dock ....***Exception: SegFault  0.01 sec";
+        let output = format!(
+            "2: [ RUN      ] A.b\n{result}\n3: [ RUN      ] B.a\n3: [       OK ] B.a\nThe following tests FAILED:"
+        );
+        assert_eq!(symptom(8, &output).lines, [result, "A.b has not ended"]);
+    }
+
+    #[test]
+    fn a_captured_log_names_no_test() {
+        assert_eq!(
+            symptom(1, "ERROR    driver:t.py:3 no device\nFAILED t.py::a - Assert...").lines,
+            ["FAILED t.py::a"]
+        );
     }
 
     #[test]

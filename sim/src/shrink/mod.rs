@@ -31,7 +31,9 @@ pub fn run(runner: &Runner, seed: u64) -> Result<u8, Error> {
     let failure = trials.run(Plan::of_seed(seed, Purpose::Shrink))?;
     let status = failure.outcome.status;
     if status == 0 {
-        return Err(Error::Target { option: "--shrink".into(), problem: format!("seed {seed} does not fail") });
+        let problem =
+            format!("seed {seed} does not fail. If it has failed before, a file that it reads may have changed");
+        return Err(Error::Target { option: "--shrink".into(), problem });
     }
     if let Some(cause) = failure.outcome.uncontrolled.first() {
         say(format_args!("seed {seed} is not repeatable, so what follows may be chance: {cause}"));

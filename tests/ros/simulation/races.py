@@ -147,6 +147,13 @@ def failures_are_grouped_by_cause_and_each_is_shrunk_to_itself(t: Trial) -> None
 
 
 @case()
+def a_search_names_the_files_that_its_seeds_share(t: Trial) -> None:
+    warning = "./order changed during the search"
+    t.check(warning in sim(t, "--seeds=2", "sh", "-c", "echo >> order; false").messages, "no warning")
+    t.check("changed during" not in sim(t, "--seeds=2", "sh", "-c", "echo > $TMPDIR/a; false").messages, "a warning")
+
+
+@case()
 def a_test_that_always_fails_does_not_hide_a_race(t: Trial) -> None:
     source = SUITE.replace("  pthread_t thread;", '  puts("FAILED test_style");\n  pthread_t thread;')
     search, test = shrunk(t, "--seeds=30", compiled(t, source.replace("return count", "return 1 || count"), "-pthread"))
