@@ -21,8 +21,8 @@ enum Alarm {
     Verdict,
     /// A failed assertion, an exception or a deadlock.
     Error,
-    /// The line of that error, which pytest prints after it.
-    Place,
+    /// What the framework adds after that error: pytest its line, and googletest the text of an exception.
+    Detail,
     /// It has a word that passing runs use, too.
     Complaint,
 }
@@ -44,11 +44,13 @@ fn alarm_of(line: &str) -> Option<Alarm> {
     if (has_failed && !line.ends_with("FAILED:")) || ["FAIL: ", "FAIL ", "ERROR: ", "ERROR "].iter().any(is_named) {
         return Some(Alarm::Verdict);
     }
-    if pytest_place(line).is_some_and(|(_, exception)| !exception.is_empty() && !exception.contains(' ')) {
-        return Some(Alarm::Place);
+    let is_place = pytest_place(line).is_some_and(|(_, exception)| !exception.is_empty() && !exception.contains(' '));
+    if is_place || line.starts_with("C++ exception with description") {
+        return Some(Alarm::Detail);
     }
     let name = line.split([':', ' ']).next().unwrap_or_default();
-    let is_exception = name.ends_with("Error") || (name.ends_with("Exception") && !line.starts_with("Exception "));
+    // "Exception in thread" and "Exception ignored" only begin a traceback.
+    let is_exception = name.ends_with("Error") || (name.ends_with("Exception") && !line.contains("Exception i"));
     let marks = [": Failure", "Assertion", "terminate called", "Sanitizer:", "process has died"];
     if is_exception || line.starts_with("E   ") || marks.iter().any(|mark| line.contains(mark)) {
         return Some(Alarm::Error);
@@ -92,7 +94,8 @@ pub fn pattern_of(line: &str) -> String {
     const MAX_DIGITS_OF_A_NAME: usize = 2;
     let is_of_word = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_';
     let mut pattern = Vec::new();
-    for piece in line.trim().as_bytes().chunk_by(|a, b| is_of_word(a) == is_of_word(b)) {
+    let line = Vec::from_iter(line.split_whitespace()).join(" ");
+    for piece in line.as_bytes().chunk_by(|a, b| is_of_word(a) == is_of_word(b)) {
         let digits = piece.iter().filter(|byte| byte.is_ascii_digit()).count();
         let is_name = !piece[0].is_ascii_digit() && digits <= MAX_DIGITS_OF_A_NAME;
         let is_index =
@@ -178,9 +181,21 @@ impl Symptom {
     /// `usual` has the patterns of runs without this failure.
     pub fn of(status: u8, output: &Digest, usual: &BTreeSet<String>) -> Self {
         let is_new = |line: &&String| status != 0 && !usual.contains(&pattern_of(line));
-        let first = |kind| output.alarms.iter().filter(|(alarm, _)| *alarm == kind).map(|(_, line)| line).find(is_new);
-        let mut lines =
-            Vec::from_iter([Alarm::Program, Alarm::Verdict, Alarm::Error, Alarm::Place].into_iter().filter_map(first));
+        // unittest repeats the errors of a failed test below its name. Earlier ones may be those of any thread.
+        let is_of_unittest =
+            |line: &String| (line.starts_with("FAIL: ") || line.starts_with("ERROR: ")) && is_new(&line);
+        let report = output.alarms.iter().position(|(_, line)| is_of_unittest(line)).unwrap_or(0);
+        let first = |kind| {
+            let preferred = if kind == Alarm::Error { &output.alarms[report..] } else { &[] };
+            preferred
+                .iter()
+                .chain(&output.alarms)
+                .filter(|(alarm, _)| *alarm == kind)
+                .map(|(_, line)| line)
+                .find(is_new)
+        };
+        let kinds = [Alarm::Program, Alarm::Verdict, Alarm::Error, Alarm::Detail];
+        let mut lines = Vec::from_iter(kinds.into_iter().filter_map(first));
         if lines.is_empty() && status < KILLED {
             lines.extend(first(Alarm::Complaint).or(output.last_lines.iter().find(is_new)));
         }
@@ -223,6 +238,10 @@ mod tests {
         let died = |pid, folder| symptom(1, &format!("process has died [pid {pid}] /tmp/shoal-sim-{folder}/a_{pid}"));
         assert!(died(1234, "aBcDeF") == died(98765, "x1y2z3"));
         assert!(symptom(1, "[  FAILED  ] A.b (12 ms)") == symptom(1, "[  FAILED  ] A.b (1003 ms)"));
+        assert!(
+            symptom(8, "1/1 Test #1: a ...***Failed    9.01 sec")
+                == symptom(8, "1/1 Test #1: a ...***Failed   11.77 sec")
+        );
         assert!(symptom(139, "step 1") == symptom(139, "done"));
     }
 
@@ -242,6 +261,10 @@ mod tests {
                 "E   assert False\nt.py:9: AssertionError\nFAILED t.py::a",
             ],
             ["t.py:8: in a\n    assert x\nE   assert False", "t.py:9: in a\n    assert y\nE   assert False"],
+            [
+                "unknown file: Failure\nC++ exception with description \"map::at\"\n[  FAILED  ] A.b",
+                "unknown file: Failure\nC++ exception with description \"not ready\"\n[  FAILED  ] A.b",
+            ],
             ["the goal was lost", "the result was lost"],
         ] {
             assert!(symptom(1, one) != symptom(1, other), "{one}");
@@ -277,6 +300,12 @@ mod tests {
             symptom(1, "ERROR    driver:t.py:3 no device\nFAILED t.py::a - Assert...").lines,
             ["FAILED t.py::a"]
         );
+    }
+
+    #[test]
+    fn the_traceback_of_another_thread_is_not_the_error_of_a_test() {
+        let output = ".FException in thread Thread-2:\nAttributeError: handle\nFAIL: test_b\nAssertionError: 0 != 1";
+        assert_eq!(symptom(1, output).lines, ["FAIL: test_b", "AssertionError: 0 != 1"]);
     }
 
     #[test]

@@ -36,6 +36,7 @@ pub fn as_options(trials: &mut Trials, replay: &Trial, plain: &Trial) -> Result<
         simplifier.prefer_start(index)?;
         simplifier.round(index)?;
     }
+    simplifier.drop_needless()?;
     // A command without the seed's random numbers is simpler, too.
     let Simplifier { trials, last } = simplifier;
     Ok(Some(trials.fails(Plan { random_seed: 0, ..last.run.plan.clone() })?.unwrap_or(last)))
@@ -53,6 +54,16 @@ impl Simplifier<'_, '_> {
         let Some(trial) = self.trials.fails_with(&delays)? else { return Ok(false) };
         self.last = trial;
         Ok(true)
+    }
+
+    /// An option may have been needed only for the count of a place that has since become an action.
+    fn drop_needless(&mut self) -> Result<(), Error> {
+        reduce::fewest(self.delays(), |fewer| {
+            let Some(trial) = self.trials.fails_with(fewer)? else { return Ok(false) };
+            self.last = trial;
+            Ok(true)
+        })?;
+        Ok(())
     }
 
     /// A stall at a place may need no time at all. If it does, it often works at the thread's next or previous action.
