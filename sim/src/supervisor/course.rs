@@ -7,7 +7,7 @@ use super::server::Server;
 use super::staging::Staging;
 use super::watch::{self, Restarts};
 use super::world::World;
-use super::{deadlocks, futex};
+use super::{futex, waits};
 use crate::linux::interrupts;
 use crate::linux::procfs::{self, Activity};
 use crate::outcome::{Elapsed, Reason};
@@ -124,7 +124,7 @@ impl Course<'_> {
         }
         self.server.actions.deadlocks.is_at_a_standstill = true;
         let has_deadlocked_node = self.server.actions.deadlocks.report(&mut self.world, 0, 0).is_some();
-        let (now, waits) = (Elapsed(self.world.now()), deadlocks::describe_waits(&self.world));
+        let (now, waits) = (Elapsed(self.world.now()), waits::describe_waits(&self.world));
         let problem = "every thread waits, and none has a timeout";
         if has_deadlocked_node || self.limit == NEVER {
             self.world.journal.say(format_args!("deadlock at {now}: {problem}{waits}"));

@@ -1,19 +1,20 @@
-//! Finds the nodes that wait for ever, also while others go on, and describes what all threads wait for.
+//! Finds the nodes that wait for ever, also while others go on.
 //!
-//! A thread is *blocked* if it waits without a timeout for a futex that only its own process can wake. That alone is no
-//! deadlock: idle workers and programs that wait for a signal do the same. A call without a response is none either,
+//! A [blocked](super::waits) thread alone is no deadlock: idle workers and programs that wait for a signal are blocked
+//! too. A call without a response is none either,
 //! because its caller may not need the response. A deadlock is *proven* only if it is known for what a thread waits, and
 //! that this cannot come. Everything else is only *likely*, and changes no status.
 
 use super::actors::OpenCall;
 use super::members::{Members, Thread};
+use super::waits::{has_worker, is_at_rest, is_blocked, is_wholly_blocked, joined_thread, owner_of_awaited_mutex};
 use super::world::World;
 use crate::outcome::Elapsed;
 use crate::point::{Event, Point};
 use crate::protocol::{Action, NEVER, SECOND};
-use crate::scheduler::{Awaited, FutexKey, ThreadId};
+use crate::scheduler::ThreadId;
 use nix::unistd::Pid;
-use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// While the run goes on, a likely deadlock has to be so old before it is reported. A proven one ends the run if no
 /// watchdog or signal has ended it within this time.
@@ -272,16 +273,6 @@ fn awaits_its_response(world: &World, id: ThreadId) -> bool {
     is_blocked(world, id) && thread.endeavor.call.as_ref().is_some_and(awaits)
 }
 
-/// Whether a thread of the process will go on by itself, and does not only wait for messages.
-fn has_worker(world: &World, pid: Pid) -> bool {
-    let is_worker = |id| !world.scheduler.waits_in_background(id) && !is_blocked(world, id) && !is_listening(world, id);
-    world.members.threads_of(pid).any(is_worker)
-}
-
-fn is_wholly_blocked(world: &World, pid: Pid) -> bool {
-    world.members.threads_of(pid).all(|id| world.scheduler.waits_in_background(id) || is_blocked(world, id))
-}
-
 /// A thread waits in a callback, and no other thread of its process can run or listens to anything. The
 /// callback may also have returned to a program that spins no more.
 fn stuck_callback(world: &World, thread: &Thread, callback: &Event) -> Option<String> {
@@ -335,101 +326,10 @@ fn waits_in_a_circle(world: &World, id: ThreadId) -> Option<String> {
     })
 }
 
-/// `pthread_join` waits on the ID of the thread, with a shared futex in private memory.
-fn joined_thread(world: &World, id: ThreadId) -> Option<ThreadId> {
-    let thread = &world.members.threads[&id];
-    let word = thread.watched.first().filter(|word| is_blocked(world, id) && !word.is_private)?;
-    let joined = world.members.find(Pid::from_raw(word.expected? as i32))?;
-    (joined != id && world.members.threads[&joined].pid == thread.pid).then_some(joined)
-}
-
-fn owner_of_awaited_mutex(world: &World, id: ThreadId) -> Option<ThreadId> {
-    // A `pthread_mutex_t` has this value while a thread waits for it, and the owner's ID at this offset.
-    const CONTENDED: u32 = 2;
-    const OWNER: u64 = 8;
-    let thread = &world.members.threads[&id];
-    let word = thread.watched.first().filter(|word| is_blocked(world, id) && word.expected == Some(CONTENDED))?;
-    let owner = world.members.find(Pid::from_raw(world.members.memory(id).word(word.address + OWNER)? as i32))?;
-    (world.members.threads[&owner].pid == thread.pid).then_some(owner)
-}
-
 fn callback_name(Point { action, what, .. }: &Point) -> String {
     if *action == Action::Timer {
         format!("the callback of its timer with a period of {what}")
     } else {
         format!("its callback of {what}")
     }
-}
-
-fn is_blocked(world: &World, id: ThreadId) -> bool {
-    world.scheduler.waits_for_ever(id)
-        && matches!(world.scheduler.cause(id), Some(Awaited::Futex { .. }))
-        && !is_listening(world, id)
-}
-
-/// Whether a thread waits for other processes, as the plugin does for messages.
-fn is_listening(world: &World, id: ThreadId) -> bool {
-    let is_shared = |key: &FutexKey| matches!(key, FutexKey::Shared { .. });
-    matches!(world.scheduler.cause(id), Some(Awaited::Futex { keys, .. }) if keys.iter().any(is_shared))
-}
-
-/// Whether a process is not in the middle of anything that ends by itself. A wait for messages with a timeout may be
-/// nested in a callback, so it counts as rest only beside a thread that is stuck after a call.
-fn is_at_rest(world: &World, pid: Pid) -> bool {
-    let is_calling = |id| world.members.threads[&id].endeavor.call.is_some();
-    let has_stuck_caller = world.members.threads_of(pid).any(|id| is_blocked(world, id) && is_calling(id));
-    let is_idle = |id| world.scheduler.waits_for_ever(id) || (has_stuck_caller && !is_calling(id));
-    world.members.threads_of(pid).all(|id| {
-        world.scheduler.waits_in_background(id) || is_blocked(world, id) || (is_listening(world, id) && is_idle(id))
-    })
-}
-
-/// A line for each process, and one for each node that has never got a message of a subscription.
-pub fn describe_waits(world: &World) -> String {
-    let mut text = String::new();
-    let endpoints = || world.members.processes.values().flat_map(|process| process.actor.endpoints.values());
-    let published: HashSet<&str> =
-        endpoints().filter(|endpoint| endpoint.kind == Action::Advertise).map(|endpoint| &*endpoint.name).collect();
-    for pid in world.members.pids() {
-        let process = &world.members.processes[&pid];
-        let wait = |id| match world.scheduler.cause(id) {
-            _ if world.members.threads[&id].is_stopped => "SIGCONT".into(),
-            _ if is_listening(world, id) && !process.actor.nodes.is_empty() => "messages".into(),
-            Some(Awaited::Futex { .. }) => match &world.members.threads[&id].endeavor.call {
-                Some(call) => format!("the response of {}", call.point.what),
-                None => "another thread".into(),
-            },
-            Some(Awaited::Io) => "a descriptor or a signal".into(),
-            Some(Awaited::Child) => "a child".into(),
-            _ => "a signal".to_owned(),
-        };
-        let mut waits = BTreeMap::<String, Vec<String>>::new();
-        for id in world.members.threads_of(pid).filter(|id| !world.scheduler.waits_in_background(*id)) {
-            waits.entry(wait(id)).or_default().push(world.members.threads[&id].number.to_string());
-        }
-        let waits = waits.iter().map(|(what, numbers)| format!("{what} (thread {})", numbers.join(", ")));
-        let nodes = if process.actor.nodes.is_empty() {
-            String::new()
-        } else {
-            format!(" ({})", process.actor.nodes.join(", "))
-        };
-        text +=
-            &format!("\n  the threads of {}{nodes} wait for: {}", process.program, Vec::from_iter(waits).join("; "));
-        let mut silent = BTreeSet::new();
-        for endpoint in process.actor.endpoints.values() {
-            let (node, name) = (&endpoint.node, &endpoint.name);
-            match endpoint.kind {
-                Action::Subscribe if !endpoint.is_used && name != "/parameter_events" => {
-                    let remark = if published.contains(&**name) { "" } else { ", which has no publisher now" };
-                    silent.insert(format!("\n    {node} has never got a message on {name}{remark}"));
-                }
-                Action::Connect if !endpoints().any(|other| other.kind == Action::Serve && other.name == *name) => {
-                    silent.insert(format!("\n    {node} has a client of {name}, which no node serves"));
-                }
-                _ => {}
-            }
-        }
-        text.extend(silent);
-    }
-    text
 }

@@ -26,6 +26,7 @@ mod step;
 mod streams;
 mod timeline;
 mod timers;
+mod waits;
 mod watch;
 mod world;
 
