@@ -1,7 +1,7 @@
 //! The frames of a Python program, through the interpreter's public functions. They exist from Python 3.9 on.
 
 use crate::protocol::places;
-use crate::system::{optional, origin};
+use crate::system::{is_same_library, optional};
 use core::ffi::{c_char, c_int, CStr};
 use core::mem::transmute;
 use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
@@ -123,8 +123,7 @@ pub fn has_own_places() -> bool {
 
 /// Sets the profiler of this thread and the new one, if the interpreter is about to start one with the function `main`.
 pub fn profile_if_python_starts_thread(main: usize, profiler: Profiler) {
-    let library_of = |address| origin(address).map(|origin| origin.base);
-    if !holds_lock() || library_of(main) != library_of(optional!("PyFrame_GetCode")) {
+    if !holds_lock() || !is_same_library(main, optional!("PyFrame_GetCode")) {
         return;
     }
     IS_PROFILED.store(true, Relaxed);

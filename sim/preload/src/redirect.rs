@@ -1,7 +1,7 @@
 //! Redirects functions of the C library. glibc calls its own functions directly, so `LD_PRELOAD` alone would miss the
 //! `write` of `printf`, the `wait4` of `system` and the `execve` of `posix_spawn`.
 
-use crate::system::{call, hidden, number, origin};
+use crate::system::{call, hidden, is_same_library, number};
 use core::ffi::{c_ulong, CStr};
 
 extern "C" {
@@ -48,6 +48,5 @@ pub unsafe fn redirect(name: &CStr, replacement: *const ()) -> bool {
 
 /// Whether a function is that of the C library, and not a sanitizer's, for example.
 pub fn is_of_libc(function: usize) -> bool {
-    let library_of = |address| origin(address).map(|origin| origin.base);
-    function != 0 && library_of(function) == library_of(hidden(c"gnu_get_libc_version"))
+    function != 0 && is_same_library(function, hidden(c"gnu_get_libc_version"))
 }

@@ -4,7 +4,7 @@
 use crate::places::{self, Order, WEIGHT_AFTER_CHECK};
 use crate::python;
 use crate::supervisor::page;
-use crate::system::{hidden, hidden_version, optional, origin};
+use crate::system::{hidden, hidden_version, is_same_library, optional};
 use core::ffi::{c_int, CStr};
 use core::mem::transmute;
 use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
@@ -28,8 +28,7 @@ impl Real {
         let name = CStr::from_bytes_with_nul(self.name.as_bytes()).unwrap_or_default();
         let any_version = hidden(name);
         // Before glibc 2.36, `dlsym` finds the condition variables of the year 2002. A sanitizer has no versions.
-        let library_of = |address| origin(address).map(|origin| origin.base);
-        let newer = hidden_version(name, c"GLIBC_2.3.2").filter(|newer| library_of(*newer) == library_of(any_version));
+        let newer = hidden_version(name, c"GLIBC_2.3.2").filter(|newer| is_same_library(*newer, any_version));
         let address = newer.unwrap_or(any_version);
         self.address.store(address, Relaxed);
         address

@@ -170,6 +170,11 @@ pub fn is_in_library(address: usize, part: &[u8]) -> bool {
     name.windows(part.len()).any(|window| window == part)
 }
 
+pub fn is_same_library(one: usize, other: usize) -> bool {
+    let library_of = |address| origin(address).map(|origin| origin.base);
+    library_of(one) == library_of(other)
+}
+
 /// The library that contains an address.
 pub fn origin(address: usize) -> Option<Origin> {
     let mut origin = Origin { path: core::ptr::null(), base: 0, symbol: [0; 2] };
