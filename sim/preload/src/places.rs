@@ -48,7 +48,7 @@ impl Order {
 
 /// Without fuel, the thread may be in a signal handler and outside of its turn.
 pub fn are_counted() -> bool {
-    page().places.is_active.load(Relaxed) && page().fuel.load(Relaxed) != 0
+    page().places.is_active.load(Relaxed) && page().fuel.load(Relaxed) != 0 && !stack::IS_SHOWING.load(Relaxed)
 }
 
 /// Counts a pass, which has `weight` times the usual chance. In Python, `source` is the address of the file's name, and

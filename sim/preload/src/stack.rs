@@ -6,9 +6,13 @@ use crate::python::{self, Frame};
 use crate::supervisor::{ask, page};
 use core::ffi::c_int;
 use core::fmt::{self, Write};
-use core::sync::atomic::Ordering::Relaxed;
+use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 const MAX_FRAMES: usize = 32;
+
+/// The unwinder takes locks, which are no places of the program. The flag is not in the shared page, so a process that
+/// dies while it shows its stack leaves the places of the others as they are.
+pub static IS_SHOWING: AtomicBool = AtomicBool::new(false);
 
 extern "C" {
     fn backtrace(addresses: *mut usize, count: c_int) -> c_int;
@@ -33,7 +37,7 @@ impl Write for Text {
 pub fn prepare() {
     /// The run is over, so this may wait for the interpreter's lock for ever.
     extern "C" fn on_signal() {
-        page().places.is_active.store(false, Relaxed);
+        IS_SHOWING.store(true, Relaxed);
         python::with_lock(|| show(None));
         // The thread must not go on with its program.
         ask(request::HOLD, []);
@@ -47,8 +51,7 @@ pub fn prepare() {
 /// The stack begins at a frame of Python, if one is given.
 #[inline(never)]
 pub fn show(innermost: Option<Frame>) {
-    // The unwinder takes locks, which are no places of the program.
-    let was_active = page().places.is_active.swap(false, Relaxed);
+    let was_showing = IS_SHOWING.swap(true, Relaxed);
     let mut text = Text { bytes: [0; 4096], length: 0 };
     let add = |frame: Frame| writeln!(text, "{}\t{}\t{}", frame.line(), frame.function(), frame.path()).is_ok();
     match innermost {
@@ -58,6 +61,6 @@ pub fn show(innermost: Option<Frame>) {
     let mut addresses = [0; MAX_FRAMES];
     // SAFETY: the list has room for so many addresses.
     let count = if text.length == 0 { unsafe { backtrace(addresses.as_mut_ptr(), MAX_FRAMES as c_int) } } else { 0 };
-    page().places.is_active.store(was_active, Relaxed);
+    IS_SHOWING.store(was_showing, Relaxed);
     ask(request::STACK, [text.bytes.as_ptr() as usize, text.length, addresses.as_ptr() as usize, count as usize]);
 }
