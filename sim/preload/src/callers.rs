@@ -1,4 +1,4 @@
-//! Who has called this library, in terms that do not depend on where the program and its stacks are loaded.
+//! Identifies the caller of this library, independently of the addresses at which the program and its stacks are loaded.
 
 use crate::system::hidden;
 use core::arch::asm;

@@ -43,7 +43,7 @@ pub unsafe extern "C" fn read(descriptor: c_int, buffer: usize, length: usize) -
     to_c(match kind_of(descriptor) {
         // SAFETY: the caller passes a buffer of this length.
         Kind::Random => unsafe { call(number::GETRANDOM, [buffer, length, 0]) },
-        // SAFETY: these are the caller's arguments. This also reports who has sent a datagram.
+        // SAFETY: these are the caller's arguments. `recv` also reports the sender of a datagram.
         Kind::Socket if length > 0 => return unsafe { sockets::recv(descriptor, buffer, length, 0) },
         kind if kind.is_terminal() => read_terminal(descriptor, kind, length, attempt),
         kind => Transfer::input(descriptor).on(kind, || attempt(0)),

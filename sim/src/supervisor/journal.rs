@@ -28,7 +28,7 @@ pub struct Journal {
     pub events: Option<Sheet>,
     /// Where messages go instead of the terminal.
     pub log: Option<File>,
-    /// The seed of a run that nobody watches, although its warnings must not wait for its end.
+    /// Set if the output goes to a file. Warnings then also go to the terminal at once, with this seed.
     pub unwatched_seed: Option<u64>,
     pub uncontrolled: Vec<String>,
     /// What may explain a failure.

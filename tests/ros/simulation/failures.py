@@ -129,7 +129,7 @@ def a_deadlocked_node_is_named_and_fails_the_run(t: Trial) -> None:
 
 @case()
 def a_likely_deadlock_is_a_warning(t: Trial) -> None:
-    """An `await` and a call whose response nobody needs look the same."""
+    """The run cannot tell an `await` from a call whose caller ignores the response."""
     for roles, text in [
         (["ticks", "sleeps_on_its_rate"], "/sleeps_on_its_rate has been waiting in its callback of /scan"),
         (["awaits_in_a_callback"], "/awaits_in_a_callback has called /ping"),
