@@ -1,6 +1,6 @@
 //! Explains why a command gets nothing, with the diagnosis of `shoal why`.
 
-use crate::diagnosis::answer::{Answer, Question};
+use crate::diagnosis::answer::{Answer, Question, Subject};
 use crate::diagnosis::cause::apart;
 use crate::diagnosis::finding::{Finding, Verdict};
 use crate::diagnosis::kind::Cause;
@@ -26,8 +26,8 @@ const CLOCK_WINDOW: Duration = Duration::from_millis(200);
 pub enum Wanted {
     /// A message of a topic, for the node with this name.
     Message { topic: String, node: String },
-    /// A publisher for each of these topics, and each of these nodes. Without names: any node of the robot.
-    Names(Vec<String>),
+    /// A publisher or a node with each of these names. Without names: any node of the robot.
+    Names(Subject, Vec<String>),
 }
 
 /// Prints the explanation after a while, unless it is dropped before.
@@ -49,13 +49,14 @@ impl Wanted {
     /// What `record` or `play` waits for. `None` for all other commands.
     pub fn of_command(matches: &ArgMatches) -> Option<Wanted> {
         let (command, matches) = matches.subcommand()?;
-        let options: &[&str] = match command {
-            "record" => &["names", "topics"],
-            "play" => &["wait_for"],
+        let (subject, options): (Subject, &[&str]) = match command {
+            "record" => (Subject::Topic, &["names", "topics"]),
+            "play" => (Subject::Node, &["wait_for"]),
             _ => return None,
         };
         let names = options.iter().filter_map(|option| matches.get_many::<String>(option)).flatten();
-        Some(Wanted::Names(names.filter(|name| !name.ends_with('*')).map(|name| full_topic(name)).collect()))
+        let names = names.filter(|name| !name.ends_with('*')).map(|name| full_topic(name));
+        Some(Wanted::Names(subject, names.collect()))
     }
 
     pub fn watch(self, place: Place, domain: &str) -> std::io::Result<Watch> {
@@ -92,7 +93,7 @@ impl Wanted {
                     .filter(|it| !matches!(it.cause, Cause::TooEarly | Cause::Unconfirmed))
                     .collect()
             }
-            Wanted::Names(names) => missing_names(place, domain, names),
+            Wanted::Names(subject, names) => missing_names(place, domain, *subject, names),
         }
     }
 }
@@ -108,12 +109,12 @@ pub fn reasons(question: &Question<'_>, place: &Place) -> Vec<Finding> {
 }
 
 /// Reads only the domain itself unless something is missing, because a recorder may run beside a thousand processes.
-fn missing_names(place: &Place, domain: &str, names: &[String]) -> Vec<Finding> {
+fn missing_names(place: &Place, domain: &str, subject: Subject, names: &[String]) -> Vec<Finding> {
     let Ok(observer) = Observer::open(&place.root, place.access, domain) else { return Vec::new() };
     let snapshot = Snapshot::take(&observer, domain);
     let departed = observer.departed();
     let ended = departed.iter().map(|left| &left.detail).chain(&snapshot.destroyed).chain(&snapshot.dead);
-    let known: Vec<&Detail> = snapshot.live.iter().chain(ended).collect();
+    let known: Vec<&Detail> = snapshot.live.iter().chain(ended).filter(|it| subject.includes(it.kind)).collect();
     if names.is_empty() {
         let is_other_node = |node: &Detail| node.name != shoal_capture::PlayerState::NODE;
         if snapshot.nodes().any(|node| is_other_node(node) && Role::of_name(&node.name) != Role::Tool) {
@@ -122,7 +123,7 @@ fn missing_names(place: &Place, domain: &str, names: &[String]) -> Vec<Finding> 
         return apart::of_empty_domain(place, &Host::measure(place, Duration::ZERO), domain);
     }
     let provides = |detail: &Detail, name: &str| match detail.kind {
-        Kind::Node => full_name(detail).ends_with(name),
+        Kind::Node => full_name(detail) == name,
         kind => kind == Kind::Publisher && detail.name == name,
     };
     let missing: Vec<_> = names.iter().filter(|name| !known.iter().any(|detail| provides(detail, name))).collect();
@@ -130,5 +131,6 @@ fn missing_names(place: &Place, domain: &str, names: &[String]) -> Vec<Finding> 
         return Vec::new();
     }
     let host = Host::measure(place, Duration::ZERO);
-    missing.iter().flat_map(|name| reasons(&Question::new(&host, domain, name, None), place)).collect()
+    let question = |name: &str| Question { subject, ..Question::new(&host, domain, name, None) };
+    missing.iter().flat_map(|name| reasons(&question(name), place)).collect()
 }

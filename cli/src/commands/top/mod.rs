@@ -20,6 +20,7 @@ mod rows;
 mod screen;
 mod view;
 
+use crate::diagnosis::answer::Subject;
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::traffic::{json, Traffic};
 use crate::format::plain_json;
@@ -87,7 +88,8 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
             Reading::Traffic(traffic) => {
                 place.warn_of_nodes_apart()?;
                 if !view.filter.is_empty() && !has_name_with(&traffic, &view.filter) {
-                    Wanted::Names(vec![full_topic(&view.filter)]).explain(&place.place()?, place.domain());
+                    let wanted = Wanted::Names(Subject::Any, vec![full_topic(&view.filter)]);
+                    wanted.explain(&place.place()?, place.domain());
                 }
                 break page::printout(&traffic, &view, crate::format::width());
             }

@@ -6,7 +6,7 @@ mod nothing;
 mod question;
 mod remarks;
 
-pub use question::Question;
+pub use question::{Question, Subject};
 
 use super::cause::absent::other_shm;
 use super::cause::bridge::{obstacles, quotas};

@@ -1,6 +1,6 @@
 //! Findings for a name that no endpoint has, or that the given node does not use.
 
-use super::question::Question;
+use super::question::{Question, Subject};
 use crate::diagnosis::cause::absent::{MissingPeer, SHARE};
 use crate::diagnosis::cause::alike::{closest, likeness};
 use crate::diagnosis::cause::apart::{has_nodes, other_user};
@@ -15,9 +15,14 @@ use shoal_registry::{Detail, Kind};
 
 /// Why no endpoint was found, and what the user may have meant.
 pub fn nothing(question: &Question<'_>) -> Finding {
-    let found = unreadable_domain(question).or_else(|| wrong_node(question)).or_else(|| ended(question));
-    let found = found.or_else(|| ended_node(question, &question.name)).or_else(|| elsewhere(question));
-    let found = found.or_else(|| node_elsewhere(question, &question.name));
+    let mut found = unreadable_domain(question);
+    if question.subject != Subject::Node {
+        found = found.or_else(|| wrong_node(question)).or_else(|| ended(question)).or_else(|| elsewhere(question));
+    }
+    if question.subject != Subject::Topic {
+        let name = &question.name;
+        found = found.or_else(|| ended_node(question, name)).or_else(|| node_elsewhere(question, name));
+    }
     let found = found.or_else(|| misspelt(question)).or_else(|| hidden(question));
     found.unwrap_or_else(|| nobody(question)).on(&question.name).means(Verdict::No)
 }
@@ -123,11 +128,16 @@ fn elsewhere(question: &Question<'_>) -> Option<Finding> {
 
 fn misspelt(question: &Question<'_>) -> Option<Finding> {
     let home = question.home?;
-    let names = home.snapshot.live.iter().filter(|d| d.kind != Kind::Node).map(|d| d.name.as_str());
-    let nodes: Vec<String> = home.snapshot.nodes().map(full_name).collect();
+    let candidates = || home.snapshot.live.iter().filter(|d| question.subject.includes(d.kind));
+    let names = candidates().filter(|d| d.kind != Kind::Node).map(|d| d.name.as_str());
+    let nodes: Vec<String> = candidates().filter(|d| d.kind == Kind::Node).map(full_name).collect();
     let (other, _) =
         closest(&question.name, names).or_else(|| closest(&question.name, nodes.iter().map(String::as_str)))?;
-    let what = format!("nobody uses {}, but there is {other}", question.name);
+    let what = if question.subject == Subject::Node {
+        format!("there is no node {}, but there is {other}", question.name)
+    } else {
+        format!("nobody uses {}, but there is {other}", question.name)
+    };
     Some(wrong(what, format!("do you mean that? shoal why {other}")).cause(Cause::Name))
 }
 
@@ -146,10 +156,12 @@ fn nobody(question: &Question<'_>) -> Finding {
         return wrong(format!("{name} is a node, and no topic"), format!("see its topics: shoal why {name}"))
             .cause(Cause::Name);
     }
-    let what = if question.home.is_some_and(has_nodes) {
-        format!("no node publishes, subscribes to or offers {name} in domain {domain}")
-    } else {
+    let what = if !question.home.is_some_and(has_nodes) {
         format!("no node runs in domain {domain}")
+    } else if question.subject == Subject::Node {
+        format!("there is no node {name} in domain {domain}")
+    } else {
+        format!("no node publishes, subscribes to or offers {name} in domain {domain}")
     };
     let foreign = question.host.foreign(domain).next();
     let advice = match foreign {

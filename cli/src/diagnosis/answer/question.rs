@@ -5,6 +5,26 @@ use crate::diagnosis::observe::{full_name, Domain, Host};
 use shoal_registry::Kind;
 use shoal_rmw::action_names::{self, SEND_GOAL};
 
+/// What a name may stand for.
+#[derive(Clone, Copy, PartialEq)]
+pub enum Subject {
+    Any,
+    /// A topic, a service or an action.
+    Topic,
+    Node,
+}
+
+impl Subject {
+    /// Whether the name may be that of an entry of this kind.
+    pub fn includes(self, kind: Kind) -> bool {
+        match self {
+            Subject::Any => true,
+            Subject::Topic => kind != Kind::Node,
+            Subject::Node => kind == Kind::Node,
+        }
+    }
+}
+
 pub struct Question<'a> {
     pub host: &'a Host,
     /// The ID of the domain that this shell uses.
@@ -13,6 +33,7 @@ pub struct Question<'a> {
     pub home: Option<&'a Domain>,
     /// The name with its leading slash.
     pub name: String,
+    pub subject: Subject,
     /// The full name of the node that the user means, or the argument itself if there is no such node.
     pub node: Option<String>,
 }
@@ -22,7 +43,9 @@ impl<'a> Question<'a> {
         let home = host.own(domain).filter(|home| home.is_inhabited()).or_else(|| of_others(host, domain, name));
         let home = home.or_else(|| host.own(domain));
         let node = node.map(|node| home.and_then(|home| node_named(home, node)).unwrap_or_else(|| rooted(node)));
-        Question { host, domain, home, name: home.map_or_else(|| rooted(name), |home| used_name(home, name)), node }
+        let name = home.map_or_else(|| rooted(name), |home| used_name(home, name));
+        let subject = if node.is_some() { Subject::Topic } else { Subject::Any };
+        Question { host, domain, home, name, subject, node }
     }
 
     /// The topic or service in question, narrowed to the node if the user has named one.
@@ -41,6 +64,9 @@ impl<'a> Question<'a> {
 
     /// The topic or service in question, with all its endpoints.
     pub fn whole_topic(&self) -> Option<Topic<'_>> {
+        if self.subject == Subject::Node {
+            return None;
+        }
         let of = |kind| Topic::new(self.host, self.home?, &self.name, kind).filled();
         of(TopicKind::Topic).or_else(|| of(TopicKind::Service))
     }

@@ -32,4 +32,5 @@ mod short_memory;
 mod splits;
 mod stepping;
 mod versions;
+mod waiting;
 mod written;
