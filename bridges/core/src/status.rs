@@ -92,17 +92,16 @@ impl DdsStatus {
 impl std::fmt::Display for DdsStatus {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { domain, participants, humble_participants, .. } = self;
-        match self {
-            Self { standby: true, .. } => write!(f, "on standby: another bridge connects with the DDS domain {domain}"),
-            Self { humble_participants: 0, .. } => write!(f, "DDS domain {domain}: {participants} participants"),
-            Self { humble, .. } => {
-                let danger = if *humble { "" } else { ", which this bridge can crash without --humble" };
-                write!(
-                    f,
-                    "DDS domain {domain}: {participants} participants, {humble_participants} of ROS 2 Humble{danger}"
-                )
-            }
+        if self.standby {
+            return write!(f, "on standby: another bridge connects with the DDS domain {domain}");
         }
+        let noun = if *participants == 1 { "participant" } else { "participants" };
+        write!(f, "DDS domain {domain}: {participants} {noun}")?;
+        if *humble_participants > 0 {
+            let danger = if self.humble { "" } else { ", which this bridge can crash without --humble" };
+            write!(f, ", {humble_participants} of ROS 2 Humble{danger}")?;
+        }
+        Ok(())
     }
 }
 

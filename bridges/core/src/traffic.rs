@@ -46,7 +46,8 @@ impl Traffic {
 
 impl std::fmt::Display for Traffic {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{} messages, {} bytes, {} dropped", self.messages, self.bytes, self.dropped)?;
+        let noun = if self.messages == 1 { "message" } else { "messages" };
+        write!(f, "{} {noun}, {} bytes, {} dropped", self.messages, self.bytes, self.dropped)?;
         if self.unknown > 0 {
             write!(f, ", {} unacknowledged", self.unknown)?;
         }
