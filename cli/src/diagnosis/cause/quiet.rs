@@ -19,8 +19,11 @@ pub fn finding(topic: &Topic<'_>, sender: Endpoint<'_>, published: &Published) -
     let state = Published { is_sensor, ..*published }.state();
     let silence = || {
         let rhythm = sender.rhythm()?;
-        let (time, before) = (span(rhythm.silence), rate(rhythm.recent_rate()));
-        Some(format!("{node} has published nothing on {name} for {time}, after {before} messages per second"))
+        let before = match rhythm.recent_rate() {
+            Some(per_second) => format!("{} messages per second", rate(per_second)),
+            None => format!("{} messages", sender.sent().total),
+        };
+        Some(format!("{node} has published nothing on {name} for {}, after {before}", span(rhythm.silence)))
     };
     let finding = match (state, published.held_up_by) {
         (SenderState::Sends, _) => return None,

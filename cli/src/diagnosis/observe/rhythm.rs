@@ -49,9 +49,11 @@ impl Rhythm {
         self.longest_gap / 3 <= self.mean_gap / 2
     }
 
-    /// The recent rate in Hz, up to the newest message.
-    pub fn recent_rate(&self) -> f64 {
-        1e9 / self.mean_gap.max(1) as f64
+    /// The recent rate in Hz, up to the newest message. `None` if the mean and the median of the gaps disagree: a ring
+    /// may keep only four send times, and one extra message then distorts their mean.
+    pub fn recent_rate(&self) -> Option<f64> {
+        let is_even = self.usual_gap.abs_diff(self.mean_gap) <= self.mean_gap / 5;
+        is_even.then(|| 1e9 / self.usual_gap.max(1) as f64)
     }
 
     /// The mean rate in Hz since the publisher was created.
@@ -124,6 +126,14 @@ mod tests {
         assert_eq!([events, at_start, bursts].map(|it| it.has_bursts(0.0)), [false, true, true]);
         assert_eq!(bursts.mean_rate().round(), 10.0);
         assert!(!events.is_steady());
+    }
+
+    #[test]
+    fn a_stop_command_right_after_a_stream_does_not_raise_its_rate() {
+        let stream = || (1..=200).map(|n| n * SECOND / 20);
+        let rate = |kept| rhythm(stream().chain([10 * SECOND + 100]), kept, 20 * SECOND).recent_rate();
+        assert_eq!([rate(4), rate(8), rate(32)], [None, Some(20.0), Some(20.0)]);
+        assert_eq!(rhythm(stream(), 4, 20 * SECOND).recent_rate(), Some(20.0));
     }
 
     #[test]
