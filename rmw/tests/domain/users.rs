@@ -213,7 +213,11 @@ fn idle_nodes_of_a_group_and_a_newcomer_of_another_user_log_that_all_files_were_
     let (survivor, witness) = (start(&root, "meet", ONE, true), start(&root, "talk and log", ONE, true));
     survivor.hears("[]");
     witness.hears("ready");
-    remove_files_of(ONE, &root);
+    // A keeper that creates its socket again just before the folder is removed saves the folder, and so the domain.
+    until("the folder is gone", || {
+        remove_files_of(ONE, &root);
+        !root.join(format!("shoal-g{GROUP}/1")).exists()
+    });
     let told = hear(&start(&root, "meet", OTHER, true));
     assert!(told.contains("second domain"), "{told}");
     witness.hears("warned");
