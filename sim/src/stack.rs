@@ -23,7 +23,7 @@ pub enum Occasion {
     Held(Event),
     /// It runs while another one is held.
     Meanwhile,
-    /// It waits at the end of a run that hangs.
+    /// It waits at the end of a run that hangs. The stack is empty if the thread has not shown it.
     Hang,
 }
 

@@ -79,14 +79,19 @@ pub fn describe(stacks: &[Stack], count: usize, output: &str) -> Sources {
 pub fn describe_hang(stacks: &[Stack]) -> String {
     let mut symbols = Symbols::default();
     let mut waits: Vec<(&str, Vec<Line>, Vec<String>)> = Vec::new();
-    for stack in stacks.iter().filter(|stack| matches!(stack.occasion, Occasion::Hang)) {
+    let stacks = Vec::from_iter(stacks.iter().filter(|stack| matches!(stack.occasion, Occasion::Hang)));
+    for stack in &stacks {
         let lines = own_lines(&mut symbols, stack);
+        if lines.is_empty() {
+            continue;
+        }
         match waits.iter_mut().find(|(who, known, _)| *who == stack.who && *known == lines) {
             Some((.., threads)) => threads.push(stack.thread.to_string()),
             None => waits.push((&stack.who, lines, vec![stack.thread.to_string()])),
         }
     }
     waits.sort_by_key(|(_, lines, _)| lines.iter().all(|line| line.number == 0));
+    waits.truncate(MAX_WAITS);
     let describe = |(who, lines, threads): &(&str, Vec<Line>, Vec<String>)| {
         let heading = match &threads[..] {
             [only] => format!("in the end, thread {only} of {who} waits in:"),
@@ -94,7 +99,16 @@ pub fn describe_hang(stacks: &[Stack]) -> String {
         };
         listed(&heading, &shortened(lines))
     };
-    waits.iter().take(MAX_WAITS).map(describe).collect()
+    let mut text: String = waits.iter().map(describe).collect();
+    let shown: usize = waits.iter().map(|(.., threads)| threads.len()).sum();
+    if shown < stacks.len() {
+        text += &format!(
+            "\n  the waits of {shown} of {} threads are shown. The others did not answer a signal, run only system code, \
+             or did not fit into the report",
+            stacks.len()
+        );
+    }
+    text
 }
 
 /// The stack without the system. Beside source lines, only the innermost function without one is worth a line.

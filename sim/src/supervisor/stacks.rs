@@ -3,7 +3,7 @@
 use super::sheet::Sheet;
 use super::world::World;
 use crate::linux::family;
-use crate::linux::listener::Answer;
+use crate::linux::listener::{Answer, Notification};
 use crate::linux::procfs::{self, ProcessMemory};
 use crate::point::Event;
 use crate::protocol::{order, request, STACK_SIGNAL};
@@ -67,26 +67,23 @@ impl Stacks {
     pub fn note_hang(&mut self, world: &World) {
         self.maps.clear();
         let threads = world.members.threads.iter().filter(|(id, _)| !world.scheduler.is_background(**id));
-        for (id, thread) in threads.take(MAX_WAITING_THREADS) {
-            family::send_signal(thread.pid, Some(thread.tid), STACK_SIGNAL, Pid::this());
-            let end = Instant::now() + PATIENCE;
-            while let Some(notification) =
-                end.checked_duration_since(Instant::now()).and_then(|left| world.listener.receive(left))
-            {
-                if notification.tid != thread.tid {
-                    continue;
-                }
-                let [_, a, b, c, d, _] = notification.call.arguments;
-                let is_stack = notification.call.request() == Some(request::STACK);
-                if is_stack {
-                    self.occasion = Occasion::Hang;
-                    self.note(world, *id, [a, b, c, d]);
-                }
-                world.listener.answer(notification.id, Answer::Proceed);
-                if is_stack {
-                    break;
-                }
+        for (index, (id, thread)) in threads.enumerate() {
+            let mut shown = None;
+            if index < MAX_WAITING_THREADS {
+                family::send_signal(thread.pid, Some(thread.tid), STACK_SIGNAL, Pid::this());
+                shown = run_until(world, thread.tid, request::STACK);
             }
+            self.occasion = Occasion::Hang;
+            let Some(notification) = shown else {
+                // An empty stack, so that the report can count the thread.
+                self.note(world, *id, [0; 4]);
+                continue;
+            };
+            let [_, a, b, c, d, _] = notification.call.arguments;
+            self.note(world, *id, [a, b, c, d]);
+            world.listener.answer(notification.id, Answer::Proceed);
+            // The thread has yet to give back the lock of its interpreter, which the next thread needs.
+            run_until(world, thread.tid, request::HOLD);
         }
     }
 
@@ -107,6 +104,21 @@ impl Stacks {
             who: world.members.name_of(thread.pid).into(),
             frames,
         }));
+    }
+}
+
+/// Lets the calls of one thread pass until it sends a request, which this does not answer. `None` if it sends none in time.
+fn run_until(world: &World, tid: Pid, request: i32) -> Option<Notification> {
+    let end = Instant::now() + PATIENCE;
+    loop {
+        let left = end.checked_duration_since(Instant::now())?;
+        let Some(notification) = world.listener.receive(left).filter(|notification| notification.tid == tid) else {
+            continue;
+        };
+        if notification.call.request() == Some(request) {
+            return Some(notification);
+        }
+        world.listener.answer(notification.id, Answer::Proceed);
     }
 }
 

@@ -217,6 +217,31 @@ def a_hang_is_explained_with_the_lines_at_which_the_threads_wait(t: Trial) -> No
     t.equal(test.status, 124, "the status of the printed test")
 
 
+#: Every other thread has a low priority, so it is slow to give back the interpreter's lock. The last one blocks signals.
+MANY_WAITS = """
+import os, signal, threading
+never = threading.Event()
+def wait(niceness):
+    os.nice(niceness)
+    never.wait()
+def wait_without_signals():
+    signal.pthread_sigmask(signal.SIG_BLOCK, signal.valid_signals())
+    never.wait()
+for number in range(40):
+    threading.Thread(target=wait, args=[number % 2 * 3]).start()
+threading.Thread(target=wait_without_signals).start()
+never.wait()
+"""
+
+
+@case()
+def a_hang_shows_each_thread_that_answers_and_counts_the_others(t: Trial) -> None:
+    report, _ = shrunk(t, "--seed=0", "python3", source_file(t, "waits.py", MANY_WAITS))
+    threads = ", ".join(str(number) for number in range(2, 42))
+    t.check(f"threads {threads} of waits.py wait in:" in report.messages, f"{report}")
+    t.check("the waits of 41 of 42 threads are shown" in report.messages, f"{report}")
+
+
 @case()
 def seeds_vary_the_order_of_objects_in_a_set(t: Trial) -> None:
     code = "numbers = {object(): n for n in range(4)}; assert [numbers[key] for key in set(numbers)] == ORDER"
