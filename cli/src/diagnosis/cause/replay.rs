@@ -58,9 +58,13 @@ pub fn pause(sender: Endpoint<'_>) -> Option<Finding> {
         return None;
     }
     let clocks = distinct(domain.endpoints(Kind::Publisher, CLOCK).map(Endpoint::node));
-    let what =
-        format!("{} publishes nothing now, and the simulated time of {} stands still", sender.node(), list(&clocks));
-    Some(note(what, "let the simulator or the player continue").cause(Cause::NoClock).of(clocks))
+    let what = format!("{node} publishes nothing now, and the simulated time of {} stands still", list(&clocks));
+    // A simulator can drive a node that has no subscription, so the graph does not tell whether the clock is the reason.
+    let advice = format!(
+        "let the simulator or the player continue. If that does not drive {node}, check whether {node} has lost its \
+         device or its input"
+    );
+    Some(note(what, advice).cause(Cause::NoClock).of(clocks))
 }
 
 fn player(domain: &Domain, context: u64) -> Option<Finding> {

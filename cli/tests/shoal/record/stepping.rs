@@ -198,6 +198,36 @@ fn a_node_that_waits_for_a_clock_that_nobody_publishes_is_named() {
 }
 
 #[test]
+fn a_quiet_publisher_beside_a_stopped_clock_gets_advice_for_both() {
+    let robot = Robot::new();
+    let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
+    let driver = node(&robot, "driver");
+    let output = Publisher::new(&driver, "/level", number(), Qos::default()).expect("a publisher");
+    let input = subscribe(&robot.node, "/level", number());
+    let is_over = AtomicBool::new(false);
+    std::thread::scope(|scope| {
+        let _ending = Ending(&is_over);
+        scope.spawn(|| {
+            for tick in (0..).take_while(|_| !is_over.load(Ordering::Relaxed)) {
+                publish(&time, 5..6);
+                if tick < 100 {
+                    publish(&output, tick..tick + 1);
+                    input.take_serialized(&mut Vec::new()).expect("it can take");
+                }
+                std::thread::sleep(Duration::from_millis(20));
+            }
+        });
+        let mut said = Value::Null;
+        until("the stopped clock is named", || {
+            said = json(&robot, &["why", "/level"]);
+            said["findings"][0]["cause"] == "no-clock"
+        });
+        let advice = said["advice"].as_str().expect("advice");
+        assert!(advice.contains("let the simulator") && advice.contains("/driver has lost its device"), "{said}");
+    });
+}
+
+#[test]
 fn stamps_are_compared_with_the_clock_of_their_readers() {
     let robot = Robot::new();
     let stamped = || TypeInfo { name: "geometry_msgs/msg/PointStamped".into(), ..number() };
