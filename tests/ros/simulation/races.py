@@ -217,7 +217,7 @@ def a_hang_is_explained_with_the_lines_at_which_the_threads_wait(t: Trial) -> No
     t.equal(test.status, 124, "the status of the printed test")
 
 
-#: Every other thread has a low priority, so it is slow to give back the interpreter's lock. The last one blocks signals.
+#: Half of the threads have a low priority, and are slow to give back the interpreter's lock. The last blocks signals.
 MANY_WAITS = """
 import os, signal, threading
 never = threading.Event()
