@@ -236,7 +236,8 @@ never.wait()
 
 @case()
 def a_hang_shows_each_thread_that_answers_and_counts_the_others(t: Trial) -> None:
-    report, _ = shrunk(t, "--seed=0", "python3", source_file(t, "waits.py", MANY_WAITS))
+    report = sim(t, "--shrink", "--seed=0", "python3", source_file(t, "waits.py", MANY_WAITS))
+    t.equal(report.status, 124, "the status of the hang")
     threads = ", ".join(str(number) for number in range(2, 42))
     t.check(f"threads {threads} of waits.py wait in:" in report.messages, f"{report}")
     t.check("the waits of 41 of 42 threads are shown" in report.messages, f"{report}")
