@@ -23,8 +23,12 @@ pub enum Occasion {
     Held(Event),
     /// It runs while another one is held.
     Meanwhile,
-    /// It waits at the end of a run that hangs. The stack is empty if the thread has not shown it.
+    /// It waits at the end of a run that hangs.
     Hang,
+    /// Like `Hang`, but the thread has not answered the signal. The stack is empty.
+    HangWithoutAnswer,
+    /// Like `Hang`, but the run has too many threads to ask them all. The stack is empty.
+    HangBeyondLimit,
 }
 
 #[derive(Serialize, Deserialize)]

@@ -79,8 +79,7 @@ pub fn describe(stacks: &[Stack], count: usize, output: &str) -> Sources {
 pub fn describe_hang(stacks: &[Stack]) -> String {
     let mut symbols = Symbols::default();
     let mut waits: Vec<(&str, Vec<Line>, Vec<String>)> = Vec::new();
-    let stacks = Vec::from_iter(stacks.iter().filter(|stack| matches!(stack.occasion, Occasion::Hang)));
-    for stack in &stacks {
+    for stack in stacks.iter().filter(|stack| matches!(stack.occasion, Occasion::Hang)) {
         let lines = own_lines(&mut symbols, stack);
         if lines.is_empty() {
             continue;
@@ -91,7 +90,6 @@ pub fn describe_hang(stacks: &[Stack]) -> String {
         }
     }
     waits.sort_by_key(|(_, lines, _)| lines.iter().all(|line| line.number == 0));
-    waits.truncate(MAX_WAITS);
     let describe = |(who, lines, threads): &(&str, Vec<Line>, Vec<String>)| {
         let heading = match &threads[..] {
             [only] => format!("in the end, thread {only} of {who} waits in:"),
@@ -99,14 +97,15 @@ pub fn describe_hang(stacks: &[Stack]) -> String {
         };
         listed(&heading, &shortened(lines))
     };
-    let mut text: String = waits.iter().map(describe).collect();
-    let shown: usize = waits.iter().map(|(.., threads)| threads.len()).sum();
-    if shown < stacks.len() {
-        text += &format!(
-            "\n  the waits of {shown} of {} threads are shown. The others did not answer a signal, run only system code, \
-             or did not fit into the report",
-            stacks.len()
-        );
+    let mut text: String = waits.iter().take(MAX_WAITS).map(describe).collect();
+    let without_answer = stacks.iter().filter(|stack| matches!(stack.occasion, Occasion::HangWithoutAnswer)).count();
+    if without_answer > 0 {
+        text += &format!("\n  threads that did not answer the signal that asks for their stack: {without_answer}");
+    }
+    let not_asked = stacks.iter().filter(|stack| matches!(stack.occasion, Occasion::HangBeyondLimit)).count();
+    let not_listed: usize = waits.iter().skip(MAX_WAITS).map(|(.., threads)| threads.len()).sum();
+    if not_asked + not_listed > 0 {
+        text += &format!("\n  further threads, which do not fit into this report: {}", not_asked + not_listed);
     }
     text
 }

@@ -68,17 +68,16 @@ impl Stacks {
         self.maps.clear();
         let threads = world.members.threads.iter().filter(|(id, _)| !world.scheduler.is_background(**id));
         for (index, (id, thread)) in threads.enumerate() {
-            let mut shown = None;
-            if index < MAX_WAITING_THREADS {
-                family::send_signal(thread.pid, Some(thread.tid), STACK_SIGNAL, Pid::this());
-                shown = run_until(world, thread.tid, request::STACK);
+            if index >= MAX_WAITING_THREADS {
+                self.write(world, *id, Occasion::HangBeyondLimit, Vec::new());
+                continue;
             }
-            self.occasion = Occasion::Hang;
-            let Some(notification) = shown else {
-                // An empty stack, so that the report can count the thread.
-                self.note(world, *id, [0; 4]);
+            family::send_signal(thread.pid, Some(thread.tid), STACK_SIGNAL, Pid::this());
+            let Some(notification) = run_until(world, thread.tid, request::STACK) else {
+                self.write(world, *id, Occasion::HangWithoutAnswer, Vec::new());
                 continue;
             };
+            self.occasion = Occasion::Hang;
             let [_, a, b, c, d, _] = notification.call.arguments;
             self.note(world, *id, [a, b, c, d]);
             world.listener.answer(notification.id, Answer::Proceed);
@@ -97,9 +96,15 @@ impl Stacks {
         let returns = (0..count).map_while(|index| process.memory.long(addresses + 8 * index));
         let maps = self.maps.entry(thread.pid).or_insert_with(|| procfs::maps(thread.tid));
         frames.extend(returns.filter_map(|address| compiled_frame(maps, &process.memory, address.checked_sub(1)?)));
+        let occasion = std::mem::replace(&mut self.occasion, Occasion::Meanwhile);
+        self.write(world, id, occasion, frames);
+    }
+
+    fn write(&mut self, world: &World, id: ThreadId, occasion: Occasion, frames: Vec<Frame>) {
+        let thread = &world.members.threads[&id];
         self.sheet.line(serde_json::json!(Stack {
-            occasion: std::mem::replace(&mut self.occasion, Occasion::Meanwhile),
-            process: process.number.0,
+            occasion,
+            process: world.members.processes[&thread.pid].number.0,
             thread: thread.number,
             who: world.members.name_of(thread.pid).into(),
             frames,

@@ -240,7 +240,29 @@ def a_hang_shows_each_thread_that_answers_and_counts_the_others(t: Trial) -> Non
     t.equal(report.status, 124, "the status of the hang")
     threads = ", ".join(str(number) for number in range(2, 42))
     t.check(f"threads {threads} of waits.py wait in:" in report.messages, f"{report}")
-    t.check("the waits of 41 of 42 threads are shown" in report.messages, f"{report}")
+    t.check("that asks for their stack: 1\n" in report.messages, f"{report}")
+    t.check("further threads" not in report.messages, f"{report}")
+
+
+IDLE_POOL = """
+import concurrent.futures, threading
+pool = concurrent.futures.ThreadPoolExecutor()
+pool.submit(print).result()
+never = threading.Event()
+for _ in range(THREADS):
+    threading.Thread(target=lambda: never.wait()).start()
+never.wait()
+"""
+
+
+@case()
+def a_hang_counts_the_threads_that_do_not_fit_but_no_idle_worker(t: Trial) -> None:
+    for threads, expected in [(1, []), (105, ["further threads, which do not fit into this report: 7"])]:
+        program = source_file(t, "pool.py", IDLE_POOL.replace("THREADS", str(threads)))
+        report = sim(t, "--shrink", "--seed=0", "python3", program)
+        t.equal(report.status, 124, "the status of the hang")
+        counts = re.findall(r"(?:further threads|threads that did not answer).*", report.messages)
+        t.equal(counts, expected, f"the counts of threads in {report}")
 
 
 @case()
