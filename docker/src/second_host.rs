@@ -2,7 +2,7 @@
 
 use crate::containers::{self, Container, BRIDGED};
 use crate::engine::Engine;
-use crate::judge::crossing::{sent_by, Crossing};
+use crate::judge::crossing::{beyond_budget, sent_by, Crossing, Sent};
 use crate::judge::droppable::Droppable;
 use crate::problem::Result;
 use shoal_test_support::{patience, slowed};
@@ -58,10 +58,10 @@ fn wait(engine: &dyn Engine, missing: impl Fn(&Crossing) -> Option<String>) -> R
 }
 
 /// Checks the records of the containers with a bridge, prints how much has crossed, and returns the faults.
-pub fn judge(written: &[(&Container, String)], droppable: &Droppable) -> Vec<String> {
+pub fn judge(written: &[(&Container, String)], droppable: &Droppable, sent: &Sent) -> Vec<String> {
     let mut faults = Vec::new();
-    for (Container { name, .. }, records) in written {
-        let crossing = Crossing::allowing(records, droppable);
+    for ((Container { name, .. }, records), (_, of_other_host)) in written.iter().zip(written.iter().rev()) {
+        let crossing = Crossing::allowing(records, droppable, &beyond_budget(sent, of_other_host));
         println!("{name} read {} samples of the other host", crossing.samples);
         faults.extend(crossing.faults.iter().map(|fault| format!("{name} {fault}")));
     }

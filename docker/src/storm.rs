@@ -321,7 +321,7 @@ impl Storm<'_> {
         let (local, bridged) = written.split_at(CONTAINERS.len());
         let mut verdict = judge(local, &self.endings, self.scarce, &droppable);
         verdict.faults.append(&mut self.faults);
-        verdict.faults.extend(second_host::judge(bridged, &droppable));
+        verdict.faults.extend(second_host::judge(bridged, &droppable, &verdict.sent));
         Ok(verdict)
     }
 

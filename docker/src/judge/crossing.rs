@@ -3,8 +3,12 @@
 //! Here a sample needs time to arrive, and a reader may miss the first samples of a new publisher. From then on it has
 //! to receive each one, once and in order, for as long as the publisher lives. A sample that was sent while
 //! memory was short may be missing, if the reader has counted it as lost.
+//!
+//! A bridge that falls behind by more ended processes than their budget allows loses their last samples, and logs that.
+//! The reader may then also count those samples, but none that it has received.
 
 use super::droppable::{Droppable, Flow};
+use super::BEYOND_BUDGET;
 use crate::note::{Event, Record};
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -25,6 +29,17 @@ pub fn sent_by(nodes: &[String], records: &str) -> Sent {
     sent
 }
 
+/// Selects the flows whose last samples a bridge may have lost, according to the `output` of its container.
+pub fn beyond_budget(sent: &Sent, output: &str) -> Sent {
+    let warnings = Vec::from_iter(output.lines().filter(|line| line.contains(BEYOND_BUDGET)));
+    let mut flows = sent.clone();
+    flows.retain(|(topic, _), _| warnings.iter().any(|line| line.contains(&format!(" {topic} "))));
+    flows
+}
+
+/// What a reader logs when it counts samples as lost. The warning excuses nothing: the records and the count decide.
+const WARNING: &str = "because a bridge could not pass them on";
+
 /// What the node next to a bridge has received from the other host.
 #[derive(Default)]
 pub struct Crossing {
@@ -42,14 +57,15 @@ impl Crossing {
     /// Parses the output of the node's container. The output may also contain warnings of the bridge, for example that
     /// memory is full.
     pub fn of(records: &str) -> Crossing {
-        Crossing::allowing(records, &Droppable::default())
+        Crossing::allowing(records, &Droppable::default(), &Sent::new())
     }
 
-    /// Like [`of`](Self::of), but the `droppable` samples may be missing.
-    pub fn allowing(records: &str, droppable: &Droppable) -> Crossing {
+    /// Like [`of`](Self::of), but the `droppable` samples may be missing, and so may the last samples of the flows
+    /// that are [`beyond_budget`].
+    pub fn allowing(records: &str, droppable: &Droppable, beyond_budget: &Sent) -> Crossing {
         let mut crossing = Crossing::default();
         let mut lost = BTreeMap::new();
-        for line in records.lines().filter(|line| !line.starts_with("shoal bridge: ")) {
+        for line in records.lines().filter(|line| !line.starts_with("shoal bridge: ") && !line.contains(WARNING)) {
             match serde_json::from_str(line).map(|note: Record| note.what) {
                 Ok(Event::Joined { topic, .. }) => {
                     crossing.topics.insert(topic);
@@ -66,13 +82,20 @@ impl Crossing {
             }
         }
         for topic in &crossing.topics {
-            let dropped = crossing.dropped.get(topic).unwrap_or(&0);
+            let dropped = crossing.dropped.get(topic).copied().unwrap_or(0);
+            let missed = dropped..=dropped + crossing.missing_at_ends(topic, beyond_budget);
             let lost = lost.get(topic).unwrap_or(&0);
-            if lost != dropped {
-                crossing.faults.push(format!("on {topic} has missed {dropped}, but counted {lost} as lost"));
+            if !missed.contains(lost) {
+                crossing.faults.push(format!("on {topic} has missed {missed:?}, but counted {lost} as lost"));
             }
         }
         crossing
+    }
+
+    /// How many samples of a topic were `sent` after the last ones that have arrived.
+    fn missing_at_ends(&self, topic: &str, sent: &Sent) -> u64 {
+        let flows = sent.iter().filter(|(flow, _)| flow.0 == topic);
+        flows.map(|(flow, last)| last.saturating_sub(self.last.get(flow).copied().unwrap_or(0))).sum()
     }
 
     fn got(&mut self, flow: Flow, number: u64, droppable: &Droppable) {
@@ -120,6 +143,26 @@ mod tests {
         assert!(is_right(&[3, 4, 5]) && is_right(&[4, 5, 6]));
         for wrong in [&[3, 5][..], &[4, 4, 5], &[4, 3, 5], &[3, 4], &[]] {
             assert!(!is_right(wrong), "{wrong:?}");
+        }
+    }
+
+    #[test]
+    fn the_last_samples_may_be_counted_only_if_they_are_missing_and_the_bridge_has_logged_their_loss() {
+        let sent = Sent::from([(("/a".into(), 7), 5), (("/a".into(), 8), 1)]);
+        for (logged, numbers, total, is_right) in [
+            ("/a", &[2, 3][..], 3, true),
+            ("/a", &[2, 3], 4, false),
+            ("/a", &[4, 5], 1, true),
+            ("/a", &[4, 5], 2, false),
+            ("/a", &[2, 4], 3, false),
+            ("/ab", &[2, 3], 1, false),
+        ] {
+            let count = Record { life: 1, what: Event::Lost { topic: "/a".into(), total } };
+            let mut records = records(numbers) + &serde_json::to_string(&count).expect("plain data");
+            records += &format!("\n[WARN] a subscription of /a has lost messages, {WARNING}");
+            let output = format!("shoal bridge: a subscription of {logged} has lost messages, {BEYOND_BUDGET}");
+            let faults = Crossing::allowing(&records, &Droppable::default(), &beyond_budget(&sent, &output)).faults;
+            assert_eq!(faults.is_empty(), is_right, "{logged}, {numbers:?}, {total} lost: {faults:?}");
         }
     }
 }

@@ -17,8 +17,9 @@ mod pair;
 #[cfg(test)]
 mod tests;
 
-use crate::containers::Container;
+use crate::containers::{Container, DOMAIN};
 use crate::note::{without_cut_record, Event, Record, Span};
+use crossing::Sent;
 use droppable::Droppable;
 use pair::{ReceiverLog, SenderLog};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -64,6 +65,8 @@ pub struct Verdict {
     pub refused: usize,
     /// How many samples the readers have missed and counted.
     pub dropped: u64,
+    /// The last sample that each process of the main domain may have sent.
+    pub sent: Sent,
     /// The containers that have logged [`BEYOND_BUDGET`].
     beyond_budget: BTreeSet<&'static str>,
 }
@@ -169,6 +172,9 @@ impl Verdict {
             for (topic, sent) in &life.sent {
                 writers.entry((life.domain, topic)).or_default().push(*id);
                 self.kinds.entry(kind(topic)).or_default().0 += sent.len();
+                if life.domain == DOMAIN {
+                    self.sent.insert((topic.clone(), *id), life.on(topic).perhaps_before(u64::MAX));
+                }
             }
         }
         for life in lives.values() {
