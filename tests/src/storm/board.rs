@@ -1,5 +1,6 @@
 //! Counters through which the processes of a storm communicate. They are in shared memory, but not in `/dev/shm`.
 
+use crate::payload::Mark;
 use shoal_shm::crash::Action;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
 use std::sync::OnceLock;
@@ -65,10 +66,37 @@ pub struct Slot {
     pub landed: AtomicU32,
     /// How many messages the victim has sent. It counts a message after the call has returned.
     pub sent: AtomicU64,
-    /// How many of the victim's messages the survivors have received.
-    pub got: AtomicU64,
+    /// How many of the victim's messages the survivors have received. The upper half is the victim's `life`, so that a
+    /// survivor who is late with an earlier victim's message changes nothing.
+    got: AtomicU64,
     /// The PID to kill, or 0 for the victim's own PID.
     pub pid: AtomicU32,
+}
+
+impl Slot {
+    /// Gives the slot to a new victim, whose `life` is higher than all earlier ones.
+    pub fn begin(&self, life: u64) {
+        // `life` comes first: whoever sees the new count also sees that it is not the earlier victim's.
+        self.life.store(life, Ordering::Release);
+        self.sent.store(0, Ordering::Release);
+        self.got.store(life << 32, Ordering::Release);
+        self.last.store(NONE, Ordering::Relaxed);
+        self.landed.store(0, Ordering::Relaxed);
+        self.pid.store(0, Ordering::Relaxed);
+    }
+
+    /// Counts a received message. Returns how many its victim has sent, or `None` if the slot has a new victim.
+    pub fn receive(&self, mark: Mark) -> Option<u64> {
+        let sent = self.sent.load(Ordering::Acquire);
+        let is_current = self.life.load(Ordering::Acquire) == mark.life;
+        self.got.fetch_max(mark.life << 32 | mark.number, Ordering::AcqRel);
+        is_current.then_some(sent)
+    }
+
+    /// How many of the victim's messages the survivors have received.
+    pub fn got(&self) -> u64 {
+        self.got.load(Ordering::Acquire) & u64::from(u32::MAX)
+    }
 }
 
 /// Tracks the items of the survivors' queue whose numbers are equal modulo [`ITEMS`]: the last one that was claimed,

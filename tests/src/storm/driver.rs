@@ -1,7 +1,7 @@
 //! The driver: it forks all other processes, kills victims and counts.
 
 use super::audit::Audit;
-use super::board::{observe, Board, Fault, Slot, NONE, SLOTS};
+use super::board::{observe, Board, Fault, Slot, SLOTS};
 use super::plan::{Options, Plan};
 use super::report::KillCounts;
 use super::survivors::SURVIVORS;
@@ -197,13 +197,7 @@ impl Driver {
         let (board, points, seed) = (self.board, self.points, self.options.seed);
         let slot: &'static Slot = &board.slots[index];
         plan.write(slot);
-        for word in [&slot.sent, &slot.got] {
-            word.store(0, Ordering::Relaxed);
-        }
-        slot.last.store(NONE, Ordering::Relaxed);
-        slot.landed.store(0, Ordering::Relaxed);
-        slot.pid.store(0, Ordering::Relaxed);
-        slot.life.store(self.next_turn * SLOTS as u64 + index as u64, Ordering::Release);
+        slot.begin(self.next_turn * SLOTS as u64 + index as u64);
         let (name, role) = VICTIMS[plan.kind];
         let body = || {
             process::die_with_parent();
@@ -301,7 +295,7 @@ impl Driver {
     /// Frees a dead victim's slot as soon as all of its messages have arrived.
     fn settle(&mut self, index: usize, since: Instant) {
         let slot = &self.board.slots[index];
-        let (sent, got) = (slot.sent.load(Ordering::Acquire), slot.got.load(Ordering::Acquire));
+        let (sent, got) = (slot.sent.load(Ordering::Acquire), slot.got());
         let Some(victim) = &self.running[index] else { return };
         let (name, _) = VICTIMS[victim.plan.kind];
         // These two kinds check their messages themselves.

@@ -137,12 +137,7 @@ fn judge(t: &Talker, judgement: Result<(), (Fault, u64)>, mark: Mark, what: &str
 
 /// Counts a message from a victim, and checks that the victim can have sent it.
 fn got_from_victim(t: &Talker, mark: Mark) {
-    let slot = t.board.slot(mark.life);
-    if slot.life.load(Ordering::Acquire) != mark.life {
-        return;
-    }
-    slot.got.store(mark.number, Ordering::Release);
-    let sent = slot.sent.load(Ordering::Acquire);
+    let Some(sent) = t.board.slot(mark.life).receive(mark) else { return };
     if mark.number > sent + 1 {
         t.board.fault(Fault::Doubled, format_args!("{} received {mark:?} when only {sent} were sent", t.name));
     }
