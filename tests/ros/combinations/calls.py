@@ -43,12 +43,20 @@ class CallRun:
         self.bystander.talk()
         self._settle()
         if self.combination.size != "over-quota":
-            host = self.world.robot if self.combination.reader_is_on_dds else self.world.reader_host
-            has_lost_goal = self.world.is_logged(NAME, "a goal of a DDS client was lost", host)
-            allowed = ARRIVE_WITH_GAPS if has_lost_goal else ARRIVE
-            self.verdicts.expect(host, allowed, "the last call was answered")
+            self._check_verdict_after_answer()
         self.servers[-1].kill()
         self.verdicts.expect(self.world.source_host, DO_NOT_ARRIVE, "the server was killed")
+
+    def _check_verdict_after_answer(self) -> None:
+        def has_lost_goal() -> bool:
+            return self.world.is_logged(NAME, "a goal of a DDS client was lost", host)
+
+        host = self.world.robot if self.combination.reader_is_on_dds else self.world.reader_host
+        # The bridge may also find a lost goal while `shoal why` runs.
+        allowed = ARRIVE_WITH_GAPS if has_lost_goal() else ARRIVE + ARRIVE_WITH_GAPS
+        answer = self.verdicts.expect(host, allowed, "the last call was answered")
+        if answer and answer["verdict"] == "partly" and not has_lost_goal():
+            raise Fault(f"no goal was lost, but `shoal why` on the {host.name} answers partly: {answer['answer']}")
 
     def _start_client(self, name: str) -> Node:
         qos = {"depth": self.combination.depth}
