@@ -7,8 +7,7 @@
 //! A bridge that falls behind by more ended processes than their budget allows loses their last samples, and logs that.
 //! The reader may then also count those samples, but none that it has received.
 
-use super::droppable::{Droppable, Flow};
-use super::BEYOND_BUDGET;
+use super::droppable::{Droppable, Flow, BEYOND_BUDGET};
 use crate::note::{Event, Record};
 use std::collections::{BTreeMap, BTreeSet};
 

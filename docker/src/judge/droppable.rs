@@ -3,6 +3,9 @@
 use crate::note::{without_cut_record, Event, Record, Span};
 use std::collections::{HashMap, HashSet};
 
+/// What a reader logs when ended writers were dropped before it had read them.
+pub const BEYOND_BUDGET: &str = "because too many of their senders had ended";
+
 /// A topic, and a process that publishes it.
 pub type Flow = (String, u64);
 

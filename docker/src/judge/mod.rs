@@ -20,7 +20,7 @@ mod tests;
 use crate::containers::{Container, DOMAIN};
 use crate::note::{without_cut_record, Event, Record, Span};
 use crossing::Sent;
-use droppable::Droppable;
+use droppable::{Droppable, BEYOND_BUDGET};
 use pair::{ReceiverLog, SenderLog};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
@@ -103,9 +103,6 @@ pub fn judge(
 
 /// What endpoints log when memory is short. A warning excuses nothing: the records and the counters decide.
 const WARNINGS: [&str; 3] = ["drops its oldest requests", "drops its oldest responses", "shared memory was short"];
-
-/// What a reader logs when ended writers were dropped before it had read them.
-const BEYOND_BUDGET: &str = "because too many of their senders had ended";
 
 impl Verdict {
     pub fn fault(&mut self, what: String) {
