@@ -66,8 +66,8 @@ pub struct Slot {
     pub landed: AtomicU32,
     /// How many messages the victim has sent. It counts a message after the call has returned.
     pub sent: AtomicU64,
-    /// How many of the victim's messages the survivors have received. The upper half is the victim's `life`, so that a
-    /// survivor who is late with an earlier victim's message changes nothing.
+    /// How many of the victim's messages the survivors have received. The upper 32 bits hold the victim's `life`,
+    /// so `fetch_max` ignores a delayed update for the slot's previous victim.
     got: AtomicU64,
     /// The PID to kill, or 0 for the victim's own PID.
     pub pid: AtomicU32,
@@ -76,7 +76,7 @@ pub struct Slot {
 impl Slot {
     /// Gives the slot to a new victim, whose `life` is higher than all earlier ones.
     pub fn begin(&self, life: u64) {
-        // `life` comes first: whoever sees the new count also sees that it is not the earlier victim's.
+        // Store `life` before `sent`. If `receive` then loads the reset `sent`, it also loads the new `life`.
         self.life.store(life, Ordering::Release);
         self.sent.store(0, Ordering::Release);
         self.got.store(life << 32, Ordering::Release);
