@@ -52,7 +52,7 @@ fn draw(path: &Path, label: &str, curves: &BTreeMap<&str, Vec<(f64, f64)>>) -> R
         let line = LineSeries::new(curve.iter().copied(), color).point_size(3);
         chart.draw_series(line)?.label(*rmw).legend(move |(x, y)| PathElement::new([(x, y), (x + 16, y)], color));
     }
-    chart.configure_series_labels().border_style(BLACK).background_style(WHITE).draw()?;
+    chart.configure_series_labels().border_style(BLACK).draw()?;
     root.present()?;
     Ok(())
 }

@@ -63,9 +63,11 @@ pub fn forwarding(path: &Path, figures: &Figures, names: &[String]) -> Result<()
     draw_curves(path, &names.iter().map(curve).collect::<Vec<_>>(), &BY_RATE)
 }
 
-/// The caption and the horizontal axis of a plot of times.
+/// The caption, the legend and the horizontal axis of a plot of times.
 struct Layout {
     caption: &'static str,
+    /// A corner that the curves leave free.
+    legend: SeriesLabelPosition,
     range: std::ops::Range<f64>,
     ticks: [f64; 5],
     /// Each unit is `step` times the one before it.
@@ -75,6 +77,7 @@ struct Layout {
 
 const BY_SIZE: Layout = Layout {
     caption: "Median round-trip latency by message size",
+    legend: SeriesLabelPosition::UpperLeft,
     range: 50.0..1.2e7,
     ticks: [64.0, 1024.0, 65_536.0, 1_048_576.0, 8_388_608.0],
     units: ["B", "KiB", "MiB"],
@@ -83,6 +86,7 @@ const BY_SIZE: Layout = Layout {
 
 const BY_RATE: Layout = Layout {
     caption: "CPU time to forward one message, by rate",
+    legend: SeriesLabelPosition::LowerLeft,
     range: 8.0..7e4,
     ticks: [10.0, 100.0, 1e3, 1e4, 5e4],
     units: ["Hz", "kHz", "MHz"],
@@ -146,7 +150,7 @@ fn draw_curves(path: &Path, curves: &[Curve], layout: &Layout) -> Result<()> {
         drawn.label(&curve.label).legend(move |(x, y)| PathElement::new([(x, y), (x + 20, y)], style));
     }
     let mut labels = chart.configure_series_labels();
-    labels.position(SeriesLabelPosition::UpperLeft).label_font(("sans-serif", 16)).background_style(WHITE);
+    labels.position(layout.legend.clone()).label_font(("sans-serif", 16));
     labels.draw().map_err(|e| fail(&e))?;
     area.present().map_err(|e| fail(&e))
 }
@@ -190,4 +194,22 @@ pub fn ratios(path: &Path, figures: &Figures, pairs: &[(&str, &str)], names: &[S
         area.draw_text(&format!("{ratio:.1}"), &style, (end + 6, top + 2)).map_err(|e| fail(&e))?;
     }
     area.present().map_err(|e| fail(&e))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shoal_test_support::TempDir;
+
+    #[test]
+    fn the_legend_covers_no_curve() {
+        let folder = TempDir::on_disk();
+        let path = folder.path().join("plot.svg");
+        let falling = Curve { label: "Fast DDS".into(), points: vec![(10.0, 460.0), (100.0, 340.0), (5e4, 55.0)] };
+        draw_curves(&path, &[falling], &BY_RATE).unwrap();
+        let svg = std::fs::read_to_string(path).unwrap();
+        let (_, over_the_curve) = svg.split_once("<circle").unwrap();
+        assert!(over_the_curve.contains("Fast DDS"), "{svg}");
+        assert!(!over_the_curve.contains("<rect"), "{svg}");
+    }
 }
