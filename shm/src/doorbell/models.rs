@@ -3,7 +3,7 @@
 use super::parking::{Full, Strength};
 use super::{Doorbell, DoorbellId, Doorbells, Parking, DOORBELLS, PARKED};
 use crate::model;
-use crate::sync::{explore, fence, thread, Arc, AtomicU32, Ordering};
+use crate::sync::{explore, fence, thread, Arc, AtomicU32, Ordering, Witness};
 
 const ASLEEP: &str = "the waiter sleeps and nobody wakes it";
 
@@ -148,19 +148,42 @@ fn leave_uncounted(scene: &Scene) {
 }
 
 /// A thread whose wait has timed out leaves, while another thread parks.
-fn parking_beside_disarming<S: Strength + 'static>() {
+///
+/// loom never reorders two read-modify-writes of the doorbell. So with `witness`, the disarming writes a cell that the
+/// arming reads, and loom reports a race unless the two are ordered.
+fn parking_beside_disarming<S: Strength + 'static>(witness: bool) {
     let scene = Scene::new();
+    let cell = Arc::new(Witness::default());
     std::mem::forget(scene.parking.park(scene.doorbell()));
     let leaver = {
-        let scene = scene.clone();
-        thread::spawn(move || scene.parking.leave::<S>(scene.doorbell()))
+        let (scene, cell) = (scene.clone(), cell.clone());
+        thread::spawn(move || {
+            scene.parking.leave::<S>(scene.doorbell(), |doorbell| {
+                doorbell.disarm();
+                if witness {
+                    cell.write();
+                }
+            });
+        })
     };
-    std::mem::forget(scene.parking.park_with::<S>(scene.doorbell(), seq_cst));
+    std::mem::forget(scene.parking.park_with::<S>(scene.doorbell(), || {
+        cell.read();
+        seq_cst();
+    }));
     leaver.join().unwrap();
     assert!(scene.doorbell().is_parked(), "{ASLEEP}");
 }
 
-/// `COUNTED` and `DISARMED` have no twins. They order two read-modify-writes of the doorbell, which loom never reorders.
+struct RelaxedCount;
+impl Strength for RelaxedCount {
+    const COUNTED: Ordering = Ordering::Relaxed;
+}
+
+struct RelaxedEnd;
+impl Strength for RelaxedEnd {
+    const DISARMED: Ordering = Ordering::Relaxed;
+}
+
 struct NeverWaits;
 impl Strength for NeverWaits {
     const WAITS: bool = false;
@@ -170,8 +193,12 @@ model! {
     a_thread_that_parks_during_a_disarming_stays_parked {
         edges: ["park.leave"],
         claim: "the last thread to leave a doorbell does not clear the PARKED of a thread that comes meanwhile",
-        scenes: [parking_beside_disarming::<Full>],
-        twins: ["the wait for the lock": parking_beside_disarming::<NeverWaits> => ASLEEP],
+        scenes: [|| parking_beside_disarming::<Full>(true)],
+        twins: [
+            "the wait for the lock": || parking_beside_disarming::<NeverWaits>(false) => ASLEEP,
+            "the Acquire of the count": || parking_beside_disarming::<RelaxedCount>(true) => Witness::RACE,
+            "the Release after the disarming": || parking_beside_disarming::<RelaxedEnd>(true) => Witness::RACE,
+        ],
     }
 }
 

@@ -63,19 +63,20 @@ impl Parking {
         drop(self.disarming.lock());
     }
 
+    /// `clear` clears PARKED.
     #[inline]
-    pub(super) fn leave<S: Strength>(&self, doorbell: Doorbell<'_>) {
+    pub(super) fn leave<S: Strength>(&self, doorbell: Doorbell<'_>, clear: impl FnOnce(Doorbell<'_>)) {
         // AcqRel: the last thread sees the arming of those that have left. Otherwise PARKED might stay set for nothing.
         if self.threads.fetch_sub(1, Ordering::AcqRel) == 1 && doorbell.is_armed() {
-            self.disarm::<S>(doorbell);
+            self.disarm::<S>(doorbell, clear);
         }
     }
 
     #[inline(never)]
-    fn disarm<S: Strength>(&self, doorbell: Doorbell<'_>) {
+    fn disarm<S: Strength>(&self, doorbell: Doorbell<'_>, clear: impl FnOnce(Doorbell<'_>)) {
         let _disarming = self.disarming.lock();
         if self.threads.compare_exchange(0, DISARMING, Ordering::Acquire, Ordering::Relaxed).is_ok() {
-            doorbell.disarm();
+            clear(doorbell);
             self.threads.fetch_sub(DISARMING, S::DISARMED);
         }
     }
@@ -128,6 +129,6 @@ impl Parked<'_> {
 impl Drop for Parked<'_> {
     #[inline]
     fn drop(&mut self) {
-        self.parking.leave::<Full>(self.doorbell);
+        self.parking.leave::<Full>(self.doorbell, |doorbell| doorbell.disarm());
     }
 }
