@@ -38,6 +38,8 @@ pub(super) struct BlackBox {
     /// What to do if `size` leaves too few seconds. `None`: the user has been warned.
     advice_on_size: Option<String>,
     deaths: Deaths,
+    /// Whether the user was warned that some ends of a process are misjudged.
+    has_warned_of_ends: bool,
     recent_deaths: RecentDeaths,
     departures: Departures,
     hangs: Hangs,
@@ -93,6 +95,7 @@ impl BlackBox {
             size,
             advice_on_size: Some(advice),
             deaths: Deaths::default(),
+            has_warned_of_ends: false,
             recent_deaths: RecentDeaths::default(),
             departures: Departures::default(),
             hangs: Hangs::default(),
@@ -102,8 +105,20 @@ impl BlackBox {
             archive: Archive::start(folder, options.saved, min_free)?,
             _locks: locks,
         };
+        if Deaths::is_kernel_too_old() {
+            black_box.warn_of_ends("this kernel does not report how a process has ended, as Linux 6.15 and newer do");
+        }
         black_box.recover()?;
         Ok(black_box)
+    }
+
+    /// Warns once of what the black box cannot tell without the kernel's help.
+    fn warn_of_ends(&mut self, reason: &str) {
+        self.has_warned_of_ends = true;
+        self.events.push(Event::Warning(format!(
+            "{reason}. So a crash after the ROS shutdown saves no bag, and a process that ends by _exit(0) without a \
+             shutdown, as workers of Python's multiprocessing do, counts as dead. All other ends are judged correctly"
+        )));
     }
 
     /// Continues the work of the previous recorder, which may have had `current` in either folder.
@@ -206,6 +221,12 @@ impl BlackBox {
     /// Notes the nodes that have died. Tools with hidden nodes do not count.
     pub(super) fn watch_graph(&mut self, context: &Context) -> Result<()> {
         self.deaths.check_graph(context)?;
+        if let Some(node) = self.deaths.first_unwatched().filter(|_| !self.has_warned_of_ends) {
+            self.warn_of_ends(&format!(
+                "the kernel cannot be asked how {node} ends: its process is in another PID namespace, runs on an older \
+                 release or is one of too many, or Linux is older than 6.15"
+            ));
+        }
         let entries = graph::entries(context)?;
         self.hangs.update(&entries);
         let nodes = entries.into_iter().filter(|entry| entry.kind == Kind::Node);

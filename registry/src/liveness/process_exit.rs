@@ -9,12 +9,21 @@ use shoal_shm::futex::Deadline;
 use shoal_shm::sync::Ordering;
 use std::io;
 use std::os::fd::OwnedFd;
-use std::process::ExitStatus;
+use std::process::{Command, ExitStatus};
 
 /// The process of another context. The handle stays valid after the process has ended.
 pub struct Process(OwnedFd);
 
 impl Process {
+    /// Whether this kernel reports how a process has ended, as Linux does from 6.15 on. This tries it with a child
+    /// process, because Linux 6.13 and 6.14 answer for a live process only. `None`: no child can be started or awaited.
+    pub fn kernel_reports_status() -> Option<bool> {
+        let mut child = Command::new("/bin/sh").args(["-c", "exit"]).env_clear().spawn().ok()?;
+        let process = open_process(child.id()).map(Process);
+        child.wait().ok()?;
+        Some(matches!(process.and_then(|process| process.status()), Ok(Some(_))))
+    }
+
     /// How the process has ended. `None` until its parent has waited for it.
     ///
     /// # Errors

@@ -74,6 +74,8 @@ pub struct Deaths {
     deaths: Vec<Death>,
     /// For each dead node that was counted but not found, when that was.
     unnamed: Vec<Instant>,
+    /// The first node about whose process the kernel could not be asked.
+    unwatched: Option<String>,
 }
 
 #[derive(Default)]
@@ -185,9 +187,14 @@ impl Deaths {
     fn open_processes(&mut self, registry: &Registry) {
         let mut count = self.known.values().filter(|member| member.process.is_some()).count();
         for member in self.known.values_mut().filter(|member| member.process.is_none()) {
-            if let Some(node) = member.nodes.first().filter(|_| count < MAX_PROCESSES) {
+            let Some(node) = member.nodes.first() else { continue };
+            if count < MAX_PROCESSES {
                 member.process = registry.process_of(node.ctx, node.ctx_id).map(Arc::new);
-                count += usize::from(member.process.is_some());
+            }
+            if member.process.is_some() {
+                count += 1;
+            } else if self.unwatched.is_none() && registry.context_alive(node.ctx, node.ctx_id) {
+                self.unwatched = Some(node.full_name());
             }
         }
         self.leavers.drain(..(self.leavers.len() + count).saturating_sub(MAX_PROCESSES));
@@ -205,6 +212,16 @@ impl Deaths {
             }
             _ => false,
         });
+    }
+
+    /// Whether the kernel is known not to report how a process has ended.
+    pub fn is_kernel_too_old() -> bool {
+        Process::kernel_reports_status() == Some(false)
+    }
+
+    /// The first node that only its shutdown and its exit handler tell about, because the kernel cannot be asked.
+    pub fn first_unwatched(&self) -> Option<&str> {
+        self.unwatched.as_deref()
     }
 
     /// When the oldest death was noticed. `None`: there is none.
