@@ -11,6 +11,7 @@ mod diagnosis;
 mod format;
 mod frames;
 mod json;
+mod machine;
 mod mistakes;
 mod parent;
 mod place;

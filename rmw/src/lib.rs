@@ -85,6 +85,7 @@ pub use values::config::file::{configured_journals, toml_text};
 pub use values::config::ignored;
 pub use values::config::size::parse_size;
 pub use values::error::{Error, ErrorKind, Result};
+pub use values::machine;
 pub use values::messages::attachment::{Attachment, AttachmentSink, Audience, AudienceMember};
 pub use values::messages::loanable::check_loanable;
 pub use values::messages::message::{MessageInfo, Outgoing, ServiceInfo, Sink, Stamp, TypeInfo};

@@ -34,7 +34,7 @@ impl Network {
             };
             say(format_args!(
                 "network namespaces are refused here ({error}), so the command uses the host's network. {cost}. {}",
-                remedy(|setting| std::fs::read_to_string(format!("/proc/sys/{}", setting.replace('.', "/"))).ok())
+                remedy(crate::linux::procfs::kernel_setting)
             ));
         }
         Self::of_host(options)

@@ -47,12 +47,8 @@ def files() -> dict[str, str]:
         "/opt/robot/setup.bash": setup_script(),
         "/etc/shoal/bridge.toml": 'listen = ["127.0.0.1:7447"]\n',
         "/etc/shoal/bridge-dds.toml": "",
-        "/etc/systemd/system/robot.target": "[Unit]\nWants=systemd-journald.service dbus.socket\n"
-                                            "Wants=systemd-logind.service\nAfter=systemd-logind.service\n",
         "/etc/systemd/system/shoal-black-box.service.d/busy-machine.conf": f"[Service]\nTimeoutStartSec={LIMIT}\n",
         "/etc/systemd/logind.conf.d/zz-test.conf": "[Login]\nRemoveIPC=yes\nUserStopDelaySec=0\n",
-        "/etc/pam.d/engineer": "auth required pam_permit.so\naccount required pam_permit.so\n"
-                               "session required pam_systemd.so\n",
     }
 
 
@@ -89,7 +85,7 @@ class Robot:
         script = f"touch /dev/shm/engineer; {SETTINGS} . /etc/shoal/nodes/teleop.env; exec $COMMAND"
         self.machine.path("/opt/robot/session.bash").write_text(script)
         self.machine.run("rm -f /home/engineer/heard.json; systemd-run --unit=login --uid=engineer "
-                         "--property=PAMName=engineer /bin/bash /opt/robot/session.bash")
+                         "--property=PAMName=session /bin/bash /opt/robot/session.bash")
         until("the engineer's node runs", self.machine.path("/home/engineer/heard.json").exists)
 
     def log_out(self) -> None:

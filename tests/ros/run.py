@@ -19,6 +19,7 @@ SUITES = {
     "cases": "cases",
     "combinations": "combine",
     "demo": "demo",
+    "desktop": "desktop",
     "distributions": "distributions",
     "hosts": "hosts",
     "releases": "releases",

@@ -50,7 +50,7 @@ pub struct Member {
 fn site(context: &Context) -> Result<Site> {
     let path = context.dir().path_of("registry");
     let file = path.metadata().map_err(|reason| Error::Other(format!("{}: {reason}", path.display())))?;
-    let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").unwrap_or_default();
+    let boot = shoal_rmw::machine::boot_id().unwrap_or_default();
     let made = file.created().ok().and_then(|made| made.duration_since(std::time::UNIX_EPOCH).ok()).unwrap_or_default();
     Ok(xxhash_rust::xxh3::xxh3_64(format!("{boot} {} {} {}", file.dev(), file.ino(), made.as_nanos()).as_bytes()))
 }

@@ -64,8 +64,7 @@ impl BridgeName {
 
 impl Default for BridgeName {
     fn default() -> Self {
-        let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-        host.trim().parse().unwrap_or_else(|_| Self("unnamed".into()))
+        shoal_rmw::machine::host_name().parse().unwrap_or_else(|_| Self("unnamed".into()))
     }
 }
 

@@ -14,7 +14,7 @@ use crate::topic::Topic;
 use mcap::sans_io::linear_reader::{LinearReadEvent, LinearReader, LinearReaderOptions};
 use mcap::Summary;
 use shoal_rmw::Outcome;
-use shoal_test_support::{isolated_with, through, Rng, TempDir};
+use shoal_test_support::{isolated_with, sized, through, Rng, TempDir};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -106,7 +106,7 @@ fn tries() -> u64 {
     if std::env::var_os("SHOAL_EVERY_BYTE").is_some() {
         500
     } else {
-        50
+        sized(10, 50)
     }
 }
 
@@ -201,5 +201,5 @@ fn flip(folder: &Path, compression: Compression) -> Vec<String> {
             wrong(&format!("{kept} are left, {after:?}"))
         }
     };
-    (0..500).filter_map(one).collect()
+    (0..sized(50, 500)).filter_map(one).collect()
 }

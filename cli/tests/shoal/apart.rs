@@ -2,6 +2,7 @@
 
 use crate::peer::{Peer, Root};
 use serde_json::Value;
+use shoal_test_support::{may, Right};
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 
@@ -67,8 +68,7 @@ fn a_node_whose_messages_were_removed_is_named() {
 
 #[test]
 fn every_command_names_the_user_whose_nodes_run_and_root_sees_them() {
-    if !nix::unistd::geteuid().is_root() {
-        println!("skipped: only root can run processes of other users");
+    if !may(Right::OtherUsers) {
         return;
     }
     let root = Root::new();

@@ -3,28 +3,45 @@
 use crate::plan;
 use serde_json::Value;
 use shoal_rmw::{Encapsulation, Outgoing, CDR_LITTLE_ENDIAN};
-use shoal_test_support::{listen, parameter, say, supervised, Process, TempDir};
+use shoal_test_support::{listen, parameter, say, supervised, Machine, Process, TempDir};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Output};
 
 const ROLE: &str = "SHOAL_CLI_TEST_ROLE";
 const USER: &str = "SHOAL_CLI_TEST_USER";
 
-/// A temporary directory for domains, removed on drop.
-pub struct Root(TempDir);
+/// A temporary directory for domains, removed on drop, and the machine that `shoal` sees.
+pub struct Root {
+    folder: TempDir,
+    pub machine: Machine,
+}
 
 impl Root {
     pub fn new() -> Root {
-        Root(TempDir::in_shared_memory())
+        Root { folder: TempDir::in_shared_memory(), machine: Machine::with_files(&[]) }
+    }
+
+    /// Like [`new`](Self::new), below `/dev/shm` however small that is.
+    pub fn in_tmpfs() -> Root {
+        Root { folder: TempDir::in_tmpfs(), machine: Machine::with_files(&[]) }
+    }
+
+    /// Adds a process that uses Fast DDS in domain 0 to the machine.
+    pub fn add_dds_node(&self) {
+        let maps = "7f10-7f20 r--p 00000000 08:01 13 /opt/ros/jazzy/lib/librmw_fastrtps_cpp.so";
+        // No real process has this PID.
+        for (file, text) in [("maps", maps), ("status", "Name:\tdds_node"), ("environ", "")] {
+            self.machine.write(&format!("proc/5000000/{file}"), text);
+        }
     }
 
     pub fn path(&self) -> &Path {
-        &self.0
+        &self.folder
     }
 
     /// The directory of domain 0. Its first node creates it.
     pub fn domain(&self) -> PathBuf {
-        self.0.join(format!("shoal-{}", nix::unistd::geteuid())).join("0")
+        self.folder.join(format!("shoal-{}", nix::unistd::geteuid())).join("0")
     }
 
     /// Runs `shoal` on domain 0.
@@ -40,7 +57,8 @@ impl Root {
     /// The command for that. It knows nothing of the ROS 2 in which the tests run.
     pub fn command(&self, domain: &str, arguments: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_shoal"));
-        supervised(&mut command)
+        self.machine
+            .supply(supervised(&mut command))
             .args(arguments)
             .env("SHOAL_DIR", self.path())
             .env("ROS_DOMAIN_ID", domain)
@@ -96,6 +114,7 @@ impl Peer {
         let mut command = shoal_test_support::role("peer::child");
         command.env(ROLE, role).env(USER, uid.to_string()).env("SHOAL_DIR", root.path()).env_remove("SHOAL_GROUP");
         let process = Process::start(&mut command);
+        root.machine.add_process(process.id());
         process.hears("done");
         Peer(process)
     }

@@ -1,6 +1,7 @@
 //! What `shoal` shows of running nodes. It must not change anything.
 
 use crate::peer::{Peer, Root};
+use shoal_test_support::{may, Right};
 use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::sync::mpsc::TryRecvError;
 
@@ -134,8 +135,7 @@ fn the_graph_is_drawn_from_publisher_to_subscription() {
 
 #[test]
 fn doctor_names_other_users_whose_nodes_are_not_seen() {
-    if !nix::unistd::geteuid().is_root() {
-        println!("skipped: only root can run processes of other users");
+    if !may(Right::OtherUsers) {
         return;
     }
     let root = Root::new();
@@ -149,26 +149,22 @@ fn doctor_names_other_users_whose_nodes_are_not_seen() {
 }
 
 #[test]
-fn doctor_warns_a_user_whose_files_logind_will_remove() {
-    // The user `nobody` on a machine that systemd has booted. The arguments: the setting, and the command.
-    const BOOTED: &str = "mount -t tmpfs none /run && mount -t tmpfs none /dev/shm && \
-        mkdir -p /run/systemd/system /run/systemd/logind.conf.d && echo $0 > /run/systemd/logind.conf.d/zz.conf && \
-        exec unshare --map-user=65534 \"$@\"";
-    let run = |setting: &str, command: &[&str]| {
-        let mut unshare = std::process::Command::new("unshare");
-        unshare.args(["-Urm", "sh", "-c", BOOTED, setting]).args(command).env_remove("SHOAL_DIR").output()
-    };
-    if !run("", &["true"]).is_ok_and(|tried| tried.status.success()) {
-        println!("skipped: this user may not make namespaces");
+fn a_stock_desktop_is_healthy_and_gets_a_note_about_logind() {
+    let root = Root::in_tmpfs();
+    let _peers = [Peer::start(&root, "talker"), Peer::start(&root, "listener")];
+    root.add_dds_node();
+    root.machine.write("run/systemd/system/any", "");
+    root.machine.write("etc/login.defs", "SYS_UID_MAX 0");
+    // logind leaves the files of root alone, and does not know a user without a name.
+    let user = nix::unistd::User::from_uid(nix::unistd::geteuid()).expect("the list of users");
+    let Some(user) = user.filter(|user| !user.uid.is_root()) else {
+        root.lines(&["doctor"]);
         return;
-    }
-    let doctor = |setting| {
-        let out = run(setting, &[env!("CARGO_BIN_EXE_shoal"), "doctor"]).expect("it starts");
-        (out.status.code(), String::from_utf8(out.stdout).expect("UTF-8"))
     };
-    let (code, said) = doctor("RemoveIPC=yes");
-    assert!(code == Some(1) && said.contains("loginctl enable-linger nobody"), "{code:?}: {said}");
-    let (_, said) = doctor("RemoveIPC=no");
+    let said = root.text(&["doctor"]);
+    assert!(said.contains("note   logind removes") && said.contains(&format!("enable-linger {}", user.name)), "{said}");
+    root.machine.write("etc/systemd/logind.conf", "RemoveIPC=no");
+    let said = root.text(&["doctor"]);
     assert!(said.contains("logind keeps the files") && !said.contains("loginctl"), "{said}");
 }
 

@@ -53,7 +53,7 @@ impl Terminal {
         let side = || Stdio::from(inside.try_clone().expect("a descriptor"));
         // Give the program a session of its own. Otherwise it would use the terminal of the person who runs the tests.
         let mut command = Command::new("setsid");
-        command.arg("--ctty").args(command_line);
+        root.machine.supply(&mut command).arg("--ctty").args(command_line);
         command.env("SHOAL_DIR", root.path()).env("ROS_DOMAIN_ID", "0").env_remove("SHOAL_GROUP");
         command.env("TERM", "xterm").env_remove("NO_COLOR");
         let shoal = Process::start(command.stdin(side()).stdout(side()).stderr(side()));

@@ -51,6 +51,10 @@ fn only_a_viewer_is_enough_for_a_topic_that_no_node_misses() {
     assert_eq!(outcome(&why(&root, &["/x"])), ("no", "nobody"));
     assert_eq!(outcome(&why(&root, &["/x", "shoal_black_box"])), ("yes", ""));
     assert_eq!(outcome(&why(&root, &["/markers"])), ("yes-but", "only-viewed"));
+    root.add_dds_node();
+    let answer = why(&root, &["/markers"]);
+    assert_eq!(outcome(&answer), ("yes-but", "only-viewed"));
+    assert!(answer["findings"][0]["advice"].to_string().contains("dds_node"), "{answer:#}");
 }
 
 #[test]

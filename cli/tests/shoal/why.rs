@@ -169,7 +169,7 @@ fn the_first_line_is_the_answer_and_the_second_its_cure() {
     let cure = cure.join(" ");
     assert!(cure.starts_with("-> ") && cure.ends_with("start /b again with: --ros-args -r /Scan:=/scan"), "{text}");
     let doctor = String::from_utf8(root.shoal(&["doctor"]).stdout).expect("UTF-8");
-    assert!(doctor.starts_with("note   /b subscribes to /Scan"), "{doctor}");
+    assert!(doctor.lines().any(|line| line.starts_with("note   /b subscribes to /Scan")), "{doctor}");
     assert!(doctor.contains("shoal why /Scan"), "{doctor}");
 }
 

@@ -5,7 +5,7 @@
 //! memory was short may be missing, if the reader has counted it as lost.
 //!
 //! A bridge that falls behind by more ended processes than their budget allows loses their last samples, and logs that.
-//! The reader may then also count those samples, but none that it has received.
+//! The reader then has to count those samples too, but none that it has received.
 
 use super::droppable::{Droppable, Flow, BEYOND_BUDGET};
 use crate::note::{Event, Record};
@@ -28,12 +28,23 @@ pub fn sent_by(nodes: &[String], records: &str) -> Sent {
     sent
 }
 
-/// Selects the flows whose last samples a bridge may have lost, according to the `output` of its container.
-pub fn beyond_budget(sent: &Sent, output: &str) -> Sent {
-    let warnings = Vec::from_iter(output.lines().filter(|line| line.contains(BEYOND_BUDGET)));
-    let mut flows = sent.clone();
-    flows.retain(|(topic, _), _| warnings.iter().any(|line| line.contains(&format!(" {topic} "))));
-    flows
+/// The last samples of flows. A publisher that is killed may have sent one more than it has recorded.
+#[derive(Clone, Debug, Default)]
+pub struct LastSamples {
+    pub certain: Sent,
+    pub possible: Sent,
+}
+
+impl LastSamples {
+    /// Selects the flows whose last samples a bridge has lost, according to the `output` of its container.
+    pub fn beyond_budget(&self, output: &str) -> LastSamples {
+        let warnings = Vec::from_iter(output.lines().filter(|line| line.contains(BEYOND_BUDGET)));
+        let mut flows = self.clone();
+        for sent in [&mut flows.certain, &mut flows.possible] {
+            sent.retain(|(topic, _), _| warnings.iter().any(|line| line.contains(&format!(" {topic} "))));
+        }
+        flows
+    }
 }
 
 /// What a reader logs when it counts samples as lost. The warning excuses nothing: the records and the count decide.
@@ -50,18 +61,20 @@ pub struct Crossing {
     pub graph: Vec<String>,
     pub samples: usize,
     pub faults: Vec<String>,
+    /// The topics on which the node has not counted all the last samples that a bridge has lost.
+    pub low_counts: Vec<String>,
 }
 
 impl Crossing {
     /// Parses the output of the node's container. The output may also contain warnings of the bridge, for example that
     /// memory is full.
     pub fn of(records: &str) -> Crossing {
-        Crossing::allowing(records, &Droppable::default(), &Sent::new())
+        Crossing::allowing(records, &Droppable::default(), &LastSamples::default())
     }
 
     /// Like [`of`](Self::of), but the `droppable` samples may be missing, and so may the last samples of the flows
-    /// that are [`beyond_budget`].
-    pub fn allowing(records: &str, droppable: &Droppable, beyond_budget: &Sent) -> Crossing {
+    /// that are [beyond the budget](LastSamples::beyond_budget).
+    pub fn allowing(records: &str, droppable: &Droppable, beyond_budget: &LastSamples) -> Crossing {
         let mut crossing = Crossing::default();
         let mut lost = BTreeMap::new();
         for line in records.lines().filter(|line| !line.starts_with("shoal bridge: ") && !line.contains(WARNING)) {
@@ -82,10 +95,14 @@ impl Crossing {
         }
         for topic in &crossing.topics {
             let dropped = crossing.dropped.get(topic).copied().unwrap_or(0);
-            let missed = dropped..=dropped + crossing.missing_at_ends(topic, beyond_budget);
-            let lost = lost.get(topic).unwrap_or(&0);
-            if !missed.contains(lost) {
-                crossing.faults.push(format!("on {topic} has missed {missed:?}, but counted {lost} as lost"));
+            let least = dropped + crossing.missing_at_ends(topic, &beyond_budget.certain);
+            let most = dropped + crossing.missing_at_ends(topic, &beyond_budget.possible);
+            let lost = lost.get(topic).copied().unwrap_or(0);
+            let fault = format!("on {topic} has missed {least} to {most}, but counted {lost} as lost");
+            if lost < dropped || lost > most {
+                crossing.faults.push(fault);
+            } else if lost < least {
+                crossing.low_counts.push(fault);
             }
         }
         crossing
@@ -146,10 +163,12 @@ mod tests {
     }
 
     #[test]
-    fn the_last_samples_may_be_counted_only_if_they_are_missing_and_the_bridge_has_logged_their_loss() {
+    fn the_last_samples_have_to_be_counted_exactly_if_they_are_missing_and_the_bridge_has_logged_their_loss() {
         let sent = Sent::from([(("/a".into(), 7), 5), (("/a".into(), 8), 1)]);
+        let sent = LastSamples { certain: sent.clone(), possible: sent };
         for (logged, numbers, total, is_right) in [
-            ("/a", &[2, 3][..], 3, true),
+            ("/a", &[2, 3][..], 2, false),
+            ("/a", &[2, 3], 3, true),
             ("/a", &[2, 3], 4, false),
             ("/a", &[4, 5], 1, true),
             ("/a", &[4, 5], 2, false),
@@ -160,7 +179,8 @@ mod tests {
             let mut records = records(numbers) + &serde_json::to_string(&count).expect("plain data");
             records += &format!("\n[WARN] a subscription of /a has lost messages, {WARNING}");
             let output = format!("shoal bridge: a subscription of {logged} has lost messages, {BEYOND_BUDGET}");
-            let faults = Crossing::allowing(&records, &Droppable::default(), &beyond_budget(&sent, &output)).faults;
+            let crossing = Crossing::allowing(&records, &Droppable::default(), &sent.beyond_budget(&output));
+            let faults = [crossing.faults, crossing.low_counts].concat();
             assert_eq!(faults.is_empty(), is_right, "{logged}, {numbers:?}, {total} lost: {faults:?}");
         }
     }

@@ -19,7 +19,7 @@ mod tests;
 
 use crate::containers::{Container, DOMAIN};
 use crate::note::{without_cut_record, Event, Record, Span};
-use crossing::Sent;
+use crossing::LastSamples;
 use droppable::{Droppable, BEYOND_BUDGET};
 use pair::{ReceiverLog, SenderLog};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -65,8 +65,8 @@ pub struct Verdict {
     pub refused: usize,
     /// How many samples the readers have missed and counted.
     pub dropped: u64,
-    /// The last sample that each process of the main domain may have sent.
-    pub sent: Sent,
+    /// The last sample that each process of the main domain has sent.
+    pub sent: LastSamples,
     /// The containers that have logged [`BEYOND_BUDGET`].
     beyond_budget: BTreeSet<&'static str>,
 }
@@ -170,7 +170,8 @@ impl Verdict {
                 writers.entry((life.domain, topic)).or_default().push(*id);
                 self.kinds.entry(kind(topic)).or_default().0 += sent.len();
                 if life.domain == DOMAIN {
-                    self.sent.insert((topic.clone(), *id), life.on(topic).perhaps_before(u64::MAX));
+                    self.sent.certain.insert((topic.clone(), *id), life.on(topic).before(u64::MAX));
+                    self.sent.possible.insert((topic.clone(), *id), life.on(topic).perhaps_before(u64::MAX));
                 }
             }
         }

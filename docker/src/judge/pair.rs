@@ -42,7 +42,7 @@ struct Expected {
 
 impl SenderLog {
     /// How many samples were certainly sent before a moment.
-    fn before(&self, moment: u64) -> u64 {
+    pub fn before(&self, moment: u64) -> u64 {
         self.sent.partition_point(|call| call.end < moment) as u64
     }
 

@@ -1,6 +1,6 @@
 //! Checks that the judge finds each kind of fault, and reports none if there is none.
 
-use super::crossing::{Crossing, Sent};
+use super::crossing::{Crossing, LastSamples};
 use super::droppable::Droppable;
 use super::pair::{ReceiverLog, SenderLog};
 use crate::containers::CONTAINERS;
@@ -117,7 +117,11 @@ fn only_what_was_sent_in_the_shortage_may_be_missing_and_the_count_is_exact() {
             let mut records = records(topic, numbers, lost);
             let droppable = Droppable::sent_during(third_and_fourth, records.lines());
             let case = format!("{numbers:?} and {lost} lost on {topic}");
-            assert_eq!(Crossing::allowing(&records, &droppable, &Sent::new()).faults.is_empty(), is_right, "{case}");
+            assert_eq!(
+                Crossing::allowing(&records, &droppable, &LastSamples::default()).faults.is_empty(),
+                is_right,
+                "{case}"
+            );
             records += "[WARN] the server of /load has lost requests, because shared memory was short";
             let faults = super::judge(&[(&CONTAINERS[0], records)], &[], third_and_fourth, &droppable).faults;
             let has_fault = faults.iter().any(|fault| fault.contains(&format!("on {topic}")));

@@ -6,6 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 
 use crate::common::{self, options, take_error, World};
 use rmw_shoal::sys;
+use shoal_test_support::sized;
 
 fn zero_options() -> sys::rmw_init_options_t {
     // SAFETY: returns a struct by value.
@@ -181,7 +182,7 @@ fn a_trigger_may_come_after_the_end_of_the_guard_condition_and_its_context() {
                     }
                 }
             });
-            for _ in 0..2000 {
+            for _ in 0..sized(200, 2000) {
                 let world = World::new();
                 // SAFETY: handles of ours, each used until it is destroyed; but for `guard`, as above.
                 unsafe {

@@ -8,7 +8,6 @@ use std::time::Duration;
 
 use crate::common::{default_profile, string_type, symbol, take_error, World};
 use rmw_shoal::sys::{self, rosidl_message_type_support_t as Support};
-use shoal_test_support::slowed;
 
 type Member = sys::rosidl_typesupport_introspection_c__MessageMember;
 type Members = sys::rosidl_typesupport_introspection_c__MessageMembers;
@@ -322,8 +321,14 @@ fn fastest_round(world: &World, size: usize) -> Duration {
 #[test]
 fn a_loan_costs_the_same_whatever_its_size() {
     let world = World::new();
-    let times: Vec<_> = [64, 64 << 10, 8 << 20].map(|size| (size, fastest_round(&world, size))).into();
-    println!("{times:?}");
-    // To copy or to clear 8 MiB takes ten times as long as this, at 8 GB/s.
-    assert!(times.iter().all(|(_, time)| *time < slowed(Duration::from_micros(100))), "{times:?}");
+    let [small, medium, large] = [64, 64 << 10, 8 << 20].map(|size| fastest_round(&world, size));
+    let mut bytes = vec![1_u8; 8 << 20];
+    let clear = |_| {
+        let start = cpu_time();
+        // SAFETY: the whole vector.
+        unsafe { std::hint::black_box(bytes.as_mut_ptr()).write_bytes(0, bytes.len()) };
+        cpu_time() - start
+    };
+    let clearing = (0..10).map(clear).min().expect("rounds");
+    assert!(medium.max(large) < small + clearing / 3, "{small:?}, {medium:?}, {large:?}; clearing 8 MiB: {clearing:?}");
 }

@@ -10,6 +10,7 @@ pub mod prefix;
 use fastrtps::Fastrtps;
 use message::{Language, Message, Types};
 use rmw_shoal::typesupport::{MessageType, ServiceType, TypeSupportError};
+use shoal_test_support::sized;
 
 /// Random values tried per type.
 const VALUES: u64 = 24;
@@ -22,7 +23,7 @@ fn samples(types: &Types, fastrtps: &Fastrtps, name: &str) -> Vec<Vec<u8>> {
         fill::fill(&mut message, &mut fill::random(seed, name));
         fastrtps.serialize(&message)
     };
-    (0..VALUES).map(sample).collect()
+    (0..sized(VALUES / 4, VALUES)).map(sample).collect()
 }
 
 /// Checks that the plan encodes the same bytes as fastrtps, and that fastrtps gets these bytes back from messages that

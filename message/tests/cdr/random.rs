@@ -8,6 +8,7 @@ use crate::common::cdr::containers::REQUESTED;
 use crate::common::cdr::model::{layout, Flavour, Type, Value};
 use crate::common::cdr::object::{decode, encode, size, Object};
 use shoal_message::cdr::{DecodeError, Plan, ENCAPSULATION};
+use shoal_test_support::sized;
 
 /// The tests truncate and forge bodies of up to this length at every byte.
 const MAX_BODY_BYTES: usize = 400;
@@ -86,7 +87,7 @@ fn forged(ty: &Type, value: &Value, flavour: Flavour, noise: u8) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(512))]
+    #![proptest_config(ProptestConfig::with_cases(sized(128, 512)))]
 
     #[test]
     fn plans_agree_with_the_model((ty, value, other) in case()) {
@@ -96,7 +97,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(sized(8, 64)))]
 
     #[test]
     fn a_body_cut_anywhere_is_refused((ty, value, _) in case()) {

@@ -43,11 +43,10 @@ fn of(path: &Path) -> Vec<Holder> {
     let Ok(file) = metadata(path) else { return Vec::new() };
     let is_it = |link: &Path| metadata(link).is_ok_and(|open| (open.dev(), open.ino()) == (file.dev(), file.ino()));
     let mut found = Vec::new();
-    for process in read_dir("/proc").into_iter().flatten().flatten() {
-        let Some(pid) = process.file_name().to_str().and_then(|name| name.parse().ok()) else { continue };
-        let open = read_dir(process.path().join("fd")).into_iter().flatten().flatten();
+    for (pid, process) in procfs::processes(Path::new("/")) {
+        let open = read_dir(process.join("fd")).into_iter().flatten().flatten();
         if open.map(|entry| entry.path()).any(|link| is_it(&link)) {
-            found.push(read_holder(pid, &process.path()));
+            found.push(read_holder(pid, &process));
         }
     }
     found

@@ -112,11 +112,9 @@ impl Process {
 pub(crate) fn in_proc(path: &Path) -> Vec<Process> {
     let Some((root, name)) = beacon::split(path) else { return Vec::new() };
     let dir = root.join(name);
-    let entries = read_dir("/proc").into_iter().flatten().flatten();
-    let pids = entries.filter(|entry| entry.file_name().to_str().is_some_and(|name| name.parse::<u32>().is_ok()));
     let mut found: Vec<Process> = Vec::new();
-    for pid in pids {
-        let open = Descriptors::of(&pid.path());
+    for (_, folder) in shoal_shm::procfs::processes(Path::new("/")) {
+        let open = Descriptors::of(&folder);
         for process in open.domains().into_iter().filter_map(|held| examine(&open, held, path, &root, &dir)) {
             if !found.iter().any(|known| is_same(&known.lock, &process.lock)) {
                 found.push(process);

@@ -3,7 +3,7 @@
 use crate::common::*;
 use shoal_registry::*;
 use shoal_shm::segment::DirError;
-use shoal_test_support::Rng;
+use shoal_test_support::{may, sized, Right, Rng};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
@@ -124,7 +124,7 @@ fn survive(seed: u64, noise: Noise, with_header: bool) {
 #[test]
 fn random_bytes_in_the_tables_harm_nobody() {
     watchdog(120);
-    for seed in 1..20 {
+    for seed in 1..sized(4, 20) {
         survive(seed, Noise::Random, false);
     }
 }
@@ -132,7 +132,7 @@ fn random_bytes_in_the_tables_harm_nobody() {
 #[test]
 fn plausible_nonsense_in_the_tables_harms_nobody() {
     watchdog(120);
-    for seed in 1..20 {
+    for seed in 1..sized(4, 20) {
         survive(seed, Noise::Plausible, false);
     }
 }
@@ -140,10 +140,10 @@ fn plausible_nonsense_in_the_tables_harms_nobody() {
 #[test]
 fn random_bytes_in_the_header_harm_nobody() {
     watchdog(240);
-    for seed in 1..4 {
+    for seed in 1..sized(2, 4) {
         survive(seed, Noise::Random, true);
     }
-    for seed in 1..4 {
+    for seed in 1..sized(2, 4) {
         survive(seed, Noise::Plausible, true);
     }
 }
@@ -187,13 +187,13 @@ fn something_else_under_the_names_of_a_domain_is_an_error_not_a_visit() {
 
 #[test]
 fn another_users_domain_is_refused_with_the_owners_id() {
+    if !may(Right::OtherUsers) {
+        return;
+    }
     let root = Root::new();
     let parent = root.path().join(format!("shoal-{}", users_id(root.path())));
     std::fs::create_dir(&parent).expect("dir");
-    if std::os::unix::fs::chown(&parent, Some(12345), None).is_err() {
-        println!("skipped: this user may not give files away");
-        return;
-    }
+    std::os::unix::fs::chown(&parent, Some(12345), None).expect("root");
     let e = Registry::join(&options(root.path())).err().expect("stranger");
     assert!(e.to_string().contains("uid 12345"), "{e}");
 }

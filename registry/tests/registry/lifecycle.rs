@@ -6,6 +6,7 @@ use shoal_registry::*;
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::lock::LockFile;
 use shoal_shm::segment::DomainDir;
+use shoal_test_support::sized;
 use std::sync::atomic::Ordering::SeqCst;
 
 #[test]
@@ -321,7 +322,7 @@ fn a_reader_never_sees_a_mixture_of_two_tenants() {
             });
         }
         let mut seen = 0;
-        while seen < 50_000 {
+        while seen < sized(5_000, 50_000) {
             for d in a.graph().snapshot() {
                 seen += 1;
                 let n = d.endpoint;

@@ -3,6 +3,7 @@
 use crate::common::*;
 use proptest::prelude::*;
 use shoal_registry::*;
+use shoal_test_support::sized;
 use std::collections::BTreeMap;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::Arc;
@@ -166,7 +167,7 @@ impl World {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(64))]
+    #![proptest_config(ProptestConfig::with_cases(sized(16, 64)))]
     #[test]
     fn the_graph_is_what_a_plain_map_says(ops in prop::collection::vec(op(), 1..60)) {
         watchdog(120);

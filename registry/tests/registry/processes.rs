@@ -4,7 +4,7 @@ use crate::common::*;
 use crate::roles::*;
 use shoal_registry::*;
 use shoal_shm::doorbell::DoorbellId;
-use shoal_test_support::{mount, privileged, through, Process, Rng};
+use shoal_test_support::{may, mount, privileged, sized, through, Process, Right, Rng};
 use std::path::Path;
 use std::process::Stdio;
 use std::sync::atomic::Ordering::SeqCst;
@@ -43,7 +43,7 @@ fn churning_processes_killed_at_random_never_wipe_each_other() {
     let root = Root::new();
     let mut rng = Rng::with_seed(1);
     let mut peers: Vec<Process> = (0..5).map(|_| start_peer(&root, "churn")).collect();
-    let end = Instant::now() + Duration::from_secs(6);
+    let end = Instant::now() + Duration::from_secs(sized(1, 6));
     let mut kills = 0;
     while Instant::now() < end {
         let i = rng.usize(..5);
@@ -156,15 +156,15 @@ fn a_forked_child_neither_acts_for_its_parent_nor_keeps_it_alive() {
 #[test]
 fn processes_of_another_pid_namespace_live_and_die_alike() {
     privileged(|| {
+        if !may(Right::PidNamespaces) {
+            return;
+        }
         watchdog(60);
         let root = Root::new();
         let mut command = through(&["unshare", "--pid", "--fork", "--kill-child=KILL"], &peer_command(&root, "live"));
         let r = root.join();
         let peer = Process::start(command.stdin(Stdio::piped()).stdout(Stdio::piped()));
-        if peer.hear().is_none() {
-            println!("skipped: this system does not permit PID namespaces");
-            return;
-        }
+        peer.hear().expect("it has joined");
         r.sweep_now();
         assert_eq!(r.graph().snapshot().len(), 6);
         // `kill` would also close the peer's input, and the peer might begin to leave in order before it is killed.

@@ -3,6 +3,7 @@
 use crate::common::*;
 use proptest::prelude::*;
 use shoal_registry::*;
+use shoal_test_support::sized;
 
 /// Draws from few values, so that equal, neighbouring and extreme ones often meet.
 fn duration() -> impl Strategy<Value = i64> {
@@ -55,7 +56,7 @@ fn refusals(offered: &Qos, requested: &Qos) -> Vec<PolicyKind> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(4096))]
+    #![proptest_config(ProptestConfig::with_cases(sized(512, 4096)))]
 
     #[test]
     fn profiles_match_by_the_table_of_the_specification(offered in profile(), requested in profile()) {
@@ -80,7 +81,7 @@ proptest! {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig::with_cases(256))]
+    #![proptest_config(ProptestConfig::with_cases(sized(32, 256)))]
 
     #[test]
     fn a_registered_profile_is_read_as_it_was(profile in profile()) {

@@ -52,7 +52,7 @@ fn boot() -> [u8; 16] {
         return *known;
     }
     // Do not cache a failure: the process may have a free descriptor for the file next time.
-    let Ok(text) = std::fs::read_to_string("/proc/sys/kernel/random/boot_id") else { return [0; 16] };
+    let Some(text) = crate::values::machine::boot_id() else { return [0; 16] };
     *BOOT.get_or_init(|| {
         let digits: String = text.chars().filter(char::is_ascii_hexdigit).collect();
         u128::from_str_radix(&digits, 16).unwrap_or(0).to_be_bytes()

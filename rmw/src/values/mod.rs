@@ -2,6 +2,7 @@
 //!
 //! - `error`: the error type of this crate
 //! - `clock`: the monotonic clock and the wall clock
+//! - `machine`: facts about this machine
 //! - `messages`: messages, their types and their message info
 //! - `action_names`: the names of an action's services and topics
 //! - `options`: what an endpoint can ask for beyond its QoS profile
@@ -13,6 +14,7 @@ pub mod action_names;
 pub(crate) mod clock;
 pub(crate) mod config;
 pub(crate) mod error;
+pub mod machine;
 pub(crate) mod messages;
 pub(crate) mod options;
 pub(crate) mod plugin_label;

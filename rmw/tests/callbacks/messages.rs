@@ -8,7 +8,7 @@ use std::time::Duration;
 use crate::common::callbacks::*;
 use crate::common::*;
 use shoal_rmw::{wait, Context, ErrorKind, Subscription, SubscriptionBounds, Waitable};
-use shoal_test_support::patience;
+use shoal_test_support::{patience, sized};
 
 #[test]
 fn the_backlog_and_each_new_message_are_reported_once_although_nobody_waits() {
@@ -219,12 +219,12 @@ fn flood_from(
 
 #[test]
 fn every_message_is_counted_once_while_another_thread_takes() {
-    flood(100_000, 100, |_, subscription, _| drop(take_all(subscription)));
+    flood(sized(10_000, 100_000), 100, |_, subscription, _| drop(take_all(subscription)));
 }
 
 #[test]
 fn every_message_is_counted_once_while_another_thread_waits_and_takes() {
-    flood(20_000, 100, |context, subscription, _| {
+    flood(sized(2_000, 20_000), 100, |context, subscription, _| {
         let items = [Waitable::Subscription(subscription)];
         let _ = wait(context, &items, &mut [false], Some(Duration::from_millis(1))).expect("waiting works");
         let _ = take_all(subscription);
@@ -233,7 +233,7 @@ fn every_message_is_counted_once_while_another_thread_waits_and_takes() {
 
 #[test]
 fn every_message_is_counted_once_while_callbacks_are_replaced() {
-    flood(100_000, 100, |_, subscription, sum| {
+    flood(sized(10_000, 100_000), 100, |_, subscription, sum| {
         set(subscription, sum.callback());
         let _ = take_all(subscription);
     });

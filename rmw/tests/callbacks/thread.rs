@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use crate::common::callbacks::*;
 use crate::common::*;
 use shoal_rmw::{EventKind, Subscription};
+use shoal_test_support::sized;
 
 /// Sets a callback that notes which thread calls it.
 fn caller(subscription: &Subscription) -> Arc<OnceLock<i32>> {
@@ -68,10 +69,11 @@ fn a_message_that_arrives_while_a_callback_is_set_is_reported() {
     let publisher = publisher(&node(&b, "p"), "/t", depth(2000));
     let subscription = subscription(&node(&a, "s"), "/t", depth(2000));
     let sum = Sum::new();
-    for sent in 1..=2000 {
+    let rounds = sized(200, 2000);
+    for sent in 1..=rounds {
         std::thread::scope(|scope| {
             scope.spawn(|| send(&publisher, *b"x"));
-            let end = Instant::now() + Duration::from_nanos(sent as u64 * 50);
+            let end = Instant::now() + Duration::from_nanos((sent * 100_000 / rounds) as u64);
             while Instant::now() < end {
                 std::hint::spin_loop();
             }

@@ -154,6 +154,8 @@ fn a_sender_gets_the_memory_that_a_reaper_works_on(step: &'static str, end: fn(V
         let lidar = publisher(&process(domain), "/scan", depth(1));
         let mapper = subscription(&process(domain), "/scan", depth(10));
         let reaper = stopped_reaper(domain, step);
+        // Longer than the watchdog, so a sender that misses the end of the reaper hangs.
+        std::env::set_var("SHOAL_CRASH_REAPER_SECONDS", "1000000");
         when_asleep(|| burst(&lidar), || end(reaper));
         assert_eq!((numbers(&mapper).len(), lost(&mapper)), (10, 0));
     });

@@ -14,7 +14,7 @@ use crate::common::*;
 use crate::memory::shortage::in_small_memory;
 use nix::unistd::{geteuid, seteuid};
 use shoal_rmw::{graph, wait, Context, Waitable};
-use shoal_test_support::{domain_root, isolated, listen, mount, own_mounts, privileged, say, Process};
+use shoal_test_support::{domain_root, isolated, listen, may, mount, own_mounts, privileged, say, Process, Right};
 
 /// The word of a registry with the time of the last sweep for dead processes. A sweep also notices removed files.
 struct LastSweep(File);
@@ -258,11 +258,11 @@ fn a_reader_that_has_changed_its_user_logs_why_it_gets_nothing() {
         let context = context(domain);
         let subscription = subscription(&node(&context, "s"), "/t", depth(1));
         send(&publisher, [1]);
-        let user = geteuid();
-        if !user.is_root() || seteuid(1234.into()).is_err() {
-            println!("skipped: only root can run processes of other users");
+        if !may(Right::OtherUsers) {
             return;
         }
+        let user = geteuid();
+        seteuid(1234.into()).expect("root");
         assert_eq!(take_all(&subscription).len(), 0);
         wait(&context, &[], &mut [], Some(Duration::ZERO)).expect("waiting works");
         let said = logged::said();

@@ -7,7 +7,7 @@ use std::process::Command;
 
 use crate::common::*;
 use shoal_rmw::{Context, ContextOptions, Discovery};
-use shoal_test_support::{listen, parameter, say, until, Process, TempDir};
+use shoal_test_support::{listen, may, parameter, say, until, Process, Right, TempDir};
 
 const GROUP: u32 = 65020;
 /// Users that do not have to exist.
@@ -100,18 +100,9 @@ fn open_root() -> TempDir {
     root
 }
 
-fn is_root() -> bool {
-    // SAFETY: takes nothing and cannot fail.
-    let root = unsafe { libc::geteuid() } == 0;
-    if !root {
-        println!("skipped: only root can run processes of other users");
-    }
-    root
-}
-
 #[test]
 fn files_that_killed_processes_of_one_user_leave_block_no_other_user() {
-    if !is_root() {
+    if !may(Right::OtherUsers) {
         return;
     }
     watchdog();
@@ -148,7 +139,7 @@ fn with_umask(mut command: Command, umask: libc::mode_t) -> Command {
 
 #[test]
 fn a_group_shares_a_domain_and_keeps_others_out() {
-    if !is_root() {
+    if !may(Right::OtherUsers) {
         return;
     }
     watchdog();
@@ -182,7 +173,7 @@ fn remove_files_of(uid: u32, folder: &Path) {
 
 #[test]
 fn a_group_stays_whole_when_the_files_of_the_user_who_started_it_are_removed() {
-    if !is_root() {
+    if !may(Right::OtherUsers) {
         return;
     }
     watchdog();
@@ -205,7 +196,7 @@ fn a_group_stays_whole_when_the_files_of_the_user_who_started_it_are_removed() {
 
 #[test]
 fn idle_nodes_of_a_group_and_a_newcomer_of_another_user_log_that_all_files_were_removed() {
-    if !is_root() {
+    if !may(Right::OtherUsers) {
         return;
     }
     watchdog();
@@ -225,7 +216,7 @@ fn idle_nodes_of_a_group_and_a_newcomer_of_another_user_log_that_all_files_were_
 
 #[test]
 fn a_group_shares_directories_that_lack_the_setgid_bit() {
-    if !is_root() {
+    if !may(Right::OtherUsers) {
         return;
     }
     watchdog();
@@ -243,7 +234,7 @@ fn a_group_shares_directories_that_lack_the_setgid_bit() {
 
 #[test]
 fn a_user_who_may_not_use_the_directory_of_all_domains_is_told_so() {
-    if !is_root() {
+    if !may(Right::OtherUsers) {
         return;
     }
     watchdog();
@@ -259,7 +250,7 @@ fn a_user_who_may_not_use_the_directory_of_all_domains_is_told_so() {
 
 #[test]
 fn a_user_is_told_once_of_another_users_nodes_in_the_same_domain() {
-    if !is_root() {
+    if !may(Right::OtherUsers) {
         return;
     }
     watchdog();
@@ -276,7 +267,7 @@ fn a_user_is_told_once_of_another_users_nodes_in_the_same_domain() {
 
 #[test]
 fn a_user_who_starts_without_the_group_is_told_of_it() {
-    if !is_root() {
+    if !may(Right::OtherUsers) {
         return;
     }
     watchdog();
@@ -289,7 +280,7 @@ fn a_user_who_starts_without_the_group_is_told_of_it() {
 
 #[test]
 fn nobody_is_told_of_nodes_that_are_dead_or_gone_or_in_other_domains() {
-    if !is_root() {
+    if !may(Right::OtherUsers) {
         return;
     }
     watchdog();

@@ -19,7 +19,7 @@ use shoal_rmw::{
     Node, Offered, Outcome, Publisher, Qos, Result, Service, Status, Stream, Subscription, SubscriptionOptions,
     Waitable,
 };
-use shoal_test_support::{mount, patience, privileged, until};
+use shoal_test_support::{mount, patience, privileged, sized, until};
 
 const ROOT: &str = "/dev/shm";
 const PLENTY: u64 = 256 << 20;
@@ -355,7 +355,7 @@ fn each_call_says_how_many_bytes_a_full_file_system_lacks_and_works_once_there_i
         };
         let (clean, failures, _) = afterwards(PLENTY / page / 2);
         assert_eq!(failures, 0, "with room for all");
-        for pages in 0.. {
+        for pages in (0..).step_by(sized(7, 1)) {
             let (leftovers, failures, failed) = afterwards(pages);
             println!("{pages} pages left: {failures} failures: {failed:?}");
             assert_eq!(leftovers, clean, "with {pages} pages left");

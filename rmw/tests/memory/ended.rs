@@ -6,6 +6,7 @@ use super::shortage::{in_small_memory, lost, numbers, process, SIZE};
 use crate::common::queues::keep_all;
 use crate::common::services::request;
 use crate::common::*;
+use shoal_test_support::sized;
 
 /// A process that publishes one message and ends.
 fn run_command(domain: usize, topic: &str, qos: Qos, body: Vec<u8>) {
@@ -122,10 +123,11 @@ fn destroyed_publishers_of_a_live_process_have_the_same_budget() {
     in_small_memory(|domain| {
         let reader = subscription(&process(domain), "/events", keep_all());
         let node = process(domain);
-        for _ in 0..1000 {
+        let count = sized(200, 1000);
+        for _ in 0..count {
             send(&publisher(&node, "/events", keep_all()), [1]);
         }
-        assert_eq!((numbers(&reader).len(), lost(&reader)), (100, 900));
+        assert_eq!((numbers(&reader).len(), lost(&reader)), (100, count - 100));
     });
 }
 

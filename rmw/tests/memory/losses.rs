@@ -4,7 +4,7 @@ use std::sync::{Arc, Mutex};
 use std::thread::ThreadId;
 
 use shoal_rmw::{Subscription, SubscriptionOptions, KEEP_ALL_DEPTH};
-use shoal_test_support::{domain_root, isolated, mount, privileged, until};
+use shoal_test_support::{domain_root, isolated, may, mount, privileged, until, Right};
 
 use super::shortage::{film, in_small_memory, lost, numbers, process};
 use crate::common::queues::keep_all;
@@ -99,12 +99,13 @@ fn keep_to_one_cpu() {
 }
 
 fn become_real_time() -> bool {
-    // SAFETY: the parameter lives through the call.
-    let result = unsafe { libc::sched_setscheduler(0, libc::SCHED_FIFO, &libc::sched_param { sched_priority: 1 }) };
-    if result != 0 {
-        println!("skipped: this user may not have real-time threads");
+    let is_allowed = may(Right::RealTime);
+    if is_allowed {
+        let priority = libc::sched_param { sched_priority: 1 };
+        // SAFETY: the parameter lives through the call.
+        assert_eq!(unsafe { libc::sched_setscheduler(0, libc::SCHED_FIFO, &priority) }, 0);
     }
-    result == 0
+    is_allowed
 }
 
 #[test]

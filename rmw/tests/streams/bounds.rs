@@ -10,7 +10,7 @@ use shoal_rmw::{
     wait_in, Context, Gid, History, InterruptMode, LagBounds, Outcome, Publisher, Qos, StreamEvent, Subscription,
     Waitable, WhenBehind,
 };
-use shoal_test_support::patience;
+use shoal_test_support::{patience, sized};
 
 const CHUNK: usize = 64 << 10;
 
@@ -157,15 +157,15 @@ fn waited_for_at(messages: u32) -> LagBounds {
 
 #[test]
 fn publishers_wait_for_a_slow_reader_that_keeps_taking() {
-    const COUNT: u64 = 20_000;
+    let count: u64 = sized(2_000, 20_000);
     let scene = scene(depth(1), depth(1), waited_for_at(4));
     std::thread::scope(|scope| {
         scope.spawn(|| {
-            for number in 1..=COUNT {
+            for number in 1..=count {
                 assert_eq!(send(&scene.publisher, [1]), number);
             }
         });
-        for number in 1..=COUNT {
+        for number in 1..=count {
             assert_eq!(scene.waited(patience()), Outcome::Ready, "sample {number}");
             assert_eq!(take(&scene.slow).expect("a sample").1.publication_sequence, number);
         }

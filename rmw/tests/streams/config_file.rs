@@ -9,7 +9,7 @@ use crate::common::*;
 use crate::memory::shortage::{film, in_small_memory};
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{Context, ContextOptions, Discovery, Fates, Incoming, Outcome, Publisher, Qos, Subscription};
-use shoal_test_support::{isolated, until, TempDir};
+use shoal_test_support::{assert_right_or_listed, isolated, until, TempDir};
 
 fn options(domain_id: usize) -> ContextOptions {
     let discovery = Discovery::SystemDefault;
@@ -49,6 +49,8 @@ fn subscriptions_get_the_bounds_of_the_file_and_contexts_refuse_a_faulty_one() {
     });
 }
 
+const FIRST_STALL: &str = "the first stall of a bounded node drops the messages within its bounds";
+
 const SHED: &str = "when-behind = 'shed'";
 
 /// A publisher, and a subscription of depth 10 whose configuration allows five unread messages.
@@ -73,7 +75,9 @@ fn an_ordinary_node_goes_on_and_counts_the_gap(policy: &str, filter: Option<Arc<
     logged::listen();
     let (publisher, subscription) = configured(policy, depth(1), None);
     send_each(&publisher, 1..=8);
-    assert_eq!((take(&subscription), subscription.fates().lost), (None, 8));
+    let first = (take_all(&subscription).concat(), subscription.fates().lost);
+    assert_right_or_listed(FIRST_STALL, first, (vec![4, 5, 6, 7, 8], 3), (vec![], 8));
+    let before = subscription.fates();
     subscription.set_filter(filter).expect("the context lives");
     // A node that is behind at every take still gets messages.
     for stall in 1..=3 {
@@ -82,7 +86,7 @@ fn an_ordinary_node_goes_on_and_counts_the_gap(policy: &str, filter: Option<Arc<
         send_each(&publisher, 9..=10);
         assert_eq!(take_all(&subscription), [[9], [10]]);
         let Fates { delivered, lost, .. } = subscription.fates();
-        assert_eq!((delivered, lost), (stall * 7, 8 + stall * 3));
+        assert_eq!((delivered, lost), (before.delivered + stall * 7, before.lost + stall * 3));
     }
     let [line] = &logged::said()[..] else { panic!("{:?}", logged::said()) };
     assert!(line.contains("/t has lost messages") && line.contains("SHOAL_CONFIG"), "{line}");

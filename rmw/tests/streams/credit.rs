@@ -8,7 +8,7 @@ use shoal_rmw::{
     wait_in, Context, Error, ErrorKind, History, InterruptMode, Offered, Outcome, Publisher, Qos, Stream, Subscription,
     Waitable,
 };
-use shoal_test_support::{patience, say, Process};
+use shoal_test_support::{patience, say, sized, Process};
 
 const WINDOW: usize = 4;
 const CHUNK: usize = 64 << 10;
@@ -205,10 +205,10 @@ fn credit_wakes_a_waiting_producer_and_nothing_is_lost() {
     for window in [1, 3] {
         let stream = stream(&publisher(&node(&a, "p"), "/t", keep_all()), window);
         let consumer = consumer(&b);
-        const COUNT: u32 = 20_000;
+        let count: u32 = sized(2_000, 20_000);
         std::thread::scope(|scope| {
             scope.spawn(|| {
-                for number in 0..COUNT {
+                for number in 0..count {
                     while stream.offer(&number.to_le_bytes()).expect("it lives") == Offered::Full {
                         assert_eq!(wait_for_credit(&a, &stream, patience()), Outcome::Ready, "chunk {number}");
                     }
@@ -227,7 +227,7 @@ fn credit_wakes_a_waiting_producer_and_nothing_is_lost() {
                         next += 1;
                         consumer.streams().consumed(1).expect("it was taken");
                     }
-                    outcome => break assert_eq!((outcome, next), (Outcome::EndOfStream, COUNT)),
+                    outcome => break assert_eq!((outcome, next), (Outcome::EndOfStream, count)),
                 }
             }
         });

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::common::*;
 use shoal_rmw::{wait_in, Context, Error, InterruptMode, Outcome, Publisher, StreamEvent, Subscription, Waitable};
-use shoal_test_support::patience;
+use shoal_test_support::{patience, sized};
 
 fn waited(context: &Arc<Context>, subscription: &Subscription, mode: InterruptMode, timeout: Duration) -> Outcome {
     let items = [Waitable::Subscription(subscription)];
@@ -56,12 +56,12 @@ fn the_end_of_a_day_comes_between_the_samples_before_and_after_it() {
 }
 
 #[test]
-fn a_sleeping_reader_is_woken_by_the_end_of_a_day_in_1_000_races() {
+fn a_sleeping_reader_is_woken_by_the_end_of_a_day_in_races() {
     let domain = domain();
     let (a, b) = (context(domain), context(domain));
     let publisher = publisher(&node(&a, "p"), "/t", depth(10));
     let subscription = subscription(&node(&b, "s"), "/t", depth(10));
-    for round in 0..1_000u64 {
+    for round in 0..sized(100_u64, 1_000) {
         std::thread::scope(|scope| {
             scope.spawn(|| {
                 send(&publisher, [1]);

@@ -7,7 +7,7 @@ use crate::common::{self, *};
 use shoal_rmw::{
     graph, wait, wait_in, Context, Error, InterruptMode, Outcome, Publisher, StreamEvent, Subscription, Waitable,
 };
-use shoal_test_support::{patience, say, Process};
+use shoal_test_support::{patience, say, sized, Process};
 
 fn ended(outcome: Outcome, publisher: &Publisher, last_sequence: u64) -> StreamEvent {
     StreamEvent { outcome, publisher: Some(publisher.gid()), last_sequence }
@@ -117,11 +117,11 @@ fn an_ordinary_wait_is_ready_once_for_each_end_of_a_stream() {
 }
 
 #[test]
-fn a_sleeping_reader_is_woken_by_the_end_in_1_000_races() {
+fn a_sleeping_reader_is_woken_by_the_end_in_races() {
     let domain = domain();
     let (a, b) = (context(domain), context(domain));
     let (writer, reader) = (node(&a, "p"), node(&b, "s"));
-    for round in 0..1_000u32 {
+    for round in 0..sized(100_u32, 1_000) {
         let topic = format!("/t{round}");
         let publisher = publisher(&writer, &topic, depth(10));
         let subscription = subscription(&reader, &topic, depth(10));

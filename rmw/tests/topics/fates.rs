@@ -7,7 +7,7 @@ use super::filters::Multiples;
 use crate::common::queues::keep_all;
 use crate::common::*;
 use shoal_rmw::{Encapsulation, Fates, Node, Outgoing, Qos, Reliability, Result, Subscription, CDR_LITTLE_ENDIAN};
-use shoal_test_support::{until, Rng};
+use shoal_test_support::{sized, until, Rng};
 
 fn sum(fates: Fates) -> u64 {
     let Fates { delivered, replaced, expired, rejected, duplicate, unowed, lost, queued, unfiltered } = fates;
@@ -19,7 +19,7 @@ fn sum(fates: Fates) -> u64 {
 fn the_fates_of_a_subscription_add_up_to_what_was_sent() {
     let domain = domain();
     let (near, far) = (node(&context(domain), "near"), node(&context(domain), "far"));
-    for seed in 0..200 {
+    for seed in 0..sized(20, 200) {
         let (mut random, topic) = (Rng::with_seed(seed), format!("/t{seed}"));
         let history = [depth(1), depth(7), depth(100), keep_all()][random.usize(..4)];
         let lifespan = [Qos::INFINITE, 100_000][random.usize(..2)];

@@ -13,7 +13,7 @@ use shoal_rmw::{
     wait, Callback, Context, ErrorKind, EventKind, History, Incoming, Node, Outcome, Publisher, Qos, Reliability,
     Status, Subscription, SubscriptionOptions, Waitable,
 };
-use shoal_test_support::{patience, until};
+use shoal_test_support::{patience, sized, until};
 
 /// A filter that accepts bodies whose first byte is a multiple of a number. It counts how often it is asked.
 #[derive(Debug)]
@@ -365,7 +365,7 @@ fn a_sample_that_passed_is_kept_after_its_publisher_left() {
 #[test]
 fn a_lossless_reader_gets_every_sample_that_passes_from_several_writers() {
     // More than may be in flight.
-    const SENT: u32 = 150_000;
+    let sent: u32 = sized(70_000, 150_000);
     let domain = domain();
     let (a, b) = (context(domain), context(domain));
     let all = Qos { history: History::KeepAll, reliability: Reliability::Reliable, ..Qos::default() };
@@ -375,7 +375,7 @@ fn a_lossless_reader_gets_every_sample_that_passes_from_several_writers() {
             let node = node(&a, "p");
             std::thread::spawn(move || {
                 let publisher = publisher(&node, "/t", all);
-                for number in 0..SENT {
+                for number in 0..sent {
                     let [low, middle, high, _] = number.to_le_bytes();
                     let sample = Bytes(vec![(number % 251) as u8, writer, low, middle, high]);
                     while let Err(error) = publisher.publish(&sample) {
@@ -387,7 +387,7 @@ fn a_lossless_reader_gets_every_sample_that_passes_from_several_writers() {
         })
         .collect();
     let mut got = [Vec::new(), Vec::new()];
-    let wanted: Vec<u32> = (0..SENT).filter(|number| number % 251 % 7 == 0).collect();
+    let wanted: Vec<u32> = (0..sent).filter(|number| number % 251 % 7 == 0).collect();
     while got.iter().any(|got| got.len() < wanted.len()) {
         assert!(is_ready(&b, &reader, patience()), "{} and {} came", got[0].len(), got[1].len());
         let (body, _) = take(&reader).expect("what was reported ready can be taken");
@@ -455,14 +455,15 @@ fn the_queue_of_a_filtered_subscription_that_takes_nothing_is_bounded() {
     let node = node(&context(domain()), "n");
     let (publisher, reader) = (publisher(&node, "/t", depth(1)), subscription(&node, "/t", keep_all()));
     reader.set_filter(Some(Multiples::of(1))).expect("it takes");
-    for _ in 0..200 {
+    let thousands = sized(70, 200);
+    for _ in 0..thousands {
         for _ in 0..1000 {
             send(&publisher, [1]);
         }
         assert!(reader.has_data());
     }
     assert_eq!(reader.fates().queued, u64::from(shoal_rmw::KEEP_ALL_DEPTH) + 1);
-    assert_eq!(take_all(&reader).len() as u64 + lost(&reader), 200_000);
+    assert_eq!(take_all(&reader).len() as u64 + lost(&reader), thousands * 1000);
 }
 
 #[test]

@@ -11,7 +11,7 @@ use shoal_rmw::{
     Callback, EventKind, FirstMessages, History, Incoming, KeyFields, Node, Publisher, Qos, Relay, Reliability, Start,
     Status, Subscription, SubscriptionOptions, Tap, TapOptions, TypeInfo, MAX_KEYS,
 };
-use shoal_test_support::Rng;
+use shoal_test_support::{sized, Rng};
 
 pub fn keyed_publisher(node: &Arc<Node>, qos: Qos) -> Arc<Publisher> {
     let idl = "module test { module msg { struct Bytes { @key uint32 key; uint32 value; }; }; };";
@@ -91,7 +91,7 @@ fn a_tap_with_a_short_queue_gets_each_key_of_a_new_publisher() {
 
 #[test]
 fn subscriptions_get_what_a_queue_for_each_key_would_give_them() {
-    for seed in 0..20 {
+    for seed in 0..sized(4, 20) {
         let (domain, mut rng) = (domain(), Rng::with_seed(seed));
         let (publishing, reading) = (node(&context(domain), "p"), node(&context(domain), "r"));
         let history = rng.u32(1..4);

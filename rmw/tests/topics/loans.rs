@@ -10,6 +10,7 @@ use crate::common::loans::*;
 use crate::common::*;
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{Encapsulation, Error, ErrorKind, Incoming, Outgoing, Result, Subscription, SubscriptionOptions};
+use shoal_test_support::sized;
 
 #[test]
 fn a_loaned_message_is_written_and_read_in_place() {
@@ -252,7 +253,7 @@ fn memory_is_used_again_while_a_message_is_held() {
     let subscription = borrower(&node(&b, "s"), "/t", LARGE, depth(2));
     send_loan(&publisher, 1, LARGE);
     let held = take_loan(&subscription, LARGE).expect("the message");
-    for number in 0..500 {
+    for number in 0..sized(100, 500) {
         send_loan(&publisher, number as u8, LARGE);
         let next = take_loan(&subscription, LARGE).expect("the message");
         assert!(!next.private && next.then == body(number as u8, LARGE));
@@ -363,7 +364,7 @@ fn messages_that_many_threads_hold_do_not_change_while_their_publisher_sends() {
                 scope.spawn(move || hold_some(&subscription, stop))
             })
             .collect();
-        for number in 0..20_000u32 {
+        for number in 0..sized(4_000_u32, 20_000) {
             send_loan(&publisher, number as u8, 4096);
         }
         stop.store(true, Ordering::Relaxed);

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use crate::common::periods::{with_growing_period, within};
 use crate::common::*;
 use shoal_rmw::{wait, Durability, ErrorKind, History, Qos, Reliability, Waitable};
-use shoal_test_support::patience;
+use shoal_test_support::{patience, sized};
 
 fn keep_all() -> Qos {
     Qos { history: History::KeepAll, ..Qos::default() }
@@ -23,11 +23,12 @@ fn a_fast_writer_waits_for_its_reader_and_nothing_is_lost() {
     let (a, b) = (context(domain), context(domain));
     let reader = subscription(&node(&b, "r"), "/t", keep_all());
     let publishers: Vec<_> = (0..2).map(|_| publisher(&node(&a, "p"), "/t", keep_all())).collect();
-    const COUNT: u32 = 150_000;
+    // More than may be in flight.
+    let count: u32 = sized(70_000, 150_000);
     std::thread::scope(|scope| {
         for (index, publisher) in publishers.iter().enumerate() {
             scope.spawn(move || {
-                for number in 0..COUNT {
+                for number in 0..count {
                     let body = [&(index as u32).to_le_bytes()[..], &number.to_le_bytes()].concat();
                     while let Err(error) = publisher.publish(&Bytes(body.clone())) {
                         assert_eq!(error.kind(), ErrorKind::Timeout, "{error}");
@@ -36,7 +37,7 @@ fn a_fast_writer_waits_for_its_reader_and_nothing_is_lost() {
             });
         }
         let mut next = [0u32; 2];
-        while next != [COUNT; 2] {
+        while next != [count; 2] {
             let _ = wait(&b, &[Waitable::Subscription(&reader)], &mut [false], Some(patience()));
             let (body, _) = take(&reader).unwrap_or_else(|| panic!("lost after {next:?}"));
             let word = |at: usize| u32::from_le_bytes(body[at..at + 4].try_into().expect("4 bytes"));
@@ -98,16 +99,18 @@ fn a_blocked_writer_goes_on_when_its_reader_takes() {
     let (a, b) = (context(domain), context(domain));
     let reader = subscription(&node(&b, "r"), "/t", keep_all());
     let publisher = publisher(&node(&a, "p"), "/t", keep_all());
+    // Four of these messages may be in flight.
+    let count = sized(8, 40);
     let done = AtomicBool::new(false);
     std::thread::scope(|scope| {
         scope.spawn(|| {
-            for _ in 0..40 {
+            for _ in 0..count {
                 while publisher.publish(&Bytes(vec![1; 32 << 20])).is_err() {}
             }
             done.store(true, Ordering::Release);
         });
         let mut got = 0;
-        while got < 40 {
+        while got < count {
             got += usize::from(take(&reader).is_some());
         }
     });

@@ -1,6 +1,7 @@
 //! Many publishers on one topic, which come and go all the time.
 
 use crate::common::*;
+use shoal_test_support::sized;
 
 /// How many publishers stay from the beginning to the end.
 const CROWD: u16 = 150;
@@ -16,7 +17,7 @@ fn each_sample_is_read_once_while_publishers_come_and_go() {
     let crowd: Vec<_> = (0..CROWD).map(|_| publisher(&here, "/t", depth(10))).collect();
     let reader = subscription(&node(&b, "b"), "/t", depth(1000));
     let mut guests = std::collections::VecDeque::new();
-    for round in 0..600u16 {
+    for round in 0..sized(150_u16, 600) {
         let number = |who: u16| [who.to_le_bytes(), round.to_le_bytes()].concat();
         // A publisher comes in each round. In the registry it has free slots beside it, of publishers that left.
         guests.push_back(publisher(&here, "/t", depth(10)));

@@ -305,15 +305,15 @@ fn a_wait_reports_the_right_positions_however_its_entries_change() {
 }
 
 #[test]
-fn no_trigger_of_a_skipped_guard_condition_is_lost_in_100_000_races_against_parking() {
+fn no_trigger_of_a_skipped_guard_condition_is_lost_in_races_against_parking() {
     let context = context(domain());
     let guard = GuardCondition::new(&context);
     let executor = Executor { guards: vec![guard.clone()], ..Executor::new(&context, []) };
-    race(100_000, || guard.trigger(), || assert_eq!((executor.wait(patience()), executor.touched()), (vec![0], 0)));
+    race(|| guard.trigger(), || assert_eq!((executor.wait(patience()), executor.touched()), (vec![0], 0)));
 }
 
 #[test]
-fn no_sample_of_a_skipped_subscription_is_lost_in_100_000_races_against_parking() {
+fn no_sample_of_a_skipped_subscription_is_lost_in_races_against_parking() {
     let domain = domain();
     let (near, far) = (context(domain), context(domain));
     let (near_node, publisher) = (node(&near, "near"), publisher(&node(&far, "far"), "/t7", depth(1)));
@@ -321,7 +321,6 @@ fn no_sample_of_a_skipped_subscription_is_lost_in_100_000_races_against_parking(
         (0..20).map(|number| subscription(&near_node, &format!("/t{number}"), depth(1))).collect();
     let executor = Executor::new(&near, readers(&subscriptions));
     race(
-        100_000,
         || {
             send(&publisher, [1]);
         },

@@ -4,9 +4,12 @@ use std::sync::Arc;
 
 use crate::common::*;
 use shoal_rmw::{wait, Context, Outcome, Publisher, Subscription, Waitable};
+use shoal_test_support::sized;
 
 /// How many samples arrive in both processes together.
-const HAND_OVERS: u32 = 100_000;
+fn hand_overs() -> u32 {
+    sized(2_000, 100_000)
+}
 
 /// One of the two processes.
 struct Side {
@@ -44,11 +47,11 @@ impl Side {
         loop {
             let number = self.next();
             came += 1;
-            if number < HAND_OVERS {
+            if number < hand_overs() {
                 idle(number);
                 self.send(number + 1);
             }
-            if number + 1 >= HAND_OVERS {
+            if number + 1 >= hand_overs() {
                 return came;
             }
         }
@@ -73,11 +76,11 @@ fn child() {
 }
 
 #[test]
-fn no_sample_is_slept_through_in_100_000_races_between_processes() {
+fn no_sample_is_slept_through_in_races_between_processes() {
     let domain = domain();
     let side = Side::new(domain, "pong", ["/pong", "/ping"]);
     let mut other = start_child("two_processes::child", domain);
     let came = side.play();
     assert!(other.wait().success(), "the other side got each of its own");
-    assert_eq!(came, HAND_OVERS / 2, "each once");
+    assert_eq!(came, hand_overs() / 2, "each once");
 }

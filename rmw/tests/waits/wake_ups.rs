@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::common::{self, *};
 use shoal_rmw::{sleep_at_once, wait, Context, EventKind, GuardCondition, Outcome, Waitable};
-use shoal_test_support::patience;
+use shoal_test_support::{patience, sized};
 
 fn wait_for(context: &Arc<Context>, item: Waitable<'_>, timeout: Option<Duration>) -> Outcome {
     wait(context, &[item], &mut [false], timeout).expect("waiting works")
@@ -126,7 +126,8 @@ fn graph_changes_end_a_wait_on_the_graph() {
 
 /// A sender and a waiting thread take turns, so that each sample arrives while the thread falls asleep. A lost wake-up
 /// shows as a time-out.
-pub(super) fn race(rounds: u32, send: impl Fn() + Sync, mut receive: impl FnMut()) {
+pub(super) fn race(send: impl Fn() + Sync, mut receive: impl FnMut()) {
+    let rounds: u32 = sized(2_000, 100_000);
     let (turn, failed) = (AtomicU32::new(0), AtomicBool::new(false));
     std::thread::scope(|scope| {
         scope.spawn(|| {
@@ -156,11 +157,10 @@ pub(super) fn race(rounds: u32, send: impl Fn() + Sync, mut receive: impl FnMut(
 }
 
 #[test]
-fn no_trigger_is_lost_in_100_000_races_against_parking() {
+fn no_trigger_is_lost_in_races_against_parking() {
     let context = context(domain());
     let guard = GuardCondition::new(&context);
     race(
-        100_000,
         || guard.trigger(),
         || {
             assert_eq!(wait_for(&context, Waitable::Guard(&guard), Some(patience())), Outcome::Ready);
@@ -169,7 +169,7 @@ fn no_trigger_is_lost_in_100_000_races_against_parking() {
 }
 
 #[test]
-fn no_sample_is_lost_in_100_000_races_against_parking() {
+fn no_sample_is_lost_in_races_against_parking() {
     let domain = domain();
     let (a, b) = (context(domain), context(domain));
     let (publisher, reader) = (publisher(&node(&a, "p"), "/t", depth(1)), subscription(&node(&b, "r"), "/t", depth(1)));
@@ -178,7 +178,6 @@ fn no_sample_is_lost_in_100_000_races_against_parking() {
     items.push(Waitable::Subscription(&reader));
     let mut ready = vec![false; items.len()];
     race(
-        100_000,
         || {
             send(&publisher, [1]);
         },
@@ -191,7 +190,7 @@ fn no_sample_is_lost_in_100_000_races_against_parking() {
 }
 
 #[test]
-fn no_graph_change_is_lost_in_100_000_races_against_parking() {
+fn no_graph_change_is_lost_in_races_against_parking() {
     let domain = domain();
     let (a, b) = (context(domain), context(domain));
     let watcher = node(&a, "watcher");
@@ -203,7 +202,6 @@ fn no_graph_change_is_lost_in_100_000_races_against_parking() {
     // the next one. Still, each round makes a change, and a wait that sleeps through it fails.
     let made = std::sync::Mutex::new(None);
     race(
-        100_000,
         || {
             let mut made = made.lock().expect("one sender");
             *made = match made.take() {
@@ -237,7 +235,7 @@ fn no_request_or_response_is_lost_in_races_against_parking() {
                 }
             }
         });
-        for round in 0..100_000u32 {
+        for round in 0..sized(2_000_u32, 100_000) {
             client.send(&Bytes(round.to_le_bytes().to_vec())).expect("sending works");
             assert_eq!(wait_for(&b, Waitable::Client(&client), Some(patience())), Outcome::Ready, "round {round}");
             let mut answer = Vec::new();
@@ -257,7 +255,7 @@ fn a_reader_that_joins_while_a_publisher_sends_gets_each_sample_once() {
     let domain = domain();
     let (a, b) = (context(domain), context(domain));
     let (pub_node, sub_node) = (node(&a, "p"), node(&b, "r"));
-    for round in 0..1_000u32 {
+    for round in 0..sized(100_u32, 1_000) {
         let go = AtomicU32::new(0);
         let topic = format!("/join_{}", round % 7);
         std::thread::scope(|scope| {

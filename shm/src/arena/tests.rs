@@ -3,9 +3,9 @@ use super::{AllocError, Arena, Block};
 use crate::segment::sys::page_size;
 use crate::segment::View;
 use crate::sync::{Ordering, FIRST_SEGMENT};
-use crate::testing::{domain, role, role_root};
+use crate::testing::domain;
 use proptest::prelude::*;
-use shoal_test_support::{mount, through, watchdog, TempDir};
+use shoal_test_support::{mount, privileged, watchdog, TempDir};
 use std::os::unix::fs::MetadataExt;
 
 /// Fills a block with words that depend on its tag.
@@ -338,15 +338,10 @@ proptest! {
     }
 }
 
-/// Runs in a mount namespace of its own, where it can mount a file system of 1 MiB.
-#[test]
-#[ignore = "role"]
-fn full_file_system_role() {
-    let root = role_root();
-    if let Err(error) = mount("tmpfs", &root, 0, "size=1m") {
-        println!("\nskipped: no tmpfs of our own: {error}");
-        return;
-    }
+fn fill_a_small_file_system() {
+    watchdog(30);
+    let root = TempDir::in_shared_memory();
+    mount("tmpfs", &root, 0, "size=1m").expect("a tmpfs");
     let dir = domain(&root);
     let mut arena = Arena::new(dir.clone(), "c0ffee".into());
     let fill_up = |arena: &mut Arena| {
@@ -376,21 +371,9 @@ fn full_file_system_role() {
     dir.unlink("hog").unwrap();
     assert!(fill_up(&mut arena).len() + few.len() >= 40);
     assert_intact(&arena, blocks[0], 1);
-    println!("\nfull and well");
 }
 
 #[test]
 fn a_full_file_system_is_an_error_and_never_a_signal() {
-    watchdog(30);
-    let scratch = TempDir::in_shared_memory();
-    let output = match through(&["unshare", "-Urm"], &role("full_file_system_role", &scratch)).output() {
-        Ok(output) => output,
-        Err(error) => return println!("skipped: no unshare(1): {error}"),
-    };
-    let (said, complained) = (String::from_utf8_lossy(&output.stdout), String::from_utf8_lossy(&output.stderr));
-    if said.contains("skipped:") || complained.contains("unshare failed") {
-        let why = said.lines().find_map(|line| line.strip_prefix("skipped: "));
-        return println!("skipped: {}", why.unwrap_or(complained.trim()));
-    }
-    assert!(output.status.success() && said.contains("full and well"), "{}\n{said}\n{complained}", output.status);
+    privileged(fill_a_small_file_system);
 }

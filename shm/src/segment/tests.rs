@@ -1,6 +1,6 @@
 use super::{Access, CreateError, DirError, DomainDir, OpenError, Segment, View};
 use crate::sync::Ordering;
-use shoal_test_support::{isolated, watchdog, TempDir};
+use shoal_test_support::{isolated, may, watchdog, Right, TempDir};
 use std::fs::Permissions;
 use std::os::unix::fs::{symlink, MetadataExt, PermissionsExt};
 use std::path::Path;
@@ -90,13 +90,13 @@ fn a_directory_open_to_others_is_refused() {
 
 #[test]
 fn strangers_are_refused_by_name() {
+    if !may(Right::OtherUsers) {
+        return;
+    }
     let scratch = TempDir::in_shared_memory();
     let dir = open(scratch.path()).unwrap();
     Segment::create(&dir, "a", 4096).unwrap();
-    if std::os::unix::fs::chown(dir.path_of("a"), Some(12345), None).is_err() {
-        println!("skipped: giving files away needs root");
-        return;
-    }
+    std::os::unix::fs::chown(dir.path_of("a"), Some(12345), None).unwrap();
     let refused = View::open(&dir, "a").unwrap_err();
     assert!(matches!(&refused, OpenError::NotOwner { owner, .. } if owner == "uid 12345"), "{refused}");
     std::os::unix::fs::chown(dir.path(), Some(12345), None).unwrap();

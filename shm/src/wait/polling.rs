@@ -112,6 +112,7 @@ fn has_quota_of_one_cpu() -> bool {
 #[cfg(all(test, not(loom)))]
 mod tests {
     use super::*;
+    use shoal_test_support::{may, Right};
     use std::time::Duration;
 
     /// Whether the calling thread is allowed to poll.
@@ -140,9 +141,6 @@ mod tests {
         if std::thread::available_parallelism().is_ok_and(|cpus| cpus.get() == 1) {
             return println!("skipped: this process has one CPU");
         }
-        if !std::thread::spawn(change).join().unwrap() {
-            return println!("skipped: this user may not schedule threads like that");
-        }
         in_new_thread(&|| assert!(change() && !polls()));
         in_new_thread(&|| {
             assert!(polls() && change());
@@ -159,16 +157,19 @@ mod tests {
 
     #[test]
     fn a_real_time_thread_polls_in_vain_at_most_once() {
-        stops_polling_after(become_real_time);
+        if may(Right::RealTime) {
+            stops_polling_after(become_real_time);
+        }
     }
 
     #[test]
     fn a_thread_that_has_become_real_time_notices_before_it_yields() {
+        if !may(Right::RealTime) {
+            return;
+        }
         let scene = std::thread::spawn(|| {
             give_way();
-            if !become_real_time() {
-                return println!("skipped: this user may not have real-time threads");
-            }
+            assert!(become_real_time());
             give_way();
             assert_eq!(Scheduling::of_thread(), Scheduling::RealTime);
         });

@@ -6,7 +6,7 @@ use parking_lot::Mutex;
 use super::{enlist, DoorbellTable, Interrupt};
 use crate::doorbell::{DoorbellId, Doorbells, Parking, DOORBELLS};
 use crate::futex::{Deadline, WaitEnd};
-use shoal_test_support::watchdog;
+use shoal_test_support::{may, watchdog, Right};
 
 /// The tests of this file share the interrupt flag and the signal handlers of the process, so they take turns.
 static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
@@ -207,6 +207,9 @@ fn sleeps() -> i64 {
 
 #[test]
 fn a_real_time_thread_that_takes_its_doorbell_out_lets_a_visitor_of_lower_priority_end() {
+    if !may(Right::RealTime) {
+        return;
+    }
     watchdog(30);
     let (doorbells, inside, leaving) = (DoorbellTable::new(1), AtomicBool::new(false), AtomicBool::new(false));
     let slot = doorbells.enter(1).unwrap();
@@ -225,14 +228,10 @@ fn a_real_time_thread_that_takes_its_doorbell_out_lets_a_visitor_of_lower_priori
         });
         share_a_cpu();
         until(&inside);
-        let is_real_time = become_real_time();
+        assert!(become_real_time());
         leaving.store(true, Ordering::Relaxed);
         let before = sleeps();
         doorbells.leave(slot);
-        if is_real_time {
-            assert!(sleeps() > before, "only the kernel's emergency brake let the visitor run");
-        } else {
-            println!("skipped: this user may not have real-time threads");
-        }
+        assert!(sleeps() > before, "only the kernel's emergency brake let the visitor run");
     });
 }

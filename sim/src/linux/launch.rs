@@ -55,7 +55,7 @@ fn fix_addresses() -> bool {
     const QUERY: libc::c_ulong = 0xffff_ffff;
     // SAFETY: this call takes no pointers.
     let result = unsafe { libc::personality((libc::personality(QUERY) | libc::ADDR_NO_RANDOMIZE) as libc::c_ulong) };
-    result >= 0 || std::fs::read("/proc/sys/kernel/randomize_va_space").is_ok_and(|setting| setting == b"0\n")
+    result >= 0 || super::procfs::kernel_setting("kernel.randomize_va_space").is_some_and(|value| value.trim() == "0")
 }
 
 /// Returns only on failure, with the status that a shell would have.

@@ -56,6 +56,11 @@ pub fn processes() -> Vec<Pid> {
     numbers_in("/proc")
 }
 
+/// The value of a setting such as `kernel.randomize_va_space`. `None` if this kernel lacks it.
+pub fn kernel_setting(name: &str) -> Option<String> {
+    read_to_string(format!("/proc/sys/{}", name.replace('.', "/"))).ok()
+}
+
 pub fn threads(pid: Pid) -> Vec<Pid> {
     numbers_in(&format!("/proc/{pid}/task"))
 }

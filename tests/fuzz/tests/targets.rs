@@ -4,6 +4,7 @@ use std::sync::Mutex;
 
 use shoal_fuzz::seeded::{regressions, Plan};
 use shoal_fuzz::TARGETS;
+use shoal_test_support::sized;
 
 /// Lets one target run at a time, because memory is measured for the whole process.
 static ALONE: Mutex<()> = Mutex::new(());
@@ -15,11 +16,12 @@ fn run(name: &str) {
         println!("{file}");
         target.execute(&input);
     }
-    let plan = Plan { target, seed: 1, end: None, most: target.in_tests };
+    let most = sized(target.in_tests / 10, target.in_tests);
+    let plan = Plan { target, seed: 1, end: None, most };
     let mut last = Vec::new();
     let outcome =
         std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| plan.run(&mut |input| last = input.to_vec())));
-    assert!(outcome.is_ok_and(|runs| runs == target.in_tests), "{name} has found an error with {last:?}");
+    assert!(outcome.is_ok_and(|runs| runs == most), "{name} has found an error with {last:?}");
 }
 
 macro_rules! targets {

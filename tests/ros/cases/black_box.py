@@ -11,14 +11,15 @@ import signal
 import statistics
 import sys
 import time
+from collections.abc import Callable
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import rclpy
 from std_msgs.msg import String
-from support import ros, shoal, system
-from support.case import IS_LONG, Skip, Trial, case
+from support import old_kernel, ros, shoal, system
+from support.case import IS_LONG, Skip, Trial, case, need
 from support.process import Me
 from support.target import at_most
 from support.timing import slowed
@@ -31,6 +32,7 @@ TOPICS = {"/imu": (500, 0), "/camera": (30, 50_000)}
 
 #: The most that a killed black box should lack, in seconds.
 TARGET = at_most(slowed(0.05))
+SHORT_TARGET = at_most(slowed(0.05), limit=slowed(0.5))
 
 #: For how many messages of a topic the time of sending is kept.
 MAX_MESSAGES = 1 << 20
@@ -102,9 +104,9 @@ def lack(t: Trial, one: Crash, messages: list[list[Any]], reader: str) -> float:
 
 
 def judge_lacks(t: Trial, lacks: list[float]) -> None:
-    """A short run judges only the median, because a disk that other tests keep busy can stall a recorder."""
+    """Beside other tests, a busy disk or CPU can stall a recorder. So a short run judges only the median."""
     median = statistics.median(lacks)
-    t.target(median, TARGET, f"{len(lacks)} kills; lacks {median:.3f} s in the median")
+    t.target(median, TARGET if IS_LONG else SHORT_TARGET, f"{len(lacks)} kills; lacks {median:.3f} s in the median")
     if IS_LONG:
         t.target(max(lacks), TARGET, f"{max(lacks):.3f} s at most")
 
@@ -225,8 +227,10 @@ def a_script_that_ends_with_status_0_does_not_save_a_black_box(t: Trial) -> None
         t.check(f'"/{name} died"' in (bag / "metadata.yaml").read_text(), f"{bag.name} is not that of /{name} alone")
 
 
-def check_ends(t: Trial, clean: list[str], failures: list[str]) -> None:
-    """Runs ending_node.py in each of these ways. Each failure must save one bag, with the node's name and messages."""
+def check_ends(t: Trial, clean: list[str], failures: list[str], prepare: Callable[[], None] | None = None) -> str:
+    """Runs ending_node.py in each of these ways. Each failure must save one bag, with the node's name and messages.
+
+    Returns what the recorder has printed before the first node."""
     def run(name: str) -> None:
         node = t.spawn(name, [sys.executable, ENDING_NODE, name])
         node.expect()
@@ -237,7 +241,8 @@ def check_ends(t: Trial, clean: list[str], failures: list[str]) -> None:
     plugin_only()
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     box = Path(t.work, "box")
-    recorder = shoal.Recorder("--black-box", "1000", "--black-box-keep", "100", "--passive", "-o", str(box))
+    recorder = shoal.Recorder("--black-box", "1000", "--black-box-keep", "100", "--passive", "-o", str(box),
+                              prepare=prepare)
     recorder.hear("writes to")
     for name in clean:
         run(name)
@@ -251,6 +256,7 @@ def check_ends(t: Trial, clean: list[str], failures: list[str]) -> None:
     for name, bag in zip(failures, bags):
         topics = json.loads(shoal.run("info", "--json", str(bag)))["topics"]
         t.equal([topic["messages"] for topic in topics if topic["name"] == f"/{name}"], [20], f"the messages of {name}")
+    return "".join(itertools.takewhile(lambda line: f"records /{clean[0]} " not in line, recorder.heard))
 
 
 @case(cores=0.5)
@@ -265,9 +271,32 @@ def a_black_box_is_saved_for_each_way_of_failing_and_for_no_clean_end(t: Trial) 
 
 @case(cores=0.5)
 def a_black_box_asks_the_kernel_how_a_process_has_ended_without_exit_handlers(t: Trial) -> None:
-    if [int(number) for number in re.findall(r"\d+", os.uname().release)[:2]] < [6, 15]:
+    if not old_kernel.reports_exit_status():
         raise Skip("only Linux 6.15 and newer reports the exit status of another process")
-    check_ends(t, ["immediate_success", "child_returns"], ["abort_after_shutdown"])
+    at_start = check_ends(t, ["immediate_success", "child_returns"], ["abort_after_shutdown"])
+    t.check("kernel" not in at_start, f"the recorder warns without a reason: {at_start}")
+
+
+@case(cores=0.5)
+def a_black_box_on_an_older_kernel_says_at_its_start_which_ends_it_misjudges(t: Trial) -> None:
+    at_start = check_ends(t, ["returns", "abort_after_shutdown"], ["abort", "child_returns"], old_kernel.pretend)
+    for words in ("Linux 6.15", "a crash after the ROS shutdown saves no bag", "multiprocessing do, counts as dead"):
+        t.check(words in at_start, f"'{words}' is missing in: {at_start}")
+
+
+@case(shm="4g", cores=0.5)
+def a_black_box_warns_of_a_node_in_another_pid_namespace(t: Trial) -> None:
+    def node(me: Me) -> None:
+        ros.start("apart")
+        me.hear()
+
+    plugin_only()
+    need("pid-namespaces")
+    recorder = shoal.Recorder("--black-box", "1000", "-o", str(Path(t.work, "box")))
+    t.fork(node, pid_namespace=True)
+    warning = recorder.hear("a crash after the ROS shutdown saves no bag")
+    t.equal("how /apart ends" in warning, old_kernel.reports_exit_status(), f"whether the node is named in {warning}")
+    recorder.stop()
 
 
 @case()

@@ -11,7 +11,7 @@ from typing import Any
 import rclpy
 from rclpy.duration import Duration
 from support import ros, shoal, system
-from support.case import Skip, Trial, case
+from support.case import Skip, Trial, case, need
 from support.process import Me, ProcessError
 from support.ros import Inbox, Int32
 from support.timing import PATIENCE
@@ -31,12 +31,6 @@ Setting = Callable[[], None]
 def unshare(flags: int) -> None:
     if libc.unshare(flags) != 0:
         raise OSError(ctypes.get_errno(), "unshare")
-
-
-def needs_namespaces(t: Trial, flags: int) -> None:
-    plugin_only()
-    if t.fork(lambda _: libc.unshare(flags), name="trial").result() != 0:
-        raise Skip(f"this kernel refuses the namespaces {flags:#x}")
 
 
 def user(uid: int, *inside: int, group: int | None = None) -> Setting:
@@ -124,8 +118,8 @@ def shoal_as(setting: Setting, *arguments: str) -> str:
 
 @case()
 def a_rootless_container_meets_its_own_user_and_blocks_nobody(t: Trial) -> None:
-    t.need_other_users()
-    needs_namespaces(t, CLONE_NEWUSER)
+    plugin_only()
+    need("rootless-containers", "mounts")
     # Root inside; the host; Podman's keep-id, which has two namespaces; another user's container; the real root; and a
     # container in which the other users' directories seem to be its own.
     actors = members(t, user(USER, 0), user(USER), user(USER, 0, USER), user(OTHER, 0), user(0), user(OTHER, NOBODY))
@@ -140,8 +134,8 @@ def a_rootless_container_meets_its_own_user_and_blocks_nobody(t: Trial) -> None:
 
 @case()
 def rootless_containers_and_the_host_agree_on_a_directory_when_they_start_at_once(t: Trial) -> None:
-    t.need_other_users()
-    needs_namespaces(t, CLONE_NEWUSER)
+    plugin_only()
+    need("rootless-containers", "mounts")
     # What processes leave that are killed between creating their directories and agreeing on one.
     for name in (f"shoal-{USER}", "shoal-ns0"):
         os.mkdir(os.path.join(t.shm, name), 0o700)
@@ -152,8 +146,8 @@ def rootless_containers_and_the_host_agree_on_a_directory_when_they_start_at_onc
 
 @case()
 def a_rootless_container_names_a_group_by_its_number_inside(t: Trial) -> None:
-    t.need_other_users()
-    needs_namespaces(t, CLONE_NEWUSER)
+    plugin_only()
+    need("rootless-containers", "mounts")
     actors = members(t, user(USER, 0, group=0), user(USER, group=USER), user(0, group=USER), user(0, group=0))
     t.equal(heard(actors), [[0, 1, 2]] * 3 + [[3]], "who hears whom")
     for unmapped in (USER, NOBODY):
@@ -187,7 +181,8 @@ def with_clock(me: Me, offset: int) -> None:
 
 @case(shm="4g")
 def lifespans_and_time_stamps_hold_across_time_namespaces(t: Trial) -> None:
-    needs_namespaces(t, CLONE_NEWTIME)
+    plugin_only()
+    need("time-namespaces")
     begin = time.time_ns()
     actors = [t.fork(with_clock, offset) for offset in (0, 86400, 1 - int(time.monotonic()))]
     for actor in actors:
@@ -210,7 +205,8 @@ def container(*, ipc: bool, shm: bool, **environment: str) -> Setting:
 
 @case(cores=0.2, shm="4g")
 def a_container_on_the_same_network_with_its_own_shm_is_reported(t: Trial) -> None:
-    needs_namespaces(t, CLONE_NEWNET | CLONE_NEWIPC)
+    plugin_only()
+    need("network-namespaces")
     unshare(CLONE_NEWNET)
     del os.environ["SHOAL_DIR"]
     try:
@@ -256,7 +252,8 @@ def as_by_an_engine(*, shm: str, has_network: bool, **environment: str) -> Setti
 
 @case(cores=0.2, shm="4g")
 def a_container_with_its_own_network_and_shm_is_reported(t: Trial) -> None:
-    needs_namespaces(t, CLONE_NEWNET)
+    plugin_only()
+    need("network-namespaces")
     if not shutil.which("ip"):
         raise Skip("the program ip is missing")
     for what, setting, notes in (

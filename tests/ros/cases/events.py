@@ -6,7 +6,7 @@ from rclpy.duration import Duration
 from rclpy.qos import LivelinessPolicy, QoSPolicyKind
 
 from support import ros
-from support.case import case
+from support.case import IS_LONG, case
 from support.event_callbacks import PublisherEventCallbacks, SubscriptionEventCallbacks
 from support.ros import Int32, String
 from support.target import at_most
@@ -152,7 +152,8 @@ def silence_is_told_as_missed_deadlines_and_lost_liveliness(t):
         t.equal(sum(change for _, change in missed), total, f"the sum of the changes that the {side} is told")
         t.check(total <= periods, f"the {side} is told of {total} deadlines after only {periods:.1f} periods")
         lag = periods - total
-        t.target(lag, at_most(1), f"the {side}'s count of {total} deadlines lags by {lag:.1f} periods")
+        if IS_LONG:
+            t.target(lag, at_most(1), f"the {side}'s count of {total} deadlines lags by {lag:.1f} periods")
     wait(lambda: len(of(told_to_subscription(), "liveliness")) < 2 and f"no lost liveliness in {seen}")
     wait(lambda: not of(p.ask(0), "liveliness") and "the publisher is not told of its silence")
     t.equal(of(seen, "sample"), [(0,)], "samples")

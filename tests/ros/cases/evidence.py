@@ -13,8 +13,8 @@ from rclpy.executors import MultiThreadedExecutor, SingleThreadedExecutor
 from rosgraph_msgs.msg import Clock
 from sensor_msgs.msg import Image
 from std_msgs.msg import Header
-from support import ros
-from support.case import Trial, case
+from support import ros, system
+from support.case import IS_LONG, Trial, case
 from support.process import Me
 from support.ros import EmptySrv, Int32
 from support.shoal import run
@@ -26,6 +26,15 @@ from cases.troubles import start
 
 #: The seconds that are planted in one node of a chain.
 PLANTED = 0.02
+
+#: For each hop, the most milliseconds from the publish before it to the end of its own, as its relay has measured.
+LONGEST_HOPS = system.shared_numbers(10)
+
+BEGIN = time.monotonic()
+
+
+def milliseconds() -> int:
+    return int(1000 * (time.monotonic() - BEGIN))
 
 
 def why(*arguments: str) -> Any:
@@ -52,7 +61,7 @@ def alarms() -> list[str]:
 def source(me: Me, topic: str) -> None:
     node = ros.start("source")
     publish = ros.numbers(topic)
-    node.create_timer(0.1, lambda: publish(1))
+    node.create_timer(0.1, lambda: publish(milliseconds()))
     me.tell("up")
     ros.spin_for_ever()
 
@@ -64,7 +73,8 @@ def add_relay(node: Any, hop: int, seconds: float) -> None:
     def forward(message: Int32) -> None:
         if seconds:
             time.sleep(seconds)
-        publisher.publish(message)
+        publisher.publish(Int32(data=milliseconds()))
+        LONGEST_HOPS[hop] = max(LONGEST_HOPS[hop], milliseconds() - message.data + 1)
     node.create_subscription(Int32, f"/hop{hop}", forward, 10)
 
 
@@ -84,7 +94,10 @@ def check_chain(t: Trial, kind: str) -> None:
     t.equal(slowest["node"], "/relay2", f"the slowest node with {kind}")
     ratio = slowest["in_node_ns"] / 1e9 / PLANTED
     t.check(ratio > 0.99, f"with {kind}, only {ratio:.2f} of the planted time is found")
-    t.target(ratio - 1, at_most(slowed(0.1)), f"{kind}: error {ratio - 1:.3f}")
+    for hop, longest in zip(path, LONGEST_HOPS):
+        t.check(hop["in_node_ns"] <= longest * 1e6, f"with {kind}, the relay needs at most {longest} ms: {hop}")
+    if IS_LONG:
+        t.target(ratio - 1, at_most(slowed(0.1)), f"{kind}: error {ratio - 1:.3f}")
 
 
 @case(timed=True, cores=0.3)

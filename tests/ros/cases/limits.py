@@ -184,7 +184,8 @@ def large_messages_reach_every_reader_and_their_memory_is_given_back(t):
             me.tell("sent")
             me.hear()
             p.publish(ros.bulk(1, 0, 100))
-    readers = [t.fork(listener, pid_namespace=t.shm == "/dev/shm") for _ in range(2)]
+    is_apart = t.has_right("pid-namespaces")
+    readers = [t.fork(listener, pid_namespace=is_apart) for _ in range(2)]
     for r in readers:
         r.expect()
     a = t.fork(talker)

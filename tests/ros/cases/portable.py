@@ -16,7 +16,7 @@ from rclpy.publisher import Publisher
 from rclpy.serialization import serialize_message
 from sensor_msgs.msg import Image, LaserScan
 from support import ros, specimen
-from support.case import Skip, Trial, case, scaled
+from support.case import Skip, Trial, case, need, scaled
 from support.process import Me
 from test_msgs.msg import MultiNested, UnboundedSequences
 
@@ -44,8 +44,8 @@ def random_edits_of_a_zero_copy_message_arrive_as_those_of_an_ordinary_one(t: Tr
 @case(shm="4g")
 def zero_copy_calls_give_the_same_results_on_fast_dds(t: Trial) -> None:
     # Fast DDS sends multicast, so this process leaves the network of the machine.
-    if ctypes.CDLL(None).unshare(CLONE_NEWNET) != 0:
-        raise Skip("a network namespace needs root with CAP_SYS_ADMIN")
+    need("network-namespaces")
+    assert ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as control:
         fcntl.ioctl(control, SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", IFF_UP))
     random_edits(t, "rmw_fastrtps_cpp", LD_PRELOAD="", RMW_IMPLEMENTATION="rmw_fastrtps_cpp")

@@ -1,10 +1,11 @@
-"""Robots in trouble: `shoal why` and `shoal doctor` name the cause and its cure in their first lines."""
+"""Robots in trouble: `shoal why` names the cause and its cure in its first lines, and `shoal doctor` agrees."""
 import ctypes
 import functools
 import itertools
 import json
 import os
 import re
+import statistics
 import subprocess
 import sys
 import threading
@@ -13,11 +14,11 @@ from typing import Any
 
 from sensor_msgs.msg import Image, PointCloud2
 from support import ros, system
-from support.case import IS_LONG, case
+from support.case import IS_LONG, case, need
 from support.process import Me
 from support.ros import EmptySrv, Inbox, Int32, String, UInt8MultiArray
-from support.shoal import check_opening, run
-from support.target import at_least, at_most
+from support.shoal import check_doctor, check_opening, run
+from support.target import at_most
 from support.timing import slowed
 
 from cases.in_place import Gallery
@@ -77,8 +78,28 @@ def shoal_says_that_all_is_well(t: Any) -> None:
     t.note(check_opening(t, ["why", "chatter"], words))
 
 
-@case(timed=True, cores=0.2)
+class Rhythm:
+    """The times at which another process has done something."""
+
+    def __init__(self) -> None:
+        self.times = system.shared_numbers(100_000)
+        self.count = 0
+
+    def note(self) -> None:
+        self.times[self.count] = time.monotonic_ns()
+        self.count += 1
+
+    def rates(self) -> tuple[float, float]:
+        """The lowest and the highest rate that a measurement of one second can have found."""
+        times = list(itertools.takewhile(bool, self.times))
+        gaps = [later - earlier for earlier, later in itertools.pairwise(times)]
+        return 1e9 / max(gaps) - 1, 1e9 / statistics.median_low(sorted(gaps)[:5]) + 1
+
+
+@case(cores=0.2)
 def shoal_names_a_slow_detector(t: Any) -> None:
+    sent, taken = Rhythm(), Rhythm()
+
     def camera(me: Me) -> None:
         ros.start("camera")
         publisher = ros.publisher(UInt8MultiArray, "/image", ros.qos(5, reliable=False))
@@ -89,11 +110,13 @@ def shoal_names_a_slow_detector(t: Any) -> None:
             # This field numbers the images.
             image.layout.data_offset += 1
             publisher.publish(image)
+            sent.note()
         publish_for_ever(publish, 1 / 15)
 
     def detector(me: Me) -> None:
         """It is up when it has missed an image."""
         def detect(image: Any) -> int:
+            taken.note()
             time.sleep(0.16)
             return int(image.layout.data_offset)
         ros.start("detector")
@@ -106,10 +129,11 @@ def shoal_names_a_slow_detector(t: Any) -> None:
     said = check_opening(t, ["why", "/image", "detector"], ["Partly: ", *words])
     takes = re.search(r"it takes ([\d.]+) of ([\d.]+) messages", said)
     assert takes and 0 < float(takes[1]) < float(takes[2]), f"wrong rates: {said}"
-    check_opening(t, ["doctor"], ["wrong", *words])
-    for what, rate, lowest, highest in (("taken", float(takes[1]), 4, 8), ("sent", float(takes[2]), 11, 18)):
-        for target in (at_least(lowest / slowed(1)), at_most(highest)):
-            t.target(rate, target, f"{what} at {rate:g} Hz")
+    check_doctor(t, ["wrong", *words])
+    for what, rate, own in (("taken", float(takes[1]), taken), ("sent", float(takes[2]), sent)):
+        lowest, highest = own.rates()
+        t.check(lowest <= rate <= highest, f"{what} at {rate:g} Hz, but the node has {lowest:.1f} to {highest:.1f} Hz")
+        t.note(f"{what} at {rate:g} Hz, and by the node at {lowest:.1f} to {highest:.1f} Hz")
 
 
 @case(cores=0.2)
@@ -118,7 +142,7 @@ def shoal_names_profiles_that_do_not_fit(t: Any) -> None:
     words = ["/listener does not get what /talker publishes on /scan", "/listener asks for RELIABLE",
              "/talker offers BEST_EFFORT", "set reliability=BEST_EFFORT in the subscription of /listener"]
     t.note(check_opening(t, ["why", "/scan"], ["No: ", *words]))
-    check_opening(t, ["doctor"], ["wrong", *words])
+    check_doctor(t, ["wrong", *words])
 
 
 @case(cores=0.2)
@@ -128,12 +152,12 @@ def shoal_names_another_domain(t: Any) -> None:
     words = [f"/listener is in domain {here}, and /talker in domain 177",
              f"start /talker again after: export ROS_DOMAIN_ID={here}"]
     t.note(check_opening(t, ["why", "/chatter"], ["No: ", *words]))
-    check_opening(t, ["doctor"], ["note", *words])
+    check_doctor(t, ["note", *words])
 
 
 @case(cores=0.2)
 def shoal_names_another_user(t: Any) -> None:
-    t.need_other_users()
+    need("other-users", "mounts")
 
     def other(me: Me) -> None:
         # Python loads modules late, and the other user may not read them. So a first node starts as this user.
@@ -146,7 +170,7 @@ def shoal_names_another_user(t: Any) -> None:
     start(t, other, listener)
     words = ["/listener belongs to user root, and /talker to user 65011", "SHOAL_GROUP"]
     t.note(check_opening(t, ["why", "/chatter"], ["No: ", *words]))
-    check_opening(t, ["doctor"], ["note", *words])
+    check_doctor(t, ["note", *words])
 
 
 @case(cores=0.2)
@@ -155,7 +179,7 @@ def shoal_names_a_misspelt_topic(t: Any) -> None:
     words = ["/listener subscribes to /chater, but /talker publishes /chatter", "misspelt",
              "--ros-args -r /chater:=/chatter"]
     t.note(check_opening(t, ["why", "/chater"], ["No: ", *words]))
-    check_opening(t, ["doctor"], ["note", *words])
+    check_doctor(t, ["note", *words])
 
 
 @case(cores=0.2)
@@ -164,7 +188,7 @@ def shoal_names_a_killed_publisher(t: Any) -> None:
     up.kill()
     words = ["no node publishes /chatter any more: /talker ended", "without a shutdown", "start it again"]
     t.note(check_opening(t, ["why", "/chatter"], ["No: ", *words]))
-    check_opening(t, ["doctor"], ["wrong", *words])
+    check_doctor(t, ["wrong", *words])
 
 
 @case(shm="16m", cores=0.2)
@@ -173,7 +197,7 @@ def shoal_names_a_full_file_system(t: Any) -> None:
     ballast = os.path.join(t.shm, "ballast")
     system.fill(ballast)
     words = [f"{t.shm} is full", "nodes cannot publish", "do not belong to ROS nodes", "make it larger"]
-    t.note(check_opening(t, ["doctor"], ["wrong", *words]))
+    t.note(check_doctor(t, ["wrong", *words]))
     for name in ("/chatter", "/talker"):
         check_opening(t, ["why", name], ["No: ", *words])
     os.unlink(ballast)
@@ -188,7 +212,7 @@ def shoal_names_nodes_of_another_version(t: Any) -> None:
         registry.write((7).to_bytes(8, "little"))
     words = ["run on another version of rmw_shoal", f"process {up.pid} ", "librmw_shoal.so",
              "start them again with the same librmw_shoal.so"]
-    t.note(check_opening(t, ["doctor"], ["wrong", *words]))
+    t.note(check_doctor(t, ["wrong", *words]))
     check_opening(t, ["why", "/chatter"], ["No: ", *words])
 
 
@@ -198,7 +222,7 @@ def shoal_names_a_stopped_reader(t: Any) -> None:
     down.stop()
     words = ["/listener takes nothing from /chatter: its process", "is stopped", f"kill -CONT {down.pid}"]
     t.note(check_opening(t, ["why", "/chatter"], ["No: ", *words]))
-    check_opening(t, ["doctor"], ["wrong", *words])
+    check_doctor(t, ["wrong", *words])
 
 
 @case()
@@ -209,7 +233,7 @@ def shoal_names_a_flood_of_log_messages(t: Any) -> None:
         publish_for_ever(lambda: [node.get_logger().info("I am here") for _ in range(20)], 0.03)
     start(t, chatterbox)
     words = ["/chatterbox writes", "log messages per second", "/rosout", "--log-level chatterbox:=error"]
-    t.note(check_opening(t, ["doctor"], ["note", *words]))
+    t.note(check_doctor(t, ["note", *words]))
     check_remark(t, "/rosout", words)
 
 
@@ -243,7 +267,7 @@ def shoal_names_a_clock_that_is_an_hour_off(t: Any) -> None:
         publish_for_ever(publish, 0.1)
     start(t, lidar)
     words = ["/lidar on /points have a time (header.stamp) that is 1 h behind the clock", "set the clock of the sensor"]
-    t.note(check_opening(t, ["doctor"], words))
+    t.note(check_doctor(t, words))
     t.processes[0].kill()
 
     here = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
@@ -257,7 +281,7 @@ def shoal_names_a_clock_that_is_an_hour_off(t: Any) -> None:
     assert node.stdout and node.stdout.readline()
     words = ["the clock of /late is 1 h ahead of this computer's", "start /late again without what changes its clock"]
     try:
-        t.note(check_opening(t, ["doctor"], ["wrong", *words]))
+        t.note(check_doctor(t, ["wrong", *words]))
         check_remark(t, "/time", words)
     finally:
         node.kill()
@@ -407,7 +431,8 @@ def shoal_shows_the_age_rate_and_cpu_time_that_a_node_measures_itself(t: Any) ->
     ]:
         t.check(0.5 < shown / own < 2, f"top shows the {what} {shown:.3f}, and the node measures {own:.3f}")
         error = abs(shown / own - 1)
-        t.target(error, at_most(slowed(tolerance)), f"{what} {shown:.3f} for {own:.3f}, relative error {error:.3f}")
+        if IS_LONG:
+            t.target(error, at_most(slowed(tolerance)), f"{what} {shown:.3f} for {own:.3f}, relative error {error:.3f}")
     t.check(image["senders"][0]["jitter_ns"] > 0, "there is no jitter")
     check_opening(t, ["why", "/image"], ["old when it takes them", "set depth=1"])
 

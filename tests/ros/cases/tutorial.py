@@ -72,6 +72,7 @@ class Reader:
         assert named, f"this block does not name its terminal: {block}"
         terminal = named[1]
         assert terminal == "3" or terminal not in self.terminals, f"a program still runs in the terminal of {block}"
+        shoal.machine()
         self.terminals[terminal] = Command(self.setup, block, self.home / f"{terminal}.log", self.environment)
         if terminal == "3":
             self.terminals[terminal].succeed()

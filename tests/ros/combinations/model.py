@@ -4,8 +4,14 @@ import enum
 import math
 from typing import Sequence
 
+from support.expected_failures import EXPECTED_FAILURES
+
 from . import payload
 from .choices import BOUND, LINK_TROUBLES, Combination
+
+#: The titles of known faults. The model allows their symptoms only while they are listed.
+FIRST_STALL = "the first stall of a bounded node drops the messages within its bounds"
+DEAD_MAP = "a dead map that a DDS bridge has not copied pushes out live messages"
 
 
 class Fault(Exception):
@@ -49,9 +55,11 @@ def reader_depth(combination: Combination) -> float:
     return qos_depth(combination)
 
 
-def may_be_shed(combination: Combination, phase: Phase) -> bool:
-    """Only the burst of the trouble exceeds the bound. The first time, a reader drops all its unread messages."""
-    return combination.sheds and phase is Phase.TROUBLE
+def may_be_shed(combination: Combination, phase: Phase, later: int) -> bool:
+    """Only the burst of the trouble exceeds the bound. The repetitions of a bridge count towards that bound."""
+    if not combination.sheds or phase is not Phase.TROUBLE:
+        return False
+    return later >= BOUND or bool(combination.bridges) or FIRST_STALL in EXPECTED_FAILURES
 
 
 def is_lossless_run(combination: Combination) -> bool:
@@ -60,7 +68,9 @@ def is_lossless_run(combination: Combination) -> bool:
 
 
 def is_short_of_memory(combination: Combination, phase: Phase) -> bool:
-    if combination.trouble == "full-memory" and phase is Phase.TROUBLE:
+    claims_map = combination.trouble == "dead-map" and "dds" in combination.bridges
+    keeps_dead_map = claims_map and DEAD_MAP in EXPECTED_FAILURES
+    if phase is Phase.TROUBLE and (combination.trouble == "full-memory" or keeps_dead_map):
         return True
     return combination.memory == "64MB" and combination.size == "8MB"
 
@@ -149,7 +159,7 @@ def _duty_of_kept(combination: Combination, phase: Phase, later: int) -> Duty:
         return Duty.REQUIRED
     if is_unseen:
         return unseen_duty
-    if may_be_shed(combination, phase):
+    if may_be_shed(combination, phase, later):
         return Duty.COUNTED
     is_held_back = has_back_pressure(combination) and not (combination.is_tool or combination.is_player)
     if is_held_back and not combination.bridges and combination.bounds == "unbounded":

@@ -73,4 +73,7 @@ def check_listed_cases_exist(combinations: list[str]) -> None:
     for title, entry in EXPECTED_FAILURES.entries.items():
         case = entry["case"]
         exists = case in [f"combinations {name}" for name in combinations] or f'.judge("{case}"' in scenes
-        assert exists, f"the expected failure [{title}] names '{case}', but no such case calls `judge`"
+        if case.startswith("rust "):
+            tests = Path(__file__).parents[3].glob(f"*/tests/**/{case.split('::')[-2]}.rs")
+            exists = any(f'"{title}"' in file.read_text(encoding="utf-8") for file in tests)
+        assert exists, f"the expected failure [{title}] names '{case}', but no such case checks it"

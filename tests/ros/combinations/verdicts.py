@@ -41,9 +41,6 @@ class Verdicts:
         """Whether "Cannot tell" is right: the test has stopped sending, or the reader acknowledges nothing."""
         combination = self.world.combination
         causes = ["quiet"]
-        if combination.trouble == "clock-reset":
-            # The test has stopped its clock too, and `shoal why` names that in place of a quiet publisher.
-            causes.append("no-clock")
         if combination.reader_is_on_dds and combination.reliability == "best-effort":
             causes.append("unconfirmed")
         return answer["verdict"] == "cannot-tell" and answer["findings"][0]["cause"] in causes

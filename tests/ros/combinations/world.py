@@ -200,9 +200,7 @@ class World:
 
     def _bridge(self, host: Host, line: list[str]) -> None:
         quota = [f"--quota={QUOTA}"] if self.combination.size == "over-quota" else []
-        # A DDS bridge copies each latched message. Until it has, the map of a killed node is still wanted.
-        rules = ["--deny=/map"] if self.combination.trouble == "dead-map" else []
-        self._start_bridge(host, [*line, f"--name={host.name}{len(self.bridges)}", *quota, *rules])
+        self._start_bridge(host, [*line, f"--name={host.name}{len(self.bridges)}", *quota])
 
     def _start_bridge(self, host: Host, line: list[str]) -> None:
         # The test does not read a bridge's output, so that goes to the log.

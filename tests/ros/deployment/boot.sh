@@ -1,8 +1,8 @@
 #!/bin/sh
-# Boots systemd as PID 1 of new namespaces, on a copy-on-write view of this machine's root. Nothing that it writes
-# reaches this machine, and none of this machine's services starts.
-#   boot.sh FOLDER [HOST_PATH PATH_INSIDE]...
-# FOLDER/files is copied into the new root. Each HOST_PATH is mounted read-only.
+# Boots systemd as PID 1 of new namespaces, on a copy-on-write view of this machine's root. Only what it writes to
+# a mount with `rw` reaches this machine, and none of this machine's services starts.
+#   boot.sh FOLDER [HOST_PATH PATH_INSIDE ro|rw]...
+# FOLDER/files is copied into the new root. Each HOST_PATH is mounted, where every user can reach it.
 set -eu
 folder=$1
 shift
@@ -28,14 +28,19 @@ mount -t proc proc proc
 mount -o bind,ro proc/sys proc/sys
 mount -t sysfs -o ro sysfs sys
 mount -t cgroup2 cgroup2 sys/fs/cgroup
-rm -f etc/fstab etc/machine-id
+rm -f etc/fstab etc/machine-id .dockerenv
 tr -d - < /proc/sys/kernel/random/uuid > etc/machine-id
 cp -r "$folder/files/." .
 while [ $# -gt 0 ]; do
     mkdir -p "$(dirname ".$2")"
     if [ -d "$1" ]; then mkdir -p ".$2"; else touch ".$2"; fi
-    mount -o bind,ro "$1" ".$2"
-    shift 2
+    mount -o "bind,$3" "$1" ".$2"
+    above=$(dirname "$2")
+    while [ "$above" != / ]; do
+        [ "$(stat -c %A ".$above" | cut -c 10)" != - ] || chmod o+x ".$above"
+        above=$(dirname "$above")
+    done
+    shift 3
 done
 
 mkdir old

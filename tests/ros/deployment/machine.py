@@ -4,10 +4,10 @@ import os
 import signal
 import subprocess
 import tempfile
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Container, Iterator
 from pathlib import Path
 
-from support.case import Skip
+from support.case import Skip, need
 from support.system import children_of
 from support.timing import PATIENCE, wait
 
@@ -15,6 +15,14 @@ HERE = Path(__file__).resolve().parent
 TOOLS = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}
 # How long anything may take on a busy machine, in seconds.
 LIMIT = 2 * PATIENCE
+
+#: What starts logind, and lets a unit with `PAMName=session` log a user in.
+LOGIND = {
+    "/etc/systemd/system/robot.target": "[Unit]\nWants=systemd-journald.service dbus.socket\n"
+                                        "Wants=systemd-logind.service\nAfter=systemd-logind.service\n",
+    "/etc/pam.d/session": "auth required pam_permit.so\naccount required pam_permit.so\n"
+                          "session required pam_systemd.so\n",
+}
 
 
 def until(what: str, is_true: Callable[[], object]) -> None:
@@ -61,23 +69,24 @@ def control_group() -> Iterator[Path]:
 
 
 @contextlib.contextmanager
-def boot(files: dict[str, str], mounts: dict[str, Path]) -> Iterator[Machine]:
-    """Boots robot.target. `files` has the text of each new file, and `mounts` what is mounted at each path."""
+def boot(files: dict[str, str], mounts: dict[str, Path], writable: Container[str] = ()) -> Iterator[Machine]:
+    """Boots robot.target. `files` has the text of each new file, and `mounts` what is mounted at each path. The mounts
+    are read-only, except the `writable` ones."""
     namespaces = ["unshare", "--mount", "--pid", "--net", "--ipc", "--uts", "--cgroup", "--kill-child"]
-    if os.geteuid() != 0 or subprocess.run([*namespaces, "true"], env=TOOLS, capture_output=True).returncode != 0:
-        raise Skip("needs root, and the right to create namespaces")
+    need("other-users", "mounts", "pid-namespaces", "network-namespaces")
     if not Path("/usr/lib/systemd/systemd").exists():
         raise Skip("systemd is not installed")
     os.umask(0o022)
     with tempfile.TemporaryDirectory() as folder, control_group() as group:
         (Path(folder) / "layers").mkdir()
-        for name, text in files.items():
+        for name, text in (LOGIND | files).items():
             file = Path(f"{folder}/files{name}")
             file.parent.mkdir(parents=True, exist_ok=True)
             file.write_text(text)
         command = ["setpriv", "--pdeathsig=KILL", "sh", "-c", 'echo $$ > "$0/cgroup.procs" && exec "$@"', str(group),
                    *namespaces, "sh", str(HERE / "boot.sh"), folder]
-        command += [str(path) for inside, outside in mounts.items() for path in (outside, inside)]
+        for inside, outside in mounts.items():
+            command += [str(outside), inside, "rw" if inside in writable else "ro"]
         with subprocess.Popen(command, env=TOOLS, stdin=subprocess.DEVNULL) as outer:
             try:
                 yield wait_for_systemd(outer)

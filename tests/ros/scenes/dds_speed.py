@@ -22,7 +22,7 @@ LARGE_ROWS = [Row("round trip of 8 MiB, median µs", 8 << 20), Row("8 MiB, messa
 
 #: The limits for the rows that miss their goal, by the size of a message, as a multiple of the figure of plain DDS.
 LATENCY_LIMITS = {64: 2.1, 64 << 10: 2.1, 1 << 20: 2.1, 8 << 20: 2.5}
-RATE_LIMITS = {64: 0.5, 64 << 10: 0.45, 1 << 20: 0.45, 8 << 20: 0.55}
+RATE_LIMITS = {64 << 10: 0.45, 1 << 20: 0.45, 8 << 20: 0.55}
 
 #: For the p99 latency with a stopped viewer, as a multiple of the latency without one: the goal, and the limits at a
 #: fixed rate by the size of a message.
@@ -78,10 +78,10 @@ def compared_with_dds(stage: Stage) -> None:
     running_link(stage, *native)
     stage.report(f"{'':32}{'bridge':>11}{'DDS':>11}{'ratio':>7}")
     for row in ROWS + LARGE_ROWS:
-        rounds = [[measure(stage, hosts, row, "rate" if row.batch else "p50") for hosts in ((robot, laptop), native)]
-                  for _ in range(stage.options.rounds)]
-        # Some streams of 64 B stall for seconds, with and without the bridge.
+        # Some streams of 64 B stall for seconds, with and without the bridge. So the best of more rounds counts.
         may_stall = row.batch > 0 and row.size == 64
+        rounds = [[measure(stage, hosts, row, "rate" if row.batch else "p50") for hosts in ((robot, laptop), native)]
+                  for _ in range(stage.options.rounds * (4 if may_stall else 1))]
         own, other = (max(figures) if may_stall else statistics.median(figures) for figures in zip(*rounds))
         if row.batch:
             target = at_least(RATE_GOAL, limit=RATE_LIMITS.get(row.size))

@@ -14,7 +14,7 @@ from pathlib import Path
 from typing import Callable, Sequence
 
 from support import system
-from support.case import Skip
+from support.case import Skip, need
 from support.process import Process
 from support.timing import PATIENCE
 
@@ -27,10 +27,8 @@ TUNSETIFF, IFF_TUN, IFF_NO_PI = 0x400454CA, 0x1, 0x1000
 
 def isolate() -> None:
     """Takes this process off the network of the machine, so that no program of a scene can reach it."""
-    if ctypes.CDLL(None, use_errno=True).unshare(CLONE_NEWNET) != 0:
-        raise Skip(f"cannot make a network namespace ({os.strerror(ctypes.get_errno())}): run this as root")
-    if not system.own_shm("1m"):
-        raise Skip("cannot mount a /dev/shm for each host: run this as root")
+    need("network-namespaces", "mounts")
+    assert ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0 and system.own_shm("1m"), "the same has just worked"
     for program in ("ip", "tc", "nft", "sysctl", "nsenter", "unshare"):
         if not shutil.which(program):
             raise Skip(f"{program} is missing: apt-get install iproute2 nftables procps util-linux")

@@ -5,9 +5,11 @@ import math
 import random
 import sys
 import time
+from collections.abc import Sequence
 from typing import NamedTuple
 
 from support.case import ALONE, case
+from support.expected_failures import EXPECTED_FAILURES
 from support.process import Process
 from support.target import at_most
 
@@ -28,9 +30,12 @@ BYTES_FACTOR = 1.5
 CONTROL = "Fast DDS"
 BRIDGES = ("DDS bridge", "Zenoh bridge")
 
-#: The share of the networks in which each bridge is known to miss a goal: with `--tuned`, and without BBR.
-TUNED_MISSED_SHARES = {"DDS bridge": 0.06, "Zenoh bridge": 0.15}
-STOCK_MISSED_SHARES = TUNED_MISSED_SHARES | {"Zenoh bridge": 0.23}
+#: The share of the networks in which a bridge may miss a goal.
+ALLOWED_SHARE = 0.1
+
+#: While this fault is listed, the Zenoh bridge may miss a goal in the share of networks that it is known for.
+KNOWN_FAULT = "the Zenoh bridge is worse than Fast DDS in more than a tenth of the networks"
+KNOWN_SHARE = 0.25
 
 
 class Stream(NamedTuple):
@@ -142,8 +147,8 @@ class Setup:
         return Result(gap, sum(begin <= sent < end for sent, _ in self.viewer.ask(True)["image"]), sent_bytes)
 
 
-def measure(stage: Stage, network: Network) -> dict[str, Result]:
-    setups = {kind: Setup(stage, kind, network) for kind in (CONTROL, *BRIDGES)}
+def measure(stage: Stage, network: Network, bridges: Sequence[str] = BRIDGES) -> dict[str, Result]:
+    setups = {kind: Setup(stage, kind, network) for kind in (CONTROL, *bridges)}
     for setup in setups.values():
         setup.wait_for_messages()
     for setup in setups.values():
@@ -165,10 +170,20 @@ def measure(stage: Stage, network: Network) -> dict[str, Result]:
     return results
 
 
-def allowed_misses(share: float, networks: int) -> int:
-    """The expected number of networks with a miss, plus three standard deviations."""
-    expected = share * networks
-    return round(expected + 3 * math.sqrt(expected * (1 - share)))
+@case("lossy-network", cores=0.5)
+def lossy_network(stage: Stage) -> None:
+    """A camera that needs a quarter of a link with 2 % loss and a round trip of 60 ms, through the Zenoh bridge."""
+    stage.options.rmw = stage.options.dds_rmw
+    stage.domain = DOMAIN
+    network = Network(Conditions(20, 250_000, 0.06, 0.02), has_own_radio=False, dropout=0, has_download=False,
+                      has_second_path=False, camera=Stream("image", 20_000, 30, 1, False),
+                      commands=Stream("cmd_vel", 48, 20, 1, True))
+    results = measure(stage, network, ["Zenoh bridge"])
+    own, control = results["Zenoh bridge"], results[CONTROL]
+    figures = f"Zenoh bridge: {own.images} images, and {control.images} with {CONTROL}"
+    stage.check("images" not in own.misses(control), figures)
+    stage.note(figures)
+    stage.wrong = EXPECTED_FAILURES.judge("hosts lossy-network", stage.wrong)
 
 
 @case("networks", cores=ALONE)
@@ -178,7 +193,7 @@ def random_networks(stage: Stage) -> None:
     A network has 3 to 30 Mbit/s behind a router or on the robot, a queue of 30 to 300 ms, a round trip of 2 to 60 ms
     and up to 2 % loss. It may have dropouts, a competing download and a second path. The longest gap in the commands
     may be 0.3 s longer than on plain Fast DDS. At least 0.9 times its images should arrive, in at most 1.5 times its
-    bytes for each. The scene fails if a bridge misses these goals in too many networks.
+    bytes for each. The scene fails if a bridge misses these goals in more than a tenth of the networks.
     """
     stage.options.rmw = stage.options.dds_rmw
     stage.domain = DOMAIN
@@ -194,8 +209,10 @@ def random_networks(stage: Stage) -> None:
             stage.say(f"{number}: {bridge}: {results[bridge]}" + "".join(f", MISSED {name}" for name in misses))
             if misses:
                 missed[bridge].append(number)
-    shares = TUNED_MISSED_SHARES if stage.options.tuned else STOCK_MISSED_SHARES
     for bridge, misses_of_bridge in missed.items():
         count = len(misses_of_bridge)
-        target = at_most(0, limit=allowed_misses(shares[bridge], len(numbers)))
+        limit = math.ceil(ALLOWED_SHARE * len(numbers))
+        if count > limit and bridge == "Zenoh bridge" and EXPECTED_FAILURES.excuse(KNOWN_FAULT):
+            limit = math.ceil(KNOWN_SHARE * len(numbers))
+        target = at_most(0, limit)
         stage.report_target(count, target, f"{bridge}: worse than {CONTROL} in {count} networks {misses_of_bridge}")

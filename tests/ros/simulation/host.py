@@ -10,7 +10,7 @@ import sys
 import time
 from pathlib import Path
 
-from support.case import Skip, Trial, case
+from support.case import Skip, Trial, case, need
 
 from .runs import HERE, compiled, environment, finish, is_named, passes, role, sim, start
 
@@ -46,8 +46,9 @@ def like_docker(t: Trial) -> list[str]:
 
 def private_network() -> list[str]:
     """A prefix that makes the host of a run a namespace, so that fixed ports are free and multicast stays inside."""
-    if os.geteuid() != 0 or not shutil.which("ip"):
-        raise Skip("needs root and ip")
+    need("network-namespaces")
+    if not shutil.which("ip"):
+        raise Skip("the program ip is missing")
     setup = 'ip link set lo up multicast on && ip address add 127.0.0.2 dev lo'
     setup += ' && ip route add 224.0.0.0/4 dev lo && exec "$@"'
     return ["unshare", "--net", "sh", "-c", setup, "sh"]

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
 from typing import Any, NamedTuple
 
-from . import system
+from . import rights, system
 from .janitor import temporary_folder
 from .process import Process
 from .target import Target
@@ -24,13 +24,8 @@ IS_LONG = bool(os.environ.get("SHOAL_TEST_LONG"))
 #: The factor for the numbers of rounds.
 SCALE = float(os.environ.get("SHOAL_TEST_SCALE") or (1 if IS_LONG else 0.1))
 
-#: A short run shares the machine and may have unoptimized programs, so the limit of a target is so many times looser.
-SHORT_RUN_MARGIN = 10
-
 #: The cores of a case that measures times. It runs beside no other test, and only in a long run.
 ALONE = math.inf
-
-NO_NAMESPACES = "this system refuses namespaces to this user, as Docker and Ubuntu's AppArmor do"
 
 #: The function of a case. It gets the trial of its suite.
 Body = Callable[[Any], None]
@@ -38,6 +33,13 @@ Body = Callable[[Any], None]
 
 class Skip(Exception):
     """This machine cannot show it."""
+
+
+def need(*needed: str) -> None:
+    """Skips the case unless it has these rights, by their names in tests/support/rights."""
+    for right in needed:
+        if refusal := rights.refusal(right):
+            raise Skip(refusal)
 
 
 class Trial:
@@ -90,7 +92,8 @@ class Trial:
     def target(self, value: float, target: Target, figure: str) -> None:
         """Judges a measured value, and notes the result. `figure` states the value in the unit of the target.
 
-        The target for a time should be `slowed`."""
+        The limit holds in every run, so a figure that needs an idle machine belongs in a long run only. The target for
+        a time should be `slowed`."""
         self.note(self._judge(value, target, figure))
 
     def note(self, text: str) -> None:
@@ -104,11 +107,11 @@ class Trial:
                 return
             yield number
 
-    def need_other_users(self) -> None:
-        if not system.is_root():
-            raise Skip("only root can run processes of other users")
-        if self.shm != "/dev/shm":
-            raise Skip(NO_NAMESPACES)
+    def has_right(self, right: str) -> bool:
+        """For a part of a case. Without the right, that part is reported as skipped."""
+        if refusal := rights.refusal(right):
+            print(f"skipped: {refusal}", flush=True)
+        return not refusal
 
     def need_shared_memory(self, megabytes: int) -> None:
         """Skips a case with large messages where /dev/shm is small. Other tests may need as much at the same time."""
@@ -121,8 +124,6 @@ class Trial:
 
     def _judge(self, value: float, target: Target, figure: str) -> str:
         """Checks the limit, and returns the figure with its goal and its limit."""
-        if not IS_LONG:
-            target = target.loosened(SHORT_RUN_MARGIN)
         line = f"{figure} ({target.describe(value)})"
         self.check(target.allows(value), f"beyond its limit: {' '.join(line.split())}")
         return line
@@ -198,7 +199,7 @@ def brief(value: Any, most: int = 200) -> str:
 def run(suite: Suite, chosen: Case, options: argparse.Namespace) -> int:
     """Runs one case in this process, prints the verdict, and returns the exit status."""
     if chosen.shm:
-        system.restart_with_capabilities()
+        rights.gain()
     # The garbage collector of a forked process would otherwise copy the pages of all modules.
     gc.freeze()
     with temporary_folder("shoal-case-") as work:
@@ -217,11 +218,15 @@ def surround(suite: Suite, chosen: Case, work: str) -> None:
     """Gives the case its own shared memory, domain and log folder. With a whole /dev/shm, nothing that any middleware
     leaves there outlives the case."""
     os.environ.update(ROS_DOMAIN_ID=str(1 + os.getpid() % 100), ROS_LOG_DIR=os.path.join(work, "log"))
+    # What `shoal` sees of the machine: see `shoal.command`.
+    os.environ.update(SHOAL_TEST_WORK=work, SHOAL_TEST_CASE_PID=str(os.getpid()))
     system.die_with_parent()
-    if (suite.mounts_shm or chosen.shm) and system.own_shm(chosen.shm or "4g"):
+    if chosen.shm:
+        need("mounts")
+        assert system.own_shm(chosen.shm), "the same has just worked"
         os.environ["SHOAL_DIR"] = "/dev/shm"
-    elif chosen.shm:
-        raise Skip(NO_NAMESPACES)
+    elif suite.mounts_shm and system.own_shm("4g"):
+        os.environ["SHOAL_DIR"] = "/dev/shm"
     else:
         os.environ["SHOAL_DIR"] = f"/dev/shm/{os.path.basename(work)}"
         os.mkdir(os.environ["SHOAL_DIR"], 0o700)

@@ -1,18 +1,35 @@
 """Runs the program `shoal`, and reads what it says first."""
+import contextlib
 import os
+import re
 import subprocess
+from collections.abc import Callable
+from pathlib import Path
 from typing import Any
 
+from . import system
 from .case import Skip
 from .timing import PATIENCE
 
 
+def machine() -> str:
+    """The root directory of a machine without systemd, limits or containers, on which only this case runs. Each
+    call adds the new processes of the case."""
+    processes = Path(os.environ["SHOAL_TEST_WORK"], "machine/proc")
+    processes.mkdir(parents=True, exist_ok=True)
+    for pid in system.family_of(int(os.environ["SHOAL_TEST_CASE_PID"])):
+        with contextlib.suppress(FileExistsError):
+            (processes / str(pid)).symlink_to(f"/proc/{pid}")
+    return str(processes.parent)
+
+
 def command(*arguments: str, **environment: str) -> tuple[list[str], dict[str, str]]:
-    """The command line for `shoal`, and its environment."""
+    """The command line for `shoal`, and its environment. Unless SHOAL_TEST_MACHINE is set, `shoal` sees only the
+    processes that the case has by now."""
     program = os.environ.get("SHOAL_PROGRAM")
     if not program:
         raise Skip("the program shoal was not built: SHOAL_PROGRAM is not set")
-    variables = {**os.environ, **environment}
+    variables = {"SHOAL_TEST_MACHINE": machine(), **os.environ, **environment}
     # As in a shell in which nodes run: the plugin is found by its name, and is not loaded into `shoal`.
     variables.pop("LD_PRELOAD", None)
     folders = [os.path.dirname(os.environ.get("RMW_LIB", "")), os.environ.get("LD_LIBRARY_PATH", "")]
@@ -52,12 +69,23 @@ def check_opening(t: Any, arguments: list[str], words: list[str], **environment:
     return said
 
 
+def check_doctor(t: Any, words: list[str]) -> str:
+    """Checks that one finding of `shoal doctor` has all of these words, and returns that finding."""
+    findings = [" ".join(finding.split()) for finding in re.split(r"\n(?=\S)", run("doctor"))]
+    said = max(findings, key=lambda finding: sum(word in finding for word in words))
+    for word in words:
+        t.check(word in said, f"`shoal doctor` has no such finding with '{word}': {said}")
+    return said
+
+
 class Recorder:
     """`shoal record` in a process of its own."""
 
-    def __init__(self, *arguments: str) -> None:
+    def __init__(self, *arguments: str, prepare: Callable[[], None] | None = None) -> None:
+        """`prepare` runs in the new process before `shoal` starts."""
         line, variables = command("record", *arguments)
-        self.process = subprocess.Popen(line, env=variables, stderr=subprocess.PIPE, text=True)
+        self.process = subprocess.Popen(line, env=variables, stderr=subprocess.PIPE, text=True, preexec_fn=prepare)
+        self.heard: list[str] = []
 
     def hear(self, text: str, times: int = 1) -> str:
         """Reads what it prints, up to so many lines with this text, and returns the last line. The watchdog of the case
@@ -65,6 +93,7 @@ class Recorder:
         assert self.process.stderr
         for line in self.process.stderr:
             print(line, end="", flush=True)
+            self.heard.append(line)
             times -= text in line
             if times == 0:
                 return line

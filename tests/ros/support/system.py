@@ -4,10 +4,7 @@ import ctypes
 import mmap
 import os
 import resource
-import shutil
 import signal
-import subprocess
-import sys
 from pathlib import Path
 
 from .timing import wait
@@ -34,24 +31,10 @@ def shared_numbers(count: int) -> memoryview:
     return memoryview(mmap.mmap(-1, 8 * count)).cast("q")
 
 
-def is_root():
-    return os.geteuid() == 0
-
-
 def _mount(target, kind, flags=0, data=None):
     raw = [None if x is None else x.encode() for x in (kind, target, kind, data)]
     if _libc.mount(raw[0], raw[1], raw[2], ctypes.c_ulong(flags), raw[3]) != 0:
         raise OSError(ctypes.get_errno(), f"mount {kind} on {target}")
-
-
-def restart_with_capabilities() -> None:
-    """Restarts this program in a user namespace, where an ordinary user may mount and make other namespaces. Returns if
-    this process may do that already, or if the system refuses."""
-    wrapper = ["unshare", "--map-current-user", "--keep-caps", "--mount"]
-    if _libc.unshare(_CLONE_NEWNS) == 0 or not shutil.which("unshare"):
-        return
-    if subprocess.run([*wrapper, "unshare", "--mount", "true"], capture_output=True).returncode == 0:
-        os.execvp(wrapper[0], [*wrapper, sys.executable, *sys.orig_argv[1:]])
 
 
 def own_shm(size):
@@ -85,14 +68,25 @@ def enter_pid_namespace():
     _mount("/proc", "proc")
 
 
-def children_of(parent: int) -> list[int]:
-    """Some kernels, such as a Jetson's, lack the file `children` in /proc."""
-    children = []
+def parents() -> dict[int, int]:
+    """The parent of each process. Some kernels, such as a Jetson's, lack the file `children` in /proc."""
+    found = {}
     for pid in filter(str.isdigit, os.listdir("/proc")):
-        with contextlib.suppress(OSError):
-            if b"\nPPid:\t%d\n" % parent in Path("/proc", pid, "status").read_bytes():
-                children.append(int(pid))
-    return children
+        with contextlib.suppress(OSError, IndexError), open(f"/proc/{pid}/stat", "rb") as stat:
+            found[int(pid)] = int(stat.read().rsplit(b") ", 1)[1].split()[1])
+    return found
+
+
+def children_of(parent: int) -> list[int]:
+    return [pid for pid, its_parent in parents().items() if its_parent == parent]
+
+
+def family_of(ancestor: int) -> list[int]:
+    """A process and all that descend from it."""
+    known, family = parents(), [ancestor]
+    for parent in family:
+        family += [pid for pid, its_parent in known.items() if its_parent == parent]
+    return family
 
 
 def only_child(pid):

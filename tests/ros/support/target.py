@@ -9,9 +9,6 @@ class Target(NamedTuple):
     limit: float
     is_minimum: bool
 
-    def loosened(self, factor: float) -> "Target":
-        return self._replace(limit=self.limit / factor if self.is_minimum else self.limit * factor)
-
     def allows(self, value: float) -> bool:
         return self._reaches(value, self.limit)
 

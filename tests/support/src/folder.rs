@@ -100,7 +100,7 @@ pub fn own_mounts() -> io::Result<()> {
     mount("none", Path::new("/"), libc::MS_REC | libc::MS_PRIVATE, "")
 }
 
-/// Mounts a file system of a `kind` such as `tmpfs`. Call it in a [`privileged`](crate::privileged()) test.
+/// Mounts a file system of a `kind` such as `tmpfs`. Call it in a [`privileged`](crate::privileged) test.
 ///
 /// # Errors
 /// The error of the system call.

@@ -7,7 +7,7 @@ use crate::topic::Topic;
 use mcap::read::LinearReader;
 use mcap::records::Record;
 use mcap::Summary;
-use shoal_test_support::TempDir;
+use shoal_test_support::{sized, TempDir};
 use std::cell::RefCell;
 
 pub(super) enum Change {
@@ -98,7 +98,7 @@ fn a_kill_at_any_page_of_any_write_leaves_all_earlier_flushes_readable() {
         let mut recording = Recording::new();
         let mut file = Vec::new();
         replay(&mut file, |_| {});
-        let flushes = 150;
+        let flushes = sized(55, 150);
         for done in 0..flushes {
             // New topics move the summary, twice in a row.
             let channel = if done % 50 < 2 { 1 + done as u16 } else { 1 };

@@ -1,11 +1,10 @@
 //! Checks the machine: the file system of the domains, its size, the memory limit, logind, containers.
 
-use super::{logind, memory};
 use crate::diagnosis::finding::{note, ok, wrong, Finding};
 use crate::diagnosis::space::{room, Space};
 use crate::format::bytes;
+use crate::machine::{self, logind, memory};
 use nix::unistd::AccessFlags;
-use shoal_rmw::neighbours::other_shm::is_in_container;
 use std::path::Path;
 
 pub fn examine(root: &Path) -> Vec<Finding> {
@@ -38,7 +37,7 @@ fn file_system(root: &Path) -> Vec<Finding> {
     }
     let space = Space::of(&stat);
     findings.extend(room(root, space));
-    findings.extend(limit(root, space.size, memory::limit(Path::new("/"))));
+    findings.extend(limit(root, space.size, memory::limit(&machine::root())));
     if nix::unistd::access(root, AccessFlags::R_OK | AccessFlags::W_OK | AccessFlags::X_OK).is_err() {
         findings.push(wrong(
             format!("{shown} cannot be read and written by this user: nodes cannot start"),
@@ -48,16 +47,17 @@ fn file_system(root: &Path) -> Vec<Finding> {
     findings
 }
 
-/// Reports whether logind removes this user's files at the last logout, although nodes still use them.
+/// Reports whether logind removes this user's files at the last logout, although nodes still use them. That is
+/// systemd's default, and harmless while the user stays logged in, so it is only a note.
 fn logind(root: &Path) -> Option<Finding> {
     let user = nix::unistd::User::from_uid(nix::unistd::geteuid()).ok().flatten()?;
     if !root.starts_with("/dev/shm") {
         return None;
     }
-    Some(if logind::removes_files_of(Path::new("/"), user.uid.as_raw(), &user.name)? {
-        wrong(
+    Some(if logind::removes_files_of(&machine::root(), user.uid.as_raw(), &user.name)? {
+        note(
             "logind removes this user's files from /dev/shm at the last logout (RemoveIPC): nodes that are still running then lose contact with new ones",
-            format!("loginctl enable-linger {}; or RemoveIPC=no in /etc/systemd/logind.conf; or run the nodes as a system user", user.name),
+            format!("if nodes have to outlast your logout: loginctl enable-linger {}; or RemoveIPC=no in /etc/systemd/logind.conf; or run the nodes as a system user", user.name),
         )
     } else {
         ok("logind keeps the files in /dev/shm when this user logs out")
@@ -81,7 +81,7 @@ fn limit(root: &Path, size: u64, limit: Option<u64>) -> Option<Finding> {
 }
 
 fn container(root: &Path) -> Option<Finding> {
-    is_in_container().then(|| {
+    machine::is_in_container().then(|| {
         note(
             format!("this is a container: its nodes see those of other containers only if all share {}", root.display()),
             "mount the same volume there in all containers (see docs/deploy/containers.md), or for /dev/shm use --ipc=container:NAME; without SHOAL_GROUP the users have to be the same on the host, whatever their numbers are inside",

@@ -3,12 +3,8 @@
 mod dds;
 mod domains;
 mod journals;
-mod logind;
 mod machine;
-mod memory;
 mod plugin;
-#[cfg(test)]
-mod system;
 
 use crate::diagnosis::finding::{Finding, Level};
 use crate::diagnosis::observe::{Host, WINDOW};

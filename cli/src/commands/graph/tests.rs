@@ -3,7 +3,7 @@
 use super::picture::{Edge, Picture, Vertex};
 use super::svg::draw;
 use crate::diagnosis::traffic::{ReceiverTraffic, SenderTraffic, TopicTraffic, Traffic};
-use shoal_test_support::Rng;
+use shoal_test_support::{sized, Rng};
 
 /// A picture of one or more robots with this many nodes in total, and random connections.
 fn robots(nodes: usize, seed: u64) -> Picture {
@@ -96,8 +96,11 @@ fn overlap(a: &Edges, b: &Edges) -> bool {
 
 #[test]
 fn no_arrow_runs_through_a_box_and_no_label_is_covered() {
-    for (nodes, seed) in
-        [5, 6, 8, 10, 15, 20, 30, 31, 50, 80, 120, 200].into_iter().zip(1..).chain((100..140).map(|s| (25, s)))
+    for (nodes, seed) in [5, 6, 8, 10, 15, 20, 30, 31, 50, 80, 120, 200]
+        .into_iter()
+        .take(sized(9, 12))
+        .zip(1..)
+        .chain((100..sized(104, 140)).map(|s| (25, s)))
     {
         let picture = robots(nodes, seed);
         let svg = draw(&picture, &Traffic::default());

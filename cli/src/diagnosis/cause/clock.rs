@@ -75,12 +75,19 @@ impl BadStamp {
     }
 }
 
-/// A finding if the newest message of this publisher has a wrong time. The clock may have been set since an older one.
+/// A finding if a publisher that still sends has a wrong time.
 pub fn trouble(sender: Endpoint<'_>) -> Option<Finding> {
-    let newest = sender.newest().filter(|newest| newest.age() < OFF_BY)?;
+    let (newest, silence) = (sender.newest()?, sender.silence()?);
+    if silence > OFF_BY.saturating_add(newest.gap.unwrap_or(0)) {
+        return None;
+    }
     let (node, name) = (sender.node(), &sender.detail.name);
     let behind = newest.sent_by_our_clock().saturating_sub(newest.source_timestamp);
     let finding = if behind.unsigned_abs() > OFF_BY {
+        // This computer's clock may have been set since an older message.
+        if silence > OFF_BY {
+            return None;
+        }
         let by = difference(behind);
         let what = format!("the clock of {node} is {by} this computer's, and so is the time of its messages on {name}");
         let advice = format!("start {node} again without what changes its clock (see LD_PRELOAD and FAKETIME)");

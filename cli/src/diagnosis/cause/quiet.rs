@@ -7,7 +7,7 @@ use super::{lifecycle, replay, Cause};
 use crate::diagnosis::finding::{note, wrong, Finding};
 use crate::diagnosis::observe::Endpoint;
 use crate::diagnosis::stages::{Published, SenderState};
-use crate::format::{rate, span};
+use crate::format::{list, rate, span};
 
 const INTRA_PROCESS: &str = "all ends are in one process. With intra-process communication, their messages bypass the \
                              middleware; `shoal echo` shows whether any are published";
@@ -35,11 +35,16 @@ pub fn finding(topic: &Topic<'_>, sender: Endpoint<'_>, published: &Published) -
             note(what, known_reason(topic, sender).unwrap_or(check)).cause(Cause::Silent)
         }
         (SenderState::Quiet | SenderState::SensorOff, _) => {
-            let check = format!(
+            let mut check = format!(
                 "if {node} was paused or publishes only on demand, all is well. Otherwise check whether it has lost its device or \
                  its input.{}",
                 how_to_inspect(sender)
             );
+            // A simulator can drive a node that does not use its time, so the graph does not tell whether it does.
+            if let Some(clocks) = replay::stopped_clocks(topic.home) {
+                check =
+                    format!("the simulated time of {} stands still, which may be the reason; {check}", list(&clocks));
+            }
             let cause = if state == SenderState::Quiet { Cause::Quiet } else { Cause::Overdue };
             note(silence()?, known_reason(topic, sender).unwrap_or(check)).cause(cause)
         }

@@ -54,17 +54,22 @@ pub fn pause(sender: Endpoint<'_>) -> Option<Finding> {
         let what = format!("the player {node} publishes nothing on {} now", sender.detail.name);
         return Some(note(what, "if it is paused, press space in its terminal").cause(Cause::Player).of([node]));
     }
-    if SimTime::of(domain)?.factor != Some(0.0) {
+    let clocks = stopped_clocks(domain)?;
+    if !sender.uses_sim_time() && !clocks.contains(&node) {
         return None;
     }
-    let clocks = distinct(domain.endpoints(Kind::Publisher, CLOCK).map(Endpoint::node));
     let what = format!("{node} publishes nothing now, and the simulated time of {} stands still", list(&clocks));
-    // A simulator can drive a node that has no subscription, so the graph does not tell whether the clock is the reason.
     let advice = format!(
         "let the simulator or the player continue. If that does not drive {node}, check whether {node} has lost its \
          device or its input"
     );
     Some(note(what, advice).cause(Cause::NoClock).of(clocks))
+}
+
+/// The nodes that publish the simulated time, if that time stands still.
+pub fn stopped_clocks(domain: &Domain) -> Option<Vec<String>> {
+    let is_stopped = SimTime::of(domain)?.factor == Some(0.0);
+    is_stopped.then(|| distinct(domain.endpoints(Kind::Publisher, CLOCK).map(Endpoint::node)))
 }
 
 fn player(domain: &Domain, context: u64) -> Option<Finding> {

@@ -142,14 +142,15 @@ impl<'a> Topic<'a> {
         MissingPeer { host: self.host, home: self.home, name: self.name, ends, missing }
     }
 
-    /// A remark if viewers read the topic, and nothing suggests that a node should.
+    /// A remark if only viewers read the topic.
     fn only_viewed(&self, missing: &MissingPeer<'_>) -> Option<Finding> {
         let viewers = distinct(self.readers_in(Role::Viewer).into_iter().map(Endpoint::node));
-        if viewers.is_empty() || missing.suspicion().is_some() {
+        if viewers.is_empty() {
             return None;
         }
         let what = format!("no node of the robot subscribes to {}. It is only shown, by {}", self.name, list(&viewers));
-        Some(note(what, "").cause(Cause::OnlyViewed).on(self.name).of(viewers))
+        let advice = missing.suspicion().map(|suspicion| format!("if a node should subscribe: {suspicion}"));
+        Some(note(what, advice.unwrap_or_default()).cause(Cause::OnlyViewed).on(self.name).of(viewers))
     }
 
     /// Each reader with its matching senders. Empty if the topic has no sender.

@@ -1,8 +1,8 @@
 //! The message counters of one domain at one moment, and the rates between two such moments.
 
-use super::process::Process;
 use super::rhythm::Rhythm;
 use super::snapshot::Snapshot;
+use crate::machine::process::Process;
 use shoal_registry::{AgeSum, EntityStats, Intake, Kind, Observer, SlotId};
 use shoal_rmw::observe::Peek;
 use shoal_rmw::{Deadline, Newest, SendTimes};
@@ -164,7 +164,8 @@ impl Counters {
         let [now, old] = [self, before].map(|counters| counters.senders.get(&sender).unwrap_or(&zero));
         let (count, seconds) = (now.total.saturating_sub(old.total), self.seconds_since(before));
         // A topic with a period longer than the measurement has one message or none, so its last interval counts.
-        let is_steady = count <= 1 && self.rhythm(sender).is_some_and(|rhythm| rhythm.is_steady());
+        // A single interval is no period: every node publishes two parameter events when it starts.
+        let is_steady = count <= 1 && now.total > 2 && self.rhythm(sender).is_some_and(|rhythm| rhythm.is_steady());
         let slow = now.newest.as_ref().and_then(Newest::pace).filter(|pace| is_steady && pace * seconds < 2.0);
         let exact = || exact_rate((&old.recent, before.at), (&now.recent, self.at));
         Sent {

@@ -2,12 +2,12 @@
 
 use super::counters::{ContextActivity, Counters, Received, Sent};
 use super::domains::OpenDomain;
-use super::process::Process;
 use super::rhythm::Rhythm;
 use super::snapshot::{full_name, owner, Snapshot};
 use super::threads::Threads;
 use super::transforms::{SeenTransforms, Transforms};
 use crate::diagnosis::timing::{Durations, Load, Timing, Work};
+use crate::machine::process::Process;
 use shoal_bridge_core::status::Status;
 use shoal_capture::PlayerState;
 use shoal_registry::{Capability, ContextLife, Departed, Detail, Kind, Observer, RunView, SlotId};

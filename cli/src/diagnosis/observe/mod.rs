@@ -1,7 +1,6 @@
 //! Observes the robot from outside. All commands that inspect running nodes get their facts from this module.
 //!
 //! - `domains`: finds the domains on this computer
-//! - `process`: the ROS processes in `/proc`
 //! - `snapshot`: the graph of one domain at one moment
 //! - `counters`: the message counters of one domain at one moment, and the rates between two moments
 //! - `rhythm`: how a publisher has spaced its messages
@@ -18,19 +17,18 @@ mod domains;
 mod frames;
 mod goals;
 mod monitor;
-mod process;
 mod rhythm;
 mod snapshot;
 mod threads;
 mod time;
 mod transforms;
 
+pub use crate::machine::process::{is_ros2_daemon, Process};
 pub use counters::Received;
 pub use domain::{Domain, Endpoint, CLOCK, TF_LISTENER};
 pub use domains::domain_names;
 pub use frames::TF_TYPE;
 pub use goals::{goals, GoalState};
 pub use monitor::{Host, Monitor, POLL_PERIOD, WINDOW};
-pub use process::{is_ros2_daemon, Process};
 pub use snapshot::{full_name, owner, Snapshot};
 pub use time::{frame_id, Clock, SimTime, Stamp};

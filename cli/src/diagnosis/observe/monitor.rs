@@ -2,8 +2,8 @@
 
 use super::domain::{Domain, Watch};
 use super::domains::Domains;
-use super::process::{self, FileId, Process};
 use super::snapshot::Snapshot;
+use crate::machine::process::{self, FileId, Process};
 use shoal_registry::ObserveError;
 use shoal_rmw::neighbours::{other_shm, Neighbour};
 use shoal_rmw::Place;

@@ -1,6 +1,6 @@
 //! The state of a domain at one moment.
 
-use super::process::{FileId, Process};
+use crate::machine::process::{FileId, Process};
 use shoal_registry::{ContextLife, ContextView, Detail, Kind, Observer, SlotId, SlotState, Usage};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::os::unix::fs::MetadataExt;

@@ -1,8 +1,8 @@
 //! Collects the events of the threads of a domain. A thread keeps only its newest events, so they are read often.
 
-use super::process::Process;
 use super::snapshot::Snapshot;
 use crate::diagnosis::timing::{Life, ThreadLog};
+use crate::machine::process::Process;
 use shoal_registry::ContextLife;
 use shoal_shm::segment::DomainDir;
 use shoal_shm::timeline::{Event, Follower, Step};

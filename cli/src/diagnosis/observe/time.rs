@@ -62,9 +62,11 @@ impl Stamp {
         simulated.filter(|simulated| simulated.age.unsigned_abs() < wall.age.unsigned_abs()).unwrap_or(wall)
     }
 
-    /// The `header.stamp` of a publisher's newest message. `None` without a header.
+    /// The `header.stamp` of a publisher's newest message. `None` without a header. While a publisher writes a large
+    /// message, the body of its last one is gone. The message of the previous measurement counts then.
     pub fn of(sender: Endpoint<'_>) -> Option<Stamp> {
-        let newest = sender.newest().filter(|_| begins_with_header(&sender.detail.type_name))?;
+        let mut messages = [sender.newest(), sender.newest_before()].into_iter().flatten();
+        let newest = messages.find(|it| it.start.is_some()).filter(|_| begins_with_header(&sender.detail.type_name))?;
         Some(Stamp::new(time_in(&newest)?, newest.sent_at, newest.sent_by_our_clock(), SimTime::of(sender.domain)))
     }
 

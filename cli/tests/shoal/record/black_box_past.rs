@@ -5,7 +5,7 @@ use super::robot::{clock, latched, number, publish, Commanded, Number, Robot};
 use shoal_registry::Observer;
 use shoal_rmw::{Kind, Publisher, Qos, TypeHash, TypeInfo};
 use shoal_shm::segment::Access;
-use shoal_test_support::{domain_root, until};
+use shoal_test_support::{domain_root, sized, until};
 use std::path::PathBuf;
 use std::sync::Arc;
 
@@ -134,7 +134,7 @@ fn a_forgotten_topic_is_not_reported_as_one_without_a_publisher() {
 /// The bytes that a black box of 4 seconds writes per message of a trickle, which goes round the `busy` topics. The
 /// seconds are simulated. Beside those topics there are `silent` ones, and a latched map of `map_bytes`.
 fn bytes_per_message(busy: usize, silent: usize, map_bytes: usize) -> u64 {
-    const MESSAGES: u64 = 300;
+    let messages = sized(60, 300);
     let robot = Robot::new();
     let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
     let topic = |number| robot.publisher(&format!("/sensor_{number}"), Qos::default());
@@ -158,8 +158,8 @@ fn bytes_per_message(busy: usize, silent: usize, map_bytes: usize) -> u64 {
     let first = 2 + busy as u64;
     send(1..first);
     let before = written();
-    send(first..first + MESSAGES);
-    (written() - before) / MESSAGES
+    send(first..first + messages);
+    (written() - before) / messages
 }
 
 #[test]

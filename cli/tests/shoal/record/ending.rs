@@ -4,7 +4,7 @@ use super::bag::numbers;
 use super::robot::{files, publish, Commanded, Robot};
 use nix::sys::signal::Signal;
 use shoal_rmw::Qos;
-use shoal_test_support::{domain_root, privileged, through};
+use shoal_test_support::{domain_root, may, privileged, through, Right};
 use std::process::Stdio;
 
 #[test]
@@ -79,11 +79,10 @@ fn a_recorder_whose_domain_was_removed_warns_goes_on_and_marks_its_bag() {
 fn sigterm_closes_the_bag_of_a_recorder_that_has_pid_1() {
     privileged(|| {
         const ALONE: [&str; 4] = ["unshare", "--pid", "--mount-proc", "--kill-child"];
-        let robot = Robot::new();
-        if !through(&ALONE, &robot.shoal(&["--version"])).output().is_ok_and(|tried| tried.status.success()) {
-            eprintln!("skipped: this process may not make namespaces");
+        if !may(Right::PidNamespaces) {
             return;
         }
+        let robot = Robot::new();
         let publisher = robot.publisher("/t", Qos::default());
         let shoal = robot.shoal(&["record", "/t", "-o", "bag", "--flush-interval", "3600"]);
         let mut recording = Robot::watch(through(&ALONE, &shoal));

@@ -3,7 +3,7 @@
 use super::bag::{messages, numbers};
 use super::robot::{files, latched, publish, Number, Robot};
 use shoal_rmw::{Durability, Qos, Reliability};
-use shoal_test_support::until;
+use shoal_test_support::{sized, until};
 use std::time::Duration;
 
 /// The recorder joins while all of them publish, so its bound lies anywhere.
@@ -79,16 +79,17 @@ fn publishers_of_every_profile_are_recorded_and_so_are_those_that_come_later() {
 
 #[test]
 fn long_messages_are_whole() {
+    let count = sized(4, 20);
     let robot = Robot::new();
     let camera = robot.publisher("/camera", Qos::default());
     for compression in ["none", "lz4", "zstd"] {
         let mut recording = robot.record(&["/camera", "--compression", compression]);
         recording.hear("records /camera");
-        for number in 0..20 {
+        for number in 0..count {
             camera.publish(&Number(number, 3 << 20)).expect("publishing works");
         }
         recording.stop();
-        assert_eq!(numbers(&files(&robot.bag())[0], "/camera"), (0..20).collect::<Vec<_>>(), "{compression}");
+        assert_eq!(numbers(&files(&robot.bag())[0], "/camera"), (0..count).collect::<Vec<_>>(), "{compression}");
         std::fs::remove_dir_all(robot.bag()).expect("it is there");
     }
 }

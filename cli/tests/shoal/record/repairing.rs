@@ -4,7 +4,7 @@ use super::bag::numbers;
 use super::robot::{files, publish, Number, Robot};
 use nix::sys::signal::Signal;
 use shoal_rmw::Qos;
-use shoal_test_support::{until, Process};
+use shoal_test_support::{sized, until, Process};
 use std::path::Path;
 use std::process::Stdio;
 use std::time::Instant;
@@ -62,27 +62,27 @@ fn a_bag_whose_recorder_lives_keeps_its_description() {
 
 #[test]
 fn a_repair_that_is_killed_leaves_the_old_file_or_the_new_one() {
-    const MESSAGES: u64 = 20;
+    let (messages, rounds) = sized((4, 6), (20, 20));
     let robot = Robot::new();
     let publisher = robot.publisher("/t", Qos::default());
     let mut recording = robot.record(&["/t", "--flush-interval", "0.01"]);
     recording.hear("records /t");
-    for number in 0..MESSAGES {
+    for number in 0..messages {
         publisher.publish(&Number(number, 1 << 20)).expect("publishing works");
     }
     let file = files(&robot.bag()).remove(0);
-    until("a flush", || shoal_capture::validate(&file).is_ok_and(|found| found.messages() == MESSAGES));
+    until("a flush", || shoal_capture::validate(&file).is_ok_and(|found| found.messages() == messages));
     recording.signal(Signal::SIGKILL);
     recording.wait();
     let old = std::fs::read(&file).expect("the file");
     let start = Instant::now();
-    repair(&robot, &file, MESSAGES);
+    repair(&robot, &file, messages);
     let (new, time) = (std::fs::read(&file).expect("the file"), start.elapsed());
-    for round in 0..20 {
+    for round in 0..rounds {
         std::fs::write(&file, &old).expect("the file");
         let mut repairing = Process::start(robot.shoal(&["repair", "bag/bag_0.mcap"]).stdout(Stdio::null()));
         // The moment of the end, which may be any.
-        std::thread::sleep(time * round / 20);
+        std::thread::sleep(time * round / rounds);
         repairing.kill();
         let found = std::fs::read(&file).expect("the file");
         assert!(found == old || found == new, "round {round}: neither the old file nor the new one");

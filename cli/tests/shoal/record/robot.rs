@@ -7,7 +7,7 @@ use shoal_rmw::{
     wait, Context, ContextOptions, Discovery, Durability, Encapsulation, Node, Outcome, Outgoing, Publisher, Qos,
     Subscription, SubscriptionOptions, TypeHash, TypeInfo, Waitable, CDR_LITTLE_ENDIAN,
 };
-use shoal_test_support::{domain_root, patience, supervised, Process, TempDir};
+use shoal_test_support::{domain_root, patience, supervised, Machine, Process, TempDir};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -20,6 +20,7 @@ pub struct Robot {
     context: Arc<Context>,
     pub node: Arc<Node>,
     pub folder: TempDir,
+    machine: Machine,
 }
 
 impl Robot {
@@ -31,7 +32,7 @@ impl Robot {
         let options = ContextOptions { domain_id: domain, enclave, discovery, security_enforced: false };
         let context = Context::new(options).expect("the domain can be joined");
         let node = Node::new(&context, "robot", "/").expect("a node");
-        Robot { domain, context, node, folder: TempDir::on_disk() }
+        Robot { domain, context, node, folder: TempDir::on_disk(), machine: Machine::with_files(&[]) }
     }
 
     pub fn publisher(&self, topic: &str, qos: Qos) -> Arc<Publisher> {
@@ -50,7 +51,7 @@ impl Robot {
     /// The command `shoal` with these arguments, in this domain.
     pub fn shoal(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(env!("CARGO_BIN_EXE_shoal"));
-        supervised(&mut command).args(arguments).env("ROS_DOMAIN_ID", self.domain.to_string());
+        self.machine.supply(supervised(&mut command)).args(arguments).env("ROS_DOMAIN_ID", self.domain.to_string());
         command.env_remove("SHOAL_GROUP").env_remove("AMENT_PREFIX_PATH").env("ROS_DISTRO", "jazzy");
         command.current_dir(&self.folder).stdin(Stdio::null());
         command
@@ -90,7 +91,9 @@ impl Robot {
 
     /// Starts `shoal` with these arguments, and reads what it says.
     pub fn start(&self, arguments: &[&str]) -> Recording {
-        Robot::watch(self.shoal(arguments))
+        let recording = Robot::watch(self.shoal(arguments));
+        self.machine.add_process(recording.0.id());
+        recording
     }
 
     /// Starts a command, and reads what it says.

@@ -198,7 +198,7 @@ fn a_node_that_waits_for_a_clock_that_nobody_publishes_is_named() {
 }
 
 #[test]
-fn a_quiet_publisher_beside_a_stopped_clock_gets_advice_for_both() {
+fn a_stopped_clock_is_the_cause_only_for_a_quiet_publisher_that_uses_it() {
     let robot = Robot::new();
     let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
     let driver = node(&robot, "driver");
@@ -218,13 +218,31 @@ fn a_quiet_publisher_beside_a_stopped_clock_gets_advice_for_both() {
             }
         });
         let mut said = Value::Null;
-        until("the stopped clock is named", || {
+        until("the publisher is quiet", || {
             said = json(&robot, &["why", "/level"]);
-            said["findings"][0]["cause"] == "no-clock"
+            said["findings"][0]["cause"] == "quiet" && said["advice"].to_string().contains("stands still")
         });
-        let advice = said["advice"].as_str().expect("advice");
-        assert!(advice.contains("let the simulator") && advice.contains("/driver has lost its device"), "{said}");
+        assert!(said["answer"].to_string().contains("/driver has published nothing on /level for"), "{said}");
+        assert!(said["advice"].to_string().contains("has lost its device"), "{said}");
+        let _clock = subscribe(&driver, "/clock", clock());
+        until("the stopped clock is the cause", || {
+            json(&robot, &["why", "/level"])["findings"][0]["cause"] == "no-clock"
+        });
     });
+}
+
+#[test]
+fn a_wrong_stamp_is_found_at_any_moment_between_rare_messages() {
+    let robot = Robot::new();
+    let stamped = TypeInfo { name: "geometry_msgs/msg/PointStamped".into(), ..number() };
+    let sensor = Publisher::new(&robot.node, "/point", stamped, Qos::default()).expect("a publisher");
+    let is_found = || json(&robot, &["top", "--once", "-i", "0.1"])["findings"].to_string().contains("header.stamp");
+    // A number is read as a time in seconds. The pauses are longer than the error that a clock may have.
+    publish(&sensor, 928..929);
+    until("the only message is too old to judge", || !is_found());
+    publish(&sensor, 928..929);
+    std::thread::sleep(Duration::from_secs(2));
+    assert!(is_found());
 }
 
 #[test]

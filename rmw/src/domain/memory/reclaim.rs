@@ -29,6 +29,12 @@ const PAUSE: Duration = Duration::from_millis(2);
 /// time, and a few time slices on a busy machine.
 const REAPER_PATIENCE: Duration = Duration::from_millis(250);
 
+/// A test that stops the reaper at a crash point sets a longer time, because it needs a busy machine's CPU to go on.
+fn reaper_patience() -> Duration {
+    let of_test = || std::env::var("SHOAL_CRASH_REAPER_SECONDS").ok()?.parse().ok();
+    cfg!(feature = "crash-steps").then(of_test).flatten().map_or(REAPER_PATIENCE, Duration::from_secs)
+}
+
 /// While memory is short, a context visits the other domains at most once in so many nanoseconds, because a visit makes
 /// the waits there plan again.
 const OTHER_DOMAINS_PERIOD: u64 = 10_000_000_000;
@@ -158,7 +164,7 @@ impl<'a> RoomSearch<'a> {
 
     /// Frees the memory of dead processes, and of this context's destroyed endpoints.
     fn free_ended(&self, unread: Unread) {
-        let end = Deadline::after(REAPER_PATIENCE);
+        let end = Deadline::after(reaper_patience());
         self.registry.sweep_with(unread);
         if self.must_wait_for_reaper(end) {
             while self.must_wait_for_reaper(end) {

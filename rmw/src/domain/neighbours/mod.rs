@@ -10,7 +10,7 @@ pub mod other_shm;
 
 use std::collections::BTreeSet;
 use std::fmt;
-use std::fs::{read_dir, read_to_string, DirEntry};
+use std::fs::{read_dir, DirEntry};
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixDatagram;
 use std::path::Path;
@@ -20,9 +20,7 @@ use shoal_shm::lock::LockFile;
 use shoal_shm::segment::{Access, DomainDir};
 
 use crate::domain::place::is_default_root;
-
-/// The `SHOAL_DIR` of the systemd units in `packaging/systemd`.
-pub const SERVICES_ROOT: &str = "/run/shoal";
+use crate::values::machine::{self, SERVICES_ROOT};
 
 /// Advice for a user whose shell lacks the settings of the systemd units.
 pub const HOW_TO_JOIN_SERVICES: &str = "take the settings of the services: set -a; . /etc/shoal/robot.env; set +a";
@@ -91,7 +89,7 @@ pub fn service_domains(root: &Path) -> Vec<u64> {
     if !is_default_root(root) {
         return Vec::new();
     }
-    let services = neighbours_of(Path::new(SERVICES_ROOT), Path::new(""));
+    let services = neighbours_of(&machine::services_root(), Path::new(""));
     let domains: BTreeSet<u64> = services.into_iter().flat_map(|owner| owner.domains).collect();
     domains.into_iter().collect()
 }
@@ -105,7 +103,7 @@ fn neighbours_of(root: &Path, own: &Path) -> Vec<Neighbour> {
     }
     let mut locks = String::new();
     for _ in 0..READS_OF_LOCKS {
-        locks += &read_to_string("/proc/locks").unwrap_or_default();
+        locks += &machine::locks();
         if others.iter().all(|(_, file)| locks.lines().any(|line| locked_byte(line, file).is_some())) {
             break;
         }

@@ -19,9 +19,8 @@ use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::{SocketAddr, UnixDatagram};
 use std::path::Path;
 
-use shoal_shm::procfs;
-
 use crate::domain::place::is_default_root;
+use crate::values::machine;
 
 const PREFIX: &str = "rmw_shoal/";
 
@@ -60,8 +59,7 @@ impl Mounts {
 
 /// The domains and mounts of all contexts on this network.
 fn advertised() -> Vec<(u64, Mounts)> {
-    let sockets = procfs::read("/proc/net/unix").unwrap_or_default();
-    sockets.lines().filter_map(parse).collect()
+    machine::unix_sockets().lines().filter_map(parse).collect()
 }
 
 /// Whether a context of any user is in `domain`, and has the `/dev/shm` of this process or one that it has replaced.
@@ -91,20 +89,9 @@ pub fn domains(root: &Path) -> Vec<u64> {
     domains
 }
 
-/// Whether Docker or Podman runs this process.
-pub fn is_in_container() -> bool {
-    ["/.dockerenv", "/run/.containerenv"].iter().any(|file| Path::new(file).exists())
-}
-
 /// Whether this process is in a container that has a network, and the `/dev/shm` that its engine has made for it.
 fn is_separate_container() -> bool {
-    let has_route = || procfs::read("/proc/net/route").is_ok_and(|routes| routes.lines().nth(1).is_some());
-    let has_own_shm = || {
-        let mounts = procfs::read("/proc/self/mounts").unwrap_or_default();
-        let newest = mounts.lines().rfind(|mount| mount.split(' ').nth(1) == Some("/dev/shm"));
-        newest.is_some_and(|mount| mount.starts_with("shm "))
-    };
-    is_in_container() && has_route() && has_own_shm()
+    machine::is_in_container() && machine::has_route() && machine::name_of_shm().is_some_and(|name| name == "shm")
 }
 
 /// Advertises on the network namespace that this process is in `domain`, for as long as the returned socket exists.

@@ -2,7 +2,7 @@ use crate::segment::sys::page_size;
 use crate::segment::{DomainDir, OpenError, Segment, View};
 use crate::sync::Ordering;
 use crate::testing::{domain, role, role_root};
-use shoal_test_support::{mount, through, watchdog, TempDir};
+use shoal_test_support::{mount, privileged, watchdog, TempDir};
 use std::fs::File;
 use std::os::fd::AsRawFd;
 use std::os::unix::fs::PermissionsExt;
@@ -205,28 +205,16 @@ fn a_fault_that_is_not_ours_has_the_effect_it_had() {
 }
 
 #[test]
-#[ignore = "role"]
-fn full_role() {
-    let root = role_root();
-    mount("tmpfs", &root, 0, "size=256k").expect("this process has a mount namespace of its own");
-    let dir = DomainDir::open_or_create(&root, crate::segment::Access::Owner, "7").unwrap();
-    let punched = Segment::create(&dir, "punched", 192 << 10).unwrap();
-    assert!(punched.punch(0, punched.len()));
-    let _hog = Segment::create(&dir, "hog", 200 << 10).unwrap();
-    let seen = firsts(punched.words(0, punched.len() / 8).unwrap());
-    assert!(seen.iter().all(|word| *word == 0) && !punched.is_whole());
-}
-
-#[test]
 fn a_hole_for_which_there_is_no_room_reads_as_zeros() {
-    watchdog(30);
-    let unshare = ["unshare", "-Urm"];
-    let may = std::process::Command::new(unshare[0]).args(&unshare[1..]).arg("true").output();
-    if !may.is_ok_and(|tried| tried.status.success()) {
-        println!("skipped: this user may not make a mount namespace");
-        return;
-    }
-    let scratch = TempDir::in_shared_memory();
-    let ended = through(&unshare, &role("full_role", &scratch)).output().unwrap();
-    assert!(ended.status.success(), "{ended:?}");
+    privileged(|| {
+        watchdog(30);
+        let root = TempDir::in_shared_memory();
+        mount("tmpfs", &root, 0, "size=256k").expect("a tmpfs");
+        let dir = DomainDir::open_or_create(&root, crate::segment::Access::Owner, "7").unwrap();
+        let punched = Segment::create(&dir, "punched", 192 << 10).unwrap();
+        assert!(punched.punch(0, punched.len()));
+        let _hog = Segment::create(&dir, "hog", 200 << 10).unwrap();
+        let seen = firsts(punched.words(0, punched.len() / 8).unwrap());
+        assert!(seen.iter().all(|word| *word == 0) && !punched.is_whole());
+    });
 }

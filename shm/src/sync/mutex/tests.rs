@@ -2,7 +2,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use super::{thread_id, Mutex};
-use shoal_test_support::{patience, watchdog};
+use shoal_test_support::{may, patience, until, watchdog, Right};
 
 /// Returns once the kernel has queued a thread at the mutex.
 fn until_contended<T>(mutex: &Mutex<T>) {
@@ -43,22 +43,19 @@ fn threads_that_contend_lose_no_update() {
 #[test]
 fn the_holder_runs_at_the_priority_of_a_real_time_waiter() {
     watchdog(60);
+    if !may(Right::RealTime) {
+        return;
+    }
     let (mutex, ordinary) = (Mutex::new(()), effective_priority());
     let held = mutex.lock();
     std::thread::scope(|scope| {
-        let waiter = scope.spawn(|| {
+        scope.spawn(|| {
             let priority = libc::sched_param { sched_priority: 7 };
             // SAFETY: a plain structure that lives through the call. 0 is the calling thread.
-            if unsafe { libc::sched_setscheduler(0, libc::SCHED_FIFO, &priority) } == 0 {
-                drop(mutex.lock());
-            }
+            assert_eq!(unsafe { libc::sched_setscheduler(0, libc::SCHED_FIFO, &priority) }, 0);
+            drop(mutex.lock());
         });
-        while effective_priority() != -8 {
-            if waiter.is_finished() {
-                return println!("skipped: this user may not have real-time threads");
-            }
-            std::thread::yield_now();
-        }
+        until("the priority of the waiter", || effective_priority() == -8);
         drop(held);
     });
     assert_eq!(effective_priority(), ordinary);

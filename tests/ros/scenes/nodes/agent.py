@@ -6,7 +6,8 @@ from typing import Any
 import shoal
 from rclpy.callback_groups import ReentrantCallbackGroup
 from rclpy.duration import Duration
-from rclpy.event_handler import SubscriptionEventCallbacks
+from rclpy.event_handler import QoSSubscriptionEventType, SubscriptionEventCallbacks
+from rclpy.impl.implementation_singleton import rclpy_implementation as _rclpy
 from rclpy.qos import HistoryPolicy, LivelinessPolicy
 from support import ros
 from support.content_filter import FilterOptions
@@ -119,6 +120,12 @@ class Agent:
         for inbox in self.inboxes[topic]:
             inbox.got += inbox.take_all()
         return [inbox.got for inbox in self.inboxes[topic]]
+
+    def lost(self, topic: str) -> int:
+        """How many messages the newest subscription of the topic has counted as lost."""
+        subscription = self.inboxes[topic][-1].subscription.handle
+        event = _rclpy.EventHandle(subscription, QoSSubscriptionEventType.RCL_SUBSCRIPTION_MESSAGE_LOST)
+        return int(event.take_event().total_count)
 
     def alive(self, topic: str) -> int:
         return self.alive_counts.get(topic, 0)

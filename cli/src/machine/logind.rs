@@ -55,7 +55,7 @@ fn remove_ipc(text: &str) -> Option<bool> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::doctor::system::System;
+    use shoal_test_support::Machine;
 
     #[test]
     fn the_last_setting_counts_and_comments_do_not() {
@@ -66,7 +66,7 @@ mod tests {
 
     #[test]
     fn a_user_with_a_login_loses_files_by_default() {
-        let system = System::new(&[("run/systemd/system/any", "")]);
+        let system = Machine::with_files(&[("run/systemd/system/any", "")]);
         assert_eq!(removes_files_of(system.root(), 1000, "robot"), Some(true));
         assert_eq!(removes_files_of(system.root(), 999, "ros"), None, "a system user");
         system.write("var/lib/systemd/linger/robot", "");
@@ -74,12 +74,12 @@ mod tests {
         assert_eq!(removes_files_of(system.root(), 1001, "other"), Some(true));
         system.write("etc/login.defs", "# SYS_UID_MAX 1\nSYS_UID_MAX\t\t1001\n");
         assert_eq!(removes_files_of(system.root(), 1001, "other"), None);
-        assert_eq!(removes_files_of(System::new(&[]).root(), 1000, "robot"), None, "no systemd");
+        assert_eq!(removes_files_of(Machine::with_files(&[]).root(), 1000, "robot"), None, "no systemd");
     }
 
     #[test]
     fn the_last_file_by_name_counts_and_etc_hides_its_namesake() {
-        let system = System::new(&[
+        let system = Machine::with_files(&[
             ("run/systemd/system/any", ""),
             ("etc/systemd/logind.conf", "[Login]\nRemoveIPC=no\n"),
             ("etc/systemd/logind.conf.d/10-ours.conf", "RemoveIPC=no\n"),

@@ -42,11 +42,11 @@ fn place<'a>(mount: &'a str, kind: &str, option: Option<&str>) -> Option<(&'a st
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::commands::doctor::system::System;
+    use shoal_test_support::Machine;
 
     #[test]
     fn the_lowest_limit_on_the_way_up_counts() {
-        let system = System::new(&[
+        let system = Machine::with_files(&[
             ("proc/self/cgroup", "0::/robot.slice/camera.service\n"),
             ("proc/self/mountinfo", "30 24 0:26 / /sys/fs/cgroup rw,nosuid shared:4 - cgroup2 cgroup2 rw,nsdelegate\n"),
             ("sys/fs/cgroup/robot.slice/camera.service/memory.max", "max\n"),
@@ -60,13 +60,13 @@ mod tests {
     fn a_container_finds_its_limit_in_either_version() {
         let mounts = "31 30 0:27 /docker/f00 /sys/fs/cgroup/cpu ro - cgroup cgroup rw,cpu,cpuacct\n\
                       33 30 0:28 /docker/f00 /sys/fs/cgroup/memory ro master:12 - cgroup cgroup rw,memory\n";
-        let old = System::new(&[
+        let old = Machine::with_files(&[
             ("proc/self/cgroup", "5:cpu,cpuacct:/docker/f00\n4:memory:/docker/f00\n0::/docker/f00\n"),
             ("proc/self/mountinfo", mounts),
             ("sys/fs/cgroup/memory/memory.limit_in_bytes", "268435456\n"),
         ]);
         assert_eq!(limit(old.root()), Some(256 << 20));
-        let new = System::new(&[
+        let new = Machine::with_files(&[
             ("proc/self/cgroup", "0::/\n"),
             ("proc/self/mountinfo", "33 30 0:28 / /sys/fs/cgroup ro - cgroup2 cgroup rw\n"),
             ("sys/fs/cgroup/memory.max", "268435456\n"),
@@ -76,7 +76,7 @@ mod tests {
 
     #[test]
     fn no_limit_is_none() {
-        let system = System::new(&[
+        let system = Machine::with_files(&[
             ("proc/self/cgroup", "0::/user.slice\n"),
             ("proc/self/mountinfo", "30 24 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n"),
             ("sys/fs/cgroup/user.slice/memory.max", "max\n"),
@@ -86,7 +86,7 @@ mod tests {
 
     #[test]
     fn a_mount_point_that_is_not_utf_8_does_not_hide_the_limit() {
-        let system = System::new(&[("proc/self/cgroup", "0::/\n"), ("sys/fs/cgroup/memory.max", "4096\n")]);
+        let system = Machine::with_files(&[("proc/self/cgroup", "0::/\n"), ("sys/fs/cgroup/memory.max", "4096\n")]);
         let mounts =
             b"29 24 8:1 / /media/cl\xe9 rw - vfat /dev/sda1 rw\n30 24 0:26 / /sys/fs/cgroup rw - cgroup2 none rw\n";
         std::fs::write(system.root().join("proc/self/mountinfo"), mounts).expect("written");

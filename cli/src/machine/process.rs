@@ -2,6 +2,7 @@
 
 use nix::time::ClockId;
 use nix::unistd::Pid;
+use shoal_rmw::machine;
 use shoal_shm::procfs;
 use std::collections::HashMap;
 use std::ffi::OsStr;
@@ -31,6 +32,8 @@ pub struct Process {
     pub pid: u32,
     /// The PID in the process's own PID namespace. The process writes this PID into the registry.
     own_pid: u32,
+    /// The folder of the process in `/proc`.
+    folder: PathBuf,
     /// The name of the process's program.
     pub name: String,
     /// Whether the process is stopped by a signal or by a debugger.
@@ -60,7 +63,7 @@ impl Process {
 
     /// The environment with which the process was started. `None` if it cannot be read.
     pub fn variables(&self) -> Option<HashMap<String, String>> {
-        let all = procfs::read(format!("/proc/{}/environ", self.pid)).ok()?;
+        let all = procfs::read(self.folder.join("environ")).ok()?;
         let entries = all.split('\0').filter_map(|entry| entry.split_once('='));
         Some(entries.map(|(name, value)| (name.to_owned(), value.to_owned())).collect())
     }
@@ -74,13 +77,13 @@ impl Process {
 
     /// Whether the process has the network namespace of this process. True if that cannot be read.
     pub fn is_on_our_network(&self) -> bool {
-        let theirs = std::fs::read_link(format!("/proc/{}/ns/net", self.pid));
+        let theirs = std::fs::read_link(self.folder.join("ns/net"));
         theirs.ok().zip(std::fs::read_link("/proc/self/ns/net").ok()).is_none_or(|(theirs, ours)| theirs == ours)
     }
 
     /// The ID that `shoal` sees of the thread with this ID in the process's PID namespace. `None`: the thread has ended.
     pub fn thread(&self, own_id: u32) -> Option<u32> {
-        let tasks = PathBuf::from(format!("/proc/{}/task", self.pid));
+        let tasks = self.folder.join("task");
         if self.pid == self.own_pid {
             return tasks.join(own_id.to_string()).exists().then_some(own_id);
         }
@@ -97,7 +100,7 @@ impl Process {
 
     /// Reads the name and state of the process again. False: the process has ended.
     pub fn update(&mut self) -> bool {
-        let Ok(status) = procfs::read(format!("/proc/{}/status", self.pid)) else { return false };
+        let Ok(status) = procfs::read(self.folder.join("status")) else { return false };
         let field =
             |name: &str| status.lines().find_map(|line| line.strip_prefix(name)).map(str::trim).unwrap_or_default();
         self.own_pid = innermost_id(&status).unwrap_or(self.pid);
@@ -124,15 +127,11 @@ fn innermost_id(status: &str) -> Option<u32> {
 
 /// All processes that have a middleware of ROS 2 loaded.
 pub fn all() -> Vec<Process> {
-    let numbers = read_dir("/proc").into_iter().flatten().flatten().filter_map(|entry| {
-        let pid = entry.file_name().to_str()?.parse().ok()?;
-        Some((pid, entry.path()))
-    });
-    numbers.filter_map(|(pid, path)| read_process(pid, &path)).collect()
+    procfs::processes(&machine::root()).filter_map(|(pid, folder)| read_process(pid, &folder)).collect()
 }
 
 fn read_process(pid: u32, path: &Path) -> Option<Process> {
-    let mut process = Process { pid, own_pid: pid, ..Process::default() };
+    let mut process = Process { pid, own_pid: pid, folder: path.to_owned(), ..Process::default() };
     for line in std::fs::read(path.join("maps")).ok()?.split(|byte| *byte == b'\n') {
         add_mapping(&mut process, line);
     }
@@ -176,7 +175,7 @@ fn middleware(library: &str) -> Option<String> {
 
 /// Whether this is the process that answers `ros2 node list` and `ros2 topic list`.
 pub fn is_ros2_daemon(process: &Process) -> bool {
-    procfs::read(format!("/proc/{}/cmdline", process.pid)).is_ok_and(|line| line.contains("ros2cli.daemon"))
+    procfs::read(process.folder.join("cmdline")).is_ok_and(|line| line.contains("ros2cli.daemon"))
 }
 
 #[cfg(test)]
@@ -209,7 +208,8 @@ mod tests {
         let plugin = b"/home/andr\xe9/librmw_shoal.so";
         let maps = [b"7f00-7f10 r--p 00000000 08:01 12 ".as_slice(), plugin, b"\n"].concat();
         std::fs::write(folder.join("maps"), maps).expect("written");
-        let process = read_process(std::process::id(), &folder).expect("a ROS process");
+        std::fs::write(folder.join("status"), "Name:\ttalker\n").expect("written");
+        let process = read_process(7, &folder).expect("a ROS process");
         assert_eq!(process.plugin.expect("the plugin").as_os_str().as_encoded_bytes(), plugin);
     }
 }
