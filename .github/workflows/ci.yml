@@ -98,6 +98,18 @@ jobs:
         with:
           run: cargo xtask test --long --strict
 
+  virtual-machine:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v4
+        with:
+          persist-credentials: false
+      - uses: ./.github/actions/as-root
+        with:
+          run: cargo xtask test vm --strict
+
   publish-site:
     if: github.event_name == 'push' && github.ref == format('refs/heads/{0}', github.event.repository.default_branch)
     needs: checks
@@ -161,6 +173,8 @@ jobs:
       # The job `checks` runs these on amd64.
       - name: Run the default tests
         if: matrix.arch == 'arm64' && (matrix.distro == 'jazzy' || matrix.distro == 'humble')
+        env:
+          SHOAL_TEST_FULL_SIZE: "1"
         run: |
           # shellcheck source=/dev/null
           source "/opt/ros/$ROS_DISTRO/setup.bash"

@@ -4,7 +4,6 @@
 //! emulators), `selection` (which tests run), `system` (a whole machine with 16 KiB pages), `user` (a kernel without
 //! `futex_waitv`).
 
-mod debian;
 mod selection;
 mod settings;
 mod system;

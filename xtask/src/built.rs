@@ -1,5 +1,6 @@
 //! The programs that several stages need. Each is built once, when the first stage asks for it.
 
+use crate::desktop::{Desktop, User};
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::Failure;
 use crate::rust_tests::{self, TestProgram};
@@ -25,6 +26,8 @@ pub struct Plan {
     pub packages: Packages,
     /// Whether `shoal` and the DDS bridge are release builds. The plugin always is.
     pub is_optimized: bool,
+    /// Whether the user of a [`Desktop`] runs the default tests.
+    pub has_desktop: bool,
 }
 
 /// The ROS 2 of a run of `cargo xtask test`, and the programs that are built for it.
@@ -35,6 +38,7 @@ pub struct Built {
     release_folder: Mutex<()>,
     /// Held during every other build. So two builds run at a time, which bounds their memory.
     other_build: Mutex<()>,
+    desktop: Once<Result<Desktop, String>>,
     test_programs: Once<Vec<TestProgram>>,
     debug_programs: Once<()>,
     zenoh_bridge: Once<PathBuf>,
@@ -49,7 +53,7 @@ pub struct Built {
 impl Built {
     /// For a command that runs one suite, on optimized programs.
     pub fn for_suite(size: Size) -> Result<Built, Failure> {
-        Built::set_up(Plan { size, packages: Packages::All, is_optimized: true })
+        Built::set_up(Plan { size, packages: Packages::All, is_optimized: true, has_desktop: false })
     }
 
     /// Installs what every build needs.
@@ -61,6 +65,7 @@ impl Built {
             plan,
             release_folder: Mutex::new(()),
             other_build: Mutex::new(()),
+            desktop: Once::new(),
             test_programs: Once::new(),
             debug_programs: Once::new(),
             zenoh_bridge: Once::new(),
@@ -97,6 +102,19 @@ impl Built {
             )));
         }
         Ok(jobs)
+    }
+
+    /// The desktop, or why this machine cannot boot one.
+    pub fn desktop(&self) -> Result<&Result<Desktop, String>, Failure> {
+        self.desktop.get(|| Desktop::boot(&self.prefix))
+    }
+
+    /// Who runs the default tests.
+    pub fn user(&self) -> Result<User, Failure> {
+        if !self.plan.has_desktop {
+            return Ok(User::default());
+        }
+        Ok(self.desktop()?.as_ref().map(|desktop| desktop.user.clone()).unwrap_or_default())
     }
 
     /// The plugin (release).

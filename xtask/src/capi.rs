@@ -9,6 +9,7 @@ pub mod sanitize;
 
 use crate::cases;
 use crate::counts::Counts;
+use crate::desktop::User;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Distro, Prefix};
@@ -44,27 +45,38 @@ const LIMIT: Duration = Duration::from_secs(120);
 pub fn run_chosen(choice: &Choice) -> Result<(), Failure> {
     let prefix = prefix::find_or_make(choice.distro)?;
     let lib = plugin::build(&prefix)?;
-    let counts = jobs::run(chosen(&prefix, &lib, &choice.only)?)?;
+    let counts = jobs::run(chosen(&prefix, &lib, &choice.only, &User::default())?)?;
     counts.close()
 }
 
 /// Compiles the C and the C++ program, and returns one job for each combination of program and type support.
-pub fn chosen<'a>(prefix: &'a Prefix, lib: &Path, only: &'a str) -> Result<Vec<Job<'a>>, Failure> {
+pub fn chosen<'a>(prefix: &'a Prefix, lib: &Path, only: &'a str, user: &User) -> Result<Vec<Job<'a>>, Failure> {
     let job = |program: &Program, support| {
-        let (program, lib) = (program.clone(), lib.to_owned());
-        Job::new(format!("C programs, {}", prefix.distro), move || run_groups(prefix, &lib, &program, support, only))
+        let (program, lib, user) = (program.clone(), lib.to_owned(), user.clone());
+        Job::new(format!("C programs, {}", prefix.distro), move || {
+            run_groups(prefix, &lib, &program, support, only, &user)
+        })
     };
     Ok(compile::both(prefix, lib)?.iter().flat_map(|program| SUPPORTS.map(|support| job(program, support))).collect())
 }
 
 /// Runs the groups of a program. Prints a line for each group, and one for the coverage.
-fn run_groups(prefix: &Prefix, lib: &Path, program: &Program, support: &str, only: &str) -> Result<Counts, Failure> {
+fn run_groups(
+    prefix: &Prefix,
+    lib: &Path,
+    program: &Program,
+    support: &str,
+    only: &str,
+    user: &User,
+) -> Result<Counts, Failure> {
     let (mut counts, mut coverage) = (Counts::default(), Coverage::of(coverage::exports(&prefix.include_dirs())));
     for group in program.groups(prefix, lib)?.iter().filter(|group| cases::is_chosen(group, only)) {
         let name = format!("{}.{group} ({support})", program.language);
         let log = program.folder.join(format!("{}-{group}-{support}.log", program.language));
         let domain = Domain::new();
-        counts += run_one(&name, program.command(prefix, lib, group, support, &domain), LIMIT, &log)?;
+        user.take(domain.path())?;
+        let command = program.command(prefix, lib, group, support, &domain);
+        counts += user.test(command, |command| run_one(&name, command, LIMIT, &log))?;
         counts += domain.judge(&name);
         coverage.add(&at(&log, std::fs::read_to_string(&log))?);
     }

@@ -2,10 +2,12 @@
 //! processes on the plugin, each case with shared memory of its own.
 
 use crate::built::Built;
+use crate::desktop::User;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::{self, Failure};
+use crate::scripts::python;
 use crate::{env, paths, plugin, python as tools};
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};
@@ -56,9 +58,18 @@ pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
         jobs.push(Job::skip("all other cases", "they are written for Jazzy and newer"));
         return Ok(jobs);
     }
-    matching(on_plugin(&built.prefix, built.plugin()?, built.shoal()?).long(built.is_long()), |case| {
-        !case.is_interop && !is_chosen(&case.name, WITH_RCLCPP)
-    })
+    let suite = on_plugin(&built.prefix, built.plugin()?, built.shoal()?).long(built.is_long()).by(built.user()?);
+    matching(suite, |case| !case.is_interop && !is_chosen(&case.name, WITH_RCLCPP))
+}
+
+/// The stage `desktop`: the cases that check `shoal doctor` on the desktop, and the desktop itself.
+pub fn desktop_jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
+    if let Err(why) = built.desktop()? {
+        return Ok(vec![Job::skip("desktop", why)]);
+    }
+    let mut suite = Suite::new("desktop", &built.prefix, Some(built.plugin()?)).by(built.user()?);
+    suite.command.env("SHOAL_PROGRAM", built.shoal()?);
+    suite.jobs("")
 }
 
 /// The stage `interop`: the cases that need the Zenoh bridge or third-party bag libraries.
@@ -141,18 +152,6 @@ pub fn check_words(names: &[String], only: &str) -> Result<(), Failure> {
     }
 }
 
-/// The command that runs one of our Python scripts on the plugin.
-pub fn python(prefix: &Prefix, lib: Option<&Path>, script: impl AsRef<Path>) -> Command {
-    let mut c = Command::new(prefix.python());
-    c.env_remove("LD_PRELOAD").env("PYTHONUNBUFFERED", "1").env("PYTHONDONTWRITEBYTECODE", "1");
-    if prefix.wheels {
-        // The packages of another sourced ROS would hide those of the wheels.
-        c.env_remove("PYTHONPATH");
-    }
-    c.envs(env::variables(prefix, lib)).arg(paths::ros_scripts().join(script));
-    c
-}
-
 /// A suite of run.py.
 pub struct Suite {
     name: &'static str,
@@ -160,18 +159,24 @@ pub struct Suite {
     pub command: Command,
     logs: PathBuf,
     is_long: bool,
+    user: User,
 }
 
 impl Suite {
     /// The suite at small sizes. Its nodes use the plugin `lib`, or else the prefix's own RMW.
     pub fn new(name: &'static str, prefix: &Prefix, lib: Option<&Path>) -> Suite {
         let logs = paths::target().join("ros-cases").join(prefix.distro.name());
-        Suite { name, command: python(prefix, lib, "run.py"), logs, is_long: false }
+        Suite { name, command: python(prefix, lib, "run.py"), logs, is_long: false, user: User::default() }
     }
 
     /// Chooses between the full sizes and the small ones.
     pub fn long(self, is_long: bool) -> Suite {
         Suite { is_long, ..self }
+    }
+
+    /// Chooses who runs the cases.
+    pub fn by(self, user: User) -> Suite {
+        Suite { user, ..self }
     }
 
     /// The command that runs one case.
@@ -202,8 +207,8 @@ impl Suite {
     /// `title` names the test and its log.
     fn job(&self, case: &Case, title: &str) -> Job<'static> {
         let (command, log) = (self.command_for(&case.name), self.logs.join(format!("{title}.log")));
-        let (title, limit) = (title.to_owned(), case.limit);
-        case.weigh(Job::new(self.name, move || run_one(&title, command, limit, &log)))
+        let (title, limit, user) = (title.to_owned(), case.limit, self.user.clone());
+        case.weigh(Job::new(self.name, move || user.test(command, |command| run_one(&title, command, limit, &log))))
     }
 
     /// `run.py SUITE`, with the variables and without the options.

@@ -1,5 +1,6 @@
 //! The result of tests.
 
+use crate::progress;
 use crate::run::Failure;
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -37,21 +38,27 @@ impl std::ops::AddAssign for Counts {
 impl Counts {
     /// Prints and counts one test that has passed.
     pub fn pass(name: &str) -> Counts {
-        println!("ok   {name}");
+        progress::detail(&format!("ok   {name}"));
         Counts { passed: 1, ..Counts::default() }
     }
 
     /// Prints and counts one test that cannot run here.
     pub fn skip(name: &str, why: &str) -> Counts {
-        println!("skip {name}: {why}");
+        progress::detail(&format!("skip {name}: {why}"));
         let skip = Skip { stage: String::new(), test: name.into(), why: why.into() };
         Counts { skipped: vec![skip], ..Counts::default() }
     }
 
     /// Prints and counts one failure.
     pub fn failure(reason: String) -> Counts {
-        println!("FAIL {reason}");
+        progress::notice(&format!("FAIL {reason}"));
         Counts { failed: 1, reasons: vec![reason], ..Counts::default() }
+    }
+
+    /// Adds the known faults that a test has reported in its output.
+    pub fn note_expected_failures(&mut self, output: &str) {
+        let faults = output.lines().filter_map(|line| line.strip_prefix("expected failure: "));
+        self.expected_failures.extend(faults.map(str::to_owned));
     }
 
     /// One line for each reason for which tests were skipped.

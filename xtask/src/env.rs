@@ -65,7 +65,8 @@ pub fn print(distro: Option<Distro>) -> Result<(), Failure> {
     Ok(())
 }
 
-fn quoted(value: &OsStr) -> String {
+/// A word for the shell.
+pub fn quoted(value: &OsStr) -> String {
     format!("'{}'", value.to_string_lossy().replace('\'', r"'\''"))
 }
 

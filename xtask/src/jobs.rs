@@ -4,9 +4,11 @@
 
 use crate::counts::Counts;
 use crate::interrupt;
+use crate::progress::{self, Step};
 use crate::run::Failure;
 use std::num::NonZeroUsize;
 use std::sync::mpsc::{self, Receiver, TryRecvError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, ScopedJoinHandle};
 use std::time::{Duration, Instant};
 
@@ -52,11 +54,6 @@ impl<'a> Job<'a> {
         Job::new(name.clone(), move || Ok(Counts::skip(&name, &why))).cores(0.0)
     }
 
-    /// The same job, in another row of the table of times.
-    pub fn in_stage(self, stage: &str) -> Job<'a> {
-        Job { stage: stage.into(), ..self }
-    }
-
     fn run(self) -> Done {
         let start = Instant::now();
         let mut counts = match (self.work)() {
@@ -68,6 +65,53 @@ impl<'a> Job<'a> {
             skip.stage.clone_from(&self.stage);
         }
         Done { stage: self.stage, start, end: Instant::now(), counts }
+    }
+}
+
+/// The same jobs as those of one stage, which has a row in the table of times and shows its progress.
+pub fn of_stage<'a>(stage: &str, jobs: Vec<Job<'a>>) -> Vec<Job<'a>> {
+    let tally = Arc::new(Tally { step: Step::begin(stage), jobs: jobs.len() as u64, ended: Mutex::default() });
+    tally.step.set(0, tally.jobs);
+    let counted = |job: Job<'a>| {
+        let (tally, work) = (tally.clone(), job.work);
+        let work = Box::new(move || {
+            let result = work();
+            tally.add(&result);
+            result
+        });
+        Job { stage: stage.into(), work, ..job }
+    };
+    jobs.into_iter().map(counted).collect()
+}
+
+/// The progress of a stage.
+struct Tally {
+    step: Step,
+    jobs: u64,
+    ended: Mutex<EndedJobs>,
+}
+
+#[derive(Default)]
+struct EndedJobs {
+    jobs: u64,
+    passed: u32,
+    failed: u32,
+}
+
+impl Tally {
+    fn add(&self, result: &Result<Counts, Failure>) {
+        let mut ended = self.ended.lock().unwrap_or_else(PoisonError::into_inner);
+        ended.jobs += 1;
+        ended.passed += result.as_ref().map_or(0, |counts| counts.passed);
+        ended.failed += result.as_ref().map_or(1, |counts| counts.failed);
+        self.step.set(ended.jobs, self.jobs);
+        if ended.jobs < self.jobs || interrupt::has_come() {
+            return;
+        }
+        match ended.failed {
+            0 => self.step.end("ok", &format!(": {} tests", ended.passed)),
+            failed => self.step.end("FAIL", &format!(": {failed} of {} tests", failed + ended.passed)),
+        }
     }
 }
 
@@ -185,7 +229,7 @@ pub fn sum_up(mut done: Vec<Done>, zero: Instant) -> Counts {
     done.sort_by_key(|job| job.start);
     println!();
     for line in times(&done, zero) {
-        println!("{line}");
+        progress::detail(&line);
     }
     let mut counts = Counts::default();
     for job in done {

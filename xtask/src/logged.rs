@@ -26,6 +26,38 @@ pub struct Ended {
 }
 
 impl Ended {
+    /// The output and the end of one program, cut out of the console of an emulated machine. A program that has not ended has no status.
+    pub fn on_console(console: &str, name: &str) -> Ended {
+        let rest = console.split_once(&format!("== begin {name}\n")).map_or("", |(_, rest)| rest);
+        let (output, rest) = rest.split_once("\n== end ").unwrap_or((rest, ""));
+        let mut words = rest.split_whitespace();
+        let code = words.next().and_then(|status| status.parse().ok());
+        let [start, end] = [(); 2].map(|()| words.next().and_then(|time| time.parse::<f64>().ok()).unwrap_or_default());
+        Ended { code, seconds: end - start, cpu_seconds: None, output: output.into() }
+    }
+
+    /// Prints a line for a program that is one test: see [`run_one`].
+    pub fn judge(&self, name: &str, limit: Duration, log: &Path) -> Counts {
+        let last = self.output.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("no output");
+        let (timed, log) = (format!("{}  {name}", self.times()), log.display());
+        match self.code {
+            Some(0) => {
+                let mut counts = Counts::pass(&format!("{timed}: {last}"));
+                for why in self.output.lines().filter_map(|line| line.strip_prefix("skipped: ")) {
+                    counts += Counts::skip(name, why);
+                }
+                counts.note_expected_failures(&self.output);
+                counts
+            }
+            Some(77) => Counts::skip(name, last),
+            Some(_) => self.failure(format!("{timed}: {last} (log: {log})")),
+            None => {
+                let limit = slowed(limit);
+                self.failure(format!("{timed}: ended by a signal or by its limit of {limit:?} (log: {log})"))
+            }
+        }
+    }
+
     /// The wall time and the CPU time. Their ratio is the number of cores that the job should declare.
     pub fn times(&self) -> String {
         match self.cpu_seconds {
@@ -67,25 +99,7 @@ pub fn run(mut command: Command, limit: Duration, log: &Path) -> Result<Ended, F
 /// Runs a program that is one test, and prints a line for it. The last line of its output is its own summary. It exits
 /// with 77 if it cannot run here. If only a part of it cannot, it prints a line with `skipped: ` and the reason.
 pub fn run_one(name: &str, command: Command, limit: Duration, log: &Path) -> Result<Counts, Failure> {
-    let ended = run(command, limit, log)?;
-    let Ended { code, output, .. } = &ended;
-    let limit = slowed(limit);
-    let last = output.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("no output");
-    let (timed, log) = (format!("{}  {name}", ended.times()), log.display());
-    Ok(match code {
-        Some(0) => {
-            let mut counts = Counts::pass(&format!("{timed}: {last}"));
-            for why in output.lines().filter_map(|line| line.strip_prefix("skipped: ")) {
-                counts += Counts::skip(name, why);
-            }
-            let faults = output.lines().filter_map(|line| line.strip_prefix("expected failure: "));
-            counts.expected_failures.extend(faults.map(str::to_owned));
-            counts
-        }
-        Some(77) => Counts::skip(name, last),
-        Some(_) => ended.failure(format!("{timed}: {last} (log: {log})")),
-        None => ended.failure(format!("{timed}: ended by a signal or by its limit of {limit:?} (log: {log})")),
-    })
+    Ok(run(command, limit, log)?.judge(name, limit, log))
 }
 
 /// Waits for the child, then kills what is left of its group. Returns its exit status, unless a signal ended it or the
@@ -148,5 +162,17 @@ mod tests {
         assert_eq!(watch(sh("exit 77"), Duration::from_secs(20)).0, Some(77));
         assert_eq!(watch(sh("kill -9 $$"), Duration::from_secs(20)).0, None);
         assert_eq!(watch(sh("exec tail -f /dev/null"), Duration::from_millis(50)).0, None);
+    }
+
+    #[test]
+    fn a_program_that_has_not_ended_or_not_begun_has_no_status() {
+        let console = "== begin a\nfirst\n\n== end 101 2.00 3.50\n== begin b\nsecond\nKernel panic";
+        let part = |name| {
+            let Ended { code, seconds, output, .. } = Ended::on_console(console, name);
+            (code, seconds, output)
+        };
+        assert_eq!(part("a"), (Some(101), 1.5, "first\n".into()));
+        assert_eq!(part("b"), (None, 0.0, "second\nKernel panic".into()));
+        assert_eq!(part("c"), (None, 0.0, String::new()));
     }
 }

@@ -2,11 +2,13 @@
 //! `.config/nextest.toml` has the settings.
 
 use crate::counts::Counts;
+use crate::progress::{self, Step};
 use crate::run::{self, at, Failure};
 use crate::{logged, paths};
 use roxmltree::{Document, Node};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
+use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::time::Duration;
 
 /// The time limit of all tests together. Each test has a shorter limit.
@@ -39,27 +41,44 @@ pub fn describe_build(mut list: Command) -> Result<(), Failure> {
 pub fn command() -> Command {
     let mut cargo = run::cargo();
     cargo.args(["nextest", "run", "--binaries-metadata"]).arg(description("binaries"));
-    cargo.arg("--cargo-metadata").arg(description("cargo"));
+    cargo.arg("--cargo-metadata").arg(description("cargo")).arg("--retries=0");
     cargo
 }
 
-/// Runs a [`command`] with the profile of this name, and counts the tests in its report.
-pub fn run(profile: &str, mut command: Command) -> Result<Counts, Failure> {
+/// Runs a [`command`] that has the profile of this name, and counts the tests in its report.
+pub fn run(profile: &str, command: Command) -> Result<Counts, Failure> {
     // Nextest writes below the workspace's own target folder, whatever CARGO_TARGET_DIR names.
     let report = paths::workspace().join("target/nextest").join(profile).join("junit.xml");
     let _ = std::fs::remove_file(&report);
     let log = paths::target().join("rust-tests").join(format!("{profile}.log"));
-    println!("running the Rust tests under nextest (log: {})", log.display());
-    command.args(["--profile", profile, "--retries=0"]);
-    let ended = logged::run(command, LIMIT, &log)?;
+    progress::detail(&format!("running the Rust tests under nextest (log: {})", log.display()));
+    let (running, has_ended) = mpsc::channel::<()>();
+    let ended = std::thread::scope(|scope| {
+        let log = &log;
+        scope.spawn(move || show_progress(log, &has_ended));
+        let ended = logged::run(command, LIMIT, log);
+        drop(running);
+        ended
+    })?;
     let mut counts = std::fs::read_to_string(&report).ok().and_then(|text| count(&text)).unwrap_or_default();
     if counts.failed == 0 && (ended.code != Some(0) || counts.passed == 0) {
         counts += ended.failure(format!("nextest has not completed (log: {})", log.display()));
     }
     if counts.failed == 0 {
-        println!("ok   {}  {profile}: {} tests", ended.times(), counts.passed);
+        progress::detail(&format!("ok   {}  {profile}: {} tests", ended.times(), counts.passed));
     }
     Ok(counts)
+}
+
+/// Shows how many tests have ended, until the other end of the channel is dropped.
+fn show_progress(log: &Path, has_ended: &Receiver<()>) {
+    let step = Step::begin("Rust tests under nextest");
+    while progress::is_brief() && has_ended.recv_timeout(Duration::from_secs(1)) == Err(RecvTimeoutError::Timeout) {
+        let text = std::fs::read_to_string(log).unwrap_or_default();
+        if let Some((done, total)) = text.lines().rev().find_map(progress::counts_in) {
+            step.set(done, total);
+        }
+    }
 }
 
 /// Counts the tests of a JUnit report. A test that has printed `skipped: ` and a reason counts as skipped.
@@ -67,6 +86,7 @@ fn count(report: &str) -> Option<Counts> {
     let mut counts = Counts::default();
     for test in Document::parse(report).ok()?.descendants().filter(|node| node.has_tag_name("testcase")) {
         let name = format!("{} {}", test.attribute("classname")?, test.attribute("name")?);
+        counts.note_expected_failures(text_of(test, "system-out").unwrap_or_default());
         let mut printed =
             ["system-out", "system-err"].into_iter().filter_map(|tag| text_of(test, tag)).flat_map(str::lines);
         if let Some(failure) = text_of(test, "failure").or(text_of(test, "error")) {

@@ -15,8 +15,9 @@ use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::{at, Failure};
+use crate::scripts;
 use crate::test_build::Packages;
-use crate::{cases, machine, paths, requirements};
+use crate::{machine, paths, requirements};
 use deb::Architecture;
 use kind::Package;
 use robot::Robot;
@@ -123,7 +124,7 @@ pub fn jobs(prefix: &Prefix, bridge: PathBuf) -> Result<Vec<Job<'_>>, Failure> {
 
 /// Checks that pip and CMake pack the current build, wherever cargo's settings put it.
 fn cargo_settings(prefix: &Prefix, cmake: &Path) -> Result<Counts, Failure> {
-    let mut command = cases::python(prefix, None, "cargo_settings.py");
+    let mut command = scripts::python(prefix, None, "cargo_settings.py");
     command.arg(cmake);
     run_one("cargo settings", command, Duration::from_secs(600), &paths::packages().join("cargo-settings.log"))
 }

@@ -2,7 +2,7 @@
 
 use crate::prefix::Prefix;
 use crate::run::{self, at, Failure};
-use crate::{libclang, paths};
+use crate::{libclang, paths, step};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -59,7 +59,7 @@ pub fn build_apart(prefix: &Prefix) -> Result<PathBuf, Failure> {
 fn build_in(prefix: &Prefix, target: &Path) -> Result<PathBuf, Failure> {
     let mut cargo = cargo_build("--lib");
     with_prefix(cargo.arg("--target-dir").arg(target), prefix)?;
-    run::run(&mut cargo)?;
+    step::run("building the plugin", &mut cargo)?;
     let built = paths::output(target).join("release/librmw_shoal.so");
     let placed = library(prefix);
     let fresh = placed.with_extension("new");

@@ -1,5 +1,6 @@
 //! Virtual environments with pinned packages from PyPI.
 
+use crate::progress::Step;
 use crate::requirements;
 use crate::run::{self, at, Failure};
 use std::path::{Path, PathBuf};
@@ -35,12 +36,14 @@ fn set_up(
     }
     let python = find_python()?;
     eprintln!("xtask: installing packages from PyPI into {}, with {python}", home.display());
+    let step = Step::begin("installing from PyPI");
     make_venv(&python, home)?;
     let list = home.join("pins.txt");
     at(&list, std::fs::write(&list, pins))?;
     run::run(pip_install(home).arg("-r").arg(&list)).map_err(with_advice)?;
     cache_modules(home)?;
     finish()?;
+    step.end("ok", "");
     at(home, std::fs::write(packages(home)?.join(STAMP), stamp))
 }
 

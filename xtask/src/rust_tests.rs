@@ -1,15 +1,16 @@
 //! The Rust tests of the workspace: under cargo-nextest if it is installed, and otherwise program by program.
 
-use crate::counts::Counts;
+use crate::counts::{Counts, Skip};
+use crate::desktop::User;
 use crate::jobs::{cores, Capacity, Job};
 use crate::logged::{self, Ended};
 use crate::prefix::Prefix;
-use crate::run::{self, Failure};
+use crate::run::Failure;
 use crate::test_build::{with_ros, Packages, EXTRAS};
-use crate::{counting, nextest, paths};
+use crate::{counting, nextest, paths, progress, step};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
-use std::process::{Command, Stdio};
+use std::process::Command;
 use std::time::Duration;
 
 /// The time limit of a whole test program. Each test has a shorter limit.
@@ -38,36 +39,47 @@ pub fn build(prefix: &Prefix, packages: Packages) -> Result<Vec<TestProgram>, Fa
 
 /// Runs a `cargo build`, and returns the programs with tests that it has built.
 pub fn built_by(mut cargo: Command) -> Result<Vec<TestProgram>, Failure> {
-    cargo.arg("--message-format=json-render-diagnostics").stderr(Stdio::inherit());
-    let built = cargo.output().map_err(|source| Failure::Start { what: run::shown(&cargo), source })?;
-    if !built.status.success() {
-        return Err(Failure::Status { what: run::shown(&cargo), status: built.status });
-    }
-    let mut programs: Vec<_> = String::from_utf8_lossy(&built.stdout).lines().filter_map(TestProgram::parse).collect();
+    let built = step::run("building the Rust tests", cargo.arg("--message-format=json-render-diagnostics"))?;
+    let mut programs: Vec<_> = built.lines().filter_map(TestProgram::parse).collect();
     programs.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(programs)
 }
 
 /// The jobs for those of the `programs` that belong to a stage.
-pub fn jobs(prefix: &Prefix, stage: &'static str, programs: &[TestProgram]) -> Result<Vec<Job<'static>>, Failure> {
+pub fn jobs(
+    prefix: &Prefix,
+    stage: &'static str,
+    programs: &[TestProgram],
+    user: &User,
+) -> Result<Vec<Job<'static>>, Failure> {
     let capacity = Capacity::of_machine()?;
     let threads = |per_core| format!("--test-threads={}", capacity.test_threads(per_core));
     if !shoal_test_support::has_ample_shared_memory() {
-        println!("/dev/shm has less than 1 GiB, so the Rust tests map files in {}", std::env::temp_dir().display());
+        let folder = std::env::temp_dir();
+        progress::notice(&format!("/dev/shm has less than 1 GiB, so the Rust tests map files in {}", folder.display()));
     }
     let mut jobs = Vec::new();
     if nextest::is_installed() {
-        let mut command = nextest::command();
-        with_ros(command.args([&threads(3), "-E", &filter(stage)]), prefix)?;
-        jobs.push(Job::new(stage, move || nextest::run(stage, command)).all_cores());
+        let (prefix, user, threads) = (prefix.clone(), user.clone(), threads(3));
+        let command = move |only: &[Skip]| {
+            let mut command = nextest::command();
+            with_ros(command.args([&threads, "--profile", stage, "-E", &filter(stage)]), &prefix)?;
+            if !only.is_empty() {
+                command.args(["--", "--exact"]).args(only.iter().filter_map(|skip| skip.test.rsplit(' ').next()));
+            }
+            Ok(command)
+        };
+        let tests = move || user.test_selectively(command, |command| nextest::run(stage, command));
+        jobs.push(Job::new(stage, tests).all_cores());
     } else {
         for TestProgram { name, path, package } in programs.iter().filter(|program| program.stage() == stage) {
             let mut command = Command::new(path);
             command.current_dir(package).env_remove("LD_PRELOAD").args([&threads(2), "--show-output"]);
             with_ros(&mut command, prefix)?;
-            let name = name.clone();
+            let (name, user) = (name.clone(), user.clone());
+            let tests = move || user.test(command, |command| run(&name, command));
             // A program waits for its slowest test, and so keeps about half of the cores busy.
-            jobs.push(Job::new(stage, move || run(&name, command)).cores(cores() as f64 / 2.0));
+            jobs.push(Job::new(stage, tests).cores(cores() as f64 / 2.0));
         }
     }
     Ok(jobs)
@@ -100,14 +112,19 @@ fn run(name: &str, command: Command) -> Result<Counts, Failure> {
 pub fn report(name: &str, ended: &Ended, log: &Path) -> Counts {
     let Ended { code, output, .. } = ended;
     let (mut counts, skipped) = counting::count(output);
+    counts.note_expected_failures(output);
     for (test, why) in skipped {
         counts += Counts::skip(&format!("{name} {test}"), &why);
     }
     let (timed, log) = (format!("{}  {name}", ended.times()), log.display());
     match (code, counts.failed) {
-        (Some(0), 0) if counting::is_complete(output) => println!("ok   {timed}: {} tests", counts.passed),
+        (Some(0), 0) if counting::is_complete(output) => {
+            progress::detail(&format!("ok   {timed}: {} tests", counts.passed))
+        }
         (_, 0) => counts += ended.failure(format!("{timed}: the program has died (log: {log})")),
-        (_, failed) => println!("FAIL {timed}: {failed} of {} tests (log: {log})", failed + counts.passed),
+        (_, failed) => {
+            progress::notice(&format!("FAIL {timed}: {failed} of {} tests (log: {log})", failed + counts.passed))
+        }
     }
     counts
 }

@@ -4,16 +4,18 @@
 
 use crate::built::Built;
 use crate::counts::Counts;
+use crate::desktop::User;
 use crate::jobs::Job;
 use crate::needs::{
-    Need, ALL_CRATES, CHECKED_CRATES, DEBIAN, DEBUGGER, DOCKER, KILTED, LINTERS, LINTERS_RUST, LOOM, MDBOOK, MUJOCO,
-    NETWORKS, OLDEST_RUST, OPTIMIZED, PACKAGING, READERS, RELEASES, RUST_TESTS, SANITIZER, SYSTEMD, VALGRIND,
+    Need, ALL_CRATES, CHECKED_CRATES, DEBIAN, DEBUGGER, DESKTOP, DOCKER, KILTED, LINTERS, LINTERS_RUST, LOOM, MDBOOK,
+    MUJOCO, NETWORKS, OLDEST_RUST, OPTIMIZED, PACKAGING, QEMU, READERS, RELEASES, RUST_TESTS, SANITIZER, SYSTEMD,
+    VALGRIND,
 };
 use crate::prefix::Distro;
 use crate::run::Failure;
 use crate::{
     capi, cases, checks, combinations, containers, demo, fresh, hosts, instructions, lint, loom, mixed, package,
-    rust_tests, scale, sim, site, soak, stops, storm, systemd,
+    rust_tests, scale, sim, site, soak, stops, storm, systemd, vm,
 };
 
 /// A part of the checks that can be run by its name.
@@ -44,7 +46,7 @@ pub enum Set {
     Checks,
     /// `--long`.
     Long,
-    /// Runs only if it is named, because it needs more than ROS 2 from PyPI.
+    /// Runs only if it is named, because it needs more than ROS 2 from PyPI, or emulates a whole machine.
     Named,
 }
 
@@ -75,6 +77,7 @@ pub const STAGES: &[Stage] = &[
     tests("cases", Set::Default, &[], cases::jobs),
     tests("capi", Set::Default, &[], c_programs),
     tests("demo", Set::Default, &[], demo::jobs),
+    tests("desktop", Set::Checks, &[SYSTEMD, DESKTOP], cases::desktop_jobs),
     tests("zenoh", Set::Tests, &[RUST_TESTS, ALL_CRATES], |built| extra_rust(built, "zenoh")),
     tests("tools", Set::Tests, &[RUST_TESTS, ALL_CRATES], |built| extra_rust(built, "tools")),
     tests("interop", Set::Tests, &[ALL_CRATES, READERS], cases::interop_jobs),
@@ -101,6 +104,7 @@ pub const STAGES: &[Stage] = &[
     check("doc", &[LINTERS_RUST, CHECKED_CRATES], |built| checks::documentation(&built.prefix)),
     check("oldest-rust", &[OLDEST_RUST], |built| checks::oldest_rust(&built.prefix)).full_only(),
     tests("asan", Set::Long, &[SANITIZER], capi::sanitize::address_jobs),
+    tests("vm", Set::Named, &[SYSTEMD, QEMU, READERS], vm::jobs),
     tests("rclcpp", Set::Named, &[READERS], rclcpp),
 ];
 
@@ -108,7 +112,7 @@ fn rust(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     if built.prefix.distro == Distro::Humble {
         return Ok(vec![Job::skip("rust", "some use what Humble lacks: run `cargo test` in a shell without ROS 2")]);
     }
-    let mut jobs = rust_tests::jobs(&built.prefix, rust_tests::DEFAULT_STAGE, built.test_programs()?)?;
+    let mut jobs = rust_tests::jobs(&built.prefix, rust_tests::DEFAULT_STAGE, built.test_programs()?, &built.user()?)?;
     // As a job, the examples would hold a core while cargo waits for another build.
     let examples = built.in_turn(|| rust_tests::run_examples(&built.prefix, built.plan.packages))?;
     jobs.push(Job::new("rust", || Ok(examples)).cores(0.0));
@@ -116,7 +120,7 @@ fn rust(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
 }
 
 fn extra_rust<'a>(built: &'a Built, stage: &'static str) -> Result<Vec<Job<'a>>, Failure> {
-    rust_tests::jobs(&built.prefix, stage, built.test_programs()?)
+    rust_tests::jobs(&built.prefix, stage, built.test_programs()?, &User::default())
 }
 
 fn valgrind(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
@@ -128,7 +132,7 @@ fn c_programs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     if built.prefix.distro == Distro::Humble {
         return Ok(vec![Job::skip("capi", "the programs call functions that Humble lacks")]);
     }
-    capi::chosen(&built.prefix, built.plugin()?, "")
+    capi::chosen(&built.prefix, built.plugin()?, "", &built.user()?)
 }
 
 /// The cases that need packages which no wheel has.
@@ -155,7 +159,7 @@ fn kilted(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
         return Ok(vec![Job::skip("kilted", "a ROS 2 is sourced, so only that distribution is tested")]);
     }
     let (kilted, plugin) = (built.kilted()?, built.kilted_plugin()?);
-    let mut jobs = capi::chosen(kilted, plugin, "")?;
+    let mut jobs = capi::chosen(kilted, plugin, "", &User::default())?;
     jobs.extend(cases::chosen(built, kilted, plugin, "smoke,a_filtered_subscription,a_wrong_filter,a_content_filter")?);
     jobs.extend(cases::pairs(&built.prefix, kilted, built.shoal()?)?);
     jobs.extend(hosts::jobs_with_keys(built)?);

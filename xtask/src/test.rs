@@ -6,7 +6,7 @@ use crate::jobs::{self, Capacity, Done, Job};
 use crate::run::{self, Failure};
 use crate::stages::{Set, Stage, Work, STAGES};
 use crate::test_build::Packages;
-use crate::{allowed_skips, interrupt, needs};
+use crate::{allowed_skips, interrupt, needs, progress};
 use clap::builder::PossibleValuesParser;
 use std::process::Command;
 use std::sync::mpsc::{self, Sender};
@@ -40,6 +40,9 @@ pub struct Choice {
     /// Fail if a test is skipped that .ci/allowed-skips.txt does not list, as .ci/run does
     #[arg(long)]
     strict: bool,
+    /// Print a line for each test, as runs with other than the default stages do
+    #[arg(long)]
+    verbose: bool,
 }
 
 impl Choice {
@@ -70,7 +73,17 @@ impl Choice {
             Size::Short
         };
         let packages = if is_needed(&needs::ALL_CRATES) { Packages::All } else { Packages::WithoutExtras };
-        Plan { size, packages, is_optimized: self.long || is_needed(&needs::OPTIMIZED) }
+        Plan {
+            size,
+            packages,
+            is_optimized: self.long || is_needed(&needs::OPTIMIZED),
+            has_desktop: is_needed(&needs::DESKTOP),
+        }
+    }
+
+    /// Whether the Rust tests run their loops and floods at full size.
+    fn has_full_loops(&self) -> bool {
+        self.gate || self.all || self.others || self.long
     }
 }
 
@@ -81,6 +94,13 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     let capacity = Capacity::of_machine()?;
     let stages: Vec<&Stage> = STAGES.iter().filter(|stage| choice.includes(stage)).collect();
     needs::announce_and_install(&stages.iter().flat_map(|stage| stage.needs).chain([&needs::PLUGIN]).collect())?;
+    if !choice.verbose && !choice.long && stages.iter().all(|stage| stage.set == Set::Default) {
+        progress::be_brief();
+    }
+    if choice.has_full_loops() {
+        // Every Rust test inherits it. No other thread runs yet.
+        std::env::set_var(shoal_test_support::FULL_SIZE, "1");
+    }
     let built = Built::set_up(choice.plan())?;
     if let Some(seed) = built.seed() {
         // Every suite of tests/ros inherits it. No other thread runs yet.
@@ -89,6 +109,9 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     let mut counts = jobs::sum_up(build_and_test(&stages, &built, capacity)?, start);
     if choice.strict {
         allowed_skips::enforce(&mut counts);
+    }
+    if progress::is_brief() {
+        println!("{} has a line for each test.", progress::log().display());
     }
     println!("{} s to build and test. `cargo xtask test --help` lists all stages.", start.elapsed().as_secs());
     counts.close()
@@ -129,8 +152,7 @@ fn build_all<'a>(stages: &[&Stage], built: &'a Built, tests: &Sender<Vec<Job<'a>
                     Err(_) if interrupt::has_come() => return Err(Failure::Interrupted),
                     Err(why) => return Ok(Counts::failure(format!("build for {}: {why}", stage.name))),
                 };
-                let jobs = jobs.into_iter().map(|job| job.in_stage(stage.name)).collect();
-                tests.send(jobs).map_err(|_| Failure::Interrupted)?;
+                tests.send(jobs::of_stage(stage.name, jobs)).map_err(|_| Failure::Interrupted)?;
                 Ok(Counts::default())
             })),
         }
@@ -172,10 +194,17 @@ mod tests {
     #[test]
     fn only_a_run_that_needs_them_builds_zenoh_and_optimized_programs() -> Result<(), clap::Error> {
         let plan = |line: &str| Line::try_parse_from(line.split(' ')).map(|line| line.choice.plan());
-        let quick = Plan { size: Size::Short, packages: Packages::WithoutExtras, is_optimized: false };
+        let quick =
+            Plan { size: Size::Short, packages: Packages::WithoutExtras, is_optimized: false, has_desktop: false };
         assert_eq!(plan("test")?, quick);
-        assert_eq!(plan("test --gate")?, Plan { size: Size::Sample, packages: Packages::All, ..quick });
-        assert_eq!(plan("test --all")?, Plan { packages: Packages::All, is_optimized: true, ..quick });
+        assert_eq!(
+            plan("test --gate")?,
+            Plan { size: Size::Sample, packages: Packages::All, has_desktop: true, ..quick }
+        );
+        assert_eq!(
+            plan("test --all")?,
+            Plan { packages: Packages::All, is_optimized: true, has_desktop: true, ..quick }
+        );
         assert!(chosen("test --gate")?.starts_with(&chosen("test")?));
         Ok(())
     }

@@ -1,8 +1,8 @@
 //! The build in target/debug, which has the Rust tests and unoptimized programs.
 
-use crate::plugin;
 use crate::prefix::Prefix;
 use crate::run::{self, Failure};
+use crate::{plugin, step};
 use std::process::{Command, Stdio};
 
 /// The features for a `cargo test` of the workspace with crash points. It also builds the storm.
@@ -59,7 +59,8 @@ impl Packages {
     pub fn build_programs(self, prefix: &Prefix) -> Result<(), Failure> {
         // With `--examples`, cargo selects the same features as for the tests.
         let mut cargo = self.cargo(&["build", "--examples"], prefix)?;
-        run::run(cargo.args(self.programs().iter().map(|name| format!("--bin={name}"))))
+        cargo.args(self.programs().iter().map(|name| format!("--bin={name}")));
+        step::run("building the programs", &mut cargo).map(drop)
     }
 }
 

@@ -23,6 +23,8 @@ runs:
       env:
         COMMAND: ${{ inputs.run }}
       run: |
+        # The cases of rootless containers make user namespaces as other users.
+        sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0
         sudo git config --system --add safe.directory "$PWD"
         sudo --preserve-env=CI env "PATH=$PATH" "RUSTUP_HOME=$HOME/.rustup" "CARGO_HOME=$HOME/.cargo" sh -c "$COMMAND"
     # The runner's user saves the cache. It is only for cargo's own folders: of the others, it would keep empty remains.

@@ -4,11 +4,11 @@
 #![forbid(unsafe_code)]
 
 use std::env;
-use std::io::{Error, Result};
+use std::io::{BufRead, BufReader, Error, Result};
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::process::CommandExt;
 use std::path::Path;
-use std::process::{exit, Command, Output};
+use std::process::{exit, Command, Output, Stdio};
 
 const CHECK: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/packaging/check");
 
@@ -28,6 +28,37 @@ fn refuse_moved_clone() {
         eprintln!("xtask: the target folder was built for a clone in {built_in}. Run `cargo clean`, and try again.");
         exit(1);
     }
+}
+
+/// Builds xtask, and prints a dot for each crate in place of cargo's line. Exits if that fails.
+fn build_xtask(cargo: &Path) -> Result<()> {
+    let mut build = Command::new(cargo);
+    build.args(["build", "--package", "xtask", "--color=never"]).env("CARGO_TERM_PROGRESS_WHEN", "never");
+    let mut build = build.stderr(Stdio::piped()).spawn()?;
+    let mut has_begun = false;
+    let mut others = String::new();
+    for line in build.stderr.take().into_iter().flat_map(|errors| BufReader::new(errors).lines()) {
+        let line = line?;
+        match line.split_whitespace().next() {
+            Some("Updating" | "Downloading" | "Downloaded" | "Compiling") => {
+                eprint!("{}", if has_begun { "." } else { "xtask: building xtask itself " });
+                has_begun = true;
+            }
+            Some("Finished") => {}
+            Some("Blocking") => eprintln!("{line}"),
+            _ if line.contains("network error") => eprintln!("{line}"),
+            _ => others += &format!("{line}\n"),
+        }
+    }
+    if has_begun {
+        eprintln!();
+    }
+    // `cargo run` prints the warnings again.
+    if !build.wait()?.success() {
+        eprint!("{others}");
+        exit(101);
+    }
+    Ok(())
 }
 
 fn main() -> Result<()> {
@@ -63,12 +94,13 @@ fn main() -> Result<()> {
     let found = for_tests.filter(|found| found.status.success()).unwrap_or(found);
     let cargo = String::from_utf8(found.stdout).map_err(Error::other)?;
     let cargo = Path::new(cargo.trim_end());
-    let mut xtask = Command::new(cargo);
     if env::var_os("CARGO").is_some_and(|own| own != cargo) {
         // cargo takes rustc from PATH.
         let path = env::var_os("PATH").unwrap_or_default();
         let folders = cargo.parent().map(Path::to_owned).into_iter().chain(env::split_paths(&path));
-        xtask.env("CARGO", cargo).env("PATH", env::join_paths(folders).map_err(Error::other)?);
+        env::set_var("PATH", env::join_paths(folders).map_err(Error::other)?);
+        env::set_var("CARGO", cargo);
     }
-    Err(xtask.args(["run", "--quiet", "--package", "xtask", "--"]).args(env::args_os().skip(1)).exec())
+    build_xtask(cargo)?;
+    Err(Command::new(cargo).args(["run", "--quiet", "--package", "xtask", "--"]).args(env::args_os().skip(1)).exec())
 }

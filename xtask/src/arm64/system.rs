@@ -2,11 +2,11 @@
 //!
 //! The machine has no disk and no network. Its files are in an initial RAM disk, and the tests print to its console.
 
-use super::debian::Packages;
 use super::selection::{Emulator, Listed, Selection};
 use super::settings::{self, SLOWDOWN};
 use super::tools::{quoted, Tools};
 use crate::counts::Counts;
+use crate::debian::Packages;
 use crate::logged::{self, Ended};
 use crate::run::{self, at, Failure};
 use std::fs::File;
@@ -19,7 +19,6 @@ const NAME: &str = "qemu-system";
 
 const NO_ROS: &str = "it reads the types of an installed ROS 2, and the emulated machine has none";
 const MANY_FILES: &str = "repairing so many damaged files is too slow under emulation";
-const MANY_RACES: &str = "100,000 races are too slow under an emulated scheduler";
 
 const EMULATOR: Emulator = Emulator {
     name: NAME,
@@ -29,16 +28,11 @@ const EMULATOR: Emulator = Emulator {
         ("topic::model::tests::installed_services_and_actions_have_the_hashes_that_their_packages_say", NO_ROS),
         ("repair::tests::a_file_that_is_cut_anywhere_keeps_every_message_before_the_cut", MANY_FILES),
         ("repair::tests::a_file_with_a_changed_byte_loses_no_other_messages", MANY_FILES),
-        ("waits::two_processes::no_sample_is_slept_through_in_100_000_races_between_processes", MANY_RACES),
-        // These three run under qemu-user.
-        ("waits::wake_ups::no_graph_change_is_lost_in_100_000_races_against_parking", MANY_RACES),
-        ("waits::wake_ups::no_sample_is_lost_in_100_000_races_against_parking", MANY_RACES),
-        ("waits::wake_ups::no_trigger_is_lost_in_100_000_races_against_parking", MANY_RACES),
     ],
 };
 
 const KERNEL: Packages = Packages {
-    folder: "kernel",
+    folder: "arm64/kernel",
     architecture: "arm64",
     names: &["linux-image-6.12-arm64-16k"],
     is_needed: |name| name.starts_with("linux-"),
@@ -46,7 +40,7 @@ const KERNEL: Packages = Packages {
 
 /// The programs that `init.sh` and the tests start, and the C library.
 const USERLAND: Packages = Packages {
-    folder: "userland",
+    folder: "arm64/userland",
     architecture: "arm64",
     names: &["coreutils", "dash", "libc-bin", "libgcc-s1", "mount", "procps", "util-linux"],
     is_needed: |_| true,
@@ -95,7 +89,7 @@ impl Machine {
         println!("{NAME}: {machine}");
         let mut counts = Counts::default();
         for selection in &selections {
-            let (part, log) = (part_of(&ended.output, &selection.name), settings::log(&selection.name));
+            let (part, log) = (Ended::on_console(&ended.output, &selection.name), settings::log(&selection.name));
             at(&log, std::fs::write(&log, &part.output))?;
             counts += selection.report(part);
         }
@@ -147,31 +141,4 @@ fn init_script(selections: &[Selection<'_>]) -> String {
         format!("run {}\n", words.join(" "))
     };
     format!("{}{}power_off\n", include_str!("init.sh"), selections.iter().map(call).collect::<String>())
-}
-
-/// The output and the end of one program, cut out of the console's text. A program that has not ended has no status.
-fn part_of(console: &str, name: &str) -> Ended {
-    let rest = console.split_once(&format!("== begin {name}\n")).map_or("", |(_, rest)| rest);
-    let (output, rest) = rest.split_once("\n== end ").unwrap_or((rest, ""));
-    let mut words = rest.split_whitespace();
-    let code = words.next().and_then(|status| status.parse().ok());
-    let [start, end] = [(); 2].map(|()| words.next().and_then(|time| time.parse::<f64>().ok()).unwrap_or_default());
-    Ended { code, seconds: end - start, cpu_seconds: None, output: output.into() }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_program_that_has_not_ended_or_not_begun_has_no_status() {
-        let console = "== begin a\nfirst\n\n== end 101 2.00 3.50\n== begin b\nsecond\nKernel panic";
-        let part = |name| {
-            let Ended { code, seconds, output, .. } = part_of(console, name);
-            (code, seconds, output)
-        };
-        assert_eq!(part("a"), (Some(101), 1.5, "first\n".into()));
-        assert_eq!(part("b"), (None, 0.0, "second\nKernel panic".into()));
-        assert_eq!(part("c"), (None, 0.0, String::new()));
-    }
 }

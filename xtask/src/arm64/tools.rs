@@ -2,8 +2,8 @@
 //!
 //! They run from the folders into which they were unpacked, with Debian's libraries and this machine's C library.
 
-use super::debian::Packages;
 use super::settings;
+use crate::debian::Packages;
 use crate::machine;
 use crate::run::{self, at, Failure};
 use std::os::unix::fs::PermissionsExt;
@@ -17,7 +17,7 @@ const LOADER: &str = "/lib64/ld-linux-x86-64.so.2";
 
 /// Debian 12 has QEMU 7.2, whose qemu-user does not know `futex_waitv`.
 const TOOLS: Packages = Packages {
-    folder: "tools",
+    folder: "arm64/tools",
     architecture: "amd64",
     names: &["qemu-system-arm", "qemu-user", "gcc-aarch64-linux-gnu", "libc6-dev-arm64-cross", "cpio"],
     is_needed: |name| name != "libc6",
@@ -25,10 +25,10 @@ const TOOLS: Packages = Packages {
 
 /// A standard library works only with the compiler that has built it. So Debian's library needs Debian's compiler.
 const RUSTC: Packages =
-    Packages { folder: "rust", architecture: "amd64", names: &["rustc-web"], is_needed: |name| name != "libc6" };
+    Packages { folder: "arm64/rust", architecture: "amd64", names: &["rustc-web"], is_needed: |name| name != "libc6" };
 
 const STANDARD_LIBRARY: Packages = Packages {
-    folder: "rust",
+    folder: "arm64/rust",
     architecture: "arm64",
     names: &["libstd-rust-web-dev"],
     is_needed: |name| name.starts_with("libstd-rust"),

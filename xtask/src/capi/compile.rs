@@ -5,6 +5,7 @@ use super::coverage;
 use crate::bundled::children;
 use crate::paths;
 use crate::prefix::{layout, Prefix};
+use crate::progress::Step;
 use crate::run::{self, at, Failure};
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -49,6 +50,7 @@ pub fn both(prefix: &Prefix, lib: &Path) -> Result<[Program; 2], Failure> {
     gcc.arg("-std=gnu11").args(&sources.common).args(&sources.c);
     let mut gxx = Command::new("g++");
     gxx.args(["-std=c++17", "-x", "c++"]).args(&sources.common).args(&sources.cpp).args(["-x", "none"]);
+    let _step = Step::begin("building the C programs");
     std::thread::scope(|scope| {
         let for_c = scope.spawn(|| finish(gcc, prefix, lib, &c, &FOR_C));
         finish(gxx, prefix, lib, &cpp, &FOR_CPP)?;

@@ -3,9 +3,8 @@
 //! apt runs with its own sources and state here. So this needs no root, installs nothing, and gets the same packages on
 //! Debian and on Ubuntu, which has no kernel with 16 KiB pages.
 
-use super::settings;
-use crate::machine;
 use crate::run::{self, at, Failure};
+use crate::{machine, paths};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -13,7 +12,7 @@ const KEYRING: &str = "/usr/share/keyrings/debian-archive-keyring.gpg";
 
 /// Packages that are unpacked together.
 pub struct Packages {
-    /// The name of the folder that they are unpacked into.
+    /// The folder below the target folder that they are unpacked into.
     pub folder: &'static str,
     pub architecture: &'static str,
     pub names: &'static [&'static str],
@@ -24,7 +23,7 @@ pub struct Packages {
 impl Packages {
     /// Returns the folder with the packages' files. Downloads them unless an earlier run has finished doing that.
     pub fn find_or_fetch(&self) -> Result<PathBuf, Failure> {
-        let folder = settings::home().join(self.folder);
+        let folder = paths::target().join(self.folder);
         let (stamp, names) = (folder.join(format!(".unpacked-{}", self.architecture)), self.names.join(" "));
         if std::fs::read_to_string(&stamp).is_ok_and(|unpacked| unpacked == names) {
             return Ok(folder);
@@ -66,7 +65,7 @@ struct Apt {
 impl Apt {
     /// Writes the configuration. That of the machine is read first, so its proxy applies.
     fn new(architecture: &str) -> Result<Apt, Failure> {
-        let state = settings::home().join("apt").join(architecture);
+        let state = paths::target().join("apt").join(architecture);
         for folder in ["lists/partial", "archives/partial", "empty"].map(|name| state.join(name)) {
             at(&folder, std::fs::create_dir_all(&folder))?;
         }
@@ -74,7 +73,7 @@ impl Apt {
             "deb [signed-by={KEYRING}] http://deb.debian.org/debian bookworm main\n\
              deb [signed-by={KEYRING}] http://deb.debian.org/debian-security bookworm-security main\n"
         );
-        let config = include_str!("apt.conf").replace("@STATE@", &state.to_string_lossy());
+        let config = include_str!("debian/apt.conf").replace("@STATE@", &state.to_string_lossy());
         let config = config.replace("@ARCHITECTURE@", architecture);
         for (name, text) in [("sources.list", sources), ("apt.conf", config), ("status", String::new())] {
             at(state.join(name), std::fs::write(state.join(name), text))?;
