@@ -21,6 +21,7 @@ from cases.waiting import plugin_only
 USER, OTHER, NOBODY = 65011, 65012, 65534
 CLONE_NEWTIME, CLONE_NEWIPC, CLONE_NEWUSER, CLONE_NEWNET = 0x80, 0x8000000, 0x10000000, 0x40000000
 PR_SET_DUMPABLE = 4
+MNT_DETACH = 2
 
 libc = ctypes.CDLL(None, use_errno=True)
 
@@ -231,7 +232,8 @@ def a_container_on_the_same_network_with_its_own_shm_is_reported(t: Trial) -> No
             guest, = members(t, container(ipc=False, shm=False))
             t.equal(guest.errors().count("a new file system was mounted"), 1, "the warnings after a mount")
         finally:
-            subprocess.run(["umount", "--lazy", "/dev/shm"], check=True)
+            # The program umount refuses this in a user namespace of Debian 12.
+            assert libc.umount2(b"/dev/shm", MNT_DETACH) == 0
     finally:
         os.environ["SHOAL_DIR"] = t.shm
 

@@ -22,6 +22,7 @@ class Player(shoal.Recorder):
     def __init__(self, *arguments: str) -> None:
         line, variables = shoal.command("play", *arguments)
         self.process = subprocess.Popen(line, env=variables, stderr=subprocess.PIPE, text=True)
+        self.heard = []
 
 
 def bag(t: Any, writer: str, compression: str) -> str:

@@ -9,7 +9,7 @@ from support import system
 from support.case import case
 from support.expected_failures import EXPECTED_FAILURES
 
-from .dds import DOMAIN, LATCHED, Agent, send, start_bridge
+from .dds import LATCHED, Agent, robot_and_laptop, send, start_bridge
 from .network import Host
 from .stage import Stage
 
@@ -68,16 +68,20 @@ def ended_behind_bridge(stage: Stage) -> None:
 @case("dds-dead-map")
 def dead_map(stage: Stage) -> None:
     """In a full /dev/shm, the map of a killed node that no node subscribes to gives way before live messages."""
-    stage.domain = DOMAIN
-    robot = Host("robot", foreign=False, shm_size="64m")
-    stage.hosts.append(robot)
+    robot, laptop, _ = robot_and_laptop(stage)
+    robot.configure("mount -o remount,size=64m /dev/shm")
     start_bridge(stage, robot)
     server, lidar, mapper = (Agent(stage, robot, name) for name in ("server", "lidar", "mapper"))
     mapper.do("watch", "/scan", {"depth": 10})
     lidar.do("publish_bytes", "/scan", 100, {"depth": 1})
     mapper.expect([[100]], "received", "/scan")
     server.do("publish_bytes", "/map", 100, LATCHED)
-    stage.wait(lambda: "/map" not in str(stage.status(robot)) and "the bridge does not read the map")
+    # A viewer that comes and goes shows that the bridge has found the map.
+    viewer = Agent(stage, laptop, "viewer")
+    viewer.do("watch", "/map", LATCHED)
+    viewer.expect([[100]], "received", "/map")
+    viewer.do("unsubscribe_oldest", "/map")
+    server.expect(0, "matched", "/map")
     with stalled_bridge(stage, robot):
         server.do("publish_bytes", "/map", 40_000_000)
         folder = f"/proc/{robot.pid}/root/dev/shm"

@@ -62,6 +62,8 @@ class Trial:
 
     def fork(self, role: Callable[..., Any], *arguments: Any, name: str = "", pid_namespace: bool = False) -> Process:
         """A process that runs role(me, *arguments)."""
+        if pid_namespace:
+            need("pid-namespaces")
         if not self.processes:
             from . import ros
             ros.warm()
