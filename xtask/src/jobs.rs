@@ -109,8 +109,8 @@ impl Tally {
             return;
         }
         match ended.failed {
-            0 => self.step.end("ok", &format!(": {} tests", ended.passed)),
-            failed => self.step.end("FAIL", &format!(": {failed} of {} tests", failed + ended.passed)),
+            0 => self.step.end("ok", &format!(": {} passed", ended.passed)),
+            failed => self.step.end("FAIL", &format!(": {failed} of {} failed", failed + ended.passed)),
         }
     }
 }
