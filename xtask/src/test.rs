@@ -122,7 +122,10 @@ fn build_and_test(stages: &[&Stage], built: &Built, capacity: Capacity) -> Resul
     let (tests, ready) = mpsc::channel();
     std::thread::scope(|scope| {
         let builds = scope.spawn(move || {
-            lower_priority();
+            // The default stages also run beside a user's other programs, which would starve such builds.
+            if stages.iter().any(|stage| stage.set != Set::Default) {
+                lower_priority();
+            }
             build_all(stages, built, &tests)
         });
         let mut done = jobs::run_as_built(&ready, capacity)?;

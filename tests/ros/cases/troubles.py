@@ -12,6 +12,8 @@ import threading
 import time
 from typing import Any
 
+from rclpy.impl.implementation_singleton import rclpy_implementation as _rclpy
+from rclpy.logging import LoggingSeverity
 from sensor_msgs.msg import Image, PointCloud2
 from support import ros, system
 from support.case import IS_LONG, case, need
@@ -228,9 +230,14 @@ def shoal_names_a_stopped_reader(t: Any) -> None:
 @case()
 def shoal_names_a_flood_of_log_messages(t: Any) -> None:
     def chatterbox(me: Me) -> None:
-        node = ros.start("chatterbox")
+        def log() -> None:
+            # The logger of rclpy inspects its stack for each line, and so writes no flood on a busy machine.
+            for _ in range(100):
+                _rclpy.rclpy_logging_rcutils_log(LoggingSeverity.INFO, "chatterbox", "I am here", "log", __file__, 1)
+        ros.start("chatterbox")
+        log()
         me.tell("up")
-        publish_for_ever(lambda: [node.get_logger().info("I am here") for _ in range(20)], 0.03)
+        publish_for_ever(log, 0.1)
     start(t, chatterbox)
     words = ["/chatterbox writes", "log messages per second", "/rosout", "--log-level chatterbox:=error"]
     t.note(check_doctor(t, ["note", *words]))
