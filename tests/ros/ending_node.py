@@ -111,6 +111,7 @@ ENDS: dict[str, Callable[[], object]] = {
     "exception_before_spin": exception_before_spin,
     "exception_in_executor_thread": exception_in_executor_thread,
     "exception_in_child": lambda: in_child(lambda: spin(start(), fail)),
+    "exception_in_child_and_finally": lambda: in_child(lambda: spin_and_clean_up(fail)),
     "status_after_shutdown": lambda: status_after_shutdown(3),
     "status_after_shutdown_by_worker": status_after_shutdown_by_worker,
     "exit_of_library": lambda: spin(start(), lambda: ctypes.CDLL(None).exit(1)),

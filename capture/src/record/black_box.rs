@@ -116,8 +116,8 @@ impl BlackBox {
     fn warn_of_ends(&mut self, reason: &str) {
         self.has_warned_of_ends = true;
         self.events.push(Event::Warning(format!(
-            "{reason}. So a crash after the ROS shutdown saves no bag, and a process that ends by _exit(0) without a \
-             shutdown, as workers of Python's multiprocessing do, counts as dead. All other ends are judged correctly"
+            "{reason}. So a crash after the nodes were destroyed or shut down saves no bag, and a process that ends by \
+             _exit(0) without a shutdown, as workers of Python's multiprocessing do, counts as dead"
         )));
     }
 

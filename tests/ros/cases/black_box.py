@@ -20,6 +20,7 @@ import rclpy
 from std_msgs.msg import String
 from support import old_kernel, ros, shoal, system
 from support.case import IS_LONG, Skip, Trial, case, need
+from support.expected_failures import EXPECTED_FAILURES
 from support.process import Me
 from support.target import at_most
 from support.timing import slowed
@@ -227,17 +228,23 @@ def a_script_that_ends_with_status_0_does_not_save_a_black_box(t: Trial) -> None
         t.check(f'"/{name} died"' in (bag / "metadata.yaml").read_text(), f"{bag.name} is not that of /{name} alone")
 
 
+def end_node(t: Trial, recorder: shoal.Recorder, name: str) -> None:
+    """Runs ending_node.py in this way, while the recorder has its topic."""
+    node = t.spawn(name, [sys.executable, ENDING_NODE, name])
+    node.expect()
+    recorder.hear(f"records /{name} ")
+    node.tell()
+    t.check(node.exit_code() is not None, f"{name} has not ended")
+
+
+def reasons_of(bags: list[Path]) -> list[list[str]]:
+    return [re.findall(r'saved because"?: "(.*)"', (bag / "metadata.yaml").read_text()) for bag in bags]
+
+
 def check_ends(t: Trial, clean: list[str], failures: list[str], prepare: Callable[[], None] | None = None) -> str:
     """Runs ending_node.py in each of these ways. Each failure must save one bag, with the node's name and messages.
 
     Returns what the recorder has printed before the first node."""
-    def run(name: str) -> None:
-        node = t.spawn(name, [sys.executable, ENDING_NODE, name])
-        node.expect()
-        recorder.hear(f"records /{name} ")
-        node.tell()
-        t.check(node.exit_code() is not None, f"{name} has not ended")
-
     plugin_only()
     resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
     box = Path(t.work, "box")
@@ -245,14 +252,13 @@ def check_ends(t: Trial, clean: list[str], failures: list[str], prepare: Callabl
                               prepare=prepare)
     recorder.hear("writes to")
     for name in clean:
-        run(name)
+        end_node(t, recorder, name)
     for name in failures:
-        run(name)
+        end_node(t, recorder, name)
         recorder.hear(" because ")
     recorder.stop()
     bags = sorted(box.glob("*_node_died*"))
-    reasons = [re.findall(r'saved because"?: "(.*)"', (bag / "metadata.yaml").read_text()) for bag in bags]
-    t.equal(reasons, [[f"/{name} died"] for name in failures], "why bags were saved")
+    t.equal(reasons_of(bags), [[f"/{name} died"] for name in failures], "why bags were saved")
     for name, bag in zip(failures, bags):
         topics = json.loads(shoal.run("info", "--json", str(bag)))["topics"]
         t.equal([topic["messages"] for topic in topics if topic["name"] == f"/{name}"], [20], f"the messages of {name}")
@@ -280,8 +286,25 @@ def a_black_box_asks_the_kernel_how_a_process_has_ended_without_exit_handlers(t:
 @case(cores=0.5)
 def a_black_box_on_an_older_kernel_says_at_its_start_which_ends_it_misjudges(t: Trial) -> None:
     at_start = check_ends(t, ["returns", "abort_after_shutdown"], ["abort", "child_returns"], old_kernel.pretend)
-    for words in ("Linux 6.15", "a crash after the ROS shutdown saves no bag", "multiprocessing do, counts as dead"):
+    for words in ("Linux 6.15", "destroyed or shut down saves no bag", "multiprocessing do, counts as dead"):
         t.check(words in at_start, f"'{words}' is missing in: {at_start}")
+
+
+@case(cores=0.5)
+def a_black_box_is_saved_for_a_worker_that_fails_and_cleans_up(t: Trial) -> None:
+    plugin_only()
+    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
+    box = Path(t.work, "box")
+    recorder = shoal.Recorder("--black-box", "1000", "--passive", "-o", str(box))
+    recorder.hear("writes to")
+    worker = "exception_in_child_and_finally"
+    for name in (worker, "abort"):
+        end_node(t, recorder, name)
+    recorder.hear("/abort died")
+    recorder.stop()
+    reasons = reasons_of(sorted(box.glob("*_node_died*")))
+    t.check(worker in str(reasons), f"bags were saved for {list(itertools.chain(*reasons))}, and not for /{worker}")
+    t.wrong = EXPECTED_FAILURES.judge("cases failed-worker", t.wrong)
 
 
 @case(shm="4g", cores=0.5)
@@ -294,7 +317,7 @@ def a_black_box_warns_of_a_node_in_another_pid_namespace(t: Trial) -> None:
     need("pid-namespaces")
     recorder = shoal.Recorder("--black-box", "1000", "-o", str(Path(t.work, "box")))
     t.fork(node, pid_namespace=True)
-    warning = recorder.hear("a crash after the ROS shutdown saves no bag")
+    warning = recorder.hear("destroyed or shut down saves no bag")
     t.equal("how /apart ends" in warning, old_kernel.reports_exit_status(), f"whether the node is named in {warning}")
     recorder.stop()
 

@@ -69,7 +69,8 @@ def check_expected_failures() -> None:
 
 def check_listed_cases_exist(combinations: list[str]) -> None:
     """An entry that no case checks would excuse its fault forever."""
-    scenes = "".join(file.read_text(encoding="utf-8") for file in Path(__file__).parents[1].glob("scenes/*.py"))
+    files = [file for suite in ("scenes", "cases") for file in Path(__file__).parents[1].glob(f"{suite}/*.py")]
+    scenes = "".join(file.read_text(encoding="utf-8") for file in files)
     for title, entry in EXPECTED_FAILURES.entries.items():
         case = entry["case"]
         exists = case in [f"combinations {name}" for name in combinations] or f'.judge("{case}"' in scenes
