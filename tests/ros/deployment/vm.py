@@ -63,6 +63,9 @@ chmod o+x {shlex.join(above)}
     return {
         "etc/systemd/system/login.service": LOGIN,
         "etc/systemd/system/default.target": TARGET,
+        # The clone may be in /tmp, which systemd would empty or hide.
+        "etc/tmpfiles.d/tmp.conf": "",
+        "etc/systemd/system/tmp.mount": "",
         "usr/local/bin/set-up": set_up,
         "usr/local/bin/session": script,
     }
