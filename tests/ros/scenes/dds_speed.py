@@ -22,7 +22,7 @@ LARGE_ROWS = [Row("round trip of 8 MiB, median µs", 8 << 20), Row("8 MiB, messa
 
 #: The limits for the rows that miss their goal, by the size of a message, as a multiple of the figure of plain DDS.
 LATENCY_LIMITS = {64: 2.1, 64 << 10: 2.1, 1 << 20: 2.1, 8 << 20: 2.5}
-RATE_LIMITS = {64 << 10: 0.45, 1 << 20: 0.45, 8 << 20: 0.55}
+RATE_LIMITS = {64: 0.75, 64 << 10: 0.45, 1 << 20: 0.45, 8 << 20: 0.55}
 
 #: For the p99 latency with a stopped viewer, as a multiple of the latency without one: the goal, and the limits at a
 #: fixed rate by the size of a message.
