@@ -66,8 +66,8 @@ pub fn print(distro: Option<Distro>) -> Result<(), Failure> {
 }
 
 /// A word for the shell.
-pub fn quoted(value: &OsStr) -> String {
-    format!("'{}'", value.to_string_lossy().replace('\'', r"'\''"))
+pub fn quoted(word: impl AsRef<OsStr>) -> String {
+    format!("'{}'", word.as_ref().to_string_lossy().replace('\'', r"'\''"))
 }
 
 #[cfg(test)]

@@ -4,9 +4,10 @@
 
 use super::selection::{Emulator, Listed, Selection};
 use super::settings::{self, SLOWDOWN};
-use super::tools::{quoted, Tools};
+use super::tools::Tools;
 use crate::counts::Counts;
 use crate::debian::Packages;
+use crate::env::quoted;
 use crate::logged::{self, Ended};
 use crate::run::{self, at, Failure};
 use std::fs::File;

@@ -4,6 +4,7 @@
 
 use super::settings;
 use crate::debian::Packages;
+use crate::env::quoted;
 use crate::machine;
 use crate::run::{self, at, Failure};
 use std::os::unix::fs::PermissionsExt;
@@ -132,11 +133,6 @@ fn script(name: &str, line: &str) -> Result<PathBuf, Failure> {
     Ok(path)
 }
 
-/// A path or a word, quoted for the shell.
-pub fn quoted(word: impl AsRef<Path>) -> String {
-    format!("'{}'", word.as_ref().to_string_lossy().replace('\'', r"'\''"))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -145,12 +141,5 @@ mod tests {
     fn a_c_library_older_than_that_of_debian_12_is_refused() {
         assert!(["glibc 2.36", "glibc 2.39", "glibc 2.100", "glibc 3.0"].into_iter().all(is_recent));
         assert!(!["glibc 2.35", "glibc 2.4", "no glibc"].into_iter().any(is_recent));
-    }
-
-    #[test]
-    fn the_shell_reads_a_quoted_path_as_it_was() {
-        let path = "/home/o'neil/my $work";
-        let printed = run::output(Command::new("sh").arg("-c").arg(format!("printf %s {}", quoted(path))));
-        assert_eq!(printed.as_deref(), Some(path));
     }
 }

@@ -78,7 +78,7 @@ impl BadStamp {
 /// A finding if a publisher that still sends has a wrong time.
 pub fn trouble(sender: Endpoint<'_>) -> Option<Finding> {
     let (newest, silence) = (sender.newest()?, sender.silence()?);
-    if silence > OFF_BY.saturating_add(newest.gap.unwrap_or(0)) {
+    if !still_sends(silence, newest.gap) {
         return None;
     }
     let (node, name) = (sender.node(), &sender.detail.name);
@@ -102,6 +102,24 @@ pub fn trouble(sender: Endpoint<'_>) -> Option<Finding> {
     Some(finding.on(name).of([node]))
 }
 
+/// Whether a publisher that is silent for so many ns may be between two messages. `gap` is its last interval.
+fn still_sends(silence: u64, gap: Option<u64>) -> bool {
+    silence <= OFF_BY.saturating_add(gap.unwrap_or(0))
+}
+
 fn difference(behind: i64) -> String {
     format!("{} {}", span(behind.unsigned_abs()), if behind < 0 { "ahead of" } else { "behind" })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_stamp_is_judged_at_any_moment_between_rare_messages() {
+        const SECOND: u64 = 1_000_000_000;
+        assert!((0..=60).all(|silence| still_sends(silence * SECOND, Some(60 * SECOND))));
+        assert!(!still_sends(63 * SECOND, Some(60 * SECOND)));
+        assert_eq!([SECOND, 3 * SECOND].map(|silence| still_sends(silence, None)), [true, false]);
+    }
 }

@@ -62,11 +62,12 @@ impl Stamp {
         simulated.filter(|simulated| simulated.age.unsigned_abs() < wall.age.unsigned_abs()).unwrap_or(wall)
     }
 
-    /// The `header.stamp` of a publisher's newest message. `None` without a header. While a publisher writes a large
-    /// message, the body of its last one is gone. The message of the previous measurement counts then.
+    /// The `header.stamp` of a publisher's newest message. `None` without a header.
     pub fn of(sender: Endpoint<'_>) -> Option<Stamp> {
-        let mut messages = [sender.newest(), sender.newest_before()].into_iter().flatten();
-        let newest = messages.find(|it| it.start.is_some()).filter(|_| begins_with_header(&sender.detail.type_name))?;
+        if !begins_with_header(&sender.detail.type_name) {
+            return None;
+        }
+        let newest = with_body(sender.newest(), sender.newest_before())?;
         Some(Stamp::new(time_in(&newest)?, newest.sent_at, newest.sent_by_our_clock(), SimTime::of(sender.domain)))
     }
 
@@ -86,6 +87,12 @@ impl Stamp {
     pub fn known_age(self) -> Option<i64> {
         (!self.is_zero).then_some(self.age)
     }
+}
+
+/// While a publisher writes a large message, the body of its last one is gone. The message of the previous measurement
+/// counts then.
+fn with_body(newest: Option<Newest>, previous: Option<Newest>) -> Option<Newest> {
+    [newest, previous].into_iter().flatten().find(|message| message.start.is_some())
 }
 
 /// The time with which a message begins: seconds and nanoseconds of 32 bits each.
@@ -137,6 +144,14 @@ pub fn frame_id(publisher: Endpoint<'_>) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn the_previous_message_counts_only_if_the_newest_has_no_body() {
+        let message = |sent_at, start| Some(Newest { size: 8, sent_at, source_timestamp: 0, gap: None, start });
+        let chosen = |newest, previous| with_body(message(2, newest), message(1, previous)).map(|it| it.sent_at);
+        let body = Some([0; 8]);
+        assert_eq!([chosen(body, body), chosen(None, body), chosen(None, None)], [Some(2), Some(1), None]);
+    }
 
     #[test]
     fn a_stamp_is_read_as_it_is_serialized() {

@@ -232,20 +232,6 @@ fn a_stopped_clock_is_the_cause_only_for_a_quiet_publisher_that_uses_it() {
 }
 
 #[test]
-fn a_wrong_stamp_is_found_at_any_moment_between_rare_messages() {
-    let robot = Robot::new();
-    let stamped = TypeInfo { name: "geometry_msgs/msg/PointStamped".into(), ..number() };
-    let sensor = Publisher::new(&robot.node, "/point", stamped, Qos::default()).expect("a publisher");
-    let is_found = || json(&robot, &["top", "--once", "-i", "0.1"])["findings"].to_string().contains("header.stamp");
-    // A number is read as a time in seconds. The pauses are longer than the error that a clock may have.
-    publish(&sensor, 928..929);
-    until("the only message is too old to judge", || !is_found());
-    publish(&sensor, 928..929);
-    std::thread::sleep(Duration::from_secs(2));
-    assert!(is_found());
-}
-
-#[test]
 fn stamps_are_compared_with_the_clock_of_their_readers() {
     let robot = Robot::new();
     let stamped = || TypeInfo { name: "geometry_msgs/msg/PointStamped".into(), ..number() };

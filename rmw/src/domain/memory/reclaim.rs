@@ -31,8 +31,12 @@ const REAPER_PATIENCE: Duration = Duration::from_millis(250);
 
 /// A test that stops the reaper at a crash point sets a longer time, because it needs a busy machine's CPU to go on.
 fn reaper_patience() -> Duration {
-    let of_test = || std::env::var("SHOAL_CRASH_REAPER_SECONDS").ok()?.parse().ok();
-    cfg!(feature = "crash-steps").then(of_test).flatten().map_or(REAPER_PATIENCE, Duration::from_secs)
+    if cfg!(feature = "crash-steps") {
+        if let Some(seconds) = std::env::var("SHOAL_CRASH_REAPER_SECONDS").ok().and_then(|text| text.parse().ok()) {
+            return Duration::from_secs(seconds);
+        }
+    }
+    REAPER_PATIENCE
 }
 
 /// While memory is short, a context visits the other domains at most once in so many nanoseconds, because a visit makes
