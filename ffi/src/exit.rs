@@ -1,53 +1,55 @@
-//! Reports the exit status of the process to its domains, for a black box. A shutdown does not tell success from
-//! failure: many scripts succeed without one, and rclpy has one after an uncaught exception.
+//! What the plugin does at `exit`: it reports the status of the process to its domains, for a black box, and ends the
+//! contexts that were shut down. A shutdown does not tell success from failure: many scripts succeed without one, and
+//! rclpy has one after an uncaught exception.
 
 use std::ffi::{c_int, c_void};
+use std::panic::catch_unwind;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, Weak};
+use std::sync::Arc;
+use std::time::Duration;
 
-use shoal_rmw::{Context, FailureReport};
+use parking_lot::Mutex;
+use shoal_rmw::{Context, FailureReport, ForkSafe};
 
-use crate::programs::rclpy::handles_keyboard_interrupt;
-use crate::programs::signal_thread::{self, Candidates};
+use crate::handle::ContextData;
+use crate::programs::rclpy::{handles_keyboard_interrupt, is_python_thread};
+use crate::programs::signal_thread::Candidates;
 
-/// No thread waits for the lock, because a forked child may inherit it locked. A context that is missing here counts as
-/// failed if it has no shutdown, and only then.
-static MEMBERSHIPS: Mutex<Memberships> = Mutex::new(Memberships::NONE);
+static MEMBERSHIPS: Mutex<Memberships> =
+    Mutex::new(Memberships { contexts: Vec::new(), pid: 0, reports: Vec::new(), signal_threads: None });
 
-/// Whether a context was shut down, and none was initialized since.
-static IS_SHUT_DOWN: AtomicBool = AtomicBool::new(false);
+/// Held with the lock of [`MEMBERSHIPS`], so that no forked child inherits that locked.
+static NO_FORK: ForkSafe<()> = ForkSafe::new(());
+
+/// How long an exit waits for [`MEMBERSHIPS`]. A signal handler that exits may have interrupted the holder.
+const LOCK_PATIENCE: Duration = Duration::from_millis(250);
+
+/// Whether a Python thread has initialized a context. Looking for Python takes a lock, which a shutdown must not.
+static HAS_PYTHON: AtomicBool = AtomicBool::new(false);
 
 /// Whether a Python program has shut a context down because of Ctrl-C, and has initialized none since. Its main thread
 /// often does that before rclpy's signal thread can.
 static WAS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
-static HAS_HANDLER: AtomicBool = AtomicBool::new(false);
+static HAS_STATUS_HANDLER: AtomicBool = AtomicBool::new(false);
+static HAS_LOGGER_HANDLER: AtomicBool = AtomicBool::new(false);
 
 /// A process may join one private domain after the other.
 const MAX_REPORTS: usize = 16;
 
+/// A finalized context stays listed until this many newer ones are, because a signal thread may still be in its
+/// `rmw_shutdown`.
+const RECENT_CONTEXTS: usize = 16;
+
 struct Memberships {
-    /// The process that the other fields belong to.
+    /// The oldest first.
+    contexts: Vec<Arc<ContextData>>,
+    /// The process that `reports` belong to.
     pid: u32,
-    contexts: Vec<Weak<Context>>,
     /// One for each of the last domains in which the process has created a node.
     reports: Vec<FailureReport>,
     /// `None`: no node was created since the last context.
     signal_threads: Option<Candidates>,
-}
-
-impl Memberships {
-    const NONE: Memberships = Memberships { pid: 0, contexts: Vec::new(), reports: Vec::new(), signal_threads: None };
-
-    /// Those of this process, without what it has inherited from its parent.
-    fn try_lock() -> Option<MutexGuard<'static, Memberships>> {
-        let mut memberships = MEMBERSHIPS.try_lock().ok()?;
-        let pid = std::process::id();
-        if memberships.pid != pid {
-            *memberships = Memberships { pid, ..Memberships::NONE };
-        }
-        Some(memberships)
-    }
 }
 
 extern "C" {
@@ -55,26 +57,51 @@ extern "C" {
     fn on_exit(handler: extern "C" fn(c_int, *mut c_void), argument: *mut c_void) -> c_int;
 }
 
-/// Makes a successful exit of the process known in the domain of this context.
-pub fn watch(context: &Arc<Context>) {
-    if !HAS_HANDLER.swap(true, Ordering::Relaxed) {
+/// The contexts of this process and of its parent, including some that were finalized.
+pub fn contexts() -> Vec<Arc<ContextData>> {
+    let _no_fork = NO_FORK.lock();
+    MEMBERSHIPS.lock().contexts.clone()
+}
+
+/// Adds a new context.
+pub fn watch(context: &Arc<ContextData>) {
+    if !HAS_STATUS_HANDLER.swap(true, Ordering::Relaxed) {
         // SAFETY: the plugin is never unloaded, and the handler does not use its argument.
-        unsafe { on_exit(note_exit, std::ptr::null_mut()) };
+        unsafe { on_exit(handle_status, std::ptr::null_mut()) };
     }
-    IS_SHUT_DOWN.store(false, Ordering::Relaxed);
+    HAS_PYTHON.fetch_or(is_python_thread(), Ordering::Relaxed);
     WAS_INTERRUPTED.store(false, Ordering::Relaxed);
-    if let Some(mut memberships) = Memberships::try_lock() {
-        memberships.contexts.retain(|known| known.strong_count() > 0);
-        memberships.contexts.push(Arc::downgrade(context));
-        memberships.signal_threads = None;
+    // Dropped after the locks, because the context of a parent process may end with it.
+    let mut finalized = Vec::new();
+    let _no_fork = NO_FORK.lock();
+    let Memberships { contexts, signal_threads, .. } = &mut *MEMBERSHIPS.lock();
+    let old = contexts.len().saturating_sub(RECENT_CONTEXTS);
+    for (index, earlier) in std::mem::take(contexts).into_iter().enumerate() {
+        earlier.shutdown.forget();
+        if index < old && Arc::strong_count(&earlier) == 1 {
+            finalized.push(earlier);
+        } else {
+            contexts.push(earlier);
+        }
     }
+    contexts.push(context.clone());
+    *signal_threads = None;
 }
 
 /// Makes a failure of the process count as the death of this node, even if the node is destroyed before.
 pub fn note_node(context: &Context, name: &str, namespace: &str) {
-    let Some(mut memberships) = Memberships::try_lock() else { return };
-    memberships.signal_threads.get_or_insert_with(Candidates::list);
-    let reports = &mut memberships.reports;
+    if !HAS_LOGGER_HANDLER.swap(true, Ordering::Relaxed) {
+        // ROS creates its logger between the context and the first node, and exit handlers run in reverse order.
+        // SAFETY: the plugin is never unloaded.
+        unsafe { libc::atexit(before_logger_ends) };
+    }
+    let _no_fork = NO_FORK.lock();
+    let Memberships { pid, reports, signal_threads, .. } = &mut *MEMBERSHIPS.lock();
+    if *pid != std::process::id() {
+        *pid = std::process::id();
+        reports.clear();
+    }
+    signal_threads.get_or_insert_with(Candidates::list);
     let known = reports.iter().position(|report| report.is_for(context));
     let mut report = known.map_or_else(|| FailureReport::new(context), |index| reports.remove(index));
     report.add_node(name, namespace);
@@ -84,33 +111,53 @@ pub fn note_node(context: &Context, name: &str, namespace: &str) {
 
 /// Notes that the calling thread shuts a context down.
 pub fn note_shutdown() {
-    IS_SHUT_DOWN.store(true, Ordering::Relaxed);
-    WAS_INTERRUPTED.fetch_or(handles_keyboard_interrupt(), Ordering::Relaxed);
+    if HAS_PYTHON.load(Ordering::Relaxed) && handles_keyboard_interrupt() {
+        WAS_INTERRUPTED.store(true, Ordering::Relaxed);
+    }
 }
 
-/// Whether Ctrl-C or SIGTERM has stopped the thread that now exits. Many programs then fail only because their context
-/// is gone, or report the interruption in their status.
-fn was_asked_to_stop(memberships: &Memberships) -> bool {
-    let may_handle_signals = |thread| memberships.signal_threads.as_ref().is_none_or(|known| known.contains(thread));
-    WAS_INTERRUPTED.load(Ordering::Relaxed)
-        || IS_SHUT_DOWN.load(Ordering::Relaxed) && signal_thread::other_thread().is_some_and(may_handle_signals)
+impl Memberships {
+    /// Whether Ctrl-C or SIGTERM has stopped the thread that now exits. Many programs then fail only because their
+    /// context is gone, or report the interruption in their status.
+    fn was_asked_to_stop(&self) -> bool {
+        let may_handle_signals = |thread| self.signal_threads.as_ref().is_none_or(|known| known.contains(thread));
+        let mut threads = self.contexts.iter().filter_map(|context| context.shutdown.other_thread());
+        WAS_INTERRUPTED.load(Ordering::Relaxed) || threads.any(may_handle_signals)
+    }
 }
 
-extern "C" fn note_exit(status: c_int, _: *mut c_void) {
-    // A panic would turn the program's exit into an abort.
-    let _ = std::panic::catch_unwind(|| report_exit(status));
-}
+// In both handlers, a panic would turn the program's exit into an abort.
 
-fn report_exit(status: c_int) {
-    let Some(memberships) = Memberships::try_lock() else { return };
-    // The parent process sees only the low byte of the status.
-    if status & 0xff == 0 {
-        for context in memberships.contexts.iter().filter_map(Weak::upgrade) {
-            context.note_successful_exit();
+extern "C" fn before_logger_ends() {
+    let _ = catch_unwind(|| {
+        let contexts = MEMBERSHIPS.try_lock_for(LOCK_PATIENCE).map(|memberships| memberships.contexts.clone());
+        for context in contexts.unwrap_or_default() {
+            context.shutdown.let_finish();
         }
-    } else if !was_asked_to_stop(&memberships) {
-        for report in &memberships.reports {
+    });
+}
+
+extern "C" fn handle_status(status: c_int, _: *mut c_void) {
+    // The parent process sees only the low byte of the status.
+    let _ = catch_unwind(|| leave_domains(status & 0xff == 0));
+}
+
+fn leave_domains(has_succeeded: bool) {
+    let Some(mut memberships) = MEMBERSHIPS.try_lock_for(LOCK_PATIENCE) else { return };
+    let has_failed = !has_succeeded && memberships.pid == std::process::id() && !memberships.was_asked_to_stop();
+    let reports = std::mem::take(&mut memberships.reports);
+    let contexts = memberships.contexts.clone();
+    drop(memberships);
+    if has_failed {
+        for report in &reports {
             report.send();
+        }
+    }
+    for data in contexts {
+        if data.is_shut_down() {
+            data.end();
+        } else if let Some(context) = data.context().ok().filter(|_| has_succeeded) {
+            context.note_successful_exit();
         }
     }
 }

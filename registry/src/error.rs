@@ -116,9 +116,6 @@ pub enum ClaimError {
         /// The first characters of the name.
         start: String,
     },
-    /// The context has left the domain.
-    #[error("this context has been shut down and is no longer part of the graph")]
-    Left,
     /// The process was forked from the process that joined the domain.
     #[error(
         "this process was forked from the one that created the context: create a context of its own after the fork"

@@ -67,12 +67,6 @@ impl Registry {
         Shortage::of(self)
     }
 
-    /// This context's files.
-    #[inline]
-    pub fn own_files(&self) -> ContextFiles<'_> {
-        ContextFiles::of(self, self.index, self.id)
-    }
-
     /// Checks whether the domain's files were removed.
     #[inline]
     pub fn file_check(&self) -> FileCheck<'_> {

@@ -16,7 +16,7 @@ use crate::memory::closed_writers::store_sent;
 use crate::removed_files::beacon::Beacon;
 use crate::removed_files::warnings::Removals;
 use crate::wakeup::handshake::ask;
-use parking_lot::{Mutex, RwLock};
+use parking_lot::Mutex;
 use shoal_shm::crash_point;
 use shoal_shm::doorbell::{DoorbellId, Doorbells, Parked, Parking, DOORBELLS};
 use shoal_shm::futex::Deadline;
@@ -56,9 +56,6 @@ pub struct Registry {
     pub(crate) id: u64,
     /// What `fork_generation` returned when the context joined. In a forked child it returns another number.
     fork: u32,
-    /// True once the context has left. Threads that claim a slot hold this lock for reading, so no claim is under way
-    /// while it leaves.
-    pub(crate) left: RwLock<bool>,
     /// Lets one thread of the process reap at a time: the kernel's lock does not tell threads apart.
     pub(crate) reaping: Mutex<()>,
     pub(crate) removals: Removals,
@@ -93,7 +90,6 @@ impl Registry {
             incarnation: 0,
             id: 0,
             fork,
-            left: RwLock::new(false),
             reaping: Mutex::new(()),
             removals: Removals::default(),
             keeper: Mutex::new(None),
@@ -305,6 +301,11 @@ impl Registry {
         self.graph().is_live_entry(ctx, ctx_id) && LivenessProbe::new(&self.dir, &self.lock).is_alive(usize::from(ctx))
     }
 
+    /// Whether a context is [alive](Self::context_alive), and has not been shut down.
+    pub fn context_runs(&self, ctx: u16, ctx_id: u64) -> bool {
+        self.context_alive(ctx, ctx_id) && !self.hazard_scan().is_leaver(ctx)
+    }
+
     /// Whether this context holds the slot, in whatever state. Meaningless for a FREE or CLAIMED slot.
     pub(crate) fn owns(&self, index: u32) -> bool {
         self.graph().belongs_to(index, self.index, self.id)
@@ -313,10 +314,6 @@ impl Registry {
     /// From now on every change of the graph rings this context's doorbell. Read the graph generation after this call.
     pub fn watch_graph(&self) {
         if self.is_forked() {
-            return;
-        }
-        let left = self.left.read();
-        if *left {
             return;
         }
         if let Some((word, bit)) = bitmap::bit_of(self.map.header().watch(), usize::from(self.index)) {

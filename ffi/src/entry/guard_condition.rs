@@ -17,7 +17,7 @@ exports! {
 
 fn create(context: InOut<sys::rmw_context_t>) -> Result<*mut sys::rmw_guard_condition_t, Failure> {
     // Creating a guard condition also works after a shutdown, as `rmw_create_wait_set` does.
-    Ok(GuardConditionData::create(&context.shared().initialized()?.context, context.pointer()?))
+    Ok(GuardConditionData::create(&context.shared().initialized()?.context()?, context.pointer()?))
 }
 
 fn destroy(guard: InOut<sys::rmw_guard_condition_t>) -> Result<(), Failure> {

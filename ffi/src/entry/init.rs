@@ -1,20 +1,19 @@
 //! rmw/init.h: contexts.
 
-use shoal_rmw::{describe_process, ignored, Context, ContextOptions};
+use shoal_rmw::{describe_process, ignored, Context, ContextOptions, Deadline};
 
 use super::init_options::{check as check_options, duplicate, release, DEFAULT_DOMAIN};
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::handle::{check_ours, ContextData, Handle, IDENTIFIER};
-use crate::programs::signal_thread::ShutdownCall;
 use crate::typesupport::find_type;
 use crate::{distribution, exit, log, sys, trace};
 
 exports! {
     /// Initializes a context, which joins its domain.
     fn rmw_init(options: *const sys::rmw_init_options_t, context: *mut sys::rmw_context_t) -> sys::rmw_ret_t = init;
-    /// Shuts a context down: it leaves the domain, and its waiting threads wake up.
+    /// Shuts a context down: its calls do nothing from now on, and its waits end. Takes no lock.
     fn rmw_shutdown(context: *mut sys::rmw_context_t) -> sys::rmw_ret_t = shutdown;
-    /// Frees a context that was shut down, and the entities that were created in it.
+    /// Frees a context that was shut down, and the entities that were created in it. The context leaves its domain.
     fn rmw_context_fini(context: *mut sys::rmw_context_t) -> sys::rmw_ret_t = fini;
 }
 
@@ -31,15 +30,19 @@ fn init(options: In<sys::rmw_init_options_t>, context: InOut<sys::rmw_context_t>
     trace::prepare();
     describe_process(distribution::NAME, find_type);
     let joined = Context::new(context_options(options, domain_id)?)?;
-    exit::watch(&joined);
     warn_of_ignored(options);
     let copy = duplicate(options)?;
+    let data = ContextData::new(joined);
+    for earlier in exit::contexts().iter().filter_map(|earlier| earlier.context().ok()) {
+        earlier.release_journals();
+    }
+    exit::watch(&data);
     context.write(sys::rmw_context_t {
         instance_id: options.instance_id,
         implementation_identifier: IDENTIFIER.as_ptr(),
         options: copy,
         actual_domain_id: domain_id,
-        impl_: ContextData::new(joined).into_impl(),
+        impl_: data.into_impl(),
     })
 }
 
@@ -79,24 +82,19 @@ fn context_options(options: &sys::rmw_init_options_t, domain_id: usize) -> Resul
 
 fn shutdown(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
     let data = context.shared().initialized()?;
-    // After a signal, the main thread of rclpy may finalize the context while another thread is still in this call.
-    let (context, entities) = (data.context.clone(), data.entities.clone());
-    let _call = ShutdownCall::begin();
+    let grace = data.entities.grace.left(Deadline::now());
+    let end_of_waits = data.shutdown.begin(grace);
     exit::note_shutdown();
-    context.shutdown()?;
-    // Wait briefly, so that action servers can finish their current requests. rcl marks its context invalid when this
-    // returns.
-    entities.grace.wait();
+    data.context()?.shutdown_ending_waits_at(end_of_waits)?;
+    // Action servers finish their current requests meanwhile. rcl marks its context invalid when this returns.
+    std::thread::sleep(data.entities.grace.left(Deadline::now()));
     Ok(())
 }
 
 fn fini(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
-    if !context.shared().initialized()?.context.is_shut_down() {
+    if !context.shared().initialized()?.is_shut_down() {
         return Err(Failure::invalid("context was not shut down; call rmw_shutdown on it first"));
     }
-    // Completes a shutdown that another thread has begun. That fails in a forked child, which must not touch its
-    // parent's entities or their locks.
-    let is_ours = context.shared().initialized()?.context.shutdown().is_ok();
     let mut held = context.read()?;
     // SAFETY: the identifier comes from a struct of the RMW API.
     unsafe { check_ours(held.identifier(), "context") }?;
@@ -104,10 +102,6 @@ fn fini(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
     context.write(unsafe { sys::rmw_get_zero_initialized_context() })?;
     // SAFETY: this implementation initialized the context, so the pointer comes from `into_impl`. The C struct no
     // longer has the pointer.
-    let data = unsafe { ContextData::from_impl(held.data()) };
-    if is_ours {
-        data.entities.end();
-    }
-    drop(data);
+    unsafe { ContextData::from_impl(held.data()) }.end();
     release(&mut held.options)
 }

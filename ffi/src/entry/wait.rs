@@ -8,7 +8,6 @@ use shoal_rmw::{InterruptMode, Outcome, WaitPlan};
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::entry::wait_arrays::Arrays;
 use crate::handle::WaitSetData;
-use crate::programs::signal_thread;
 use crate::sys;
 
 exports! {
@@ -32,7 +31,7 @@ exports! {
 fn create(context: InOut<sys::rmw_context_t>, _max_conditions: usize) -> Result<*mut sys::rmw_wait_set_t, Failure> {
     // Creating a wait set also works after a shutdown, because a signal handler may shut the context down just before a
     // thread waits. That thread must not fail here: its wait then returns as usual.
-    Ok(WaitSetData::expose(&context.shared().initialized()?.context))
+    Ok(WaitSetData::expose(&context.shared().initialized()?.context()?))
 }
 
 fn destroy(wait_set: InOut<sys::rmw_wait_set_t>) -> Result<(), Failure> {
@@ -104,9 +103,6 @@ fn wait_with(
     arrays.keep_only(wait.ready());
     if set.outlasts_triggers {
         wait.outlast_triggers();
-    }
-    if outcome == Outcome::TimedOut && context.as_ref().is_some_and(|context| context.is_shut_down()) {
-        signal_thread::outlast(timeout);
     }
     set.ended(outcome);
     Ok(outcome)

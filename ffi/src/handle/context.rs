@@ -1,43 +1,68 @@
 //! `rmw_context_t`.
 
 use std::ffi::c_void;
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 
-use shoal_rmw::Context;
+use shoal_rmw::{Context, Error};
 
 use super::c_struct::{check_ours, handle};
 use super::entity::Entities;
 use crate::boundary::{Failure, In};
+use crate::programs::signal_thread::Shutdown;
 use crate::sys;
 
 /// The Rust value that the `impl` field of a `rmw_context_t` points to.
 pub struct ContextData {
-    /// The context, which is this process's membership in a domain.
-    pub context: Arc<Context>,
+    /// This process's membership in a domain. `entities` owns it.
+    context: Weak<Context>,
     /// The entities that were created in this context.
     pub entities: Arc<Entities>,
+    /// Who has shut the context down.
+    pub shutdown: Shutdown,
 }
 
 handle!(sys::rmw_context_t => ContextData, impl_, "context");
 
 impl ContextData {
     /// A context without entities.
-    pub fn new(context: Arc<Context>) -> ContextData {
-        ContextData { context, entities: Entities::new() }
+    pub fn new(context: Arc<Context>) -> Arc<ContextData> {
+        let weak = Arc::downgrade(&context);
+        Arc::new(ContextData { context: weak, entities: Entities::new(context), shutdown: Shutdown::default() })
+    }
+
+    /// The context, for the duration of a call.
+    ///
+    /// # Errors
+    /// [`Error::ShutDown`]: the context has [ended](Self::end).
+    pub fn context(&self) -> shoal_rmw::Result<Arc<Context>> {
+        self.context.upgrade().ok_or(Error::ShutDown)
+    }
+
+    /// Whether the context was shut down, and may have ended too.
+    pub fn is_shut_down(&self) -> bool {
+        self.context.upgrade().is_none_or(|context| context.is_shut_down())
+    }
+
+    /// Ends the entities. The context leaves its domain when no call and no message on loan needs it any more. A forked
+    /// child must not touch its parent's entities or their locks.
+    pub fn end(&self) {
+        if self.context().is_ok_and(|context| !context.is_forked()) {
+            self.entities.end();
+        }
     }
 
     /// Converts this value to the pointer `impl` of a C context. The caller owns the C struct itself.
-    pub fn into_impl(self) -> *mut sys::rmw_context_impl_s {
-        Box::into_raw(Box::new(self)).cast()
+    pub fn into_impl(self: Arc<Self>) -> *mut sys::rmw_context_impl_s {
+        Arc::into_raw(self).cast_mut().cast()
     }
 
     /// Takes back ownership of a value that `into_impl` has given to C.
     ///
     /// # Safety
     /// `private` comes from [`ContextData::into_impl`] and is not used afterwards.
-    pub unsafe fn from_impl(private: *mut c_void) -> Box<ContextData> {
+    pub unsafe fn from_impl(private: *mut c_void) -> Arc<ContextData> {
         // SAFETY: the caller guarantees what `# Safety` of this function requires.
-        unsafe { Box::from_raw(private.cast()) }
+        unsafe { Arc::from_raw(private.cast()) }
     }
 }
 
@@ -57,7 +82,7 @@ impl<'call> In<'call, sys::rmw_context_t> {
     /// The context, which must be initialized and not shut down.
     pub fn running(&self) -> Result<&'call ContextData, Failure> {
         let data = self.initialized()?;
-        if data.context.is_shut_down() {
+        if data.is_shut_down() {
             return Err(Failure::invalid(format!("{} was shut down; initialize another one", self.name())));
         }
         Ok(data)

@@ -14,7 +14,7 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use shoal_rmw::{
-    Anchor, Client, Error, ForkSafe, GuardCondition, Node, Publisher, Result, Service, Stream, Subscription,
+    Anchor, Client, Context, Error, ForkSafe, GuardCondition, Node, Publisher, Result, Service, Stream, Subscription,
 };
 
 use super::grace::Grace;
@@ -29,6 +29,7 @@ pub trait Endable: Any + Send + Sync {
     }
 }
 
+impl Endable for Context {}
 impl Endable for GuardCondition {}
 impl Endable for Node {}
 impl Endable for Stream {}
@@ -52,9 +53,10 @@ pub struct Entities {
 }
 
 impl Entities {
-    /// Creates the empty set of entities of a new context.
-    pub fn new() -> Arc<Entities> {
-        Arc::new(Entities { by_address: ForkSafe::new(BTreeMap::new()), grace: Grace::new() })
+    /// Creates the entities of a new context. The first is the context itself, which so ends with the last of them.
+    pub fn new(context: Arc<Context>) -> Arc<Entities> {
+        let first: (usize, Arc<dyn Endable>) = (Arc::as_ptr(&context).addr(), context);
+        Arc::new(Entities { by_address: ForkSafe::new(BTreeMap::from([first])), grace: Grace::new() })
     }
 
     /// Adds an entity.

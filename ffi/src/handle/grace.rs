@@ -38,12 +38,8 @@ impl Grace {
         self.0.fetch_max(Deadline::after(PERIOD).nanos(), Ordering::Relaxed);
     }
 
-    /// Sleeps until the grace period of the last request is over.
-    pub fn wait(&self) {
-        std::thread::sleep(self.left(Deadline::now()));
-    }
-
-    fn left(&self, now: Deadline) -> Duration {
+    /// How long a shutdown has to sleep, until the grace period of the last request is over.
+    pub fn left(&self, now: Deadline) -> Duration {
         Duration::from_nanos(self.0.load(Ordering::Relaxed).saturating_sub(now.nanos()))
     }
 }

@@ -1,6 +1,5 @@
 //! A signal thread that still has work to do when `rmw_shutdown` returns, as those of rclcpp and rclpy have.
 
-use std::os::unix::process::ExitStatusExt;
 use std::ptr::null_mut;
 use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 use std::sync::OnceLock;
@@ -9,10 +8,10 @@ use std::time::{Duration, Instant};
 use crate::common::{options_of_role, soon, World};
 use rmw_shoal::sys;
 use shoal_test_fixtures::when_asleep;
-use shoal_test_support::{isolated, patience, role, run, watchdog, TempDir};
+use shoal_test_support::{isolated, role, run, watchdog, TempDir};
 
-/// For how long after a shutdown the plugin waits for the thread. A busy machine may need longer.
-const PROMISED: Duration = Duration::from_millis(250);
+/// The head start of the thread of a shutdown.
+const PROMISED: Duration = Duration::from_millis(50);
 
 static BEGAN: OnceLock<Instant> = OnceLock::new();
 static IS_DONE: AtomicBool = AtomicBool::new(false);
@@ -78,15 +77,11 @@ fn a_shutdown_ends_a_wait_although_its_thread_stays_busy() {
 
 /// Exits while the thread that has shut the context down is still at work.
 fn exit_during_shutdown(destroy_static_object: extern "C" fn()) {
-    // SAFETY: the context is never freed, and the handler is a function of this program.
-    let context = unsafe {
-        let context = Box::leak(Box::new(sys::rmw_get_zero_initialized_context()));
-        assert_eq!(sys::rmw_init(&options_of_role(Some(c"/")), context), sys::RMW_RET_OK);
-        libc::signal(libc::SIGINT, libc::SIG_DFL);
-        // ROS creates its logger after the context, too.
-        libc::atexit(destroy_static_object);
-        AtomicPtr::new(context)
-    };
+    let context = leaked_context();
+    // ROS creates its logger between the context and the first node, too.
+    // SAFETY: the handler is a function of this program.
+    unsafe { libc::atexit(destroy_static_object) };
+    add_node(&context);
     let (tell, told) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
         shut_down(&context);
@@ -95,11 +90,6 @@ fn exit_during_shutdown(destroy_static_object: extern "C" fn()) {
     });
     told.recv().expect("the shutdown");
     std::process::exit(0);
-}
-
-fn press_ctrl_c() {
-    // SAFETY: takes no pointer.
-    unsafe { libc::raise(libc::SIGINT) };
 }
 
 #[test]
@@ -119,25 +109,31 @@ fn exits_with_a_static_object() {
     exit_during_shutdown(destroy);
 }
 
+fn leaked_context() -> AtomicPtr<sys::rmw_context_t> {
+    // SAFETY: the context is never freed.
+    unsafe {
+        let context = Box::leak(Box::new(sys::rmw_get_zero_initialized_context()));
+        assert_eq!(sys::rmw_init(&options_of_role(Some(c"/")), context), sys::RMW_RET_OK);
+        AtomicPtr::new(context)
+    }
+}
+
+fn add_node(context: &AtomicPtr<sys::rmw_context_t>) {
+    // SAFETY: an initialized context, and names that end with NUL.
+    assert!(!unsafe { sys::rmw_create_node(context.load(Ordering::Relaxed), c"n".as_ptr(), c"/".as_ptr()) }.is_null());
+}
+
 #[test]
-fn a_second_ctrl_c_ends_only_an_exit_that_hangs() {
+fn a_context_that_is_shut_down_and_never_finalized_leaves_at_the_exit() {
     let root = TempDir::in_shared_memory();
-    let ended = role("hangs_in_its_exit").env("SHOAL_DIR", root.path()).output().expect("the role starts");
-    assert_eq!(ended.status.signal(), Some(libc::SIGINT));
-    assert!(String::from_utf8_lossy(&ended.stdout).contains("has survived"));
+    run(role("exits_without_finalizing").env("SHOAL_DIR", root.path()));
+    assert_eq!(std::fs::read_dir(root.path()).expect("the folder").count(), 0);
 }
 
 #[test]
 #[ignore = "role"]
-fn hangs_in_its_exit() {
-    extern "C" fn destroy() {
-        press_ctrl_c();
-        println!("has survived");
-        let end = Instant::now() + patience();
-        while Instant::now() < end {
-            std::thread::sleep(Duration::from_millis(50));
-            press_ctrl_c();
-        }
-    }
-    exit_during_shutdown(destroy);
+fn exits_without_finalizing() {
+    let context = leaked_context();
+    add_node(&context);
+    shut_down(&context);
 }

@@ -30,14 +30,8 @@ impl<'a> ContextFiles<'a> {
         format!("{:016x}.", self.id)
     }
 
-    /// Frees the pages of the segments, also for processes that still map them. Call this only after
-    /// [`leave`](Registry::leave) has returned true, and if the user has no memory on loan.
-    pub fn empty(self) {
-        self.empty_segments(SMALL_SEGMENT);
-    }
-
     /// Frees the large blocks that no reader holds, of a context whose samples nobody may read any more.
-    pub fn evict_offers(self) {
+    fn evict_offers(self) {
         let evictor = Shortage::of(self.registry).evictor();
         let hazards = HazardScan::of(self.registry.graph());
         for offers in Offers::of(&self.registry.dir, self.ctx, self.id) {

@@ -38,7 +38,7 @@ use crate::memory::hazards::HazardScan;
 use crate::memory::shortage::{Unread, SMALL_FILES};
 use crate::registry::Registry;
 use crate::wakeup::announce::Announcer;
-use parking_lot::{MutexGuard, RwLockReadGuard};
+use parking_lot::MutexGuard;
 use shoal_shm::crash_point;
 use shoal_shm::futex::Deadline;
 use shoal_shm::sync::Ordering;
@@ -48,7 +48,7 @@ use std::collections::HashSet;
 /// How a dead context has ended.
 #[derive(Clone, Copy, PartialEq)]
 enum End {
-    /// The context had announced that it leaves.
+    /// The context was shut down, or had begun to leave.
     Left,
     /// Its process has exited with status 0, but without a shutdown.
     Succeeded,
@@ -67,24 +67,13 @@ pub(crate) struct Reaper<'a> {
     graph: Graph<'a>,
     holds_reapers_byte: Cell<bool>,
     _only_thread: MutexGuard<'a, ()>,
-    /// Keeps this context from leaving in the middle.
-    _left: RwLockReadGuard<'a, bool>,
 }
 
 impl<'a> Reaper<'a> {
-    /// Waits until no other thread of the context reaps. `None` if the context has left.
-    pub(crate) fn lock(registry: &'a Registry) -> Option<Self> {
-        let left = registry.left.read();
-        if *left {
-            return None;
-        }
-        Some(Self {
-            registry,
-            graph: registry.graph(),
-            holds_reapers_byte: Cell::new(false),
-            _only_thread: registry.reaping.lock(),
-            _left: left,
-        })
+    /// Waits until no other thread of the context reaps.
+    pub(crate) fn lock(registry: &'a Registry) -> Self {
+        let _only_thread = registry.reaping.lock();
+        Self { registry, graph: registry.graph(), holds_reapers_byte: Cell::new(false), _only_thread }
     }
 
     /// Locks the life byte of a dead context. `None` if another process has it.
@@ -191,7 +180,7 @@ impl<'a> Reaper<'a> {
     /// Frees or closes the slots of a dead context (step 3). Returns the indices of the slots that stay closed.
     fn reap_slots(&self, ctx: usize, entry: &ContextEntry<'_>, excess: &[Excess]) -> Vec<u32> {
         let id = entry.id();
-        let end = if HazardScan::of(self.graph).leavers().any(|leaver| usize::from(leaver) == ctx) {
+        let end = if HazardScan::of(self.graph).is_leaver(ctx as u16) {
             End::Left
         } else if entry.has_succeeded() {
             End::Succeeded

@@ -5,7 +5,8 @@
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::lookup::Graph;
 use crate::graph::snapshot::Detail;
-use crate::layout::{ContextState, HotCell, SlotState, Word};
+use crate::layout::{HotCell, SlotState, Word};
+use crate::memory::hazards::HazardScan;
 use shoal_shm::ending;
 use shoal_shm::sync::{fence, Ordering};
 
@@ -133,11 +134,11 @@ impl<'a> Endings<'a> {
         dead.map(|it| it.detail).collect()
     }
 
-    /// Whether a context that is no longer in the graph has left it by a shutdown. `node` is the slot of one of its
+    /// Whether a context that no longer runs has ended by a shutdown. `node` is the slot of one of its
     /// nodes. False also if the slot has a new owner, and so does not tell any more.
     pub fn has_shut_down(self, ctx: u16, ctx_id: u64, node: SlotId) -> bool {
         let entry = self.graph.map.context(usize::from(ctx)).filter(|entry| entry.id() == ctx_id);
-        let is_leaving = entry.is_some_and(|entry| entry.word().state() == Some(ContextState::Left));
+        let is_leaving = entry.is_some() && HazardScan::of(self.graph).is_leaver(ctx);
         is_leaving || self.graph.map.record(node.index).and_then(|record| record.gone()).is_some_and(|gone| !gone.died)
     }
 }

@@ -88,9 +88,7 @@ impl<'a> OwnSlot<'a> {
         if self.registry.is_forked() {
             return;
         }
-        // Hold the lock throughout: the slot belongs to this context only until the context leaves.
-        let left = self.registry.left.read();
-        if let Some(hot) = self.hot().filter(|_| !*left && self.registry.owns(self.slot.index)) {
+        if let Some(hot) = self.hot().filter(|_| self.registry.owns(self.slot.index)) {
             change(hot);
         }
     }
@@ -196,9 +194,7 @@ impl<'a> OwnSlot<'a> {
     }
 
     fn end(self, how: fn(&HotCell)) {
-        // Hold the lock throughout: the slot belongs to this context only until the context leaves.
-        let left = self.registry.left.read();
-        if let Some(hot) = self.hot().filter(|_| !*left && self.is_held()) {
+        if let Some((_, hot)) = self.held() {
             how(hot);
         }
     }
@@ -206,12 +202,7 @@ impl<'a> OwnSlot<'a> {
     /// Ends `day` of a publisher of this context after its sample `last`. Days count from 1. The caller then notifies
     /// the readers, as after a commit. Only one thread at a time may do this for a publisher.
     pub fn end_day(self, day: u64, last: u64) {
-        // Hold the lock throughout, as in `end`.
-        let left = self.registry.left.read();
-        if *left || !self.is_held() {
-            return;
-        }
-        if let (Some(words), Some(hot)) = (self.registry.map.day_words(self.slot.index), self.hot()) {
+        if let (Some(words), Some((_, hot))) = (self.registry.map.day_words(self.slot.index), self.held()) {
             // Set the bit before the count changes: readers read the count only if they find the bit.
             hot.flags().fetch_or(DAYS, Ordering::Relaxed);
             ending::end_day(words, day, last);

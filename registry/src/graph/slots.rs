@@ -37,14 +37,8 @@ impl<'a> Slots<'a> {
     /// # Errors
     /// See [`ClaimError`]. On an error no slot is taken.
     pub fn claim(self, r: &Registration<'_>) -> Result<SlotId, ClaimError> {
-        // Check this before taking the lock: if another thread held the lock at the fork, the lock is never released in
-        // the child.
         if self.registry.is_forked() {
             return Err(ClaimError::Forked);
-        }
-        let left = self.registry.left.read();
-        if *left {
-            return Err(ClaimError::Left);
         }
         let detail = checked(r)?;
         let (index, incarnation) = self.take_slot(r.kind)?;

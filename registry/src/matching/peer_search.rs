@@ -255,7 +255,7 @@ mod tests {
         }
         other.own(enter(&other, Kind::Publisher, "/t77", 1)).want(Interest::MATCHED);
         let _ = other.doorbell().at(DoorbellId::CALLBACKS).arm();
-        is_linear(|| assert!(leaver.leave(), "nobody needs its samples"));
+        is_linear(|| drop(leaver));
         assert!(!other.doorbell().is_parked(), "the peer was not woken");
         assert_eq!(other.graph().usage().slots, 1);
     }

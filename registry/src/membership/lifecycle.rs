@@ -1,4 +1,4 @@
-//! A context joins its domain, checks for dead contexts, leaves, and is dropped. A context's *liveness lock* is the
+//! A context joins its domain, checks for dead contexts, and leaves. A context's *liveness lock* is the
 //! file lock that shows other processes that it is alive.
 
 use crate::cleanup::context_files::ContextFiles;
@@ -79,19 +79,10 @@ impl Registry {
         domain_files::clear_deserted(o, &self.dir, prefix);
     }
 
-    /// Announces that this context is about to [`leave`](Self::leave). From now on the graph does not show its
-    /// entities. If its process dies before it has withdrawn them, they count as deleted, not as killed. Costs two
-    /// stores.
-    pub fn announce_leave(&self) {
-        if self.is_forked() || !self.has_entry() {
-            return;
-        }
+    /// Records that this context was shut down. If its process ends before the context leaves, its entities then count
+    /// as deleted, not as killed. Takes no lock.
+    pub fn note_shutdown(&self) {
         HazardScan::of(self.graph()).set_leaver(usize::from(self.index));
-        crash_point!("registry.leave.marked");
-        if let Some(entry) = self.entry() {
-            entry.set(ContextState::Left, self.incarnation);
-        }
-        crash_point!("registry.leave.left");
     }
 
     /// Records that this process exits with status 0. If the context does not leave, its nodes then do not count among
@@ -103,36 +94,6 @@ impl Registry {
         if let Some(entry) = self.entry() {
             entry.set_succeeded();
         }
-    }
-
-    /// Leaves the domain: withdraws every slot, or closes it while a reader still wants its samples. The last context
-    /// that leaves removes the domain's files. The mapping, the doorbells and the liveness lock stay until the
-    /// `Registry` is dropped, because threads may still sleep on the doorbells. A second call, and a call in a forked
-    /// child, does nothing.
-    ///
-    /// Returns true when nobody needs this context's memory any more. Otherwise its files must stay: the process that
-    /// reaps the context removes them after the last reader.
-    pub fn leave(&self) -> bool {
-        if self.is_forked() {
-            return false;
-        }
-        self.sweep();
-        let mut left = self.left.write();
-        if std::mem::replace(&mut *left, true) {
-            return false;
-        }
-        if !self.has_entry() {
-            domain_files::leave(&self.dir, &self.lock, &self.beacon);
-            return true;
-        }
-        Keeper::of(self).stop();
-        self.announce_leave();
-        self.own_files().unlink_timeline();
-        let unneeded = Slots::of(self).give_up() == 0;
-        crash_point!("registry.leave.slots");
-        Announcer::of(self.graph()).unwatch(usize::from(self.index));
-        domain_files::leave(&self.dir, &self.lock, &self.beacon);
-        unneeded
     }
 
     /// Starts this context's keeper, if the domain is open to a group. The keeper ends when the context leaves.
@@ -175,9 +136,7 @@ impl Registry {
         if self.is_forked() {
             return;
         }
-        if let Some(reaper) = Reaper::lock(self) {
-            reaper.find_and_reap(unread, usize::MAX);
-        }
+        Reaper::lock(self).find_and_reap(unread, usize::MAX);
         // Check only after releasing our locks: the logger may wait for a thread that is leaving the domain.
         FileCheck::of(self).check_files();
     }
@@ -188,9 +147,7 @@ impl Registry {
         if before == 0 || self.is_forked() {
             return false;
         }
-        if let Some(reaper) = Reaper::lock(self) {
-            reaper.find_and_reap(Unread::Keep, before / 2);
-        }
+        Reaper::lock(self).find_and_reap(Unread::Keep, before / 2);
         reaped(self).len() < before
     }
 }
@@ -200,23 +157,36 @@ fn is_full(entered: &Result<bool, JoinError>) -> bool {
     matches!(entered, Ok(false) | Err(JoinError::Create(CreateError::NoSpace { .. })))
 }
 
+/// Leaves the domain: withdraws every slot, or closes it while a reader still wants its samples. The last context that
+/// leaves removes the domain's files.
 impl Drop for Registry {
     fn drop(&mut self) {
         if self.is_forked() {
             return;
         }
-        self.leave();
-        if !self.has_entry() {
+        self.sweep();
+        let index = usize::from(self.index);
+        let Some(entry) = self.entry().filter(|_| self.has_entry()) else {
+            domain_files::leave(&self.dir, &self.lock, &self.beacon);
             return;
-        }
+        };
+        Keeper::of(self).stop();
+        self.note_shutdown();
+        crash_point!("registry.leave.marked");
+        entry.set(ContextState::Left, self.incarnation);
+        crash_point!("registry.leave.left");
+        let files = ContextFiles::of(self, self.index, self.id);
+        files.unlink_timeline();
+        let kept = Slots::of(self).give_up();
+        crash_point!("registry.leave.slots");
+        Announcer::of(self.graph()).unwatch(index);
+        domain_files::leave(&self.dir, &self.lock, &self.beacon);
         // This process still holds the liveness lock, so no reaper touches the entry. If readers still want samples,
         // the entry stays. It counts as dead once the lock file is closed, and another context reaps it later.
-        if Slots::of(self).give_up() == 0 && ContextFiles::of(self, self.index, self.id).unlink() {
+        if kept == 0 && files.unlink() {
             crash_point!("registry.drop.unlinked");
-            HazardScan::of(self.graph()).clear_leaver(usize::from(self.index));
-            if let Some(entry) = self.entry() {
-                self.free_entry(&entry, usize::from(self.index), self.incarnation);
-            }
+            HazardScan::of(self.graph()).clear_leaver(index);
+            self.free_entry(&entry, index, self.incarnation);
         }
     }
 }

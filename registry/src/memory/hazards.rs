@@ -56,9 +56,8 @@ impl<'a> HazardScan<'a> {
         bitmap::clear(self.graph.map.header().keepers(), ctx);
     }
 
-    /// The contexts that are marked as leaving. Search for the readers' slots before this call: a reader whose slot was
-    /// freed by then is in a marked context.
-    pub(crate) fn leavers(self) -> impl Iterator<Item = u16> + 'a {
-        bitmap::marked(self.graph.map.header().leavers())
+    /// Whether a context is marked as leaving.
+    pub(crate) fn is_leaver(self, ctx: u16) -> bool {
+        bitmap::marked(self.graph.map.header().leavers()).any(|leaver| leaver == ctx)
     }
 }

@@ -49,11 +49,6 @@ impl<'a> FileCheck<'a> {
         }
         let alert = self.registry.map.header().alert().load(Ordering::Relaxed);
         let is_alerted = self.registry.removals.seen.swap(alert, Ordering::Relaxed) != alert;
-        // The last context that leaves removes the files itself.
-        let left = self.registry.left.read();
-        if *left {
-            return;
-        }
         if let Some(removal) = self.removed_names() {
             self.note(removal);
         }
@@ -63,7 +58,6 @@ impl<'a> FileCheck<'a> {
         {
             self.note(Removal::Segment(self.registry.id));
         }
-        drop(left);
         while let Some(removal) = self.registry.removals.next_to_log() {
             log::warn!("{}: {}", self.registry.dir.path().display(), removal.warning(self.registry.id));
         }

@@ -49,12 +49,8 @@ impl<'a> Keeper<'a> {
         format!("{:016x}{KEEPER}", self.registry.id)
     }
 
-    /// The keeper's socket, which is created again if somebody has removed it. Fails after the context has left.
+    /// The keeper's socket, which is created again if somebody has removed it.
     fn socket(self) -> io::Result<Arc<UnixDatagram>> {
-        let left = self.registry.left.read();
-        if *left {
-            return Err(io::ErrorKind::NotConnected.into());
-        }
         let name = self.socket_name();
         let mut current = self.registry.keeper.lock();
         if let Some(socket) = current.as_ref().filter(|_| self.registry.dir.has(&name)) {

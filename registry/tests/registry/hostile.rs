@@ -115,9 +115,8 @@ fn survive(seed: u64, noise: Noise, with_header: bool) {
     overwrite(&path, &mut rng, noise, with_header);
     let joined = Registry::join(&options(root.path()));
     drop(joined);
-    r.leave();
     drop(r);
-    other.leave();
+    drop(other);
     assert!(!path.exists(), "the kernel's locks decide who is the last one out");
 }
 

@@ -118,7 +118,4 @@ fn interests_end_with_their_tenant_and_touch_no_other_slot() {
     here.slots().withdraw(own);
     let next = enter(&here, Kind::Subscription, "/t", "a/msg/B", RELIABLE);
     assert_eq!(here.graph().hot(next.index).expect("in use").qos().interest(), Interest::default());
-    here.leave();
-    here.own(next).want(Interest::MATCHED);
-    assert_eq!(there.graph().hot(next.index).expect("committed").qos().interest(), Interest::default());
 }

@@ -130,22 +130,22 @@ fn a_full_domain_says_what_is_full() {
 }
 
 #[test]
-fn who_left_is_gone_and_claims_nothing() {
+fn a_context_stays_in_the_graph_after_its_shutdown_until_it_is_dropped() {
     let root = Root::new();
     let (a, b) = (root.join(), root.join());
     enter(&a, Kind::Node, "n", 0);
-    let s = enter(&a, Kind::Publisher, "/t", 1);
+    enter(&a, Kind::Publisher, "/t", 1);
     assert_eq!(b.graph().enclave_of(a.context_index(), a.context_id()).as_deref(), Some("/test"));
     assert!(b.context_alive(a.context_index(), a.context_id()));
     assert!(!b.context_alive(a.context_index(), a.context_id() ^ 1));
-    a.leave();
-    a.leave();
-    assert_eq!(b.graph().snapshot(), []);
-    assert!(!b.context_alive(a.context_index(), a.context_id()));
-    assert_eq!(b.graph().enclave_of(a.context_index(), a.context_id()), None);
-    assert!(matches!(a.slots().claim(&registration(Kind::Node, "n", 0)), Err(ClaimError::Left)));
-    a.slots().withdraw(s);
+    let (index, id) = (a.context_index(), a.context_id());
+    assert!(b.context_runs(index, id));
+    a.note_shutdown();
+    assert_eq!((b.graph().snapshot().len(), b.context_alive(index, id), b.context_runs(index, id)), (2, true, false));
     drop(a);
+    assert_eq!(b.graph().snapshot(), []);
+    assert!(!b.context_alive(index, id));
+    assert_eq!(b.graph().enclave_of(index, id), None);
     assert_eq!(b.graph().usage().contexts, 1);
     let c = root.join();
     assert_eq!(c.context_index(), 0, "the entry is free again");
@@ -157,16 +157,14 @@ fn the_last_one_out_removes_the_directory() {
     let (a, b) = (root.join(), root.join());
     let dir = a.dir().path().to_owned();
     assert!(dir.join("registry").exists() && dir.join("lock").exists());
-    a.leave();
+    drop(a);
     assert!(dir.join("registry").exists());
-    b.leave();
+    drop(b);
     assert!(!dir.exists());
     let c = root.join();
     assert!(dir.exists());
-    drop((a, b));
     assert_eq!(found(&c, Kind::Node, "n"), []);
     enter(&c, Kind::Node, "n", 0);
-    assert!(dir.join("registry").exists(), "the old contexts' drop touches nothing of the new domain");
     assert_eq!(names(&root.join().graph().snapshot()), [(Kind::Node, "n")]);
 }
 

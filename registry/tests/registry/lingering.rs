@@ -112,7 +112,7 @@ fn a_publisher_that_leaves_in_order_is_reaped_only_after_its_readers_drained() {
     peer.tell("leave");
     assert_eq!(peer.hear().as_deref(), Some("left"));
     r.sweep_now();
-    assert_eq!(files(&r).len(), 3, "it still lives");
+    assert_eq!(files(&r).len(), 3, "it has left");
     peer.finish();
     r.sweep_now();
     assert_eq!(files(&r).len(), 3, "it is gone, but its samples are wanted");

@@ -125,8 +125,7 @@ impl World {
             Op::Rejoin { ctx } => {
                 let changed = self.model.values().any(|e| e.ctx == ctx);
                 self.model.retain(|_, e| e.ctx != ctx);
-                let fresh = self.root.join();
-                std::mem::replace(&mut self.contexts[ctx], fresh).leave();
+                self.contexts[ctx] = self.root.join();
                 changed
             }
         }

@@ -129,7 +129,6 @@ fn a_stopped_process_blocks_nobody_and_stays_in_the_graph() {
     enter(&other, Kind::Node, "n", 0);
     r.sweep_now();
     assert_eq!(r.graph().snapshot().len(), 7);
-    other.leave();
     drop(other);
     peer.kill();
     r.sweep_now();

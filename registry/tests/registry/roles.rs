@@ -38,7 +38,6 @@ fn child() {
         "visit" => {
             let r = Registry::join(&options(&root)).expect("join");
             say(names(&r.graph().snapshot()).len());
-            r.leave();
         }
         "initialiser" => {
             let o = options(&root);
@@ -113,10 +112,11 @@ fn talk(root: &Path) {
     let s = enter(&r, Kind::Publisher, "/talk", 1);
     r.graph().hot(s.index).expect("hot").head().store(5, SeqCst);
     say(s.index);
-    while let Some(word) = listen() {
+    if let Some(word) = listen() {
         assert_eq!(word, "leave");
-        r.leave();
+        drop(r);
         say("left");
+        while listen().is_some() {}
     }
 }
 
@@ -132,7 +132,6 @@ fn fork(root: &Path) {
     if pid == 0 {
         let refused = matches!(r.slots().claim(&registration(Kind::Node, "x", 1)), Err(ClaimError::Forked));
         r.slots().withdraw(s);
-        r.leave();
         r.sweep_now();
         let ok = refused && r.is_forked();
         drop(r);
@@ -165,7 +164,6 @@ fn crash(root: &Path) {
     r.slots().close(s);
     r.slots().withdraw(t);
     r.slots().withdraw(s);
-    r.leave();
     drop(r);
     let _ = u;
 }

@@ -2,19 +2,18 @@
 //! and its *registry* is the shared file that lists their contexts, nodes and endpoints, each in a *slot*.
 
 use std::hash::{BuildHasher, Hasher};
-use std::sync::{Arc, Once, OnceLock, Weak};
+use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use nix::sys::pthread::{pthread_self, Pthread};
-use parking_lot::{RwLock, RwLockReadGuard};
 use shoal_registry::{ClaimError, JoinOptions, Registration, Registry, SlotId, Unread};
 use shoal_shm::arena::{Arena, Cache};
+use shoal_shm::futex::Deadline;
 use shoal_shm::segment::Space;
-use shoal_shm::sync::{AtomicBool, AtomicU32, Mutex, MutexGuard, Ordering};
+use shoal_shm::sync::{AtomicBool, AtomicU32, AtomicU64, Mutex, MutexGuard, Ordering};
 use shoal_shm::wait::Revision;
 
 use crate::domain::callbacks::interface::Callbacks;
-use crate::domain::endpoint_lock::{push_weak, EndpointLock, EndpointLocks, Invalidate};
+use crate::domain::endpoint_lock::{EndpointLock, Invalidate};
 use crate::domain::lock_step::gate::{Gate, StepState};
 use crate::domain::losses::LossLog;
 use crate::domain::memory::closed_writers::{ClosedWriters, WriterMemory};
@@ -55,9 +54,9 @@ pub struct ContextOptions {
     pub security_enforced: bool,
 }
 
-/// A membership of one domain: owns shared-memory segments and a slot in the registry.
+/// A membership of one domain: owns shared-memory segments and a slot in the registry. Each entity keeps its context
+/// alive, and the context leaves the domain when it is dropped. So no call can reach a slot that has another owner.
 pub struct Context {
-    registry: Arc<Registry>,
     /// The options with which the context has joined the registry.
     joined: JoinOptions,
     arena: Arc<Mutex<Arena>>,
@@ -69,24 +68,19 @@ pub struct Context {
     reader_revision: Revision,
     next_endpoint: AtomicU32,
     /// Shows other users which domain this context is in, until the context leaves.
-    advertisement: Mutex<Option<Advertisement>>,
-    /// The thread that created the context.
-    maker: Pthread,
-    /// Set by the first shutdown.
-    shut_down: OnceLock<()>,
-    left: Once,
-    /// Held for reading by each call in progress, unless the call holds one of the `endpoint_locks` instead. See
-    /// [`using`](Self::using).
-    in_use: RwLock<()>,
-    endpoint_locks: EndpointLocks,
+    _advertisement: Option<Advertisement>,
+    /// When a shutdown ends the waits, in ns of CLOCK_MONOTONIC. 0: there was no shutdown.
+    end_of_waits: AtomicU64,
     closed: Arc<ClosedWriters>,
     search_state: SearchState,
     loss_log: LossLog,
     config: Config,
     /// The user or group and the domain whose journals this context reads and writes.
     home: Home,
-    /// The publishers of this context, for [`end_of_day`](Self::end_of_day) and for the shutdown.
+    /// The publishers of this context, for [`end_of_day`](Self::end_of_day) and [`release_journals`](Self::release_journals).
     publishers: Mutex<Vec<Weak<dyn ContextPublisher>>>,
+    /// Dropped last, because that removes the files which the other fields map.
+    registry: Arc<Registry>,
 }
 
 /// The operations that a context needs from each of its publishers.
@@ -95,8 +89,6 @@ pub(crate) trait ContextPublisher: Send + Sync {
     fn end_of_day(&self) -> Result<()>;
     /// Releases the publisher's journal, so that another publisher can continue it.
     fn end_journal(&self);
-    /// Whether the user may still be using memory that the publisher has lent.
-    fn has_loans(&self) -> bool;
 }
 
 impl Context {
@@ -148,12 +140,8 @@ impl Context {
             callbacks,
             gate,
             next_endpoint: AtomicU32::new(1),
-            advertisement: Mutex::new(advertisement.flatten()),
-            maker: pthread_self(),
-            shut_down: OnceLock::new(),
-            left: Once::new(),
-            in_use: RwLock::new(()),
-            endpoint_locks: EndpointLocks::default(),
+            _advertisement: advertisement.flatten(),
+            end_of_waits: AtomicU64::new(0),
             search_state: SearchState::default(),
             config,
             home,
@@ -161,35 +149,26 @@ impl Context {
         }))
     }
 
-    /// Leaves the domain: waits end, later calls fail with [`Error::ShutDown`], the graph no longer shows this
-    /// context's entities, and their memory is freed.
-    ///
-    /// If a thread other than the context's creator calls this, the memory is freed later: when the next entity is
-    /// destroyed, at a second shutdown, or when the context is dropped. rclpy needs that delay. Its signal thread shuts
-    /// the context down while the main thread destroys its node. The main thread checks whether there was a shutdown,
-    /// and fails if a shutdown completes just after that check.
+    /// Ends the waits, and makes later calls fail with [`Error::ShutDown`]. The entities stay in the graph until they
+    /// are dropped. If the process ends before that, they count as deleted. Async-signal-safe.
     ///
     /// # Errors
     /// The context belongs to the parent of this forked process.
     pub fn shutdown(&self) -> Result<()> {
-        if self.registry.is_forked() {
-            return Err(Error::Forked);
-        }
-        // First, because the logger may publish.
-        self.loss_log.flush();
-        if self.shut_down.set(()).is_ok() {
-            self.reader_revision.raise();
-            self.registry.announce_leave();
-            self.callbacks.begin_stop();
-            self.registry.doorbell().wake();
-            // Use pthread's thread ID instead of std's: the first use of std's ID in a thread takes longer than this
-            // whole function.
-            if pthread_self() != self.maker {
-                return Ok(());
-            }
-        }
-        self.callbacks.stop(&self.registry);
-        self.leave();
+        self.shutdown_ending_waits_at(Deadline::now())
+    }
+
+    /// Works like [`shutdown`](Self::shutdown), but the waits go on until `end`, unless their own time is over before.
+    ///
+    /// # Errors
+    /// As [`shutdown`](Self::shutdown).
+    pub fn shutdown_ending_waits_at(&self, end: Deadline) -> Result<()> {
+        self.check_not_forked()?;
+        self.registry.note_shutdown();
+        self.end_of_waits.store(end.nanos().max(1), Ordering::Relaxed);
+        self.callbacks.mute();
+        self.reader_revision.raise();
+        self.registry.doorbell().wake();
         Ok(())
     }
 
@@ -211,35 +190,27 @@ impl Context {
     /// Whether [`shutdown`](Self::shutdown) was called.
     #[inline]
     pub fn is_shut_down(&self) -> bool {
-        self.shut_down.get().is_some()
+        self.end_of_waits().is_some()
     }
 
-    fn leave(&self) {
-        // Wait for the calls in progress, so that they end before another process can reuse this context's slots. No
-        // new call begins after a shutdown.
-        drop(self.in_use.write());
-        self.endpoint_locks.pass();
-        // The user may still hold the publishers. Dropping the last reference to a publisher calls `leave` again, so
-        // drop these references last, outside `call_once`.
-        let mut publishers = Vec::new();
-        self.left.call_once(|| {
-            publishers.extend(std::mem::take(&mut *self.publishers.lock()).iter().filter_map(Weak::upgrade));
-            drop(self.advertisement.lock().take());
-            self.closed.stop();
-            // Samples that peers have not read yet stay: their publishers leave the graph but keep their slots, and the
-            // shared-memory files are deleted after the last reader has gone.
-            if self.registry.leave() {
-                if publishers.iter().any(|publisher| publisher.has_loans()) {
-                    self.registry.own_files().evict_offers();
-                } else {
-                    self.registry.own_files().empty();
-                }
-                self.arena.lock().close();
+    /// When the shutdown ends the waits. `None`: there was no shutdown.
+    #[inline]
+    pub(crate) fn end_of_waits(&self) -> Option<Deadline> {
+        let end = self.end_of_waits.load(Ordering::Relaxed);
+        (end != 0).then(|| Deadline::at(end))
+    }
+
+    /// If the context was shut down, lets other publishers continue the journals of its publishers.
+    pub fn release_journals(&self) {
+        if self.is_shut_down() && self.is_intact() {
+            for publisher in self.publishers() {
+                publisher.end_journal();
             }
-        });
-        for publisher in &publishers {
-            publisher.end_journal();
         }
+    }
+
+    fn publishers(&self) -> Vec<Arc<dyn ContextPublisher>> {
+        self.publishers.lock().iter().filter_map(Weak::upgrade).collect()
     }
 
     /// Calls [`StreamWriter::end_of_day`](crate::StreamWriter::end_of_day) for every publisher of this context whose
@@ -249,23 +220,31 @@ impl Context {
     /// The context was shut down or belongs to the parent of this forked process.
     pub fn end_of_day(&self) -> Result<()> {
         self.check()?;
-        let publishers: Vec<_> = self.publishers.lock().iter().filter_map(Weak::upgrade).collect();
+        let publishers = self.publishers();
         let said = publishers.iter().map(|publisher| publisher.end_of_day());
         // End the day of every publisher, even if one of them has been finished meanwhile.
         said.filter(|said| !matches!(said, Err(Error::Finished))).fold(Ok(()), Result::and)
     }
 
     pub(crate) fn note_publisher(&self, publisher: Weak<dyn ContextPublisher>) {
-        push_weak(&mut self.publishers.lock(), publisher);
-    }
-
-    pub(crate) fn endpoint_locks(&self) -> &EndpointLocks {
-        &self.endpoint_locks
+        let mut publishers = self.publishers.lock();
+        // Removing the ended ones each time would take quadratic time.
+        if publishers.len() == publishers.capacity() {
+            publishers.retain(|known| known.strong_count() > 0);
+            let count = publishers.len();
+            publishers.reserve(count);
+        }
+        publishers.push(publisher);
     }
 
     /// Whether the files of the domain were removed, so that nodes which start now do not see this context.
     pub fn is_cut_off(&self) -> bool {
         self.registry.file_check().is_cut_off()
+    }
+
+    /// Whether the context belongs to the parent of this forked process.
+    pub fn is_forked(&self) -> bool {
+        self.registry.is_forked()
     }
 
     /// Refuses calls in a forked child.
@@ -288,7 +267,13 @@ impl Context {
     /// Whether [`check`](Self::check) would succeed.
     #[inline(always)]
     pub(crate) fn is_usable(&self) -> bool {
-        !self.registry.is_forked() && !self.is_shut_down() && self.registry.is_whole()
+        self.is_intact() && !self.is_shut_down()
+    }
+
+    /// Whether the context may write into its slots, as it does to destroy an entity after the shutdown.
+    #[inline]
+    pub(crate) fn is_intact(&self) -> bool {
+        !self.registry.is_forked() && self.registry.is_whole()
     }
 
     #[cold]
@@ -297,63 +282,24 @@ impl Context {
         if self.is_shut_down() {
             return Err(Error::ShutDown);
         }
-        self.check_whole()
+        self.check_intact()
     }
 
-    /// Fails if the registry file has lost pages, because this context then no longer sees the other contexts.
-    #[inline]
-    pub(crate) fn check_whole(&self) -> Result<()> {
+    /// Fails in a forked child, and if the registry file has lost pages: the context then no longer sees the others.
+    pub(crate) fn check_intact(&self) -> Result<()> {
+        self.check_not_forked()?;
         if !self.registry.is_whole() {
-            return Err(self.damaged());
+            return Err(Error::Damaged { path: self.registry.dir().path_of("registry") });
         }
         Ok(())
     }
 
-    #[cold]
-    fn damaged(&self) -> Error {
-        Error::Damaged { path: self.registry.dir().path_of("registry") }
-    }
-
-    /// Like [`check`](Self::check), and also keeps the context from leaving while the caller holds the returned guard.
-    /// Hold the guard while storing into an endpoint's cell in the registry, because after a shutdown the cell may
-    /// belong to another process.
-    #[inline(always)]
-    pub(crate) fn using(&self) -> Result<RwLockReadGuard<'_, ()>> {
-        // Check before locking: in a forked child, a lock that another thread of the parent held at the fork is never
-        // released.
-        self.check()?;
-        // Lock recursively, so that no call queues behind a shutdown that is itself waiting for the lock. The check
-        // below refuses calls that begin after a shutdown.
-        let using = self.in_use.read_recursive();
-        if self.is_shut_down() {
-            return Err(Error::ShutDown);
-        }
-        Ok(using)
-    }
-
-    /// Like [`using`](Self::using), for a call that needs its endpoint's lock anyway. It takes no second lock.
+    /// Locks an endpoint for a send or take, after a [`check`](Self::check). In a forked child, a lock that another
+    /// thread of the parent held at the fork is never released.
     #[inline(always)]
     pub(crate) fn lock_to_run<'a, T: Invalidate>(&self, endpoint: &'a EndpointLock<T>) -> Result<MutexGuard<'a, T>> {
         self.check()?;
-        let state = endpoint.lock_to_run();
-        if self.is_shut_down() {
-            return Err(Error::ShutDown);
-        }
-        Ok(state)
-    }
-
-    /// Whether an entity that is being destroyed must withdraw itself from the graph. After a shutdown it need not:
-    /// `leave` withdraws all entities together. This call then runs `leave`, unless another call is using the context.
-    pub(crate) fn must_withdraw(&self) -> bool {
-        let usable = self.check();
-        if matches!(usable, Err(Error::ShutDown)) && !self.is_in_use() {
-            self.leave();
-        }
-        usable.is_ok()
-    }
-
-    fn is_in_use(&self) -> bool {
-        self.in_use.is_locked() || self.endpoint_locks.is_any_held()
+        Ok(endpoint.lock_to_run())
     }
 
     pub(crate) fn registry(&self) -> &Arc<Registry> {
@@ -373,7 +319,7 @@ impl Context {
     /// Frees what no reader needs: the memory of ended processes and endpoints, and the large blocks of all contexts
     /// that were not used for this long.
     pub fn free_unneeded_memory(&self, unused_for: Duration) {
-        if let Ok(_using) = self.using() {
+        if self.is_usable() {
             let unused_for = u64::try_from(unused_for.as_nanos()).unwrap_or(u64::MAX);
             self.room_for(0).free_unneeded(unused_for);
         }
@@ -444,7 +390,10 @@ impl Context {
 
     /// Whether this context is in a lock-step run, and whether the calling thread has the turn.
     pub fn step_state(&self) -> StepState {
-        self.using().map_or(StepState::Free, |_using| self.gate.step_state(&self.registry))
+        if !self.is_usable() {
+            return StepState::Free;
+        }
+        self.gate.step_state(&self.registry)
     }
 
     /// Tells later lock-step runs which threads are older than the context's nodes.
@@ -463,7 +412,7 @@ impl Context {
 
     #[cold]
     fn note_take_at(&self, gate: &Gate, slot: SlotId) {
-        if let Ok(_using) = self.using() {
+        if self.is_usable() {
             gate.note_take(&self.registry, slot);
         }
     }
@@ -483,7 +432,7 @@ impl Context {
     /// Takes a data writer (a sending endpoint) out of the graph. Its memory is freed once its matched readers have
     /// read it.
     pub(crate) fn retire_writer(&self, slot: SlotId, memory: WriterMemory) {
-        if self.must_withdraw() {
+        if self.is_intact() {
             self.closed.add(slot, memory);
         }
     }
@@ -499,7 +448,8 @@ impl Drop for Context {
     fn drop(&mut self) {
         if !self.registry.is_forked() {
             self.callbacks.stop(&self.registry);
-            self.leave();
+            self.closed.stop();
+            self.loss_log.finish();
         }
     }
 }

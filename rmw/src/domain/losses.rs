@@ -2,11 +2,12 @@
 //! do not handle the lost event, and services and clients have none.
 //!
 //! The first loss of each [`LossCause`] is logged at once. Later ones are logged with their total, once per [`PAUSE`],
-//! at a shutdown, and when the endpoint is destroyed.
+//! and when the endpoint is destroyed.
 
 use std::path::Path;
-use std::sync::mpsc::{sync_channel, SyncSender};
+use std::sync::mpsc::{channel, sync_channel, Receiver, SyncSender};
 use std::sync::{Arc, OnceLock, Weak};
+use std::time::Duration;
 
 use shoal_message::cdr::DecodeError;
 pub(crate) use shoal_registry::LossCause;
@@ -16,7 +17,6 @@ use shoal_shm::segment::DomainDir;
 use shoal_shm::sync::{AtomicU64, Mutex, Ordering};
 use shoal_shm::wait::is_real_time;
 
-use crate::domain::endpoint_lock::push_weak;
 use crate::values::clock::mono_ns;
 
 /// The time between two lines about further losses of one endpoint, in nanoseconds.
@@ -30,7 +30,7 @@ const NEVER: u64 = u64::MAX;
 /// The losses of one endpoint.
 pub(crate) struct Losses {
     slot: SlotId,
-    /// `None`: the registry is damaged, or the context has left it.
+    /// `None`: the registry is damaged.
     endpoint: Option<Endpoint>,
     /// When a line is due, in ns of CLOCK_MONOTONIC.
     due_at: AtomicU64,
@@ -59,13 +59,11 @@ struct Tally {
 }
 
 impl Losses {
-    pub(crate) fn new(registry: &Registry, slot: SlotId, log: &LossLog) -> Arc<Self> {
+    pub(crate) fn new(registry: &Registry, slot: SlotId) -> Arc<Self> {
         let detail = registry.graph().detail(slot);
         let dir = registry.dir().clone();
         let endpoint = detail.map(|it| Endpoint { kind: it.kind, name: it.name, depth: it.qos.depth, dir });
-        let losses = Arc::new(Self { slot, endpoint, due_at: AtomicU64::new(NEVER), tally: Mutex::default() });
-        push_weak(&mut log.endpoints.lock(), Arc::downgrade(&losses));
-        losses
+        Arc::new(Self { slot, endpoint, due_at: AtomicU64::new(NEVER), tally: Mutex::default() })
     }
 
     /// Shows lost messages to observers, and makes a line due if the user has to know of them.
@@ -267,10 +265,15 @@ fn line(endpoint: &Endpoint, cause: LossCause, tally: &Tally) -> String {
 /// Where the endpoints of one context log their losses.
 #[derive(Default)]
 pub(crate) struct LossLog {
-    /// The queue of the thread that logs for other threads. The first such loss starts it, and it ends with this value.
+    /// The first loss that a thread may not log itself starts this thread.
+    thread: OnceLock<Option<LogThread>>,
+}
+
+struct LogThread {
     /// It keeps no endpoint's losses alive, so an endpoint that ends first writes its line itself.
-    queue: OnceLock<Option<SyncSender<Weak<Losses>>>>,
-    endpoints: Mutex<Vec<Weak<Losses>>>,
+    queue: SyncSender<Weak<Losses>>,
+    /// The thread drops the sender when it ends.
+    end: Mutex<Receiver<()>>,
 }
 
 impl LossLog {
@@ -278,34 +281,35 @@ impl LossLog {
     const QUEUE: usize = 64;
     /// A process that locks its memory pays for the whole stack. The logger needs most of this.
     const STACK_BYTES: usize = 256 << 10;
-
-    /// Writes the lines that wait for the thread or for the end of a pause. After a shutdown, a process may end its
-    /// logging or exit before it destroys its endpoints.
-    pub(crate) fn flush(&self) {
-        let endpoints = std::mem::take(&mut *self.endpoints.lock());
-        for losses in endpoints.iter().filter_map(Weak::upgrade) {
-            if losses.due_at.load(Ordering::Relaxed) != NEVER {
-                losses.write();
-            }
-        }
-    }
+    /// How long the end of a context waits for the thread. The caller may hold the lock of the logger.
+    const LAST_LINE: Duration = Duration::from_secs(1);
 
     #[cold]
     fn send(&self, losses: &Arc<Losses>) {
-        if let Some(queue) = self.queue.get_or_init(Self::start_thread) {
-            let _ = queue.try_send(Arc::downgrade(losses));
+        if let Some(thread) = self.thread.get_or_init(Self::start_thread) {
+            let _ = thread.queue.try_send(Arc::downgrade(losses));
         }
     }
 
-    fn start_thread() -> Option<SyncSender<Weak<Losses>>> {
-        let (sender, receiver) = sync_channel::<Weak<Losses>>(Self::QUEUE);
+    fn start_thread() -> Option<LogThread> {
+        let (queue, due) = sync_channel::<Weak<Losses>>(Self::QUEUE);
+        let (running, end) = channel();
         let builder = std::thread::Builder::new().name("shoal-log".into()).stack_size(Self::STACK_BYTES);
         let started = background::spawn(builder, move || {
+            let _running = running;
             background::drop_real_time_priority();
-            for losses in receiver.iter().filter_map(|losses| losses.upgrade()) {
+            for losses in due.iter().filter_map(|losses| losses.upgrade()) {
                 losses.write();
             }
         });
-        started.ok().map(|_| sender)
+        started.ok().map(|_| LogThread { queue, end: Mutex::new(end) })
+    }
+
+    /// Lets the thread write the line that it has begun, because the process may be about to exit.
+    pub(crate) fn finish(&mut self) {
+        if let Some(LogThread { queue, end }) = self.thread.take().flatten() {
+            drop(queue);
+            let _ = end.lock().recv_timeout(Self::LAST_LINE);
+        }
     }
 }

@@ -80,10 +80,9 @@ impl Client {
     /// The error of `sink`, the function that receives the response. The response is consumed anyway. A response
     /// that `sink` cannot deserialize is no error: it counts as lost, and `sink` gets the next one.
     pub fn take(&self, sink: Sink<'_>) -> Result<Option<ServiceInfo>> {
-        let using = self.context().using()?;
+        self.context().check()?;
         self.context().note_take(self.slot());
         let taken = self.inbox.reader.lock().take(self.context(), sink);
-        drop(using);
         self.inbox.losses.log(self.context().loss_log());
         taken
     }
@@ -107,9 +106,10 @@ impl Client {
 
     /// Whether [`take`](Self::take) would find a response now.
     pub fn has_data(&self) -> bool {
-        let Ok(using) = self.context().using() else { return false };
+        if !self.context().is_usable() {
+            return false;
+        }
         let has_data = self.inbox.reader.lock().has_data(self.context());
-        drop(using);
         self.inbox.losses.log(self.context().loss_log());
         has_data
     }

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{match_key, ClaimError, History, Kind, Qos, Registration, SlotId, TopicHash, SERVICE_DEPTH};
+use shoal_registry::{match_key, History, Kind, Qos, Registration, SlotId, TopicHash, SERVICE_DEPTH};
 
 use crate::domain::matching::rules::Channel;
 use crate::entities::node::Node;
@@ -69,10 +69,9 @@ pub(crate) fn enter_as(node: &Arc<Node>, endpoint: u32, entry: Entry<'_>) -> Res
         endpoint,
         flags: flags | node.flags(),
     };
-    let slot = context.claim(&registration).map_err(|source| match source {
-        ClaimError::Left => Error::ShutDown,
-        source => Error::claim(format!("{kind:?} '{name}'").to_lowercase(), source),
-    })?;
+    let slot = context
+        .claim(&registration)
+        .map_err(|source| Error::claim(format!("{kind:?} '{name}'").to_lowercase(), source))?;
     let channel = Channel { topic: TopicHash::of(name), match_key: match_key(name, &ty.name, &ty.hash) };
     Ok(Entered { slot, channel, endpoint })
 }

@@ -93,7 +93,7 @@ impl Node {
     /// destroy an endpoint, so the user can no longer destroy those endpoints. Samples that they have sent can still be
     /// read.
     pub fn leave(self: Arc<Self>) {
-        if Arc::strong_count(&self) > 1 && self.context.must_withdraw() {
+        if Arc::strong_count(&self) > 1 && self.context.is_intact() {
             let registry = self.context.registry();
             let left = registry.graph().snapshot().into_iter().filter(|entry| entry.node == Some(self.slot));
             // Closing takes the endpoints' registry slots out of the graph without freeing them. They must not be
@@ -139,7 +139,7 @@ impl Node {
 
 impl Drop for Node {
     fn drop(&mut self) {
-        if self.context.must_withdraw() {
+        if self.context.is_intact() {
             self.context.registry().slots().withdraw(self.slot);
             self.context.collect_drained();
         }

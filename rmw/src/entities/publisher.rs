@@ -193,12 +193,14 @@ impl Publisher {
     /// Returns whether the publisher was not alive until now.
     #[cold]
     fn assert_before_send(&self) -> bool {
-        self.data_writer.context().using().is_ok_and(|_using| self.events.assert_liveliness())
+        self.data_writer.context().is_usable() && self.events.assert_liveliness()
     }
 
     #[cold]
     fn note_send(&self, is_sent: bool, revived: bool) {
-        let Ok(_using) = self.data_writer.context().using() else { return };
+        if !self.data_writer.context().is_usable() {
+            return;
+        }
         if is_sent {
             self.events.published(revived);
         } else if revived {
@@ -230,7 +232,7 @@ impl Publisher {
 
     /// Asserts that the publisher was alive `age` nanoseconds ago. The lease counts from that moment.
     pub(crate) fn assert_liveliness_since(&self, age: u64) -> Result<()> {
-        let _using = self.data_writer.context().using()?;
+        self.data_writer.context().check()?;
         if self.events.assert_liveliness_since(age) {
             self.announce_revival();
         }

@@ -99,17 +99,17 @@ impl Service {
         })
     }
 
-    /// Answers the request `sequence` of `client`. If the client is gone, the answer is dropped.
+    /// Answers the request `sequence` of `client`. If the client is gone, the answer is dropped. This also works after
+    /// a shutdown, which the request itself may have asked for.
     ///
     /// # Errors
     /// The response cannot be serialized, or there is no shared memory for it; nothing was sent then.
     pub fn respond(&self, client: Gid, sequence: i64, message: &dyn Outgoing) -> Result<()> {
         let context = self.data_reader.context();
         let _calls = CallsBack(context);
-        let using = context.using()?;
+        context.check_intact()?;
         // The lock is released before the warning is logged, and before `_calls` runs the callbacks.
         let sent = self.responses.lock().send(context, client, sequence, message);
-        drop(using);
         self.data_reader.losses().log_drops(context.registry(), context.loss_log());
         sent
     }

@@ -89,7 +89,7 @@ impl DataReader {
         // Bounds count the samples of all keys together.
         setup.has_key_history &= limits.is_none();
         let setup = Arc::new(setup);
-        let _using = setup.context.using()?;
+        setup.context.check()?;
         let is_subscription = setup.is_subscription();
         let needs_acks = is_subscription && (is_lossless(&setup.qos) || limits.is_some_and(|limits| limits.waits));
         let mut queue = SampleQueue::new(Sources::new(setup.clone(), needs_acks));
@@ -108,7 +108,7 @@ impl DataReader {
         for index in 0..state.queue.sources.len() {
             state.queue.sources.activate_if_behind(index);
         }
-        Ok(Self { setup: setup.clone(), state: EndpointLock::new(setup.context.endpoint_locks(), state) })
+        Ok(Self { setup, state: Arc::new(EndpointLock::new(state)) })
     }
 
     /// Takes the oldest unread sample, if there is one. If the sink fails, the sample is used up all the same. If it
@@ -175,8 +175,6 @@ impl DataReader {
         let registry: &Registry = context.registry();
         let Some(own) = registry.graph().hot(slot.index) else { return false };
         departures.refresh(registry.graph().departures(), || self.unmap_departed());
-        // After a shutdown the cell may belong to another process. The check under the lock then fails, and finds
-        // nothing.
         !unread::is_idle(own.pending(), own.draining(), [shares_work, must_retry]) && self.has_data_slow()
     }
 
@@ -204,7 +202,9 @@ impl DataReader {
     /// Unmaps the memory of publishers that have gone. The kernel frees a removed file only when nobody maps it.
     #[cold]
     fn unmap_departed(&self) {
-        let Ok(_using) = self.setup.context.using() else { return };
+        if !self.setup.context.is_usable() {
+            return;
+        }
         let queue = &mut self.state.lock().queue;
         if !queue.samples.views.is_empty() {
             queue.scan().if_changed();
@@ -214,7 +214,7 @@ impl DataReader {
 
     /// Calls `f` under the reader's lock, unless the context was shut down.
     fn locked<R>(&self, f: impl FnOnce(&mut ReaderState) -> Result<R>) -> Result<R> {
-        let _using = self.setup.context.using()?;
+        self.setup.context.check()?;
         f(&mut self.state.lock())
     }
 
@@ -292,11 +292,10 @@ impl DataReader {
         &self.setup.qos
     }
 
-    /// Replaces the filter. After a shutdown this still works, but tells no peer.
+    /// Replaces the filter. This also works after a shutdown.
     pub(crate) fn set_filter(&self, filter: Option<Arc<dyn SampleFilter>>) -> Result<()> {
-        let using = self.setup.context.using();
         let state = &mut *self.state.lock();
-        if using.is_ok() {
+        if self.setup.context.is_usable() {
             state.skip_replaced();
         }
         state.set_filter(filter)

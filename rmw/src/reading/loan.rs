@@ -21,7 +21,7 @@ pub type Copier<'a> = &'a mut dyn FnMut(Incoming<'_>) -> Result<Box<[u64]>>;
 pub type Holder<'a> = &'a mut dyn FnMut(Incoming<'_>, Option<Held>) -> Result<()>;
 
 /// A message in its publisher's memory, which stays mapped and unchanged until this value is dropped. It may outlive
-/// the subscription, the shutdown of both contexts, and the publisher's process.
+/// the subscription, the shutdown of both contexts, and the publisher's process. It keeps its context in the domain.
 ///
 /// A forked child may read the message as long as its parent keeps the original. Dropping the child's copy frees
 /// nothing.

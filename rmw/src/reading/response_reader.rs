@@ -39,10 +39,10 @@ impl Inbox {
 
     fn count_arrivals_of(&self, reader: &mut ResponseReader) -> ArrivalCount {
         self.arrived.repeat_if_due(reader.last_received);
-        match self.context.using() {
-            Ok(_using) => reader.count_arrivals(&self.context),
-            Err(_) => ArrivalCount { arrived: self.arrived.get(), available: 0 },
+        if !self.context.is_usable() {
+            return ArrivalCount { arrived: self.arrived.get(), available: 0 };
         }
+        reader.count_arrivals(&self.context)
     }
 }
 
@@ -62,7 +62,7 @@ impl Countable for Inbox {
     }
 
     fn clear_stale_marks(&self) {
-        if let Ok(_using) = self.context.using() {
+        if self.context.is_usable() {
             self.reader.lock().has_data(&self.context);
         }
     }
@@ -125,7 +125,7 @@ impl ResponseReader {
             counting: false,
             refused: false,
             arrived: Arc::default(),
-            losses: Losses::new(context.registry(), client, context.loss_log()),
+            losses: Losses::new(context.registry(), client),
             departures: 0,
         }
     }

@@ -87,7 +87,7 @@ impl WaitPlan {
         context: Option<&'a Arc<Context>>,
         counts: WaitCounts,
     ) -> PlannedWait<'a> {
-        // The other mode watches the streams of all subscriptions. After a shutdown the cells belong to other processes.
+        // The other mode watches the streams of all subscriptions. After a shutdown no reader is ready.
         // A shutdown raises the revision, so that is read first.
         let revision = context.and_then(|context| {
             let revision = context.note_revision();

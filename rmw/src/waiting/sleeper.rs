@@ -29,6 +29,7 @@ pub(super) struct Sleeper<'a> {
     /// triggered after the shutdown. They treat the time-out of an endless wait as an error, so a shutdown alone must
     /// not end the wait.
     is_guarded: bool,
+    has_seen_shutdown: bool,
 }
 
 /// Asks the senders to the active items for wake-ups. Returns whether a user's guard condition is among the items.
@@ -69,10 +70,12 @@ impl<'a> Sleeper<'a> {
         at: Option<Deadline>,
     ) -> Self {
         let has_active_guard = !items.active().is_empty() && listen(context, items);
-        Sleeper { mode, context, at, ends_as_ready: false, is_guarded: has_active_guard || items.skips_guard() }
+        let is_guarded = has_active_guard || items.skips_guard();
+        Sleeper { mode, context, at, ends_as_ready: false, is_guarded, has_seen_shutdown: false }
     }
 
-    /// After a shutdown, gives an endless wait a time limit. rclpy's handler of SIGTERM triggers a guard condition
+    /// After a shutdown, shortens a wait without guard conditions, and gives an endless one with them a time limit.
+    /// rclpy's handler of SIGTERM triggers a guard condition
     /// first, and then shuts down. A thread that is back in its wait in between misses the trigger. Executors check the
     /// context after each wait, so ending the wait without a ready item is enough to inform them.
     ///
@@ -80,30 +83,21 @@ impl<'a> Sleeper<'a> {
     /// The domain's registry file was truncated, so no other process could end this wait any more.
     #[cold]
     pub(super) fn note_end_of_context(&mut self, now: Deadline) -> Result<()> {
-        if self.was_cut_short() {
-            self.at = Some(now);
-            return Ok(());
-        }
-        if self.has_unseen_shutdown() {
+        let Some(end) = self.context.end_of_waits() else { return self.context.check_intact() };
+        self.has_seen_shutdown = true;
+        if !self.is_guarded {
+            self.at = Some(self.at.map_or(end, |at| at.min(end)));
+        } else if self.at.is_none() && self.mode == InterruptMode::Once {
             self.at = Some(now.plus(LAST_TRIGGER));
             self.ends_as_ready = true;
         }
-        self.context.check_whole()
-    }
-
-    fn has_unseen_shutdown(&self) -> bool {
-        self.is_guarded && self.at.is_none() && self.mode == InterruptMode::Once && self.context.is_shut_down()
-    }
-
-    /// Whether a shutdown of the context ends this wait at once. That is so if the wait has no guard conditions.
-    fn was_cut_short(&self) -> bool {
-        !self.is_guarded && self.context.is_shut_down()
+        self.context.check_intact()
     }
 
     /// Whether an item is ready, or the wait has to react to a shutdown or an interruption.
     #[inline(always)]
     fn must_stay_awake(&self, items: &impl Items) -> bool {
-        self.context.is_shut_down() && (self.was_cut_short() || self.has_unseen_shutdown())
+        self.context.is_shut_down() && !self.has_seen_shutdown
             || self.mode.would_interrupt()
             || !items.active().is_empty() && is_any_ready(self.mode, items.active())
             || items.is_skipped_item_due(self.context)

@@ -42,7 +42,7 @@ pub(crate) struct DataWriter {
     context: Arc<Context>,
     info: WriterInfo,
     own_slot: KnownSlot,
-    state: Arc<EndpointLock<WriterState>>,
+    state: EndpointLock<WriterState>,
 }
 
 /// What a data writer keeps under its lock.
@@ -172,12 +172,7 @@ impl DataWriter {
             asks_progress: false,
             acknowledged: 0,
         };
-        Self {
-            context: context.clone(),
-            own_slot: KnownSlot::new(info.slot),
-            info,
-            state: EndpointLock::new(context.endpoint_locks(), state),
-        }
+        Self { context: context.clone(), own_slot: KnownSlot::new(info.slot), info, state: EndpointLock::new(state) }
     }
 
     pub(crate) fn context(&self) -> &Arc<Context> {
@@ -453,7 +448,9 @@ impl DataWriter {
 
     /// Whether the QoS word of any matched reader has this property.
     pub(crate) fn any_reader(&self, has_property: fn(HotQos) -> bool) -> bool {
-        let Ok(_using) = self.context.using() else { return false };
+        if !self.context.is_usable() {
+            return false;
+        }
         let (registry, readers) = (self.context.registry(), &mut self.state.lock_to_run().readers);
         readers.refresh_if_moved(registry, &self.info);
         readers.any_with(registry, has_property)
@@ -480,7 +477,7 @@ impl DataWriter {
     }
 
     fn end(&self, how: fn(OwnSlot<'_>)) -> Result<()> {
-        let _using = self.context.using()?;
+        self.context.check()?;
         let (registry, state) = (self.context.registry(), &mut *self.state.lock());
         if !std::mem::replace(&mut state.finished, true) {
             how(registry.own(self.info.slot));
@@ -497,7 +494,7 @@ impl DataWriter {
     /// Lets `count` record messages that a bridge could not pass on, and marks the readers so that they read the count. If the
     /// process dies in between, its reaper may leave them unmarked, and they do not learn of these messages.
     pub(crate) fn count_lost_on_the_way(&self, count: impl FnOnce(Record<'_>)) -> Result<()> {
-        let _using = self.context.using()?;
+        self.context.check()?;
         let (registry, state) = (self.context.registry(), &mut *self.state.lock());
         if let Some(record) = registry.graph().record(self.info.slot) {
             count(record);
@@ -523,7 +520,7 @@ impl DataWriter {
 
     /// Ends a day after the samples that were sent so far. The stream continues.
     pub(crate) fn end_day(&self) -> Result<()> {
-        let _using = self.context.using()?;
+        self.context.check()?;
         let (registry, state) = (self.context.registry(), &mut *self.state.lock());
         if state.finished {
             return Err(Error::Finished);
@@ -556,14 +553,15 @@ impl DataWriter {
 
 impl Drop for DataWriter {
     fn drop(&mut self) {
-        if let Ok(_using) = self.context.using() {
-            self.memory(&mut self.state.lock(), 0).end_history();
-        }
         // In a forked child, the lock may be held for ever.
-        if self.context.check_not_forked().is_ok() {
-            let memory = self.take_memory(&mut self.state.lock());
-            // The context keeps the ring until the readers have read it.
-            self.context.retire_writer(self.info.slot, memory);
+        if self.context.check_not_forked().is_err() {
+            return;
         }
+        let state = &mut *self.state.lock();
+        if self.context.is_intact() {
+            self.memory(state, 0).end_history();
+        }
+        // The context keeps the ring until the readers have read it.
+        self.context.retire_writer(self.info.slot, self.take_memory(state));
     }
 }

@@ -42,7 +42,7 @@ pub(crate) struct TableMemory<'a> {
 impl<'a> TableMemory<'a> {
     /// The word in the registry that locates the table.
     fn location(&self) -> Result<&'a AtomicU64, AllocError> {
-        self.registry.graph().key_table(self.slot).ok_or(AllocError::Closed)
+        self.registry.graph().key_table(self.slot).ok_or(AllocError::Unmapped)
     }
 }
 

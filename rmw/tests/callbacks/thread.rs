@@ -32,7 +32,7 @@ fn the_callback_thread_has_a_name_takes_no_signals_sleeps_when_idle_and_ends() {
     assert_eq!(status(thread, "Name:"), "shoal-notify");
     assert_eq!(status(thread, "SigBlk:"), BLOCKED);
     assert!(stays_asleep(thread), "it wakes though nothing happens");
-    a.shutdown().expect("the context leaves");
+    drop((subscription, a));
     until("its end", || !std::path::Path::new(&format!("/proc/self/task/{thread}")).exists());
 }
 

@@ -38,15 +38,12 @@ impl LastSweep {
     }
 }
 
-/// This context removes its files itself, and a callback may still be running.
+/// This context removes its files itself.
 fn who_leaves_as_the_last_one_says_nothing() {
     let context = context(domain());
-    let node = node(&context, "n");
-    let last_sweep = LastSweep::of(&context);
-    context.shutdown().expect("it lives");
-    last_sweep.clear();
-    let items = [Waitable::Guard(node.graph_guard())];
-    wait(&context, &items, &mut [false], Some(Duration::from_millis(1))).expect("waiting works");
+    let graph_guard = node(&context, "n").graph_guard().clone();
+    LastSweep::of(&context).clear();
+    drop((context, graph_guard));
     assert_eq!(logged::said().len(), 0);
 }
 

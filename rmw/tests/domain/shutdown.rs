@@ -1,26 +1,23 @@
 //! A context is shut down while other threads of the process use it.
 
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::mpsc::{channel, Receiver, Sender};
-use std::sync::Mutex;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use crate::common::{self, *};
+use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{
     graph, wait, Context, Encapsulation, Error, GuardCondition, History, LagBounds, Outcome, Outgoing, Qos, Result,
     Stream, SubscriptionBounds, Waitable, CDR_LITTLE_ENDIAN,
 };
-use shoal_test_support::patience;
 
-/// A message that reports when it is serialized, and waits there until the test says go.
-struct Slow {
-    reached: Sender<()>,
-    go: Mutex<Receiver<()>>,
-}
+/// A message that shuts its context down while it is serialized, as a signal handler in that thread would.
+struct Interrupted<'a>(&'a Context);
 
-impl Outgoing for Slow {
+impl Outgoing for Interrupted<'_> {
     fn size(&self) -> Result<usize> {
-        Ok(4)
+        self.0.shutdown()?;
+        Ok(1)
     }
 
     fn encapsulation(&self) -> Encapsulation {
@@ -28,99 +25,76 @@ impl Outgoing for Slow {
     }
 
     fn write(&self, out: &mut [u8]) -> Result<usize> {
-        self.reached.send(()).expect("the test listens");
-        self.go.lock().expect("not poisoned").recv().expect("the test says go");
-        out.copy_from_slice(b"late");
-        Ok(4)
+        out[0] = 7;
+        Ok(1)
     }
 }
 
 #[test]
-fn a_publication_under_way_does_not_write_into_the_slot_of_the_next_publisher() {
+fn a_shutdown_inside_a_publish_or_a_take_returns_and_lets_that_call_finish() {
     let domain = domain();
-    let (old, new, reader) = (context(domain), context(domain), context(domain));
-    let publisher = publisher(&node(&old, "old"), "/old", depth(10));
-    for n in 0..20 {
-        send(&publisher, vec![n]);
-    }
-    let ((reached, is_reached), (go, going)) = (channel(), channel());
-    let late = std::thread::spawn(move || publisher.publish(&Slow { reached, go: Mutex::new(going) }).is_ok());
-    is_reached.recv().expect("the publication is under way");
-    let (has_left, left) = channel();
-    let leaver = {
-        let old = old.clone();
-        std::thread::spawn(move || {
-            old.shutdown().expect("a shutdown works");
-            has_left.send(()).expect("the test listens");
-        })
-    };
-    // A shutdown that does not wait for the publication is over by then, and other publishers can have its slots.
-    let _ = left.recv_timeout(Duration::from_millis(300));
-    let node = node(&new, "new");
-    let publishers: Vec<_> = (0..100).map(|n| common::publisher(&node, &format!("/new{n}"), depth(10))).collect();
-    go.send(()).expect("the publication waits");
-    late.join().expect("the publication ends");
-    leaver.join().expect("the shutdown ends");
-    let reading = common::node(&reader, "reader");
-    for (n, publisher) in publishers.iter().enumerate() {
-        let subscription = subscription(&reading, &format!("/new{n}"), depth(10));
-        assert_eq!(send(publisher, vec![7]), 1);
-        assert_eq!(take_all(&subscription), [vec![7]], "topic {n}");
-    }
+    let (sender, receiver) = (context(domain), context(domain));
+    let subscription = subscription(&node(&receiver, "s"), "/t", depth(1));
+    publisher(&node(&sender, "p"), "/t", depth(1)).publish(&Interrupted(&sender)).expect("it began in time");
+    let taken = subscription.take(&mut |_| receiver.shutdown());
+    assert!(taken.expect("it began in time").is_some());
 }
 
 #[test]
-fn a_context_leaves_only_after_a_take_under_way_even_if_that_take_destroys_an_entity() {
-    let context = context(domain());
-    let node = node(&context, "n");
-    let subscription = subscription(&node, "/t", depth(1));
-    let publisher = publisher(&node, "/t", depth(1));
-    send(&publisher, vec![1]);
-    let ((reached, is_reached), (has_left, left)) = (channel(), channel());
-    let theirs = context.clone();
-    let taker = std::thread::spawn(move || {
-        let mut publisher = Some(publisher);
-        let mut has_left_early = true;
-        let taken = subscription.take(&mut |_| {
-            reached.send(()).expect("the test listens");
-            while !theirs.is_shut_down() {
-                std::thread::yield_now();
-            }
-            drop(publisher.take());
-            has_left_early = left.recv_timeout(Duration::from_millis(100)).is_ok();
-            Ok(())
-        });
-        (taken.expect("the take began in time").is_some(), has_left_early)
-    });
-    is_reached.recv().expect("the take is under way");
-    context.shutdown().expect("a shutdown works");
-    let _ = has_left.send(());
-    assert_eq!(taker.join().expect("the take ends"), (true, false));
-}
-
-/// rclpy does this: its signal thread shuts down while the main thread still uses the node.
-#[test]
-fn a_shutdown_does_not_wait_for_a_publication_under_way_and_completes_when_an_entity_ends() {
+fn entities_stay_in_the_graph_after_a_shutdown_until_they_are_dropped() {
     let domain = domain();
-    let peer = common::context(domain);
+    let peer = context(domain);
     let alone = files(domain);
-    let context = common::context(domain);
-    let node = common::node(&context, "n");
-    let publisher = publisher(&node, "/t", depth(1));
-    let ((reached, is_reached), (go, going)) = (channel(), channel());
-    let (has_shut_down, shut_down) = channel();
-    std::thread::scope(|scope| {
-        scope.spawn(|| publisher.publish(&Slow { reached, go: Mutex::new(going) }).is_ok());
-        is_reached.recv().expect("the publication is under way");
-        scope.spawn(|| has_shut_down.send(context.shutdown()).expect("the test listens"));
-        let answer = shut_down.recv_timeout(patience()).expect("the shutdown does not wait");
-        answer.expect("a shutdown works");
-        assert!(matches!(publisher.stream().end_of_day(), Err(Error::ShutDown)));
-        assert!(graph::node_names(&peer).expect("the graph").is_empty(), "the graph does not show it any more");
-        go.send(()).expect("the publication waits");
-    });
+    let context = context(domain);
+    let publisher = publisher(&node(&context, "n"), "/t", depth(1));
+    send(&publisher, [1]);
+    context.shutdown().expect("a shutdown works");
+    assert_eq!(graph::node_names(&peer).expect("the graph").len(), 1);
     drop(publisher);
-    assert_eq!(files(domain), alone, "all that the context had is gone with the first of its entities");
+    assert!(graph::node_names(&peer).expect("the graph").is_empty());
+    drop(context);
+    assert_eq!(files(domain), alone);
+}
+
+/// The first filter of a subscription stores a word into its slot that is the ring of a publisher.
+#[test]
+fn no_call_after_a_shutdown_reaches_the_slot_of_another_publisher() {
+    struct All;
+    impl SampleFilter for All {
+        fn accepts(&self, _: shoal_rmw::Incoming<'_>) -> bool {
+            true
+        }
+    }
+    let domain = domain();
+    let (old, new) = (context(domain), context(domain));
+    let (leaving, staying) = (node(&old, "old"), node(&new, "new"));
+    let _behind = subscription(&staying, "/old", depth(1));
+    let (unread, filtered) = (publisher(&leaving, "/old", depth(1)), subscription(&leaving, "/in", depth(1)));
+    let _source = publisher(&staying, "/in", depth(1));
+    send(&unread, [1]);
+    old.shutdown().expect("a shutdown works");
+    let publishers: Vec<_> = (0..300).map(|n| publisher(&staying, &format!("/t{n}"), latched(1))).collect();
+    for publisher in &publishers {
+        send(publisher, [7]);
+    }
+    filtered.set_filter(Some(Arc::new(All))).expect("a filter can be set");
+    for n in 0..publishers.len() {
+        assert_eq!(take_all(&subscription(&staying, &format!("/t{n}"), latched(1))), [[7]], "topic {n}");
+    }
+}
+
+#[test]
+fn a_server_answers_the_request_that_has_shut_it_down() {
+    let domain = domain();
+    let context = context(domain);
+    let server = service(&node(&context, "s"), "/stop");
+    let caller = client(&node(&common::context(domain), "c"), "/stop");
+    caller.send(&Bytes(vec![1])).expect("sent");
+    let (_, asked) = services::request(&server).expect("a request");
+    context.shutdown().expect("a shutdown works");
+    server.respond(asked.client, asked.sequence, &Bytes(vec![2])).expect("it may answer");
+    drop((server, context));
+    assert_eq!(services::response(&caller).expect("the answer").0, [2]);
 }
 
 #[test]
@@ -164,31 +138,13 @@ fn a_shutdown_leaves_the_end_of_a_wait_to_its_guard_condition() {
     }
 }
 
-/// A message that lets another thread shut the context down while it is serialized.
-struct Last<'a>(&'a Context);
-
-impl Outgoing for Last<'_> {
-    fn size(&self) -> Result<usize> {
-        std::thread::scope(|scope| scope.spawn(|| self.0.shutdown()).join().expect("no panic"))?;
-        Ok(1)
-    }
-
-    fn encapsulation(&self) -> Encapsulation {
-        CDR_LITTLE_ENDIAN
-    }
-
-    fn write(&self, _: &mut [u8]) -> Result<usize> {
-        Ok(1)
-    }
-}
-
 #[test]
 fn a_shutdown_ends_a_publication_that_waits_for_room_before_its_time_out() {
     let context = context(domain());
     let queue = publisher(&node(&context, "n"), "/t", Qos { history: History::KeepAll, ..Qos::default() });
     queue.stream().make_queue(1, Duration::from_secs(60)).expect("a queue");
     send(&queue, [1]);
-    let answer = queue.publish(&Last(&context));
+    let answer = queue.publish(&Interrupted(&context));
     assert!(matches!(answer, Err(Error::ShutDown)), "{answer:?}");
 }
 

@@ -59,9 +59,8 @@ fn meet(role: &str) {
     let options = ContextOptions { domain_id, enclave: "/".into(), discovery, security_enforced: false };
     let context = Context::new(options).expect("the domain can be joined");
     let node = node(&context, "node");
-    if role == "have met" {
-        context.shutdown().expect("it leaves");
-    }
+    drop(context);
+    let node = (role != "have met").then_some(node);
     say(format!("{:?}", logged::said()));
     listen();
     drop(node);

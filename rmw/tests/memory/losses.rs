@@ -54,26 +54,7 @@ fn a_loss_that_another_thread_was_to_log_is_logged_when_its_subscription_ends() 
 }
 
 #[test]
-fn a_shutdown_logs_the_losses_of_endpoints_that_are_never_destroyed() {
-    in_small_memory(|domain| {
-        logged::listen();
-        let camera = publisher(&process(domain), "/image", depth(10));
-        let detector = subscription(&process(domain), "/image", depth(10));
-        // The line about the second loss is not due for a minute.
-        for _ in 0..2 {
-            film(&camera, 1..=8);
-            assert_eq!(numbers(&detector), [6, 7, 8]);
-        }
-        detector.context().shutdown().expect("this is no forked child");
-        let lines = lines_about("/image");
-        assert!(lines.iter().any(|line| line.contains("(10 so far)")), "{lines:?}");
-        drop(detector);
-        assert_eq!(lines_about("/image").iter().filter(|line| line.contains("(10 so far)")).count(), 1);
-    });
-}
-
-#[test]
-fn a_loss_that_another_thread_was_to_log_is_logged_at_a_shutdown() {
+fn a_loss_that_another_thread_was_to_log_is_logged_before_its_context_ends() {
     in_small_memory(|domain| {
         logged::listen();
         let camera = publisher(&process(domain), "/image", depth(10));
@@ -84,7 +65,7 @@ fn a_loss_that_another_thread_was_to_log_is_logged_at_a_shutdown() {
             return;
         }
         assert_eq!(numbers(&detector), [6, 7, 8]);
-        detector.context().shutdown().expect("this is no forked child");
+        drop(detector);
         assert_eq!(lines_about("/image").len(), 1);
     });
 }

@@ -53,6 +53,7 @@ fn the_memory_of_a_context_that_is_shut_down_before_its_publisher_is_free() {
         let lidar = publisher(&node, "/cloud", depth(5));
         let _viewer = viewer_of_one_cloud(domain, || assert_eq!(send(&lidar, vec![1; CLOUD]), 1));
         node.context().shutdown().expect("it lives");
+        drop((lidar, node));
         send_another_cloud(&process(domain));
     });
 }

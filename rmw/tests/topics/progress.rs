@@ -91,32 +91,16 @@ fn word(file: &File, at: u64) -> u64 {
     u64::from_le_bytes(word)
 }
 
-/// The slot may belong to another process by then.
 #[test]
-fn a_flush_that_a_shutdown_ends_no_longer_writes_into_its_registry_slot() {
+fn a_shutdown_ends_a_flush() {
     let domain = domain();
-    let b = context(domain);
-    let reader = node(&b, "s");
-    for _ in 0..20 {
-        let a = context(domain);
-        let publisher = publisher(&node(&a, "p"), "/t", depth(10));
-        let _reader = subscription(&reader, "/t", depth(10));
-        for number in 0..13 {
-            assert!(send(&publisher, [number]) > 0);
-        }
-        let registry = registry_of(domain);
-        std::thread::scope(|scope| {
-            let flushing = scope.spawn(|| publisher.stream().flush(None));
-            let asks = |at: &u64| word(&registry, at + 8) == 13 && word(&registry, at + 16) == 13;
-            let cell = std::iter::repeat_with(|| (0..SLOTS).map(|slot| HOT_AT + slot * 64).find(asks)).flatten().next();
-            let wake_at = cell.expect("it asks") + 8;
-            a.shutdown().expect("shut down");
-            // The next owner of the slot does this.
-            registry.write_all_at(&[0; 8], wake_at).expect("reserved");
-            assert!(matches!(flushing.join().expect("no panic"), Err(Error::ShutDown)));
-            assert_eq!(word(&registry, wake_at), 0);
-        });
-    }
+    let qos = Qos { history: shoal_rmw::History::KeepAll, ..Qos::default() };
+    let context = context(domain);
+    let publisher = publisher(&node(&context, "p"), "/t", qos);
+    let _reader = subscription(&node(&crate::common::context(domain), "s"), "/t", qos);
+    send(&publisher, [1]);
+    let (flushed, ()) = when_asleep(|| publisher.stream().flush(None), || context.shutdown().expect("no fork"));
+    assert!(matches!(flushed, Err(Error::ShutDown)), "{flushed:?}");
 }
 
 #[test]

@@ -126,15 +126,13 @@ fn a_waiting_worker_sleeps_while_there_is_no_work() {
 }
 
 #[test]
-fn the_callback_thread_ends_when_another_thread_shuts_the_context_down() {
+fn the_callback_thread_sleeps_after_a_shutdown() {
     let domain = domain();
     let (a, b) = (context(domain), context(domain));
     let (queue, worker) = (queue(&a, LONG), worker(&b));
     let caller = caller(&worker, &queue);
     std::thread::scope(|scope| scope.spawn(|| b.shutdown().expect("it lives")).join().expect("it shuts down"));
-    while std::fs::exists(format!("/proc/self/task/{caller}")).expect("it can be asked") {
-        std::thread::yield_now();
-    }
+    until_it_sleeps(caller);
 }
 
 #[test]

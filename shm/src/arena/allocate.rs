@@ -24,7 +24,7 @@ impl Arena {
     /// Allocates a block of at least `len` bytes, whose pages are reserved in the file system. The block is not zeroed.
     ///
     /// # Errors
-    /// The file system is full, `len` is beyond the longest segment, the arena is closed or belongs to the parent of
+    /// The file system is full, `len` is beyond the longest segment, the arena belongs to the parent of
     /// this process, or a system call fails. The arena is then as it was before.
     pub fn alloc(&mut self, len: usize) -> Result<Block, AllocError> {
         self.usable()?;
@@ -75,7 +75,7 @@ impl Arena {
     /// free memory.
     fn fill_holes(&mut self, block: Block) -> Result<(), AllocError> {
         for hole in self.pool.holes_under(block) {
-            let segment = self.segments.get(&block.segment).ok_or(AllocError::Closed)?;
+            let segment = self.segments.get(&block.segment).ok_or(AllocError::Unmapped)?;
             self.backing.fill(block.segment, segment, hole)?;
             self.pool.filled(block.segment, hole);
         }

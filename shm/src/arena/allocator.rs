@@ -27,7 +27,6 @@ pub struct Arena {
     /// The number of the next segment. No number is used twice: a peer may still have the old segment mapped.
     pub(super) next_number: u32,
     pub(super) generation: u32,
-    closed: bool,
     /// The blocks that were passed to [`free_later`](Self::free_later), each with the time of that call.
     pub(super) leaving: VecDeque<(Instant, Block, Option<OwnEntry>)>,
     pub(super) entries: Entries,
@@ -59,7 +58,6 @@ impl Arena {
             pool: Pool::default(),
             next_number: 0,
             generation: fork_generation(),
-            closed: false,
             leaving: VecDeque::new(),
             entries: Entries::default(),
             claimed: Vec::new(),
@@ -104,31 +102,10 @@ impl Arena {
         usize::try_from(self.pool.in_use()).unwrap_or(usize::MAX)
     }
 
-    /// Unlinks every segment. Allocating afterwards is an error. The memory stays mapped until the arena is dropped,
-    /// because a thread may still be writing to a block.
-    ///
-    /// Dropping an arena without closing it leaves its files in place, so readers can still read what a dead context
-    /// published.
-    pub fn close(&mut self) {
-        let ours = self.generation == fork_generation();
-        if ours {
-            for &number in self.segments.keys() {
-                self.backing.remove(number);
-            }
-            for number in 0..self.entries.files() {
-                self.backing.remove_offers(number);
-            }
-        }
-        self.closed = true;
-    }
-
-    /// Fails if the arena is closed or belongs to the parent of this forked process.
+    /// Fails if the arena belongs to the parent of this forked process.
     pub(super) fn usable(&self) -> Result<(), AllocError> {
         if self.generation != fork_generation() {
             return Err(AllocError::Forked);
-        }
-        if self.closed {
-            return Err(AllocError::Closed);
         }
         Ok(())
     }

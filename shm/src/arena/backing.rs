@@ -58,13 +58,6 @@ impl Backing {
         Segment::create_shared(dir, &offer::file_name(prefix, number), offer::file_len(number)).ok()
     }
 
-    /// Unlinks a file of offers.
-    pub(super) fn remove_offers(&self, number: usize) {
-        if let Backing::Files { dir, prefix } = self {
-            let _ = dir.unlink(&offer::file_name(prefix, number));
-        }
-    }
-
     /// Unlinks a segment. The kernel frees its pages when no process has it mapped any more.
     pub(super) fn remove(&mut self, number: u16) {
         if let Backing::Files { dir, prefix } = self {

@@ -103,7 +103,7 @@ impl Cache {
         match self.find(block.segment) {
             Ok(at) => self.segments[at].blocks += 1,
             Err(at) => {
-                let segment = arena.segment(block.segment).ok_or(AllocError::Closed)?.clone();
+                let segment = arena.segment(block.segment).ok_or(AllocError::Unmapped)?.clone();
                 self.segments.insert(at, Mapped { number: block.segment, segment, blocks: 1 });
             }
         }

@@ -70,9 +70,4 @@ impl Entries {
         let mut all = self.files.iter().flat_map(|file| (0..count_in(file)).filter_map(|index| entry_in(file, index)));
         all.any(Entry::may_touch_a_ring::<Full>)
     }
-
-    /// How many files the entries take.
-    pub(super) fn files(&self) -> usize {
-        self.files.len()
-    }
 }

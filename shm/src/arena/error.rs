@@ -30,9 +30,9 @@ pub enum AllocError {
     /// The arena has used up all its segment numbers.
     #[error("all 65536 segment numbers of this context are used up: restart the process")]
     TooManySegments,
-    /// The context has been shut down.
-    #[error("the memory of this context was freed when the context was shut down")]
-    Closed,
+    /// The memory of a block is not mapped.
+    #[error("the shared memory of this context is damaged; restart the node")]
+    Unmapped,
     /// The arena belongs to the parent of this process.
     #[error("this process was forked from the owner of the memory and may not use it: create a context of its own")]
     Forked,

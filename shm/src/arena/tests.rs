@@ -87,21 +87,6 @@ fn impossible_sizes_are_refused() {
 }
 
 #[test]
-fn a_closed_arena_refuses_and_has_no_files() {
-    let scratch = TempDir::in_shared_memory();
-    let dir = domain(&scratch);
-    let mut arena = Arena::new(dir.clone(), "c0ffee".into());
-    let block = arena.alloc(1).unwrap();
-    arena.alloc(100_000).unwrap();
-    assert_eq!(dir.names().unwrap().len(), 2);
-    arena.close();
-    assert!(dir.names().unwrap().is_empty());
-    assert!(matches!(arena.alloc(1), Err(AllocError::Closed)));
-    fill(&arena, block, 1); // Another thread may finish writing after `close`.
-    arena.free(block);
-}
-
-#[test]
 fn in_a_forked_child_the_arena_refuses_and_leaves_the_files() {
     let scratch = TempDir::in_shared_memory();
     let dir = domain(&scratch);
@@ -111,7 +96,6 @@ fn in_a_forked_child_the_arena_refuses_and_leaves_the_files() {
     assert!(matches!(arena.alloc(1), Err(AllocError::Forked)));
     arena.free(block);
     arena.trim();
-    arena.close();
     assert_eq!(dir.names().unwrap(), ["c0ffee.0"]);
 }
 
@@ -305,7 +289,6 @@ fn compare(mut arena: Arena, ops: Vec<Op>) {
     for &(block, tag) in &live {
         assert_intact(&arena, block, tag);
     }
-    arena.close();
 }
 
 fn apart(one: Block, other: Block) -> bool {

@@ -77,7 +77,7 @@ impl<S: Strength> Writer<S> {
         };
         let Some(region) = Region::new(arena, block, log2_capacity, self.stride) else {
             arena.free(block);
-            return Err(AllocError::Closed);
+            return Err(AllocError::Unmapped);
         };
         self.withdraw_offers(arena);
         self.prepare(&region, log2_capacity);

@@ -11,12 +11,12 @@ exports! {
 }
 
 fn tick(context: In<sys::rmw_context_t>, index: usize, inc: u64, value: InOut<u64>) -> Result<(), Failure> {
-    let context = &context.initialized()?.context;
+    let context = context.initialized()?.context()?;
     value.pointer()?;
     value.write(context.tick(index, inc)?)
 }
 
 fn tock(context: In<sys::rmw_context_t>, index: usize, value: u64) -> Result<(), Failure> {
-    context.initialized()?.context.tock(index, value)?;
+    context.initialized()?.context()?.tock(index, value)?;
     Ok(())
 }

@@ -32,7 +32,7 @@ fn end_of_day(publisher: In<sys::rmw_publisher_t>) -> Result<(), Failure> {
 }
 
 fn end_of_day_of_all(context: In<sys::rmw_context_t>) -> Result<(), Failure> {
-    Ok(context.initialized()?.context.end_of_day()?)
+    Ok(context.initialized()?.context()?.end_of_day()?)
 }
 
 fn take(

@@ -206,8 +206,8 @@ pub(crate) trait Callbacks: Send + Sync {
     /// callback thread must be woken to handle it.
     fn call_for(&self, registry: &Registry, to: SlotId) -> bool;
 
-    /// Prevents further calls of callbacks. A callback may still be running when this returns.
-    fn begin_stop(&self);
+    /// Prevents further calls of callbacks. A callback may still be running when this returns. Async-signal-safe.
+    fn mute(&self);
 
     /// Prevents further calls of callbacks, and waits for the context's callback thread to end, unless that thread is
     /// in a call.

@@ -13,7 +13,7 @@ impl Context {
     /// # Errors
     /// There is no such counter, or the context was shut down or belongs to a parent process.
     pub fn tick(self: &Arc<Self>, index: usize, inc: u64) -> Result<u64> {
-        let _using = self.using()?;
+        self.check()?;
         self.registry().counters().tick(index, inc).ok_or_else(|| no_counter(index))
     }
 
@@ -22,7 +22,7 @@ impl Context {
     /// # Errors
     /// The same as for [`tick`](Self::tick).
     pub fn tock(self: &Arc<Self>, index: usize, value: u64) -> Result<u64> {
-        let _using = self.using()?;
+        self.check()?;
         self.registry().counters().tock(index, value).ok_or_else(|| no_counter(index))
     }
 }

@@ -52,7 +52,7 @@ impl Context {
     /// # Errors
     /// Shared memory is full, or the context was shut down.
     pub fn describe_keys(&self, keys: &KeyFields) -> Result<()> {
-        let _using = self.using()?;
+        self.check()?;
         let name = keys.model().name();
         let failed = |reason: String| Error::Other(format!("the keys of {name} cannot be described: {reason}"));
         let bytes = postcard::to_extend(keys, Vec::new()).map_err(|error| failed(error.to_string()))?;
@@ -65,7 +65,7 @@ impl Context {
     /// The type hash does not cover `@key`, so the descriptions may differ. Those of publishers come first.
     pub fn key_fields(&self, topic: &str, ty: &TypeInfo) -> Option<KeyFields> {
         let mut contexts = BTreeSet::new();
-        if let Ok(_using) = self.using() {
+        if self.is_usable() {
             let key = match_key(topic, &ty.name, &ty.hash);
             for (rank, kind) in [Kind::Publisher, Kind::Subscription].into_iter().enumerate() {
                 self.registry().graph().for_each_matching(&[kind], TopicHash::of(topic), key, &mut |found| {

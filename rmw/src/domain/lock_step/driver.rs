@@ -146,7 +146,7 @@ impl LockStep {
             self.read_graph()?;
         }
         let registry = self.context.registry();
-        let has_ended = |member: &Member| member.is_needed() && !registry.context_alive(member.index, member.id);
+        let has_ended = |member: &Member| member.is_needed() && !registry.context_runs(member.index, member.id);
         match self.members.iter().position(has_ended) {
             Some(index) => Err(self.remove(index)),
             None => Ok(()),
@@ -288,7 +288,7 @@ impl LockStep {
             let (name, order) = (self.members[index].name(), self.members[index].order());
             let Member { index: ctx, id, .. } = self.members[index];
             if !self.context.registry().graph().capabilities_of(ctx, id).has(Capability::LockStep) {
-                let is_alive = self.context.registry().context_alive(ctx, id);
+                let is_alive = self.context.registry().context_runs(ctx, id);
                 return Err(if is_alive { StepError::Older(name) } else { self.remove(index) });
             }
             if self.audited.is_some() {

@@ -129,7 +129,7 @@ impl Member {
         for entry in registry.graph().entries_of(&Kind::ALL).filter(|entry| entry.state == SlotState::Live) {
             by_context.entry((entry.ctx, entry.ctx_id)).or_default().push(entry);
         }
-        by_context.retain(|(index, id), _| *id != registry.context_id() && registry.context_alive(*index, *id));
+        by_context.retain(|(index, id), _| *id != registry.context_id() && registry.context_runs(*index, *id));
         let mut members = Vec::new();
         for ((index, id), entries) in by_context {
             let known = earlier.iter().position(|member| member.id == id).map(|at| earlier.swap_remove(at));

@@ -76,7 +76,7 @@ pub(super) fn run_turn(
         if cell.end_of(turn).is_none() {
             parked.sleep(Some(Deadline::after(CHECK_PERIOD)));
         }
-        if cell.end_of(turn).is_none() && !registry.context_alive(member.index, member.id) {
+        if cell.end_of(turn).is_none() && !registry.context_runs(member.index, member.id) {
             return Ok(None);
         }
     }

@@ -72,11 +72,11 @@ struct Closed {
 
 /// All closed data writers of a context.
 pub(crate) struct ClosedWriters {
-    registry: Arc<Registry>,
     arena: Arc<Mutex<Arena>>,
     list: Mutex<List>,
     /// Set when the context leaves its domain.
     stopped: OnceLock<()>,
+    registry: Arc<Registry>,
 }
 
 #[derive(Default)]

@@ -47,7 +47,7 @@ impl Context {
     /// Tells network bridges, through a note, which samples a subscription of this context wants. `None` means every
     /// sample.
     pub(crate) fn set_demand(&self, slot: SlotId, demand: Option<&Demand>) {
-        let (Ok(_using), Some(hot)) = (self.using(), self.registry().graph().hot(slot.index)) else { return };
+        let Some(hot) = self.registry().graph().hot(slot.index).filter(|_| self.is_usable()) else { return };
         let name = format!("{DEMAND}{}", hot.owner().1);
         let bytes = demand.and_then(|demand| postcard::to_extend(demand, Vec::new()).ok());
         if bytes.is_none_or(|bytes| self.write_note(&name, &bytes).is_err()) {

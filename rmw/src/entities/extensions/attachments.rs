@@ -79,7 +79,7 @@ impl Subscription {
 
     /// Changes the generation of each audience that the subscription belongs to. Call this after its note has changed.
     pub fn announce_note(&self) {
-        if let Ok(_using) = self.context().using() {
+        if self.context().is_usable() {
             self.registry().announcer().tell_graph(self.data_reader().slot());
         }
     }
@@ -89,7 +89,9 @@ impl Context {
     /// Replaces or removes the note of an endpoint of this context. If shared memory is full, the note is removed.
     /// Returns whether a note was written.
     pub fn set_endpoint_note(&self, endpoint: Gid, note: Option<&[u8]>) -> bool {
-        let Ok(_using) = self.using() else { return false };
+        if !self.is_usable() {
+            return false;
+        }
         let (_, name) = place_of_note(endpoint);
         let is_written = note.is_some_and(|note| self.write_note(&name, note).is_ok());
         if !is_written {

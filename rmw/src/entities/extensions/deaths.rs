@@ -120,7 +120,7 @@ impl Deaths {
             Self::sweep(context)?;
         }
         let entries = graph::entries(context)?;
-        let _using = context.using()?;
+        context.check()?;
         let registry = context.registry();
         let mut dead = self.update_members(registry, entries);
         for node in registry.endings().dead_nodes().into_iter().filter(Detail::is_local_visible_node) {
@@ -144,7 +144,7 @@ impl Deaths {
     /// # Errors
     /// The context was shut down or belongs to a parent process.
     pub fn sweep(context: &Context) -> Result<()> {
-        let _using = context.using()?;
+        context.check()?;
         context.registry().sweep_now();
         Ok(())
     }

@@ -98,7 +98,7 @@ impl FirstMessages {
     /// The context was shut down or belongs to a parent process.
     pub fn publishers(&self) -> Result<Vec<FoundPublisher>> {
         let context = self.node.context();
-        let _using = context.using()?;
+        context.check()?;
         let registry = context.registry();
         registry.sweep();
         if let Some(own) = registry.graph().hot(self.newcomers.index) {
@@ -122,7 +122,9 @@ impl FirstMessages {
     /// read them.
     pub fn release(&self) {
         let context = self.node.context();
-        let Ok(_using) = context.using() else { return };
+        if !context.is_usable() {
+            return;
+        }
         if let Some(own) = context.registry().graph().hot(self.newcomers.index) {
             unread::finish(own.draining(), u64::MAX);
         }
@@ -131,7 +133,7 @@ impl FirstMessages {
 
 impl Drop for FirstMessages {
     fn drop(&mut self) {
-        if self.node.context().must_withdraw() {
+        if self.node.context().is_intact() {
             for slot in self.requests.iter().chain([&self.newcomers]) {
                 self.node.context().registry().slots().withdraw(*slot);
             }

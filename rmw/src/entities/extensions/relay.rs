@@ -100,7 +100,7 @@ impl Relay {
     /// have not [arrived](Self::confirm) beyond its depth, also if it is best effort.
     pub fn set_has_filter(&self, has_filter: bool) {
         let reader = self.data_reader();
-        if let Ok(_using) = reader.context().using() {
+        if reader.context().is_usable() {
             reader.context().registry().own(reader.slot()).set_has_filter(has_filter);
         }
     }

@@ -53,7 +53,7 @@ impl RelayedQueue {
     /// Claims the oldest item up to `head` that is free.
     pub fn claim(&mut self, head: u64) -> Option<u64> {
         let items = (self.floor(head) + 1..=head).take(self.table.window() as usize);
-        let _using = self.context.using().ok()?;
+        self.context.check().ok()?;
         let (registry, clock) = (self.context.registry(), self.table.clock());
         let (item, claim) = items.filter(|item| !self.claims.contains_key(item)).find_map(|item| {
             let cell = self.table.cell(item)?;
@@ -69,7 +69,7 @@ impl RelayedQueue {
 
     /// Acknowledges an item, unless another consumer has claimed it since.
     pub fn acknowledge(&mut self, item: u64) {
-        let (Some(claim), Ok(_using)) = (self.claims.remove(&item), self.context.using()) else { return };
+        let Some(claim) = self.claims.remove(&item).filter(|_| self.context.is_usable()) else { return };
         let registry = self.context.registry();
         let (Some(cell), Some(publisher)) = (self.table.cell(item), registry.graph().hot(self.slot.index)) else {
             return;
@@ -85,7 +85,7 @@ impl RelayedQueue {
 
     /// Gives an item back, so that any consumer can claim it.
     pub fn give_back(&mut self, item: u64) {
-        let (Some(claim), Ok(_using)) = (self.claims.remove(&item), self.context.using()) else { return };
+        let Some(claim) = self.claims.remove(&item).filter(|_| self.context.is_usable()) else { return };
         if self.table.cell(item).is_some_and(|cell| cell.give_back(claim)) {
             self.context.registry().consumers().mark_readers(self.slot);
         }

@@ -67,7 +67,7 @@ impl Stream {
     fn send(&self, chunk: &Chunk<'_>) -> Result<Offered> {
         let (data_writer, events) = (self.publisher.data_writer(), &self.publisher.events);
         let _calls = CallsBack(data_writer.context());
-        let _using = data_writer.context().using()?;
+        data_writer.context().check()?;
         let revived = events.assert_liveliness();
         let offered = data_writer.try_send(chunk)?;
         if offered == Offered::Sent {

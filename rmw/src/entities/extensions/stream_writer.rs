@@ -101,8 +101,4 @@ impl ContextPublisher for Publisher {
     fn end_journal(&self) {
         self.data_writer().end_journal();
     }
-
-    fn has_loans(&self) -> bool {
-        self.data_writer().has_loans()
-    }
 }

@@ -248,7 +248,9 @@ impl RelayReader {
     /// Tells a publisher how far its samples are `taken`, and how far they have `arrived` on the other computer. If
     /// `taken` is `None`, the relay wants nothing more of the publisher.
     pub(crate) fn confirm(&self, slot: SlotId, taken: Option<u64>, arrived: u64) {
-        let Ok(_using) = self.data_reader.context().using() else { return };
+        if !self.data_reader.context().is_usable() {
+            return;
+        }
         let queue = &mut self.data_reader.state.lock().queue;
         let Some(index) = queue.sources.find(SourceId::Writer(slot)) else { return };
         queue.sources.confirm(index, taken, arrived);

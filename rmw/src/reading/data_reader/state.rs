@@ -233,10 +233,10 @@ impl ReaderState {
         let ReaderState { queue, take_mode, .. } = self;
         // Also after a shutdown, or a moment that has passed would keep the callback thread awake.
         queue.sources.setup.arrived.repeat_if_due(queue.sources.ledger.fates().delivered);
-        let Ok(_using) = context.using() else {
+        if !context.is_usable() {
             queue.counter.is_incomplete = false;
             return ArrivalCount { arrived: queue.sources.setup.arrived.get(), available: 0 };
-        };
+        }
         queue.counter.is_on = true;
         let available = match take_mode {
             TakeMode::Direct => {
@@ -270,7 +270,7 @@ impl Drop for ReaderState {
     fn drop(&mut self) {
         let setup = self.queue.sources.setup.clone();
         setup.unread.end();
-        if !setup.is_retired.load(Ordering::Relaxed) && setup.context.must_withdraw() {
+        if !setup.is_retired.load(Ordering::Relaxed) && setup.context.is_intact() {
             if let TakeMode::Work(work) = &self.take_mode {
                 work.give_back_all(setup.context.registry());
             }
@@ -284,9 +284,11 @@ impl Drop for ReaderState {
 
 impl QueueDepth for EndpointLock<ReaderState> {
     fn set_keeps_all(&self, on: bool) {
-        let setup = self.lock().queue.sources.setup.clone();
-        let Ok(_using) = setup.context.using() else { return };
         let state = &mut *self.lock();
+        let setup = state.queue.sources.setup.clone();
+        if !setup.context.is_usable() {
+            return;
+        }
         state.least_depth = if on { KEEP_ALL_DEPTH } else { 1 };
         state.queue.sources.window.depth = setup.depth.max(state.least_depth).into();
         state.update_window();

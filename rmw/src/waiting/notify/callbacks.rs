@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use shoal_registry::{Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
+use shoal_shm::sync::Ordering;
 
 use super::notifier::Notifier;
 use super::state::first_key;
 use super::thread;
 use crate::domain::callbacks::interface::{wake_thread, CallbackKind, CallbackPlace, Callbacks, Key, NewCallback};
-use crate::values::error::{Error, Result};
+use crate::values::error::Result;
 
 impl Notifier {
     /// Whether the callback thread would find work in an entry that was just set. A message may have arrived from a
@@ -41,9 +42,6 @@ impl Callbacks for Notifier {
         // call, and cannot while the context's thread is counting.
         self.wait_while(&mut state, |busy| busy.call.is_none());
         if new.is_some() {
-            if state.stopping {
-                return Err(Error::ShutDown);
-            }
             thread::start(&self, &mut state, registry)?;
         }
         state.settings += 1;
@@ -134,12 +132,13 @@ impl Callbacks for Notifier {
         !others && !comes_alone
     }
 
-    fn begin_stop(&self) {
-        self.stop_calls();
+    fn mute(&self) {
+        self.is_muted.store(true, Ordering::Relaxed);
     }
 
     fn stop(&self, registry: &Registry) {
-        self.stop_calls();
+        self.mute();
+        self.request_end();
         let state = self.state.lock();
         if state.thread.is_none() || state.is_own_thread() {
             return;

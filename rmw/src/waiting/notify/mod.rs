@@ -47,9 +47,9 @@
 //!    need. It never waits for a call. While a call runs, even one further up its own stack, the context's thread makes
 //!    the next. So a callback that sends to itself, or a cycle of callbacks that send to each other, continues in that
 //!    thread, and no stack grows.
-//! 5. The thread keeps the registry alive only while it counts and sleeps, never during a call. Stopping waits for a
-//!    thread that counts or sleeps, which is short. Stopping does not wait for a thread that is in a call, which may
-//!    need what the stopping thread holds (an interpreter's lock). The thread ends when the call returns.
+//! 5. The thread keeps the registry alive only while it counts and sleeps, never during a call. The end of the context waits for a
+//!    thread that counts or sleeps, which is short. It does not wait for a thread that is in a call, which may
+//!    need what the ending thread holds (an interpreter's lock). The thread ends when the call returns.
 //! 6. A wait does not report an event before the event's callback was called
 //!    ([`Watch::owes`](crate::domain::callbacks::user_callback::Watch::owes)). So a thread that the event wakes sees
 //!    the effects of the callback. This does not hold for messages: a fast stream would hold back its own reader.

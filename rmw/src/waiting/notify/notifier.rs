@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use shoal_shm::doorbell::{Doorbell, Parking};
 use shoal_shm::lock::fork_generation;
-use shoal_shm::sync::{AtomicU32, Mutex, MutexGuard};
+use shoal_shm::sync::{AtomicBool, AtomicU32, Mutex, MutexGuard};
 
 use super::state::{Busy, Due, State};
 use crate::domain::callbacks::interface::Key;
@@ -15,6 +15,8 @@ use crate::domain::lock_step::gate::Gate;
 /// The callbacks of one context.
 pub(crate) struct Notifier {
     pub(super) state: Mutex<State>,
+    /// [`State::is_muted`].
+    pub(super) is_muted: Arc<AtomicBool>,
     /// Notified when `busy` changes, and when the notifier's thread ends.
     pub(super) moved: Condvar,
     /// Where the context's threads wait for their turn in a lock-step run, in which one thread of the domain works at a
@@ -44,12 +46,13 @@ impl Condvar {
 
 impl Notifier {
     pub(crate) fn new() -> Arc<Self> {
-        Arc::new(Self { state: Mutex::new(State::default()), moved: Condvar::default(), gate: Arc::default() })
+        let state = State::default();
+        let is_muted = state.is_muted.clone();
+        Arc::new(Self { state: Mutex::new(state), is_muted, moved: Condvar::default(), gate: Arc::default() })
     }
 
-    /// Makes the notifier's thread end when it is next woken. No call begins after this, but a call may still be in
-    /// progress.
-    pub(super) fn stop_calls(&self) {
+    /// Makes the notifier's thread end when it is next woken.
+    pub(super) fn request_end(&self) {
         self.state.lock().stopping = true;
         self.moved.notify_all();
     }

@@ -6,6 +6,7 @@ use std::thread::ThreadId;
 
 use shoal_registry::{Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
+use shoal_shm::sync::{AtomicBool, Ordering};
 use shoal_shm::unread;
 
 use crate::domain::callbacks::interface::{
@@ -29,6 +30,8 @@ pub(super) struct State {
     pub(super) thread: Option<ThreadId>,
     pub(super) ended: bool,
     pub(super) stopping: bool,
+    /// Set by a shutdown, which takes no lock.
+    pub(super) is_muted: Arc<AtomicBool>,
     pub(super) busy: Option<Busy>,
     /// Whether a thread waits to report an event until the event's callback has run, and has to be woken after that
     /// call.
@@ -139,7 +142,7 @@ impl State {
     /// Whether an entry that was just counted has something to report to its current callback.
     pub(super) fn is_due(&self, key: Key, arrived: u64) -> bool {
         let entry = self.entries.get(&key).filter(|entry| entry.callback.is_some());
-        !self.stopping && entry.is_some_and(|entry| arrived > entry.reported)
+        !self.is_muted.load(Ordering::Relaxed) && entry.is_some_and(|entry| arrived > entry.reported)
     }
 
     /// If a call is due for the entry, records in `busy` that this thread makes the call, and returns the call.

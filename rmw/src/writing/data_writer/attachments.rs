@@ -9,7 +9,7 @@ use crate::writing::attached::Attached;
 
 impl DataWriter {
     pub(crate) fn audience(&self) -> Result<Audience> {
-        let _using = self.context.using()?;
+        self.context.check()?;
         let (registry, state) = (self.context.registry(), &mut *self.state.lock());
         let generation = registry.graph().readers_generation(self.info.channel.topic);
         state.readers.refresh_if_moved(registry, &self.info);

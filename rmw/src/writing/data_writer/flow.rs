@@ -62,7 +62,7 @@ impl DataWriter {
                 self.info.qos.reliability, self.info.qos.history, self.info.qos.durability
             )));
         }
-        let _using = self.context.using()?;
+        self.context.check()?;
         {
             let state = &mut *self.state.lock();
             if !matches!(state.mode, Mode::Plain) {
@@ -78,14 +78,14 @@ impl DataWriter {
     /// Undoes [`begin_stream`](Self::begin_stream). The publisher continues as an ordinary publisher.
     pub(crate) fn end_stream(&self) {
         self.state.lock().set_mode(Mode::Plain);
-        if let Ok(_using) = self.context.using() {
+        if self.context.is_usable() {
             credit::stop_asking(self.hot().wake_at());
         }
     }
 
     /// Sends one chunk if there is credit for it.
     pub(crate) fn try_send(&self, message: &dyn Outgoing) -> Result<Offered> {
-        let _using = self.context.using()?;
+        self.context.check()?;
         let size = message.size()?;
         let state = &mut *self.state.lock();
         let mut now = self.measure(state, 1)?;
@@ -106,7 +106,7 @@ impl DataWriter {
     }
 
     pub(crate) fn stream_state(&self) -> Result<StreamState> {
-        let _using = self.context.using()?;
+        self.context.check()?;
         let state = &mut *self.state.lock();
         self.measure(state, u64::MAX)
     }
@@ -115,7 +115,9 @@ impl DataWriter {
     /// will sleep, or calls again after doing so. If there is no credit now, the consumers are asked to wake the caller
     /// when they return some.
     pub(crate) fn has_credit(&self) -> bool {
-        let Ok(_using) = self.context.using() else { return true };
+        if !self.context.is_usable() {
+            return true;
+        }
         let state = &mut *self.state.lock();
         self.check_or_request_credit(state).unwrap_or(true)
     }

@@ -29,7 +29,7 @@ impl DataWriter {
                 qos.reliability, qos.history, qos.durability, lifespan
             )));
         }
-        let _using = self.context.using()?;
+        self.context.check()?;
         let state = &mut *self.state.lock();
         let head = state.writer.head();
         let twice = !matches!(state.mode, Mode::Plain);

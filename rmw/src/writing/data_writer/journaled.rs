@@ -19,7 +19,7 @@ impl DataWriter {
                 "a journal needs a publisher that is TRANSIENT_LOCAL; this one is VOLATILE".into(),
             ));
         }
-        let _using = self.context.using()?;
+        self.context.check()?;
         if self.hot().qos().is_remote() {
             return Err(Error::InvalidArgument(
                 "this publisher represents one on another computer; a journal belongs to the original publisher".into(),
@@ -51,11 +51,15 @@ impl DataWriter {
         Ok(())
     }
 
-    /// Closes the journal. The context has left the domain, so nothing is sent any more.
+    /// Closes the journal, if there is one. The data writer then leaves the graph, because its successor is about to
+    /// enter it. Call this only after the shutdown.
     pub(crate) fn end_journal(&self) {
         let state = &mut *self.state.lock();
         if matches!(state.mode, Mode::Journal(_)) {
+            // A send that has begun before the shutdown may be waiting for the lock.
+            state.finished = true;
             state.set_mode(Mode::Plain);
+            self.context.registry().slots().close(self.info.slot);
         }
     }
 }

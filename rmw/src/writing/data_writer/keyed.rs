@@ -12,7 +12,7 @@ use crate::writing::key_table::{KeyTable, TableMemory};
 impl DataWriter {
     /// From now on the depth of the history, and of each subscription, counts for each key.
     pub(crate) fn keep_by_key(&self, fields: Arc<KeyFields>) -> Result<()> {
-        let _using = self.context.using()?;
+        self.context.check()?;
         let registry = self.context.registry();
         let state = &mut *self.state.lock();
         if state.writer.head() > 0 || state.keys.is_some() {

@@ -95,7 +95,7 @@ impl DataWriter {
     /// Keeps the memory of a loan unchanged after the loan was sent, until [`return_loan`](Self::return_loan).
     ///
     /// A reader protects such memory with a hazard word in shared memory. The user needs none: other processes free the
-    /// pages only after this context was dropped, and the context's own shutdown checks [`has_loans`](Self::has_loans).
+    /// pages only after this context was dropped.
     pub(crate) fn keep_loan(&self, lent: Lent) -> Result<()> {
         let registry = self.context.registry();
         if registry.is_forked() {
@@ -114,9 +114,10 @@ impl DataWriter {
     }
 
     /// Whether the user may still write into memory of this data writer, or reads a loan that it has sent and kept.
+    /// True also during a send, for which this does not wait: a signal handler may have interrupted that send.
     pub(crate) fn has_loans(&self) -> bool {
-        let state = self.state.lock();
-        !state.loans.is_empty() || !state.readers.read_by_user.is_empty()
+        let state = self.state.try_lock_to_run(Duration::ZERO);
+        state.is_none_or(|state| !state.loans.is_empty() || !state.readers.read_by_user.is_empty())
     }
 
     /// Takes back the memory of a loan, unless the loan has ended before.
@@ -124,13 +125,12 @@ impl DataWriter {
         if self.context.registry().is_forked() {
             return;
         }
-        let using = self.context.using();
         let state = &mut *self.state.lock();
         let kept = state.readers.read_by_user.iter().find(|(loan, _)| *loan == lent.number()).map(|(_, chunk)| *chunk);
         state.readers.read_by_user.retain(|(loan, _)| *loan != lent.number());
         if let Some(reserved) = state.loans.end(lent) {
             state.writer.abandon(&mut state.cache, reserved);
-        } else if let (Some(chunk), Ok(_using)) = (kept, using) {
+        } else if let Some(chunk) = kept.filter(|_| self.context.is_intact()) {
             // The publisher may stay idle from now on, so the chunk is offered at once.
             state.writer.offer_again(chunk);
             let mut memory = self.memory(state, 0);

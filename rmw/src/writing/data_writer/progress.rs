@@ -38,7 +38,7 @@ impl DataWriter {
     /// How far each matched reader is behind. The first call asks the readers for acknowledgements.
     pub(crate) fn lag(&self) -> Result<Vec<ReaderLag>> {
         self.ask_progress()?;
-        let _using = self.context.using()?;
+        self.context.check()?;
         let state = &mut *self.state.lock();
         let head = state.writer.head();
         self.lags(state, head)
@@ -48,7 +48,7 @@ impl DataWriter {
     /// first call asks the readers for acknowledgements.
     pub(crate) fn behind(&self) -> Result<Vec<(Gid, u64)>> {
         self.ask_progress()?;
-        let _using = self.context.using()?;
+        self.context.check()?;
         let (registry, info, state) = (self.context.registry(), &self.info, &mut *self.state.lock());
         let head = state.writer.head();
         state.readers.refresh_if_moved(registry, info);
@@ -83,7 +83,7 @@ impl DataWriter {
     pub(crate) fn wait_for_arrival(&self, budget: Option<Duration>) -> Result<Outcome> {
         let target = self.state.lock_to_run().writer.head();
         let has_arrived = || {
-            let _using = self.context.using()?;
+            self.context.check()?;
             let mut state = self.state.lock_to_run();
             let head = state.writer.head();
             state.readers.refresh_if_moved(self.context.registry(), &self.info);
@@ -124,7 +124,7 @@ impl DataWriter {
             drop(parked);
             registry.sweep();
         };
-        let _using = self.context.using()?;
+        self.context.check()?;
         cancel_wake_up(self.state.lock().mode.wake_at(), self.hot().wake_at());
         Ok(outcome)
     }
@@ -133,21 +133,21 @@ impl DataWriter {
     fn wake_at_sequence(&self, target: u64) -> Result<()> {
         // The context may have been shut down while the caller slept: then the data writer's registry cell may be
         // another process's, and must not be written.
-        let _using = self.context.using()?;
+        self.context.check()?;
         request_wake_up(self.state.lock().mode.wake_at(), self.hot().wake_at(), target);
         Ok(())
     }
 
     /// The reliable readers that have not taken everything up to `target`.
     fn late(&self, target: u64) -> Result<Vec<ReaderLag>> {
-        let _using = self.context.using()?;
+        self.context.check()?;
         let lags = self.lags(&mut self.state.lock(), target)?;
         Ok(lags.into_iter().filter(|lag| lag.reliable && lag.messages != Some(0)).collect())
     }
 
     /// Asks the readers to keep tables of acknowledgements from their next poll on.
     fn ask_progress(&self) -> Result<()> {
-        let _using = self.context.using()?;
+        self.context.check()?;
         let registry = self.context.registry();
         let state = &mut *self.state.lock();
         if !std::mem::replace(&mut state.asks_progress, true) {

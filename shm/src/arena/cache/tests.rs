@@ -21,12 +21,13 @@ fn burst(cache: &mut Cache, count: usize, len: usize) -> Vec<Block> {
 fn a_warm_cache_does_not_touch_the_arena() {
     let (mut cache, arena) = cache_over(Arena::heap());
     burst(&mut cache, 3, 100_000);
-    arena.lock().close();
+    // The arena refuses from now on, as in a forked child.
+    arena.lock().generation ^= 1;
     for len in [100_000, 60_000, 102_000] {
         let blocks = burst(&mut cache, 3, len);
         assert!(blocks.iter().all(|&block| cache.words(block).len() * 8 >= len), "{len}");
     }
-    assert!(matches!(cache.alloc(1000), Err(AllocError::Closed)), "a small message takes no large block");
+    assert!(matches!(cache.alloc(1000), Err(AllocError::Forked)), "a small message takes no large block");
 }
 
 #[test]

@@ -143,16 +143,6 @@ fn a_full_arena_is_an_error_and_the_ring_goes_on_when_there_is_room() {
 }
 
 #[test]
-fn a_closed_arena_refuses_commits() {
-    let mut ring = Ring::over(Arena::heap(), 1);
-    ring.publish(1, 8).unwrap();
-    ring.arena.close();
-    ring.publish(2, 500).expect_err("closed");
-    let head = ring.head.load(Ordering::Relaxed);
-    assert_eq!(head, ring.writer.head());
-}
-
-#[test]
 fn a_chunk_reserved_for_a_loan_may_be_shortened_and_empty() {
     let mut ring = Ring::over(Arena::heap(), 2);
     for (reserved, used) in [(0, 0), (16, 16), (1000, 10), (1000, 0)] {

@@ -52,35 +52,3 @@ model! {
         ],
     }
 }
-
-/// A call uses a value under the mutex, unless a flag is set. Another thread sets the flag, passes through the mutex,
-/// and then gives the value away.
-fn call_beside_a_shutdown(checks_under_the_lock: bool) {
-    let shared = Arc::new((Scene::default(), AtomicBool::new(false)));
-    let theirs = shared.clone();
-    let shutdown = thread::spawn(move || {
-        let (scene, is_shut_down) = &*theirs;
-        is_shut_down.store(true, Ordering::Relaxed);
-        if acquire::<Full>(scene, 2) {
-            assert!(release::<Full>(scene, 2));
-            scene.value.write();
-        }
-    });
-    let (scene, is_shut_down) = &*shared;
-    if !is_shut_down.load(Ordering::Relaxed) && acquire::<Full>(scene, 1) {
-        if !checks_under_the_lock || !is_shut_down.load(Ordering::Relaxed) {
-            scene.value.read();
-        }
-        assert!(release::<Full>(scene, 1));
-    }
-    shutdown.join().expect("the shutdown");
-}
-
-model! {
-    no_call_runs_after_a_shutdown_has_passed_its_lock {
-        edges: ["mutex.hand_over"],
-        claim: "a call that checks a flag under a mutex has ended when the thread that set the flag has passed the mutex",
-        scenes: [|| call_beside_a_shutdown(true)],
-        twins: ["the check under the lock": || call_beside_a_shutdown(false) => Witness::RACE],
-    }
-}

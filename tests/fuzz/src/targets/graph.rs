@@ -115,9 +115,6 @@ pub(super) fn run(bytes: &[u8]) {
     }
     files.damage(&mut input);
     drop(Registry::join(&options()));
-    if input.byte() % 2 == 0 {
-        one.leave();
-    }
     drop((one, two));
     assert!(!files_are_left(), "the kernel's locks decide who is the last one out");
 }

@@ -60,7 +60,7 @@ impl ReaderBounds<'_> {
         // All calls lock the readers in the same order, so that two calls cannot deadlock.
         readers.sort_by_key(|reader| Arc::as_ptr(&reader.state));
         readers.dedup_by_key(|reader| Arc::as_ptr(&reader.state));
-        let _using = readers.iter().map(|reader| reader.context().using()).collect::<Result<Vec<_>>>()?;
+        readers.iter().try_for_each(|reader| reader.context().check())?;
         let mut states: Vec<_> = readers.iter().map(|reader| reader.state.lock()).collect();
         rejoining::join_many(states.iter_mut().map(|state| state.for_joining()).collect())?;
         for state in &mut states {

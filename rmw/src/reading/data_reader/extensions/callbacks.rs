@@ -58,7 +58,7 @@ impl Countable for BackgroundFilter {
     fn count_arrivals(&self) -> ArrivalCount {
         // In a lock-step run, unread samples decide whose turn it is.
         let context = self.0.context();
-        if let (Ok(_using), false) = (context.using(), context.registry().turns().is_in_lock_step()) {
+        if context.is_usable() && !context.registry().turns().is_in_lock_step() {
             self.0.state.lock().keep_filter_up();
             self.0.log_losses_later();
         }

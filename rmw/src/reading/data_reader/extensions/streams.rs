@@ -62,7 +62,7 @@ impl ReaderStreams<'_> {
 
     pub(crate) fn take_stream_event(&self) -> Result<Option<StreamEvent>> {
         self.watch();
-        let _using = self.0.setup.context.using()?;
+        self.0.setup.context.check()?;
         Ok(self.with_streams(Streams::take))
     }
 
@@ -91,7 +91,7 @@ impl ReaderStreams<'_> {
     #[inline(never)]
     fn with_streams<R>(&self, f: impl FnOnce(&mut Streams) -> R) -> R {
         let state = &mut *self.0.state.lock();
-        if let (Ok(_using), true) = (self.0.setup.context.using(), self.are_watched()) {
+        if self.0.setup.context.is_usable() && self.are_watched() {
             state.record_stream_events();
             self.0.log_losses_later();
         }
