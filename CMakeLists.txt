@@ -53,7 +53,7 @@ add_custom_target(build_with_cargo ALL
   WORKING_DIRECTORY "${CMAKE_CURRENT_SOURCE_DIR}" USES_TERMINAL VERBATIM)
 
 # The bridge contains Zenoh, which takes longer to compile than all the rest.
-file(STRINGS bridges/zenoh/Cargo.toml oldest REGEX "^rust-version")
+file(STRINGS tools/bridges/zenoh/Cargo.toml oldest REGEX "^rust-version")
 string(REGEX MATCH "[0-9.]+" oldest "${oldest}")
 execute_process(COMMAND "${cargo}" --version OUTPUT_VARIABLE cargo_version)
 string(REGEX MATCH "[0-9.]+" cargo_version "${cargo_version}")

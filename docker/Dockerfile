@@ -10,7 +10,7 @@ WORKDIR /rmw_shoal
 ARG SHOAL_WITH_BRIDGE=OFF
 # Docker keeps the installed compilers until one of these files changes.
 COPY Cargo.toml ./
-COPY bridges/zenoh/Cargo.toml bridges/zenoh/
+COPY tools/bridges/zenoh/Cargo.toml tools/bridges/zenoh/
 COPY packaging/check packaging/
 RUN source "/opt/ros/${ROS_DISTRO:?the base image has to set it}/setup.bash" && packaging/check --install cmake
 COPY . .

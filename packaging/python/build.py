@@ -182,7 +182,7 @@ def wants_bridge() -> bool:
         return value != "OFF"
     if check("bridge").returncode == 0:
         return True
-    oldest = manifest_value(ROOT / "bridges/zenoh", "rust-version")
+    oldest = manifest_value(ROOT / "tools/bridges/zenoh", "rust-version")
     print(f"rmw-shoal: shoal-bridge is left out: it needs cargo {oldest} or newer", file=sys.stderr)
     return False
 

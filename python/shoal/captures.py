@@ -37,7 +37,7 @@ _POLL_PERIOD = 0.01
 #: The longest flush that `shoal` takes: a year. The caller's timeout is kept in this process.
 _FLUSH = "flush 31536000"
 
-#: The start of a frame (its kind and length), and the start of the body of a message. See cli/src/frames.rs.
+#: The start of a frame (its kind and length), and the start of the body of a message. See tools/cli/src/frames.rs.
 _FRAME = struct.Struct("<cQ")
 _MESSAGE = struct.Struct("<QQI")
 

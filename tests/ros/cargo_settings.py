@@ -37,13 +37,13 @@ def lay_out(work: Path) -> None:
     shutil.copy(SOURCE / "LICENSE", work)
     (work / "CMakeLists.txt").write_text(PROJECT)
     versions = re.findall(r"^(?:rust-)?version = .*\n", (SOURCE / "Cargo.toml").read_text(), re.M)[:2]
-    (work / "Cargo.toml").write_text('[workspace]\nresolver = "2"\nmembers = ["bridges/zenoh"]\n[workspace.package]\n'
+    (work / "Cargo.toml").write_text('[workspace]\nresolver = "2"\nmembers = ["tools/bridges/zenoh"]\n[workspace.package]\n'
                                      + "".join(versions))
     (work / ".cargo").mkdir()
     (work / "rclrs/src").mkdir(parents=True)
     (work / "rclrs/src/lib.rs").touch()
     (work / "rclrs/Cargo.toml").write_text('[package]\nname = "rclrs"\nedition = "2021"\n')
-    crate = work / "bridges/zenoh"
+    crate = work / "tools/bridges/zenoh"
     (crate / "src").mkdir(parents=True)
     (crate / "src/main.rs").touch()
     (crate / "Cargo.toml").write_text('[package]\nname = "shoal-bridge"\nedition = "2021"\n' + "".join(versions))
@@ -84,7 +84,7 @@ def main() -> None:
         lay_out(work)
         for number, (variables, configuration) in enumerate(settings):
             (work / ".cargo/config.toml").write_text(configuration)
-            (work / "bridges/zenoh/src/main.rs").write_text(f'fn main() {{ print!("{number}") }}\n')
+            (work / "tools/bridges/zenoh/src/main.rs").write_text(f'fn main() {{ print!("{number}") }}\n')
             for build in (with_cmake, with_pip):
                 packed = run([str(build(work, variables))], work, {})
                 if packed != str(number):

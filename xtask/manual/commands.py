@@ -7,7 +7,7 @@ from pathlib import Path
 from .markdown import code, heading
 
 # The bridges are separate programs, which take long to build. So their options are read from these structs.
-BRIDGE_OPTIONS = {"bridges/core/src/program.rs": "Cli", "bridges/core/src/settings.rs": "Settings"}
+BRIDGE_OPTIONS = {"tools/bridges/core/src/program.rs": "Cli", "tools/bridges/core/src/settings.rs": "Settings"}
 OPTION = re.compile(r"(?P<help>(?: +/// .*\n)+)(?P<attributes>(?: +#\[.*\n)+) +(?:pub )?(?P<field>\w+):")
 
 

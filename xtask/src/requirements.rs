@@ -81,7 +81,7 @@ mod tests {
     fn the_manual_has_the_rust_versions_of_the_manifests() {
         let oldest = |manifest: &'static str| manifest.split("rust-version = \"").nth(1)?.split('"').next();
         let plugin = oldest(include_str!("../../Cargo.toml")).expect("a version");
-        let bridge = oldest(include_str!("../../bridges/zenoh/Cargo.toml")).expect("a version");
+        let bridge = oldest(include_str!("../../tools/bridges/zenoh/Cargo.toml")).expect("a version");
         let stated = format!("Rust {plugin} or newer ({bridge} for");
         assert!(
             include_str!("../../docs/start/installing.md").contains(&stated),

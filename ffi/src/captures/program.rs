@@ -1,5 +1,5 @@
 //! Runs `shoal` as a child process. The child reads commands as lines, and answers in *frames*: a kind byte, a length
-//! and a body (see `cli/src/frames.rs`).
+//! and a body (see `tools/cli/src/frames.rs`).
 
 use std::ffi::{CStr, OsStr};
 use std::io::{self, BufReader, ErrorKind, Read};

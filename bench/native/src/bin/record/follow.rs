@@ -3,7 +3,7 @@
 use super::board::{Board, Options};
 use super::cost::{end, start};
 use super::roles::{record, wait, with_publisher, PATIENCE};
-use shoal_capture::{Follower, Next, PollCounts};
+use shoal_bags::{Follower, Next, PollCounts};
 use shoal_rmw::{Outcome, Publisher, Result};
 use shoal_tests::payload::{Mark, Message};
 use shoal_tests::process::shared;

@@ -1,7 +1,7 @@
 //! The cameras, the recorder and a reader of the bag. Each exits with 0 if its checks passed.
 
 use super::board::{Board, Options, IMAGE, RATE};
-use shoal_capture::{
+use shoal_bags::{
     repair, validate, End, Event, Follower, Next, PlayOptions, Player, RecordOptions, Recorder, Selection,
 };
 use shoal_rmw::{Outcome, Publisher, Qos, Result};

@@ -1,0 +1,22 @@
+//! Signals that control the player.
+
+use super::keys;
+use shoal_bags::PlayControl;
+use signal_hook::consts::{SIGCONT, SIGHUP, SIGINT, SIGTERM, SIGUSR2};
+use signal_hook::iterator::Signals;
+
+/// Starts a thread that turns signals into requests to the player.
+pub fn obey(control: PlayControl) -> std::io::Result<()> {
+    let mut signals = Signals::new([SIGCONT, SIGHUP, SIGINT, SIGTERM, SIGUSR2])?;
+    std::thread::Builder::new().name("signals".into()).spawn(move || {
+        for signal in signals.forever() {
+            match signal {
+                // The shell may have changed the terminal's settings while the player was stopped.
+                SIGCONT => keys::take_again(),
+                SIGUSR2 => control.toggle_pause(),
+                _ => control.stop(),
+            }
+        }
+    })?;
+    Ok(())
+}

@@ -1,0 +1,47 @@
+//! `shoal repair`: closes the files that a killed recorder left, and updates `metadata.yaml`.
+
+use crate::commands::validate::faults;
+use crate::format::{count, plain};
+use crate::problem::Problem;
+use shoal_bags::{repair_bag, RepairEvent};
+use std::io::Write;
+use std::path::{Path, PathBuf};
+
+#[derive(clap::Args)]
+pub struct Options {
+    /// The .mcap file, or the folder of a bag. The disk needs room for each file a second time
+    file: PathBuf,
+}
+
+pub fn run(options: &Options) -> Result<(), Problem> {
+    let mut written = Ok(());
+    // The repair continues even if its output cannot be written.
+    repair_bag(&options.file, &mut |event| written = write!(std::io::stdout(), "{}", text(&event)))?;
+    Ok(written?)
+}
+
+fn text(event: &RepairEvent) -> String {
+    let shown = |path: &Path| plain(&path.to_string_lossy()).into_owned();
+    match event {
+        RepairEvent::Whole(path) => format!("{} is whole; there is nothing to repair.\n", shown(path)),
+        RepairEvent::LeftOut(path) => format!("{} is missing or empty, so the bag does not list it.\n", shown(path)),
+        RepairEvent::Loose(path) => {
+            format!("The files in {} overlap in time, so no metadata.yaml is written.\n", shown(path))
+        }
+        RepairEvent::LossesUnknown => {
+            "It does not count the messages that were lost since the last file began.\n".into()
+        }
+        RepairEvent::Described { path, original } => {
+            let kept = original.as_ref().map_or(String::new(), |path| format!(" The original is {}.", shown(path)));
+            format!("{} was written, and read back.{kept}\n", shown(path))
+        }
+        RepairEvent::Repaired(path, repaired) => {
+            let kept = count(repaired.after.messages() as usize, "message");
+            let changed = match repaired.before.fault_count {
+                0 => "",
+                _ => "Some of its bytes had changed. What cannot be read stays in the file, and readers skip it:\n",
+            };
+            format!("{} is repaired, and was read back: {kept}.\n{changed}{}", shown(path), faults(&repaired.before))
+        }
+    }
+}

@@ -1,0 +1,127 @@
+//! `shoal validate`: reports the contents and the faults of a bag's files.
+
+use crate::format::{count, plain, plain_json};
+use crate::problem::Problem;
+use serde_json::{json, Value};
+use shoal_bags::{files, remarks, validate, Contents, Ending, Files};
+use std::io::Write;
+use std::path::PathBuf;
+
+#[derive(clap::Args)]
+pub struct Options {
+    /// The folder of a bag or a journal, or one file
+    file: PathBuf,
+    /// Fail also if only the end of a file is missing
+    #[arg(long)]
+    strict: bool,
+    /// Print a line of JSON
+    #[arg(long)]
+    json: bool,
+}
+
+pub fn run(options: &Options) -> Result<(), Problem> {
+    let Files { present, missing, unlisted } = files(&options.file)?;
+    let (found, errors) = read(present.iter().chain(&unlisted))?;
+    let unreadable: Vec<_> = errors.iter().map(ToString::to_string).collect();
+    let [missing, unlisted] =
+        [&missing, &unlisted].map(|paths| paths.iter().map(|path| path.to_string_lossy()).collect::<Vec<_>>());
+    let notes = remarks(&options.file, &found)?;
+    let mut out = std::io::stdout().lock();
+    if options.json {
+        let files: Vec<_> = found.iter().map(as_json).collect();
+        let all = json!({
+            "files": files,
+            "missing": missing,
+            "unlisted": unlisted,
+            "unreadable": unreadable,
+            "notes": notes,
+        });
+        writeln!(out, "{}", plain_json(&all))?;
+    } else {
+        for contents in &found {
+            write!(out, "{}", text(contents))?;
+        }
+        for path in &missing {
+            writeln!(out, "{}: missing, although metadata.yaml lists it", plain(path))?;
+        }
+        for path in &unlisted {
+            writeln!(out, "{}: not part of the bag, because metadata.yaml does not list it", plain(path))?;
+        }
+        for reason in &unreadable {
+            writeln!(out, "{}", plain(reason))?;
+        }
+        for note in &notes {
+            eprintln!("{}", plain(note));
+        }
+    }
+    errors.into_iter().next().map_or(Ok(()), Err)?;
+    let is_wrong = |contents: &&Contents| if options.strict { !contents.is_whole() } else { contents.fault_count > 0 };
+    match found.iter().filter(is_wrong).count() + missing.len() {
+        0 => Ok(()),
+        wrong => Err(Problem::NotWhole(count(wrong, "file"))),
+    }
+}
+
+/// Returns the contents of the readable files, and the errors of the other files. Fails if no file is readable.
+fn read<'a>(paths: impl Iterator<Item = &'a PathBuf>) -> Result<(Vec<Contents>, Vec<Problem>), Problem> {
+    let (mut found, mut errors) = (Vec::new(), Vec::new());
+    for path in paths {
+        match validate(path) {
+            Ok(contents) => found.push(contents),
+            Err(error) => errors.push(error.into()),
+        }
+    }
+    if found.is_empty() && !errors.is_empty() {
+        Err(errors.swap_remove(0))
+    } else {
+        Ok((found, errors))
+    }
+}
+
+/// The report on a file, one fact per line.
+fn text(contents: &Contents) -> String {
+    let path = contents.path.to_string_lossy();
+    let ending = match contents.ending {
+        Ending::Closed => "closed".into(),
+        Ending::Growing => "still being written".into(),
+        Ending::Open { at } => format!("not closed: its end is missing from byte {at} on; `shoal repair` writes it"),
+    };
+    let mut lines = vec![format!("{path}: {}, {ending}", count(contents.messages() as usize, "message"))];
+    lines.extend(contents.topics.iter().map(|topic| {
+        format!("  {}   {}   {}", topic.name, topic.type_name, count(topic.messages as usize, "message"))
+    }));
+    lines.iter().map(|line| format!("{}\n", plain(line))).collect::<String>() + &faults(contents)
+}
+
+/// The faults of a file, one per line.
+pub fn faults(contents: &Contents) -> String {
+    let mut lines: Vec<_> =
+        contents.faults.iter().map(|fault| format!("  byte {}: {}\n", fault.at, plain(&fault.what))).collect();
+    let more = contents.fault_count - contents.faults.len() as u64;
+    if more > 0 {
+        lines.push(format!("  and {}\n", count(more as usize, "more fault")));
+    }
+    lines.concat()
+}
+
+fn as_json(contents: &Contents) -> Value {
+    let (ending, at) = match contents.ending {
+        Ending::Closed => ("closed", None),
+        Ending::Growing => ("growing", None),
+        Ending::Open { at } => ("open", Some(at)),
+    };
+    let topics = contents
+        .topics
+        .iter()
+        .map(|topic| json!({"name": topic.name, "type": topic.type_name, "messages": topic.messages}));
+    json!({
+        "file": contents.path.to_string_lossy(),
+        "bytes": contents.bytes,
+        "messages": contents.messages(),
+        "ending": ending,
+        "end": at,
+        "topics": topics.collect::<Vec<_>>(),
+        "faults": contents.faults.iter().map(|one| json!({"at": one.at, "what": one.what})).collect::<Vec<_>>(),
+        "fault_count": contents.fault_count,
+    })
+}

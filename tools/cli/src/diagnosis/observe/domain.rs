@@ -1,0 +1,432 @@
+//! One domain with its endpoints, their processes, and the traffic since the previous measurement.
+
+use super::counters::{ContextActivity, Counters, Received, Sent};
+use super::domains::OpenDomain;
+use super::rhythm::Rhythm;
+use super::snapshot::{full_name, owner, Snapshot};
+use super::threads::Threads;
+use super::transforms::{SeenTransforms, Transforms};
+use crate::diagnosis::timing::{Durations, Load, Timing, Work};
+use crate::machine::process::Process;
+use shoal_bags::PlayerState;
+use shoal_bridge_core::status::Status;
+use shoal_registry::{Capability, ContextLife, Departed, Detail, Kind, Observer, RunView, SlotId};
+use shoal_rmw::neighbours::NodeOwner;
+use shoal_rmw::observe::{Lag, Peek, Responses};
+use shoal_rmw::{read_note, remote_identity, Deadline, Newest};
+use shoal_shm::segment::DomainDir;
+use std::cell::OnceCell;
+use std::collections::{BTreeSet, HashMap};
+use std::rc::Rc;
+
+/// The topic of simulated time.
+pub const CLOCK: &str = "/clock";
+
+/// The name of the node that a tf2 listener creates ends in an address, which changes with each start.
+pub const TF_LISTENER: &str = "/transform_listener_impl_";
+
+/// Fewer messages than this in one measurement give no reliable rate, unless they are evenly spaced.
+const FEW_MESSAGES: f64 = 10.0;
+
+/// What one measurement of a domain leaves for the next, and what is collected in between.
+pub(super) struct Watch {
+    counters: Rc<Counters>,
+    observer: Rc<Observer>,
+    peek: Rc<Peek>,
+    threads: Threads,
+    transforms: Transforms,
+}
+
+impl Watch {
+    /// Reads what the nodes keep only for a short time.
+    pub(super) fn poll(&mut self) {
+        self.threads.poll();
+        self.transforms.poll(&self.observer, &self.peek);
+    }
+}
+
+pub struct Domain {
+    pub name: String,
+    pub owner: NodeOwner,
+    /// Whether nodes that are started from this shell would join the domain, if they had its ID.
+    pub is_ours: bool,
+    pub snapshot: Snapshot,
+    /// Nodes and endpoints that have left the graph, and whose slots are not reused yet.
+    pub departed: Vec<Departed>,
+    /// The lock-step run in this domain.
+    pub run: Option<RunView>,
+    node_names: HashMap<SlotId, String>,
+    /// For each name, the indices of its endpoints in `snapshot.live`.
+    by_name: HashMap<String, Vec<usize>>,
+    /// The process of each live context, as far as `/proc` shows that process to this user.
+    processes: HashMap<u64, Process>,
+    /// The contexts of the bridges that have no link now.
+    unlinked: OnceCell<BTreeSet<u64>>,
+    observer: Rc<Observer>,
+    peek: Rc<Peek>,
+    /// The threads of each context that has a timeline.
+    timings: HashMap<u64, Timing>,
+    transforms: HashMap<SlotId, SeenTransforms>,
+    /// In the first measurement this is the same as `now`, so all counts are zero.
+    before: Rc<Counters>,
+    now: Rc<Counters>,
+}
+
+impl Domain {
+    pub(super) fn measure(
+        open: OpenDomain,
+        snapshot: Snapshot,
+        all: &[Process],
+        watch: Option<Watch>,
+    ) -> (Domain, Watch) {
+        let OpenDomain { name, owner, is_ours, observer } = open;
+        let alive =
+            snapshot.contexts.iter().map(|context| &context.view).filter(|view| view.life == ContextLife::Alive);
+        let process = |pid| all.iter().find(|process| process.is(pid, snapshot.registry));
+        let processes = alive.filter_map(|view| Some((view.id, process(view.pid)?.clone()))).collect();
+        let mut by_name: HashMap<String, Vec<usize>> = HashMap::new();
+        for (index, detail) in snapshot.live.iter().enumerate() {
+            by_name.entry(detail.name.clone()).or_default().push(index);
+        }
+        let peek = Rc::new(Peek::new(observer.dir()));
+        let observer = Rc::new(observer);
+        let now = Rc::new(Counters::read(&observer, &peek, &snapshot, &processes));
+        let (before, mut threads, mut transforms) = match watch {
+            Some(watch) => (watch.counters, watch.threads, watch.transforms),
+            None => (now.clone(), Threads::default(), Transforms::default()),
+        };
+        threads.open(observer.dir(), &snapshot);
+        let (logs, read_at) = (threads.finish(&processes), Deadline::now().nanos());
+        let timings = logs.iter().map(|(id, logs)| (*id, Timing::new(logs, before.at, read_at))).collect();
+        transforms.open(&snapshot);
+        transforms.poll(&observer, &peek);
+        let seen = transforms.seen();
+        let watch =
+            Watch { counters: now.clone(), observer: observer.clone(), peek: peek.clone(), threads, transforms };
+        let (departed, node_names) = (observer.departed(), snapshot.node_names());
+        let views: Vec<_> = snapshot.contexts.iter().map(|context| context.view.clone()).collect();
+        let run = observer.lock_step(&views);
+        let domain = Domain {
+            name,
+            owner,
+            is_ours,
+            snapshot,
+            departed,
+            run,
+            node_names,
+            by_name,
+            processes,
+            unlinked: OnceCell::new(),
+            observer,
+            peek,
+            timings,
+            transforms: seen,
+            before,
+            now,
+        };
+        (domain, watch)
+    }
+
+    /// When the previous measurement was made, in ns of CLOCK_MONOTONIC.
+    pub fn began(&self) -> u64 {
+        self.before.at
+    }
+
+    /// When this measurement was made.
+    pub fn now(&self) -> u64 {
+        self.now.at
+    }
+
+    /// Where the threads of a context spend their time. `None` in a lock-step run, in which they wait for their turns.
+    pub fn timing(&self, context: u64) -> Option<&Timing> {
+        self.timings.get(&context).filter(|_| self.run.as_ref().is_none_or(|run| !run.members.contains(&context)))
+    }
+
+    /// The endpoint of a context that a timeline names.
+    pub fn with_subject(&self, context: u64, subject: u16) -> Option<Endpoint<'_>> {
+        let detail =
+            self.snapshot.live.iter().find(|it| it.slot.index == u32::from(subject) && it.ctx_id == context)?;
+        Some(Endpoint { domain: self, detail })
+    }
+
+    /// Whether the previous measurement had this domain, too. Otherwise no rates are known.
+    pub fn has_rates(&self) -> bool {
+        !Rc::ptr_eq(&self.before, &self.now)
+    }
+
+    /// The time since the previous measurement. Never zero.
+    pub fn seconds(&self) -> f64 {
+        self.now.seconds_since(&self.before)
+    }
+
+    /// The endpoints of this kind and name in running processes.
+    pub fn endpoints(&self, kind: Kind, name: &str) -> impl Iterator<Item = Endpoint<'_>> {
+        let named = self.by_name.get(name).into_iter().flatten().map(|index| &self.snapshot.live[*index]);
+        named.filter(move |detail| detail.kind == kind).map(|detail| Endpoint { domain: self, detail })
+    }
+
+    /// All endpoints of this kind in running processes.
+    pub fn all(&self, kind: Kind) -> impl Iterator<Item = Endpoint<'_>> {
+        let of_kind = self.snapshot.live.iter().filter(move |detail| detail.kind == kind);
+        of_kind.map(|detail| Endpoint { domain: self, detail })
+    }
+
+    /// The CPU time, wake-ups and memory growth of a context since the previous measurement.
+    pub fn activity(&self, context: u64) -> ContextActivity {
+        self.now.activity(&self.before, context)
+    }
+
+    /// The directory with the files of the domain.
+    pub fn dir(&self) -> &DomainDir {
+        self.observer.dir()
+    }
+
+    /// The status of each bridge.
+    pub fn bridges(&self) -> Vec<Status> {
+        self.bridges_by_context().map(|(_, status)| status).collect()
+    }
+
+    fn bridges_by_context(&self) -> impl Iterator<Item = (u64, Status)> + '_ {
+        let remote = self.snapshot.nodes().filter(|node| remote_identity(node).is_some());
+        let contexts = BTreeSet::from_iter(remote.map(|node| node.ctx_id)).into_iter();
+        contexts.filter_map(|context| Some((context, Status::from_notes(|name| read_note(self.dir(), context, name))?)))
+    }
+
+    /// The full names of a context's nodes, sorted.
+    pub fn nodes_of(&self, context: u64) -> Vec<String> {
+        let mut nodes: Vec<_> = self.snapshot.nodes().filter(|node| node.ctx_id == context).map(full_name).collect();
+        nodes.sort();
+        nodes
+    }
+
+    /// The process of a context. `None` if `/proc` does not show that process to this user.
+    pub fn process_of(&self, context: u64) -> Option<&Process> {
+        self.processes.get(&context)
+    }
+
+    /// `None`: the context is no player, or one of an older release.
+    pub fn player_state(&self, context: u64) -> Option<PlayerState> {
+        PlayerState::of_note(&read_note(self.observer.dir(), context, PlayerState::NOTE)?)
+    }
+
+    pub fn observer(&self) -> &Observer {
+        &self.observer
+    }
+
+    /// Whether a running process is a member of the domain.
+    pub fn is_inhabited(&self) -> bool {
+        self.snapshot.contexts.iter().any(|context| context.view.life == ContextLife::Alive)
+    }
+
+    /// Whether `ROS_AUTOMATIC_DISCOVERY_RANGE=OFF` created the domain for one process alone.
+    pub fn is_private(&self) -> bool {
+        self.name.contains(".off-")
+    }
+
+    /// The value of `ROS_DOMAIN_ID`.
+    pub fn number(&self) -> &str {
+        self.name.split('.').next().unwrap_or(&self.name)
+    }
+}
+
+/// A publisher, subscription, service or client, together with its domain.
+#[derive(Clone, Copy)]
+pub struct Endpoint<'a> {
+    pub domain: &'a Domain,
+    pub detail: &'a Detail,
+}
+
+impl<'a> Endpoint<'a> {
+    /// The full name of the endpoint's node.
+    pub fn node(self) -> String {
+        owner(&self.domain.node_names, self.detail)
+    }
+
+    /// Whether the endpoint belongs to the node that a tf2 listener creates for itself.
+    pub fn is_tf_listener(self) -> bool {
+        self.node().contains(TF_LISTENER)
+    }
+
+    /// The node that the user has started: for a tf2 listener, the other node of its process, if there is only one.
+    pub fn started_node(self) -> String {
+        if self.is_tf_listener() {
+            let mut others = self.domain.nodes_of(self.detail.ctx_id);
+            others.retain(|node| !node.contains(TF_LISTENER));
+            if let [only] = &others[..] {
+                return only.clone();
+            }
+        }
+        self.node()
+    }
+
+    /// The endpoint's process. `None` if `/proc` does not show that process to this user.
+    pub fn process(self) -> Option<&'a Process> {
+        self.domain.process_of(self.detail.ctx_id)
+    }
+
+    /// Whether the endpoint is on another computer, and its Zenoh bridge has lost all links. The bridge keeps such
+    /// endpoints for a while, because the link may come back.
+    pub fn is_cut_off(self) -> bool {
+        let unlinked = self.domain.unlinked.get_or_init(|| {
+            let bridges = self.domain.bridges_by_context();
+            bridges.filter(|(_, it)| it.dds.is_none() && it.links.is_empty()).map(|(context, _)| context).collect()
+        });
+        unlinked.contains(&self.detail.ctx_id)
+    }
+
+    /// Whether a signal or a debugger has stopped the endpoint's process.
+    pub fn is_stopped(self) -> bool {
+        self.process().is_some_and(|process| process.is_stopped)
+    }
+
+    /// Whether the endpoint is on another computer.
+    pub fn is_remote(self) -> bool {
+        remote_identity(self.detail).is_some()
+    }
+
+    /// The number by which a timeline names the endpoint.
+    pub fn subject(self) -> u16 {
+        self.detail.slot.index as u16
+    }
+
+    /// Where the threads of the endpoint's process spend their time. `None` for a remote endpoint.
+    pub fn timing(self) -> Option<&'a Timing> {
+        self.domain.timing(self.detail.ctx_id).filter(|_| !self.is_remote())
+    }
+
+    /// How long the callback of this subscription, service or client takes.
+    pub fn callback(self) -> Option<Durations> {
+        // An earlier endpoint of the process may have had the same slot.
+        self.timing()?.callback(self.subject()).filter(|_| self.received().since_start.taken > 0)
+    }
+
+    /// The threads that run the callbacks of this reader or node, the busiest first. All threads of a process work for
+    /// its only node.
+    pub fn loads(self) -> Vec<Load> {
+        let Some(timing) = self.timing() else { return Vec::new() };
+        if self.detail.kind != Kind::Node {
+            return timing.loads(|work| work == Work::Callback(self.subject()));
+        }
+        let of_context = || self.domain.snapshot.live.iter().filter(|it| it.ctx_id == self.detail.ctx_id);
+        let is_alone = of_context().filter(|it| it.kind == Kind::Node).count() == 1;
+        let own = of_context().filter(|it| it.node == Some(self.detail.slot));
+        let callbacks: BTreeSet<Work> = own.map(|it| Work::Callback(it.slot.index as u16)).collect();
+        timing.loads(|work| is_alone || callbacks.contains(&work))
+    }
+
+    /// Whether this client records the responses that it takes.
+    pub fn counts_responses(self) -> bool {
+        let context = self.domain.snapshot.contexts.iter().find(|it| it.view.id == self.detail.ctx_id);
+        !self.is_remote() && context.is_some_and(|it| it.view.capabilities.has(Capability::Timeline))
+    }
+
+    /// Whether a node of the endpoint's context subscribes to `/clock`.
+    pub fn uses_sim_time(self) -> bool {
+        self.domain.endpoints(Kind::Subscription, CLOCK).any(|end| end.detail.ctx_id == self.detail.ctx_id)
+    }
+
+    /// Whether the endpoint belongs to a node of rclcpp or rclpy, and not to a tool such as the recorder.
+    pub fn has_client_library(self) -> bool {
+        self.domain.endpoints(Kind::Publisher, "/rosout").any(|end| end.detail.ctx_id == self.detail.ctx_id)
+    }
+
+    /// The PID of the endpoint's process, in the PID namespace of that process.
+    pub fn pid(self) -> Option<u32> {
+        let contexts = &self.domain.snapshot.contexts;
+        contexts.iter().find(|c| c.view.id == self.detail.ctx_id).map(|c| c.view.pid)
+    }
+
+    /// The ROS 2 distribution of the endpoint's process. `None` for tools, bridges and nodes of older releases.
+    pub fn distribution(self) -> Option<&'a str> {
+        let contexts = &self.domain.snapshot.contexts;
+        contexts.iter().find(|c| c.view.id == self.detail.ctx_id)?.view.distribution.as_deref()
+    }
+
+    /// The CPU time that the endpoint's process uses, in percent of one core.
+    pub fn cpu_percent(self) -> Option<f64> {
+        self.domain.activity(self.detail.ctx_id).cpu_percent
+    }
+
+    /// What this publisher or client has sent.
+    pub fn sent(self) -> Sent {
+        self.domain.now.sent(&self.domain.before, self.detail.slot)
+    }
+
+    /// The newest message of this publisher or client.
+    pub fn newest(self) -> Option<Newest> {
+        self.domain.now.newest(self.detail.slot)
+    }
+
+    /// The age of that message at the measurement, in ns.
+    pub fn silence(self) -> Option<u64> {
+        self.domain.now.silence(self.detail.slot)
+    }
+
+    /// The newest message of this publisher or client at the previous measurement.
+    pub fn newest_before(self) -> Option<Newest> {
+        self.domain.before.newest(self.detail.slot)
+    }
+
+    /// The standard deviation of the time between the recent messages of this publisher or client, in ns. `None`
+    /// for bursts, because the ring may hold only the short gaps of the last burst.
+    pub fn jitter(self) -> Option<u64> {
+        let is_stream = self.sent().per_second > 0.0 && !self.has_bursts();
+        let logged = self.timing().map(|timing| timing.send_times(self.subject())).unwrap_or_default();
+        self.domain.now.jitter(&self.domain.before, self.detail.slot, &logged).filter(|_| is_stream)
+    }
+
+    /// How this publisher or client has spaced its messages. `None` before its second message.
+    pub fn rhythm(self) -> Option<Rhythm> {
+        self.domain.now.rhythm(self.detail.slot)
+    }
+
+    /// Whether this publisher or client sends in bursts.
+    pub fn has_bursts(self) -> bool {
+        self.rhythm().is_some_and(|rhythm| rhythm.has_bursts(self.sent().per_second))
+    }
+
+    /// Whether one measurement says little about the rate of this publisher, because it sends rarely and unevenly, or
+    /// in bursts.
+    pub fn is_irregular(self) -> bool {
+        let is_rare = self.sent().per_second * self.domain.seconds() < FEW_MESSAGES;
+        self.has_bursts() || is_rare && self.rhythm().is_some_and(|rhythm| !rhythm.is_steady())
+    }
+
+    /// When this publisher or client sent its first message after `time`, if that is known.
+    pub fn first_sent_after(self, time: u64) -> Option<u64> {
+        self.domain.now.first_sent_after(self.detail.slot, time)
+    }
+
+    /// The first `limit` bytes of this publisher's newest message.
+    pub fn newest_body(self, limit: usize) -> Option<Vec<u8>> {
+        let newest = self.sent().total;
+        let bodies = self.domain.peek.bodies(&self.domain.observer, self.detail, newest..=newest + 1, limit);
+        bodies.into_iter().next().map(|body| body.bytes)
+    }
+
+    /// What this publisher of tf has sent.
+    pub fn transforms(self) -> Option<&'a SeenTransforms> {
+        self.domain.transforms.get(&self.detail.slot)
+    }
+
+    /// The responses of this service to a client.
+    pub fn responses(self, client: Endpoint<'_>) -> Responses {
+        self.domain.peek.responses(&self.domain.observer, self.detail, client.detail)
+    }
+
+    /// How many messages this subscription, requests this service, or responses this client has lost, although its QoS
+    /// would have kept them. `None` for a publisher, and for an older release.
+    pub fn lost(self) -> Option<u64> {
+        self.received().stats.lost
+    }
+
+    /// What this subscription, service or client has taken and missed.
+    pub fn received(self) -> Received {
+        self.domain.now.received(&self.domain.before, self.detail.slot)
+    }
+
+    /// How far this subscription or service is behind `sender` now.
+    pub fn lag(self, sender: Endpoint<'_>) -> Lag {
+        self.domain.peek.lag(&self.domain.observer, self.detail, sender.detail).unwrap_or(Lag::None)
+    }
+}

@@ -1,0 +1,136 @@
+//! Explains why a command gets nothing, with the diagnosis of `shoal why`.
+
+use crate::diagnosis::answer::{Answer, Question, Subject};
+use crate::diagnosis::cause::apart;
+use crate::diagnosis::finding::{Finding, Verdict};
+use crate::diagnosis::kind::Cause;
+use crate::diagnosis::observe::{full_name, Host, Snapshot};
+use crate::diagnosis::role::Role;
+use crate::format::plain;
+use crate::status_line::StatusLine;
+use clap::ArgMatches;
+use shoal_bags::full_topic;
+use shoal_registry::{Detail, Kind, Observer};
+use shoal_rmw::Place;
+use std::sync::mpsc::{channel, RecvTimeoutError, Sender};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+/// How long a command waits before it explains. Nodes that were started together with the command need this time.
+const PATIENCE: Duration = Duration::from_secs(2);
+
+/// Enough to see whether simulated time stands still.
+const CLOCK_WINDOW: Duration = Duration::from_millis(200);
+
+/// What a command waits for.
+pub enum Wanted {
+    /// A message of a topic, for the node with this name.
+    Message { topic: String, node: String },
+    /// A publisher or a node with each of these names. Without names: any node of the robot.
+    Names(Subject, Vec<String>),
+}
+
+/// Prints the explanation after a while, unless it is dropped before.
+pub struct Watch {
+    hurry: Sender<()>,
+    thread: JoinHandle<()>,
+}
+
+impl Watch {
+    /// Returns once the explanation is printed.
+    pub fn explain_now(self) {
+        // The thread may have explained and ended already.
+        let _ = self.hurry.send(());
+        let _ = self.thread.join();
+    }
+}
+
+impl Wanted {
+    /// What `record` or `play` waits for. `None` for all other commands.
+    pub fn of_command(matches: &ArgMatches) -> Option<Wanted> {
+        let (command, matches) = matches.subcommand()?;
+        let (subject, options): (Subject, &[&str]) = match command {
+            "record" => (Subject::Topic, &["names", "topics"]),
+            "play" => (Subject::Node, &["wait_for"]),
+            _ => return None,
+        };
+        let names = options.iter().filter_map(|option| matches.get_many::<String>(option)).flatten();
+        let names = names.filter(|name| !name.ends_with('*')).map(|name| full_topic(name));
+        Some(Wanted::Names(subject, names.collect()))
+    }
+
+    pub fn watch(self, place: Place, domain: &str) -> std::io::Result<Watch> {
+        let (hurry, hurried) = channel();
+        let domain = domain.to_owned();
+        let thread = std::thread::Builder::new().name("waiting".into()).spawn(move || {
+            if hurried.recv_timeout(PATIENCE) != Err(RecvTimeoutError::Disconnected) {
+                self.explain(&place, &domain);
+            }
+        })?;
+        Ok(Watch { hurry, thread })
+    }
+
+    /// Prints to the standard error why something is missing now, or nothing if all is there.
+    pub fn explain(&self, place: &Place, domain: &str) {
+        let mut sentences = Vec::new();
+        for sentence in apart::sentences(&self.findings(place, domain)) {
+            if !sentences.contains(&sentence) {
+                StatusLine::new().print(&plain(&sentence));
+                sentences.push(sentence);
+            }
+        }
+    }
+
+    fn findings(&self, place: &Place, domain: &str) -> Vec<Finding> {
+        match self {
+            Wanted::Message { topic, node } => {
+                let host = Host::measure(place, CLOCK_WINDOW);
+                let narrowed = Question::new(&host, domain, topic, Some(node));
+                let question = if narrowed.topic().is_some() { narrowed } else { Question { node: None, ..narrowed } };
+                // The QoS of the command is not the user's to change.
+                reasons(&question, place)
+                    .into_iter()
+                    .filter(|it| !matches!(it.cause, Cause::TooEarly | Cause::Unconfirmed))
+                    .collect()
+            }
+            Wanted::Names(subject, names) => missing_names(place, domain, *subject, names),
+        }
+    }
+}
+
+/// The findings that explain a "No" or "Cannot tell" of `shoal why`.
+pub fn reasons(question: &Question<'_>, place: &Place) -> Vec<Finding> {
+    let answer = Answer::to(question, place);
+    if matches!(answer.verdict, Verdict::No | Verdict::CannotTell) {
+        answer.findings
+    } else {
+        Vec::new()
+    }
+}
+
+/// Reads only the domain itself unless something is missing, because a recorder may run beside a thousand processes.
+fn missing_names(place: &Place, domain: &str, subject: Subject, names: &[String]) -> Vec<Finding> {
+    let Ok(observer) = Observer::open(&place.root, place.access, domain) else { return Vec::new() };
+    let snapshot = Snapshot::take(&observer, domain);
+    let departed = observer.departed();
+    let ended = departed.iter().map(|left| &left.detail).chain(&snapshot.destroyed).chain(&snapshot.dead);
+    let known: Vec<&Detail> = snapshot.live.iter().chain(ended).filter(|it| subject.includes(it.kind)).collect();
+    if names.is_empty() {
+        let is_other_node = |node: &Detail| node.name != shoal_bags::PlayerState::NODE;
+        if snapshot.nodes().any(|node| is_other_node(node) && Role::of_name(&node.name) != Role::Tool) {
+            return Vec::new();
+        }
+        return apart::of_empty_domain(place, &Host::measure(place, Duration::ZERO), domain);
+    }
+    let provides = |detail: &Detail, name: &str| match detail.kind {
+        Kind::Node => full_name(detail) == name,
+        kind => kind == Kind::Publisher && detail.name == name,
+    };
+    let missing: Vec<_> = names.iter().filter(|name| !known.iter().any(|detail| provides(detail, name))).collect();
+    if missing.is_empty() {
+        return Vec::new();
+    }
+    let host = Host::measure(place, Duration::ZERO);
+    let question = |name: &str| Question { subject, ..Question::new(&host, domain, name, None) };
+    missing.iter().flat_map(|name| reasons(&question(name), place)).collect()
+}
