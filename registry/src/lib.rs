@@ -42,7 +42,6 @@ mod registry;
 mod removed_files;
 mod wakeup;
 
-pub use cleanup::context_files::ContextFiles;
 pub use cleanup::dead_domains::Deserted;
 pub use diagnostics::entity_stats::{Departed, EntityStats};
 pub use diagnostics::loss_cause::{LossCause, LossCauses};
@@ -73,9 +72,9 @@ pub use matching::qos::{
 pub use membership::capability::{Capabilities, Capability};
 pub use membership::domain_files::JoinOptions;
 pub use memory::closed_writers::Lingering;
+pub use memory::followers::{follower_slot, Followers, FOLLOWERS, NEWCOMERS};
 pub use memory::hazards::HazardScan;
-pub use memory::recorder_hold::{Recorders, NEWCOMERS};
-pub use memory::retention::{retention, Carries, ReaderFacts, Retention, WriterFacts};
+pub use memory::retention::{retention, Carries, Rank, ReaderFacts, Retention, WriterFacts};
 pub use memory::shortage::{Shortage, Unread};
 pub use registry::Registry;
 pub use removed_files::detection::FileCheck;

@@ -1,6 +1,5 @@
 //! The parts of the registry that a context can use. Each part borrows the [`Registry`].
 
-use crate::cleanup::context_files::ContextFiles;
 use crate::extensions::counters::Counters;
 use crate::extensions::lock_step::Turns;
 use crate::extensions::work_queue::Consumers;
@@ -9,8 +8,8 @@ use crate::graph::entity::SlotId;
 use crate::graph::own_slot::OwnSlot;
 use crate::graph::slots::Slots;
 use crate::memory::closed_writers::Lingering;
+use crate::memory::followers::Followers;
 use crate::memory::hazards::HazardScan;
-use crate::memory::recorder_hold::Recorders;
 use crate::memory::shortage::Shortage;
 use crate::registry::Registry;
 use crate::removed_files::detection::FileCheck;
@@ -49,10 +48,10 @@ impl Registry {
         Lingering::of(self.graph(), count)
     }
 
-    /// The recorders that wait for new publishers.
+    /// The followers that wait for new publishers.
     #[inline]
-    pub fn recorders(&self) -> Recorders<'_> {
-        Recorders::of(self.graph())
+    pub fn followers(&self) -> Followers<'_> {
+        Followers::of(self.graph())
     }
 
     /// The hazards of all contexts.

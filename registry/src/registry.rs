@@ -327,7 +327,7 @@ impl Registry {
     /// the first reader whose payloads stay in use. The mark lasts as long as the context.
     pub fn keep_payloads(&self) {
         if !self.is_forked() {
-            bitmap::set_once(self.map.header().keepers(), usize::from(self.index));
+            bitmap::set_once(self.map.header().holders(), usize::from(self.index));
         }
     }
 }

@@ -37,3 +37,10 @@ pub fn drop_real_time_priority() {
     // SAFETY: the parameter lives through the call. If the call fails, the thread keeps its policy.
     unsafe { libc::pthread_setschedparam(libc::pthread_self(), libc::SCHED_OTHER, &ordinary) };
 }
+
+/// Asks the kernel whether the calling thread has a real-time policy now.
+pub fn is_real_time() -> bool {
+    // SAFETY: `sched_getscheduler` takes no pointer. 0 is the calling thread.
+    let policy = unsafe { libc::sched_getscheduler(0) } & !libc::SCHED_RESET_ON_FORK;
+    matches!(policy, libc::SCHED_FIFO | libc::SCHED_RR | libc::SCHED_DEADLINE)
+}

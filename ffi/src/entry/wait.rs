@@ -3,7 +3,7 @@
 use std::cell::RefCell;
 use std::time::Duration;
 
-use shoal_rmw::{InterruptMode, Outcome, WaitPlan};
+use shoal_rmw::{InterruptMode, Outcome, WaitCache};
 
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::entry::wait_arrays::Arrays;
@@ -68,7 +68,7 @@ fn wait(
 }
 
 thread_local! {
-    static PLAN: RefCell<WaitPlan> = RefCell::default();
+    static CACHE: RefCell<WaitCache> = RefCell::default();
 }
 
 /// Waits, sets the entries that are not ready to NULL, and stores in the wait set why the wait ended.
@@ -79,17 +79,17 @@ pub(super) fn wait_in(
     arrays: &Arrays<'_>,
     timeout: In<sys::rmw_time_t>,
 ) -> Result<Outcome, Failure> {
-    let wait = |plan: &mut WaitPlan| wait_with(plan, mode, set, arrays, duration(timeout));
-    match PLAN.try_with(|plan| plan.try_borrow_mut().map(|mut plan| wait(&mut plan))) {
+    let wait = |cache: &mut WaitCache| wait_with(cache, mode, set, arrays, duration(timeout));
+    match CACHE.try_with(|cache| cache.try_borrow_mut().map(|mut cache| wait(&mut cache))) {
         Ok(Ok(result)) => result,
         // The thread is exiting, or is inside another wait.
-        _ => wait(&mut WaitPlan::default()),
+        _ => wait(&mut WaitCache::default()),
     }
 }
 
 #[inline(never)]
 fn wait_with(
-    plan: &mut WaitPlan,
+    cache: &mut WaitCache,
     mode: InterruptMode,
     set: &WaitSetData,
     arrays: &Arrays<'_>,
@@ -97,7 +97,7 @@ fn wait_with(
 ) -> Result<Outcome, Failure> {
     let mut waiting = set.begin()?;
     let context = waiting.context(|| arrays.running_context());
-    let mut wait = plan.begin(set, mode, context.as_ref(), arrays.counts());
+    let mut wait = cache.begin(set, mode, context.as_ref(), arrays.counts());
     arrays.add_to(&mut wait)?;
     let outcome = wait.wait(timeout)?;
     arrays.keep_only(wait.ready());

@@ -4,7 +4,7 @@ use std::cell::Cell;
 use std::ffi::c_void;
 use std::sync::Arc;
 
-use shoal_rmw::{Anchor, Context, PlannedWait, WaitCounts, Wanted};
+use shoal_rmw::{Anchor, CachedWait, Context, WaitCounts, Wanted};
 
 use crate::boundary::{Failure, InOut};
 use crate::entry::event::Source;
@@ -72,10 +72,10 @@ impl<'call> Arrays<'call> {
             .find(|context| !context.is_shut_down())
     }
 
-    /// Sets the entries of a wait, and checks those that its plan does not know. The wait reads no handle later, because
+    /// Sets the entries of a wait, and checks those that its cache does not know. The wait reads no handle later, because
     /// another thread may destroy it.
     #[inline(always)]
-    pub(super) fn add_to(&self, wait: &mut PlannedWait<'_>) -> Result<(), Failure> {
+    pub(super) fn add_to(&self, wait: &mut CachedWait<'_>) -> Result<(), Failure> {
         let Arrays { subscriptions, services, clients, guards, events } = *self;
         wait.set_readers(Wanted::Message, keys(subscriptions), move |index| {
             look_up::<SubscriptionData>(subscriptions, index, "subscriptions").map(|data| &data.subscription.anchor)

@@ -49,7 +49,7 @@ handle!(sys::rmw_guard_condition_t => GuardConditionData, data, "guard condition
 /// The memory of a destroyed guard condition, which the next guard condition reuses.
 struct Spare {
     handle: *mut sys::rmw_guard_condition_t,
-    /// The destroyed condition, which lives on while a wait or a thread's plan has it.
+    /// The destroyed condition, which lives on while a wait or a thread's cache has it.
     destroyed: Weak<GuardCondition>,
 }
 
@@ -100,7 +100,7 @@ impl GuardConditionData {
         // SAFETY: the caller does not use the guard condition any more, so nothing else reads this field.
         drop(unsafe { (*guard.handle()?.condition.get()).take() });
         let spare = Spare { handle: guard.pointer()?, destroyed };
-        shoal_rmw::outdate_plans();
+        shoal_rmw::outdate_caches();
         SPARE.lock().push(spare);
         Ok(())
     }

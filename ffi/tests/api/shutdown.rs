@@ -1,5 +1,6 @@
 //! A signal thread that still has work to do when `rmw_shutdown` returns, as those of rclcpp and rclpy have.
 
+use std::ffi::{CStr, CString};
 use std::ptr::null_mut;
 use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 use std::sync::OnceLock;
@@ -7,6 +8,7 @@ use std::time::{Duration, Instant};
 
 use crate::common::{options_of_role, soon, World};
 use rmw_shoal::sys;
+use shoal_rmw::{Context, ContextOptions, Deaths, Discovery};
 use shoal_test_fixtures::when_asleep;
 use shoal_test_support::{isolated, role, run, watchdog, TempDir};
 
@@ -81,7 +83,7 @@ fn exit_during_shutdown(destroy_static_object: extern "C" fn()) {
     // ROS creates its logger between the context and the first node, too.
     // SAFETY: the handler is a function of this program.
     unsafe { libc::atexit(destroy_static_object) };
-    add_node(&context);
+    add_node(&context, c"n");
     let (tell, told) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
         shut_down(&context);
@@ -118,9 +120,9 @@ fn leaked_context() -> AtomicPtr<sys::rmw_context_t> {
     }
 }
 
-fn add_node(context: &AtomicPtr<sys::rmw_context_t>) {
+fn add_node(context: &AtomicPtr<sys::rmw_context_t>, name: &CStr) {
     // SAFETY: an initialized context, and names that end with NUL.
-    assert!(!unsafe { sys::rmw_create_node(context.load(Ordering::Relaxed), c"n".as_ptr(), c"/".as_ptr()) }.is_null());
+    assert!(!unsafe { sys::rmw_create_node(context.load(Ordering::Relaxed), name.as_ptr(), c"/".as_ptr()) }.is_null());
 }
 
 #[test]
@@ -134,6 +136,67 @@ fn a_context_that_is_shut_down_and_never_finalized_leaves_at_the_exit() {
 #[ignore = "role"]
 fn exits_without_finalizing() {
     let context = leaked_context();
-    add_node(&context);
+    add_node(&context, c"n");
     shut_down(&context);
+}
+
+/// The nodes whose death a black box would report after this role.
+fn deaths_of(name: &str) -> Vec<String> {
+    let root = TempDir::in_shared_memory();
+    std::env::set_var("SHOAL_DIR", root.path());
+    let domain_id = options_of_role(Some(c"/")).domain_id;
+    let options =
+        ContextOptions { domain_id, enclave: "/".into(), discovery: Discovery::Localhost, security_enforced: false };
+    let (observer, mut deaths) = (Context::new(options).expect("a context"), Deaths::default());
+    deaths.check_graph(&observer).expect("the context lives");
+    assert_eq!(role(name).output().expect("the role starts").status.code(), Some(1));
+    Deaths::sweep(&observer).expect("the context lives");
+    deaths.check_graph(&observer).expect("the context lives");
+    deaths.take()
+}
+
+#[test]
+fn ctrl_c_is_no_failure_although_the_main_thread_has_shut_down_another_context_since() {
+    isolated(|| assert_eq!(deaths_of("shuts_down_two_contexts_in_two_threads"), [""; 0]));
+}
+
+#[test]
+#[ignore = "role"]
+fn shuts_down_two_contexts_in_two_threads() {
+    let (first, second) = (leaked_context(), leaked_context());
+    let (signal, signalled) = std::sync::mpsc::channel();
+    std::thread::scope(|scope| {
+        let first = &first;
+        scope.spawn(move || signalled.recv().map(|()| shut_down(first)));
+        add_node(first, c"n");
+        signal.send(()).expect("the thread listens");
+    });
+    shut_down(&second);
+    std::process::exit(1);
+}
+
+const THREADS: usize = 8;
+const NODES_OF_EACH: usize = 20;
+
+#[test]
+fn a_failure_names_the_nodes_that_threads_have_created_at_the_same_time() {
+    isolated(|| assert_eq!(deaths_of("creates_nodes_in_many_threads").len(), THREADS * NODES_OF_EACH));
+}
+
+#[test]
+#[ignore = "role"]
+fn creates_nodes_in_many_threads() {
+    let context = leaked_context();
+    std::thread::scope(|scope| {
+        for thread in 0..THREADS {
+            let context = &context;
+            scope.spawn(move || {
+                for node in 0..NODES_OF_EACH {
+                    add_node(context, &CString::new(format!("n{thread}_{node}")).expect("no NUL"));
+                }
+            });
+        }
+    });
+    shut_down(&context);
+    std::process::exit(1);
 }

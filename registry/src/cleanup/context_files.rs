@@ -1,10 +1,12 @@
 //! Frees the memory in the files of a context that has left or died.
 
+use crate::graph::entity::SlotId;
 use crate::memory::hazards::HazardScan;
 use crate::memory::shortage::{Shortage, SMALL_FILES};
 use crate::registry::Registry;
 use shoal_shm::eviction::Offers;
 use shoal_shm::hazard;
+use shoal_shm::offer::EvictableBlock;
 use shoal_shm::ring::ChunkRef;
 use shoal_shm::sync::{fence, Ordering};
 use shoal_shm::timeline;
@@ -14,7 +16,7 @@ const SMALL_SEGMENT: u64 = 128 << 10;
 
 /// The files of one context, which need not be the caller's.
 #[derive(Clone, Copy)]
-pub struct ContextFiles<'a> {
+pub(crate) struct ContextFiles<'a> {
     registry: &'a Registry,
     ctx: u16,
     id: u64,
@@ -30,15 +32,31 @@ impl<'a> ContextFiles<'a> {
         format!("{:016x}.", self.id)
     }
 
-    /// Frees the large blocks that no reader holds, of a context whose samples nobody may read any more.
-    fn evict_offers(self) {
+    /// Frees the large blocks that no reader holds, except the samples of the slots with these indices.
+    pub(crate) fn evict_offers(self, except: &[u32]) {
         let evictor = Shortage::of(self.registry).evictor();
         let hazards = HazardScan::of(self.registry.graph());
         for offers in Offers::of(&self.registry.dir, self.ctx, self.id) {
             for (entry, offer) in offers.read().filter(|(_, offer)| offer.evictor().is_none()) {
-                offers.evict(&self.registry.dir, entry, &offer, evictor, |chunk| hazards.hazard_held_by_any(chunk));
+                if !self.sender_of(&offer).is_some_and(|sender| except.contains(&sender.index)) {
+                    offers.evict(&self.registry.dir, entry, &offer, evictor, |chunk| hazards.hazard_held_by_any(chunk));
+                }
             }
         }
+    }
+
+    /// The data writers that have large samples.
+    pub(crate) fn large_senders(self) -> Vec<SlotId> {
+        let mut senders = Vec::new();
+        for offers in Offers::of(&self.registry.dir, self.ctx, self.id) {
+            senders.extend(offers.read().filter_map(|(_, offer)| self.sender_of(&offer)));
+        }
+        senders
+    }
+
+    /// `None` for a block without a sample, and if the sample's data writer has lost its slot.
+    fn sender_of(self, offer: &EvictableBlock) -> Option<SlotId> {
+        SlotId::of_word(offer.sample?.route.sender).filter(|sender| self.registry.graph().slot_state(*sender).is_some())
     }
 
     /// Removes the timeline of a context that has ended, and whose other files may have to stay.
@@ -69,7 +87,7 @@ impl<'a> ContextFiles<'a> {
         let prefix = self.prefix();
         let segment = |name: &str| name.strip_prefix(&prefix)?.parse::<u16>().ok();
         if tables().any(|entry| hazard::scan_for(entry.hazards(), |chunk| ChunkRef::is_id_of(chunk, self.ctx))) {
-            self.evict_offers();
+            self.evict_offers(&[]);
         }
         self.registry.dir.empty_files(more_than, |name| segment(name).is_some_and(|segment| !is_held(segment)));
     }
@@ -89,7 +107,7 @@ impl<'a> ContextFiles<'a> {
             hot.ring().store(0, Ordering::Relaxed);
         }
         // An offer that stayed would make other evictors count on pages that are free already.
-        self.evict_offers();
+        self.evict_offers(&[]);
         self.empty_segments(0);
     }
 

@@ -14,7 +14,7 @@
 //!    If the context had not announced that it leaves, its publishers are marked as killed. Then clear the context's
 //!    mark as a leaver (a context that has announced that it leaves).
 //! 4. If no slot is left, empty and unlink the segment files, and free the entry, with the next incarnation. Otherwise
-//!    the reaper may [evict](Unread::Evict) the samples of the slots that stay.
+//!    free the large blocks that the slots which stay do not need. The reaper may also [evict](Unread::Evict) the samples of the slots that stay.
 //!
 //! While a reaper holds a life byte, that context seems alive to other processes, although its memory is about to be
 //! free. So the reaper first takes a shared lock on [`REAPERS_BYTE`], and keeps that lock until it is done. A process
@@ -43,7 +43,7 @@ use shoal_shm::crash_point;
 use shoal_shm::futex::Deadline;
 use shoal_shm::sync::Ordering;
 use std::cell::Cell;
-use std::collections::HashSet;
+use std::collections::{HashMap, HashSet};
 
 /// How a dead context has ended.
 #[derive(Clone, Copy, PartialEq)]
@@ -114,6 +114,7 @@ impl<'a> Reaper<'a> {
         let (wanted, unwanted): (Vec<_>, Vec<_>) = ended.into_iter().partition(|writer| is_wanted(writer.slot));
         let mut staying: HashSet<usize> = wanted.iter().map(|writer| writer.context.into()).collect();
         let mut excess = Budget::of_domain(&self.registry.dir).choose(wanted, max_kept);
+        self.spare_small_writers(&mut excess);
         excess.retain(|writer| lingering.may_drop(writer.slot.index, writer.must_go));
         for context in unwanted.iter().map(|writer| writer.context).chain(excess.iter().map(|writer| writer.context)) {
             staying.remove(&context.into());
@@ -123,6 +124,20 @@ impl<'a> Reaper<'a> {
                 self.reap(index, unread, &excess);
             }
         }
+    }
+
+    /// A context whose files are too large first loses only its data writers with large samples. The next sweep finds
+    /// out whether that was enough.
+    fn spare_small_writers(&self, excess: &mut Vec<Excess>) {
+        let mut large = HashMap::new();
+        excess.retain(|writer| {
+            let Some(entry) = self.graph.map.context(writer.context.into()).filter(|_| writer.is_for_bytes) else {
+                return true;
+            };
+            let files = ContextFiles::of(self.registry, writer.context, entry.id());
+            let senders = large.entry(writer.context).or_insert_with(|| files.large_senders());
+            senders.is_empty() || senders.contains(&writer.slot)
+        });
     }
 
     /// Marks a context as DEAD (step 1), after its life byte was found unlocked. Returns true if its entry is DEAD now.
@@ -171,6 +186,7 @@ impl<'a> Reaper<'a> {
             return;
         }
         files.unlink_timeline();
+        files.evict_offers(&kept);
         if unread == Unread::Evict {
             files.evict_samples(&kept);
         }

@@ -167,8 +167,12 @@ impl<'a> OwnSlot<'a> {
     }
 
     /// Tells evictors whether a publisher of this context keeps samples for other computers, and whether it keeps its
-    /// first samples for a recorder. Call this before the samples are offered.
+    /// first samples for a follower. Call this before the samples are offered.
     pub fn show_kept(self, has_backlog: bool, has_first_samples: bool) {
+        let shown = self.hot().map(HotCell::qos);
+        if shown.is_some_and(|it| it.has_backlog() == has_backlog && it.has_first_samples() == has_first_samples) {
+            return;
+        }
         self.set_flag(BACKLOG, has_backlog);
         self.set_flag(FIRST_SAMPLES, has_first_samples);
     }

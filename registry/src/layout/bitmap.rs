@@ -112,19 +112,19 @@ mod models {
 
     /// Two threads of a context take zero-copy messages. One of them destroys its reader, and keeps using a message's
     /// memory. Meanwhile a writer checks for its readers.
-    fn keepers_and_writer(keep: fn(&[AtomicU64], usize), fence: fn()) {
+    fn holders_and_writer(keep: fn(&[AtomicU64], usize), fence: fn()) {
         let word = |state| Word::of(state, Kind::Subscription, 0, TopicHash(5));
         let scene = Arc::new((AtomicU64::new(word(SlotState::Live).0), [AtomicU64::new(0)]));
         let (first, second) = (scene.clone(), scene.clone());
         let other = thread::spawn(move || set_once(&first.1, 9));
         let writer = thread::spawn(move || {
-            let (cell, keepers) = &*second;
+            let (cell, holders) = &*second;
             let of_topic = (cell.load(Ordering::Relaxed) ^ word(SlotState::Free).0) & HASH_FIELD == 0;
             let is_gone = !of_topic || !seqlock::load(cell).is_readable();
-            !is_gone || marked_with([keepers], || 10, fence).eq([9])
+            !is_gone || marked_with([holders], || 10, fence).eq([9])
         });
-        let (cell, keepers) = &*scene;
-        keep(keepers, 9);
+        let (cell, holders) = &*scene;
+        keep(holders, 9);
         seqlock::store(cell, word(SlotState::Dying));
         seqlock::release(cell, word(SlotState::Dying));
         other.join().expect("the other thread");
@@ -135,11 +135,11 @@ mod models {
         a_payload_that_outlives_its_reader_is_in_a_marked_context {
             edges: ["registry.leavers"],
             claim: "a writer that no longer finds a reader finds the mark of `keep_payloads`, whichever thread set it",
-            scenes: [|| keepers_and_writer(set_once, || fence(Ordering::Acquire))],
+            scenes: [|| holders_and_writer(set_once, || fence(Ordering::Acquire))],
             twins: [
-                "the fence before the look": || keepers_and_writer(set_once, || ()) => "misses a kept payload",
+                "the fence before the look": || holders_and_writer(set_once, || ()) => "misses a kept payload",
                 "each thread's own look at the mark":
-                    || keepers_and_writer(|_, _| (), || fence(Ordering::Acquire)) => "misses a kept payload"
+                    || holders_and_writer(|_, _| (), || fence(Ordering::Acquire)) => "misses a kept payload"
             ],
         }
     }

@@ -164,7 +164,7 @@ impl<'a> Header<'a> {
     }
 
     /// The bitmap of the contexts that may read samples of publishers to which they no longer subscribe.
-    pub(crate) fn keepers(&self) -> &'a [AtomicU64] {
+    pub(crate) fn holders(&self) -> &'a [AtomicU64] {
         &self.0[KEEPERS..KEEPERS + MAX_CONTEXTS / 64]
     }
 

@@ -81,7 +81,7 @@ fn the_header() {
     assert_eq!(offset(&words[0], header.deaths()), 272);
     assert_eq!(offset(&words[0], header.alert()), 448);
     assert_eq!(offset(&words[0], header.names_alerted()), 456);
-    let bitmaps = [header.watch(), header.leavers(), header.taken(), header.keepers()];
+    let bitmaps = [header.watch(), header.leavers(), header.taken(), header.holders()];
     let places = bitmaps.map(|bitmap| (offset(&words[0], &bitmap[0]), bitmap.len()));
     assert_eq!(places, [(512, 64), (1024, 64), (1536, 64), (2048, 64)]);
 }

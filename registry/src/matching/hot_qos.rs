@@ -64,7 +64,7 @@ pub(crate) const COPY: u64 = 1 << 25;
 /// A publisher sets this bit while it keeps samples for subscriptions on other computers. Only evictors read it.
 pub(crate) const BACKLOG: u64 = 1 << 26;
 
-/// A publisher sets this bit while it keeps its first samples for a recorder. Only evictors read it.
+/// A publisher sets this bit while it keeps its first samples for a follower. Only evictors read it.
 pub(crate) const FIRST_SAMPLES: u64 = 1 << 27;
 
 /// A publisher sets this bit before its first sample if it has a [key table](crate::Graph::key_table).
@@ -228,7 +228,7 @@ impl HotQos {
         self.0 & BACKLOG != 0
     }
 
-    /// Whether the publisher kept its first samples for a recorder at its last send.
+    /// Whether the publisher kept its first samples for a follower at its last send.
     #[inline]
     pub fn has_first_samples(self) -> bool {
         self.0 & FIRST_SAMPLES != 0

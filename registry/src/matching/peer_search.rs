@@ -9,7 +9,7 @@ use crate::graph::lookup::{count_words, Found, Graph};
 use crate::layout::{HotCell, SlotState, Word};
 use crate::matching::hash::TopicHash;
 use crate::matching::qos::Qos;
-use crate::memory::recorder_hold::Recorders;
+use crate::memory::followers::Followers;
 use shoal_shm::sync::{fence, AtomicU64, Ordering};
 use shoal_shm::unread;
 use std::hash::{DefaultHasher, Hash, Hasher};
@@ -51,7 +51,7 @@ struct Index {
     slots: Vec<(Key, u32)>,
     /// The CLOSED slots, each once for each kind of [`Times`].
     closed: Vec<(Key, Rank)>,
-    /// The classes of the publishers that recorders had not subscribed to before the lists were made.
+    /// The classes of the publishers that followers had not subscribed to before the lists were made.
     newcomers: u64,
 }
 
@@ -86,7 +86,7 @@ impl<'a> Search<'a> {
         // read; pairs with the fence in `announce` of an endpoint that joins.
         fence(Ordering::SeqCst);
         count_words(self.graph.map.slots());
-        let mut index = Index { newcomers: Recorders::of(self.graph).classes_of_newcomers(), ..Index::default() };
+        let mut index = Index { newcomers: Followers::of(self.graph).classes_of_newcomers(), ..Index::default() };
         for slot in 0..self.graph.map.slots() as u32 {
             let Some(word) = self.graph.word(slot).filter(|word| word.is_readable()) else { continue };
             let Some(kind) = word.kind() else { continue };
@@ -122,11 +122,11 @@ impl<'a> Search<'a> {
         }
     }
 
-    /// Whether a recorder may still have to subscribe to the publisher in this slot. Call this before searching for the
+    /// Whether a follower may still have to subscribe to the publisher in this slot. Call this before searching for the
     /// publisher's subscriptions.
     pub(crate) fn is_newcomer(&self, slot: u32) -> bool {
         let classes = match &self.index {
-            None => Recorders::of(self.graph).classes_of_newcomers(),
+            None => Followers::of(self.graph).classes_of_newcomers(),
             Some(index) => index.newcomers,
         };
         classes & unread::class_of(slot) != 0

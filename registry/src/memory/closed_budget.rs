@@ -39,13 +39,21 @@ impl Budget {
 
     /// The data writers to drop, so that the others are within the budget and have at most `max_kept` ended contexts.
     pub(crate) fn choose(self, ended: Vec<Ended>, max_kept: usize) -> Vec<Excess> {
-        let excess = Self { contexts: self.contexts.min(max_kept), ..self }.excess(ended.clone());
+        let budget = Self { contexts: self.contexts.min(max_kept), ..self };
+        let excess = budget.excess(ended.clone());
         if excess.is_empty() {
             return Vec::new();
         }
+        let beyond = |budget: Budget| budget.excess(ended.clone()).iter().map(|writer| writer.slot.index).collect();
         let twice = Self { contexts: (2 * self.contexts).min(max_kept), slots: 2 * self.slots, bytes: self.bytes };
-        let urgent: HashSet<u32> = twice.excess(ended).iter().map(|writer| writer.slot.index).collect();
-        let describe = |Ended { slot, context, .. }| Excess { slot, context, must_go: urgent.contains(&slot.index) };
+        let urgent: HashSet<u32> = beyond(twice);
+        let too_many: HashSet<u32> = beyond(Self { bytes: u64::MAX, ..budget });
+        let describe = |Ended { slot, context, .. }| Excess {
+            slot,
+            context,
+            must_go: urgent.contains(&slot.index),
+            is_for_bytes: !too_many.contains(&slot.index),
+        };
         excess.into_iter().map(describe).collect()
     }
 
@@ -95,6 +103,8 @@ pub(crate) struct Excess {
     pub(crate) context: u16,
     /// It exceeds even twice the budget, so it goes although a reader could only count an upper bound of its losses.
     pub(crate) must_go: bool,
+    /// It exceeds the budget only because the files of its context are too large.
+    pub(crate) is_for_bytes: bool,
 }
 
 /// A closed data writer.

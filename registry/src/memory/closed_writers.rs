@@ -8,7 +8,7 @@ use crate::matching::hash::TopicHash;
 use crate::matching::peer_search::{Search, Times};
 use crate::matching::qos::qos_compatible;
 use crate::membership::capability::Capability;
-use crate::memory::recorder_hold::Recorders;
+use crate::memory::followers::Followers;
 use crate::memory::retention::{retention, Carries, ReaderFacts, WriterFacts};
 use crate::wakeup::waker::Waker;
 use shoal_shm::sync::{fence, AtomicU64, Ordering};
@@ -48,14 +48,15 @@ impl<'a> Lingering<'a> {
         !is_wanted
     }
 
-    /// Calls `f` for each reader and recorder that would still get something of this ended data writer.
+    /// Calls `f` for each reader and follower that would still get something of this ended data writer.
     fn for_each_wanting(&self, index: u32, word: Word, f: &mut dyn FnMut(&Found<'_>)) {
         let Some(hot) = self.graph.map.hot(index) else { return };
-        if self.awaits_recorder(index, word, hot) {
-            Recorders::of(self.graph).for_each_recorder(f);
+        if self.awaits_follower(index, word, hot) {
+            Followers::of(self.graph).for_each(f);
         }
         let carries = if word.kind() == Some(Kind::Publisher) { Carries::Messages } else { Carries::Calls };
-        let writer = WriterFacts { carries, history: 0, backlog: 0, is_lossless: false, has_ended: true };
+        let writer =
+            WriterFacts { carries, history: 0, backlog: 0, keeps_all: false, is_lossless: false, has_ended: true };
         // A newer publisher replaces nothing if it has other keys.
         let count_newer =
             |times| if hot.qos().is_keyed() { 0 } else { self.search.successors(index, word, hot, times) };
@@ -66,14 +67,14 @@ impl<'a> Lingering<'a> {
             let endings = if facts.reads_streams && has_ended(word, hot) { ENDINGS_KEPT } else { 0 };
             let has_times = reader.hot.qos().has_deadline() || reader.hot.qos().has_lease();
             let newer = if has_times { *with_same_times } else { *with_any_times };
-            if retention(&writer, &facts).wanted.max(endings) > newer as u64 {
+            if retention(&writer, &facts).wanted().max(endings) > newer as u64 {
                 f(reader);
             }
         });
     }
 
-    /// Whether a recorder may still have to subscribe to this data writer.
-    fn awaits_recorder(&self, index: u32, word: Word, hot: &HotCell) -> bool {
+    /// Whether a follower may still have to subscribe to this data writer.
+    fn awaits_follower(&self, index: u32, word: Word, hot: &HotCell) -> bool {
         word.kind() == Some(Kind::Publisher) && self.has_news(index, hot) && self.search.is_newcomer(index)
     }
 

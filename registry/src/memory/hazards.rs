@@ -40,7 +40,7 @@ impl<'a> HazardScan<'a> {
     pub fn hazard_held_by_leaver(self, chunk: u64) -> bool {
         let header = self.graph.map.header();
         // Contexts from `contexts_high` upwards were never used, so they have no hazards.
-        let mut marked = bitmap::marked_below([header.leavers(), header.keepers()], || header.contexts_high());
+        let mut marked = bitmap::marked_below([header.leavers(), header.holders()], || header.contexts_high());
         marked.any(|ctx| self.hazard_held(ctx, chunk))
     }
 
@@ -53,7 +53,7 @@ impl<'a> HazardScan<'a> {
     /// Takes the marks of [`set_leaver`](Self::set_leaver) and [`keep_payloads`](crate::Registry::keep_payloads) away.
     pub(crate) fn clear_leaver(self, ctx: usize) {
         bitmap::clear(self.graph.map.header().leavers(), ctx);
-        bitmap::clear(self.graph.map.header().keepers(), ctx);
+        bitmap::clear(self.graph.map.header().holders(), ctx);
     }
 
     /// Whether a context is marked as leaving.

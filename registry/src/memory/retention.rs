@@ -1,12 +1,32 @@
 //! The one rule for which samples of a data writer are kept. The data writer applies it at each send, an evictor before
 //! it frees a sample of another process, and a reaper before it frees a data writer that has ended.
 //!
-//! A *promised* sample stays even when memory is short. A *wanted* sample stays while memory allows, and its readers
-//! count it as lost if it goes. No reader would get any other sample.
+//! Each kept sample has a [`Rank`], which is the one order in which samples give way when memory is short. Their readers
+//! then count them as lost. No reader would get a sample without a rank.
 
 use crate::matching::hot_qos::HotQos;
 use crate::matching::qos::{History, Reliability, KEEP_ALL_DEPTH, SERVICE_DEPTH};
 use crate::wakeup::interest::Interest;
+
+/// How firmly a sample is kept. When memory is short, the samples of the lowest rank go first.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
+pub enum Rank {
+    /// Its reader has asked for whatever memory is left over.
+    Expendable,
+    /// An older sample of a KEEP_LAST history. No reader waits for it yet.
+    History,
+    /// An unread sample within the depth of its reader.
+    #[default]
+    Queued,
+    /// It was promised until its publisher ended. A publisher that restarts leaves such samples each time.
+    Left,
+    /// No shortage takes it.
+    Promised,
+}
+
+impl Rank {
+    const ALL: [Rank; 5] = [Rank::Expendable, Rank::History, Rank::Queued, Rank::Left, Rank::Promised];
+}
 
 /// What the samples of a data writer are.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -28,8 +48,10 @@ pub struct WriterFacts {
     pub carries: Carries,
     /// How many samples it keeps for late joiners.
     pub history: u32,
-    /// How many samples it keeps for readers that the registry does not show: on other computers, or yet to join.
+    /// How many samples it keeps for readers that the registry does not show.
     pub backlog: u64,
+    /// It is KEEP_ALL.
+    pub keeps_all: bool,
     /// It is reliable and KEEP_ALL.
     pub is_lossless: bool,
     /// It was destroyed, or its process has ended.
@@ -43,6 +65,8 @@ pub struct ReaderFacts {
     pub unread: u64,
     /// How many unread samples it keeps.
     pub depth: u32,
+    /// The rank of those samples.
+    pub rank: Rank,
     /// It is reliable and KEEP_ALL.
     pub is_lossless: bool,
     /// It is told when a stream ends, and then relies on having all samples.
@@ -57,51 +81,71 @@ impl ReaderFacts {
             unread,
             // A filter may reject all newer samples, so no depth applies to the samples that it has yet to see.
             depth: if keeps_all || requested.has_filter() { KEEP_ALL_DEPTH } else { requested.depth().max(1) },
+            rank: if !keeps_all && requested.depth() >= KEEP_ALL_DEPTH { Rank::Expendable } else { Rank::Queued },
             is_lossless: keeps_all && requested.reliability() == Reliability::Reliable,
             reads_streams: requested.interest().meets(Interest::ENDINGS),
         }
     }
 }
 
-/// How many of a data writer's newest samples are kept, and how firmly. Each count includes the ones before it.
+/// How many of a data writer's newest samples are kept at each rank or a higher one.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Retention {
-    /// The samples that no shortage of memory takes.
-    pub promised: u64,
-    /// Also the samples that were promised until their publisher ended. A publisher that restarts leaves such samples
-    /// each time, so a shortage takes them, but last.
-    pub left: u64,
-    /// Also the samples that a shortage takes.
-    pub wanted: u64,
-}
+pub struct Retention([u64; Rank::ALL.len()]);
 
 impl Retention {
+    /// Also keeps the newest `samples` at this rank.
+    #[must_use]
+    #[inline]
+    pub fn with(mut self, rank: Rank, samples: u64) -> Retention {
+        for count in &mut self.0[..=rank as usize] {
+            *count = samples.max(*count);
+        }
+        self
+    }
+
     /// What is kept for two readers together.
     #[must_use]
     pub fn and(self, other: Retention) -> Retention {
-        Retention {
-            promised: self.promised.max(other.promised),
-            left: self.left.max(other.left),
-            wanted: self.wanted.max(other.wanted),
-        }
+        Retention(Rank::ALL.map(|rank| self.at_least(rank).max(other.at_least(rank))))
+    }
+
+    /// How many samples have this rank or a higher one.
+    #[inline]
+    pub fn at_least(self, rank: Rank) -> u64 {
+        self.0[rank as usize]
+    }
+
+    /// How many samples are kept while memory allows.
+    #[inline]
+    pub fn wanted(self) -> u64 {
+        self.at_least(Rank::Expendable)
+    }
+
+    /// The rank of the sample that so many `newer` ones follow.
+    pub fn rank_of(self, newer: u64) -> Option<Rank> {
+        Rank::ALL.into_iter().rfind(|rank| newer < self.at_least(*rank))
     }
 }
 
 /// What a data writer keeps, with this reader. Without a reader, pass the default facts.
-#[inline(always)]
+#[inline]
 pub fn retention(writer: &WriterFacts, reader: &ReaderFacts) -> Retention {
-    let history = if writer.has_ended { 0 } else { writer.history.into() };
-    let depth = if writer.carries == Carries::Calls { reader.depth.max(SERVICE_DEPTH) } else { reader.depth };
-    let queued = reader.unread.min(depth.into());
+    let history = if writer.has_ended { 0 } else { u64::from(writer.history) };
     let owed = if writer.is_lossless && reader.is_lossless { reader.unread } else { 0 };
-    let (promised, left) = match writer.carries {
-        Carries::Messages if writer.has_ended && !reader.reads_streams => (0, owed),
-        Carries::Messages => (owed.max(history), 0),
-        Carries::Items(unacknowledged) => (unacknowledged, 0),
-        Carries::Journaled | Carries::Calls => (0, 0),
-    };
-    let left = left.max(promised);
-    Retention { promised, left, wanted: left.max(history).max(queued).max(writer.backlog) }
+    let kept = Retention::default()
+        .with(Rank::Expendable, history.max(writer.backlog))
+        .with(reader.rank, reader.unread.min(reader.depth.into()));
+    match writer.carries {
+        Carries::Messages if writer.has_ended && !reader.reads_streams => kept.with(Rank::Left, owed),
+        Carries::Messages => {
+            let promised_history = if writer.keeps_all { history } else { history.min(1) };
+            kept.with(Rank::History, history).with(Rank::Promised, owed.max(promised_history))
+        }
+        Carries::Items(unacknowledged) => kept.with(Rank::Promised, unacknowledged),
+        // Somebody waits for each call.
+        Carries::Calls => kept.with(Rank::Queued, reader.unread.min(reader.depth.max(SERVICE_DEPTH).into())),
+        Carries::Journaled => kept,
+    }
 }
 
 #[cfg(test)]
@@ -110,10 +154,16 @@ mod tests {
     use crate::matching::hot_qos::FILTER;
     use crate::matching::qos::Qos;
 
-    const PLAIN: WriterFacts =
-        WriterFacts { carries: Carries::Messages, history: 0, backlog: 0, is_lossless: false, has_ended: false };
+    const PLAIN: WriterFacts = WriterFacts {
+        carries: Carries::Messages,
+        history: 0,
+        backlog: 0,
+        keeps_all: false,
+        is_lossless: false,
+        has_ended: false,
+    };
     const LATCHED: WriterFacts = WriterFacts { history: 3, ..PLAIN };
-    const LOSSLESS: WriterFacts = WriterFacts { is_lossless: true, ..PLAIN };
+    const LOSSLESS: WriterFacts = WriterFacts { keeps_all: true, is_lossless: true, ..PLAIN };
     const SOME: u64 = u64::MAX;
 
     #[test]
@@ -124,37 +174,41 @@ mod tests {
         let stream = |unread| ReaderFacts { reads_streams: true, ..all(unread) };
         let ended = |writer| WriterFacts { has_ended: true, ..writer };
         let with = |carries, writer| WriterFacts { carries, ..writer };
+        let endless = ReaderFacts { rank: Rank::Expendable, ..last(KEEP_ALL_DEPTH, 50) };
+        // The counts are in the order of `Rank::ALL`.
         let table = [
-            ("no reader", PLAIN, none, [0, 0, 0]),
-            ("all is read", PLAIN, last(10, 0), [0, 0, 0]),
-            ("within the depth", PLAIN, last(10, 4), [0, 0, 4]),
-            ("beyond the depth", PLAIN, last(10, SOME), [0, 0, 10]),
-            ("only the reader is lossless", PLAIN, all(70_000), [0, 0, 65_536]),
-            ("only the publisher is lossless", LOSSLESS, last(10, 50), [0, 0, 10]),
-            ("both are lossless", LOSSLESS, all(50), [50, 50, 50]),
-            ("history", LATCHED, none, [3, 3, 3]),
-            ("history and a queue", LATCHED, last(10, SOME), [3, 3, 10]),
-            ("history ends with its publisher", ended(LATCHED), none, [0, 0, 0]),
-            ("a queue outlives its publisher", ended(LATCHED), last(10, SOME), [0, 0, 10]),
-            ("a promise does not", ended(LOSSLESS), all(50), [0, 50, 50]),
-            ("but for a stream", ended(LOSSLESS), stream(50), [50, 50, 50]),
-            ("a backlog", WriterFacts { backlog: 20, ..LATCHED }, last(10, SOME), [3, 3, 20]),
-            ("the disk has the history", with(Carries::Journaled, LATCHED), none, [0, 0, 3]),
-            ("and what is unread", with(Carries::Journaled, LOSSLESS), all(50), [0, 0, 50]),
-            ("items wait for any consumer", with(Carries::Items(7), LOSSLESS), none, [7, 7, 7]),
-            ("also after the end", ended(with(Carries::Items(7), LOSSLESS)), all(50), [7, 7, 50]),
-            ("a burst of calls", with(Carries::Calls, PLAIN), last(10, SOME), [0, 0, 4_096]),
-            ("calls that were read", with(Carries::Calls, LOSSLESS), all(0), [0, 0, 0]),
+            ("no reader", PLAIN, none, [0, 0, 0, 0, 0]),
+            ("all is read", PLAIN, last(10, 0), [0, 0, 0, 0, 0]),
+            ("within the depth", PLAIN, last(10, 4), [4, 4, 4, 0, 0]),
+            ("beyond the depth", PLAIN, last(10, SOME), [10, 10, 10, 0, 0]),
+            ("an endless queue", LATCHED, endless, [50, 3, 1, 1, 1]),
+            ("only the reader is lossless", PLAIN, all(70_000), [65_536, 65_536, 65_536, 0, 0]),
+            ("only the publisher is lossless", LOSSLESS, last(10, 50), [10, 10, 10, 0, 0]),
+            ("both are lossless", LOSSLESS, all(50), [50, 50, 50, 50, 50]),
+            ("history", LATCHED, none, [3, 3, 1, 1, 1]),
+            ("a KEEP_ALL history", WriterFacts { keeps_all: true, ..LATCHED }, none, [3, 3, 3, 3, 3]),
+            ("history that is partly unread", LATCHED, last(10, 2), [3, 3, 2, 1, 1]),
+            ("history ends with its publisher", ended(LATCHED), none, [0, 0, 0, 0, 0]),
+            ("a queue outlives its publisher", ended(LATCHED), last(10, SOME), [10, 10, 10, 0, 0]),
+            ("a promise does not", ended(LOSSLESS), all(50), [50, 50, 50, 50, 0]),
+            ("but for a stream", ended(LOSSLESS), stream(50), [50, 50, 50, 50, 50]),
+            ("a backlog", WriterFacts { backlog: 20, ..LATCHED }, last(10, SOME), [20, 10, 10, 1, 1]),
+            ("the disk has the history", with(Carries::Journaled, LATCHED), none, [3, 0, 0, 0, 0]),
+            ("and what is unread", with(Carries::Journaled, LOSSLESS), all(50), [50, 50, 50, 0, 0]),
+            ("items wait for any consumer", with(Carries::Items(7), LOSSLESS), none, [7, 7, 7, 7, 7]),
+            ("also after the end", ended(with(Carries::Items(7), LOSSLESS)), all(50), [50, 50, 50, 7, 7]),
+            ("a burst of calls", with(Carries::Calls, PLAIN), last(10, SOME), [4_096, 4_096, 4_096, 0, 0]),
+            ("calls that were read", with(Carries::Calls, LOSSLESS), all(0), [0, 0, 0, 0, 0]),
         ];
-        for (case, writer, reader, [promised, left, wanted]) in table {
-            assert_eq!(retention(&writer, &reader), Retention { promised, left, wanted }, "{case}");
+        for (case, writer, reader, counts) in table {
+            assert_eq!(retention(&writer, &reader), Retention(counts), "{case}");
         }
     }
 
     #[test]
     fn a_depth_does_not_limit_the_samples_that_a_filter_has_yet_to_see() {
         let plain = HotQos::pack(&Qos::default());
-        let wanted = |requested| retention(&PLAIN, &ReaderFacts::of(requested, 500)).wanted;
+        let wanted = |requested| retention(&PLAIN, &ReaderFacts::of(requested, 500)).wanted();
         assert_eq!([wanted(plain), wanted(HotQos(plain.0 | FILTER))], [10, 500]);
     }
 }

@@ -370,13 +370,11 @@ impl Context {
         (self.registry.turns().is_in_lock_step() && !self.is_shut_down()).then_some(&*self.gate)
     }
 
-    /// The revision of the [plans](crate::WaitPlan) of waits. It grows when a reader needs more than marks, at the
-    /// shutdown, when the graph changes, and when a context leaves whose memory the readers have to unmap.
+    /// The revision of the [caches](crate::WaitCache) of waits. It grows when a reader needs more than marks, at the
+    /// shutdown, and when a context leaves whose memory the readers have to unmap.
     #[inline]
     pub(crate) fn note_revision(&self) -> u64 {
-        let graph = self.registry.graph();
-        let of_domain = graph.graph_generation().wrapping_add(graph.departures());
-        self.reader_revision.get().wrapping_add(of_domain)
+        self.reader_revision.get().wrapping_add(self.registry.graph().departures())
     }
 
     /// Sets a flag of a reader for which waits have to check the reader without a mark. Returns whether it was clear.

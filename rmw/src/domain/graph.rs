@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use shoal_registry::{Capability, Detail, Gid, Kind, Qos, SlotId, SlotState, TypeHash};
-use shoal_shm::wait::is_real_time;
+use shoal_shm::background::is_real_time;
 use shoal_shm::{ring, unread};
 
 use crate::domain::context::Context;

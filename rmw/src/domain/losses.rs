@@ -13,9 +13,9 @@ use shoal_message::cdr::DecodeError;
 pub(crate) use shoal_registry::LossCause;
 use shoal_registry::{Kind, Registry, SlotId};
 use shoal_shm::background;
+use shoal_shm::background::is_real_time;
 use shoal_shm::segment::DomainDir;
 use shoal_shm::sync::{AtomicU64, Mutex, Ordering};
-use shoal_shm::wait::is_real_time;
 
 use crate::values::clock::mono_ns;
 
@@ -137,7 +137,7 @@ impl Losses {
     #[cold]
     fn log_slow(self: &Arc<Self>, log: &LossLog) {
         if is_real_time() {
-            log.send(self);
+            log.send(Due::Losses(Arc::downgrade(self)));
         } else {
             self.write();
         }
@@ -147,7 +147,7 @@ impl Losses {
     #[inline]
     pub(crate) fn log_later(self: &Arc<Self>, log: &LossLog) {
         if self.claim_due_line() {
-            log.send(self);
+            log.send(Due::Losses(Arc::downgrade(self)));
         }
     }
 
@@ -192,13 +192,18 @@ impl Drop for Losses {
     }
 }
 
+/// The advice to enlarge the file system of a domain.
+pub(crate) fn make_larger(dir: &DomainDir) -> String {
+    match dir.path().ancestors().nth(2) {
+        Some(root) if root != Path::new("/dev/shm") => format!("make the file system of {} larger", root.display()),
+        _ => "make /dev/shm larger (docker run --shm-size)".into(),
+    }
+}
+
 /// What happened to the messages of an endpoint, and what to do.
 fn line(endpoint: &Endpoint, cause: LossCause, tally: &Tally) -> String {
     let total = tally.totals[cause as usize];
-    let larger = match endpoint.dir.path().ancestors().nth(2) {
-        Some(root) if root != Path::new("/dev/shm") => format!("make the file system of {} larger", root.display()),
-        _ => "make /dev/shm larger (docker run --shm-size)".into(),
-    };
+    let larger = make_larger(&endpoint.dir);
     let name = &endpoint.name;
     let (role, what, result) = match endpoint.kind {
         Kind::Service => ("the server", "request", ", so their clients get no response"),
@@ -269,9 +274,14 @@ pub(crate) struct LossLog {
     thread: OnceLock<Option<LogThread>>,
 }
 
+enum Due {
+    /// An endpoint that ends first writes its line itself.
+    Losses(Weak<Losses>),
+    Line(String),
+}
+
 struct LogThread {
-    /// It keeps no endpoint's losses alive, so an endpoint that ends first writes its line itself.
-    queue: SyncSender<Weak<Losses>>,
+    queue: SyncSender<Due>,
     /// The thread drops the sender when it ends.
     end: Mutex<Receiver<()>>,
 }
@@ -284,22 +294,34 @@ impl LossLog {
     /// How long the end of a context waits for the thread. The caller may hold the lock of the logger.
     const LAST_LINE: Duration = Duration::from_secs(1);
 
+    /// Logs a warning for a thread that holds the lock of an endpoint.
+    pub(crate) fn warn_later(&self, line: String) {
+        self.send(Due::Line(line));
+    }
+
     #[cold]
-    fn send(&self, losses: &Arc<Losses>) {
+    fn send(&self, due: Due) {
         if let Some(thread) = self.thread.get_or_init(Self::start_thread) {
-            let _ = thread.queue.try_send(Arc::downgrade(losses));
+            let _ = thread.queue.try_send(due);
         }
     }
 
     fn start_thread() -> Option<LogThread> {
-        let (queue, due) = sync_channel::<Weak<Losses>>(Self::QUEUE);
+        let (queue, receiver) = sync_channel(Self::QUEUE);
         let (running, end) = channel();
         let builder = std::thread::Builder::new().name("shoal-log".into()).stack_size(Self::STACK_BYTES);
         let started = background::spawn(builder, move || {
             let _running = running;
             background::drop_real_time_priority();
-            for losses in due.iter().filter_map(|losses| losses.upgrade()) {
-                losses.write();
+            for due in receiver {
+                match due {
+                    Due::Losses(losses) => {
+                        if let Some(losses) = losses.upgrade() {
+                            losses.write();
+                        }
+                    }
+                    Due::Line(line) => log::warn!("{line}"),
+                }
             }
         });
         started.ok().map(|_| LogThread { queue, end: Mutex::new(end) })

@@ -57,7 +57,7 @@ impl Publisher {
         let data_writer = DataWriter::new(context, info, ty.fixed_size);
         journal.map_or(Ok(()), |options| data_writer.begin_journal(&options))?;
         context.registry().slots().publish(entered.slot);
-        data_writer.keep_for_recorders(topic);
+        data_writer.expect_followers(topic);
         let events = Events::of_publisher(topic, &data_writer);
         let (loanable, on_events) = (Loanable::of(&ty), EventCallbacks::default());
         let publisher = Arc::new(Self { on_events, data_writer, gid, events, loanable, _node: node.clone() });

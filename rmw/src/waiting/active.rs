@@ -1,4 +1,4 @@
-//! The entities that a planned wait asks, and keeps alive meanwhile.
+//! The entities that a cached wait asks, and keeps alive meanwhile.
 
 use std::sync::Arc;
 
@@ -38,15 +38,22 @@ pub(super) enum Entity {
     SubscriptionEvent(Arc<Subscription>, EventKind),
 }
 
-pub(super) struct ActiveItem {
-    pub(super) position: usize,
-    entity: Entity,
-}
+impl Entity {
+    /// The endpoint of an entry. `None` if it has ended, and so is never ready.
+    #[inline]
+    pub(super) fn of(anchor: AnchorRef, wanted: Wanted) -> Option<Entity> {
+        Some(match wanted {
+            Wanted::Message => Entity::Subscription(anchor.get()?),
+            Wanted::Request => Entity::Service(anchor.get()?),
+            Wanted::Response => Entity::Client(anchor.get()?),
+            Wanted::PublisherEvent(kind) => Entity::PublisherEvent(anchor.get()?, kind),
+            Wanted::SubscriptionEvent(kind) => Entity::SubscriptionEvent(anchor.get()?, kind),
+        })
+    }
 
-impl Item for ActiveItem {
     #[inline(always)]
-    fn waitable(&self) -> Waitable<'_> {
-        match &self.entity {
+    pub(super) fn waitable(&self) -> Waitable<'_> {
+        match self {
             Entity::Subscription(subscription) => Waitable::Subscription(subscription),
             Entity::Guard(guard) => Waitable::Guard(guard),
             Entity::Service(service) => Waitable::Service(service),
@@ -54,6 +61,18 @@ impl Item for ActiveItem {
             Entity::PublisherEvent(publisher, kind) => Waitable::Event(publisher.event(*kind)),
             Entity::SubscriptionEvent(subscription, kind) => Waitable::Event(subscription.event(*kind)),
         }
+    }
+}
+
+pub(super) struct ActiveItem {
+    pub(super) position: usize,
+    entity: Entity,
+}
+
+impl Item for ActiveItem {
+    #[inline]
+    fn waitable(&self) -> Waitable<'_> {
+        self.entity.waitable()
     }
 }
 
@@ -77,14 +96,7 @@ impl ActiveItems {
     /// Adds an endpoint. `None` if it has ended, and so is never ready.
     #[inline(never)]
     pub(super) fn add_endpoint(&mut self, position: usize, anchor: AnchorRef, wanted: Wanted) -> Option<Waitable<'_>> {
-        let entity = match wanted {
-            Wanted::Message => Entity::Subscription(anchor.get()?),
-            Wanted::Request => Entity::Service(anchor.get()?),
-            Wanted::Response => Entity::Client(anchor.get()?),
-            Wanted::PublisherEvent(kind) => Entity::PublisherEvent(anchor.get()?, kind),
-            Wanted::SubscriptionEvent(kind) => Entity::SubscriptionEvent(anchor.get()?, kind),
-        };
-        Some(self.add(position, entity))
+        Some(self.add(position, Entity::of(anchor, wanted)?))
     }
 
     /// Adds the positions of the ready items to a sorted list.

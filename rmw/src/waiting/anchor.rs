@@ -16,8 +16,8 @@ use shoal_shm::wait::IdleNote;
 /// after the count was raised, and its creator has to synchronize with a thread that waits for it.
 static ENDED_HANDLES: AtomicU64 = AtomicU64::new(0);
 
-/// Call this before a key of a [`WaitPlan`](crate::WaitPlan) gets another meaning. Dropping an [`Anchor`] does so.
-pub fn outdate_plans() {
+/// Call this before a key of a [`WaitCache`](crate::WaitCache) gets another meaning. Dropping an [`Anchor`] does so.
+pub fn outdate_caches() {
     ENDED_HANDLES.fetch_add(1, Ordering::Relaxed);
 }
 
@@ -59,30 +59,22 @@ impl AnchorRef {
 /// lock, and gives up a place that is locked.
 pub struct Anchor {
     reference: AnchorRef,
-    pub(super) notes: IdleNotes,
-}
-
-/// What a wait has found out about an endpoint. With a valid note, a plan is repaired without touching the endpoint.
-#[derive(Default)]
-pub(super) struct IdleNotes {
-    /// Only a mark can make the reader ready. The value is the index of its slot.
-    pub(super) reader: IdleNote,
-    /// The event is not ready, and only a change of the graph can make it ready.
-    pub(super) incompatible_qos: IdleNote,
-    pub(super) incompatible_type: IdleNote,
+    /// Only a mark can make the reader ready. The value is the index of its slot. With a valid note, a wait skips the
+    /// reader without touching it.
+    pub(super) note: IdleNote,
 }
 
 impl Anchor {
     /// An anchor for a publisher, subscription, service or client.
     pub fn new(entity: Weak<dyn Any + Send + Sync>) -> Anchor {
-        let notes = IdleNotes::default();
+        let note = IdleNote::default();
         let spare = SPARE.lock().pop();
         if let Some((reference, mut place)) = spare.and_then(|spare| Some((spare, spare.place.try_lock()?))) {
             place.entity = Some(entity);
-            return Anchor { reference, notes };
+            return Anchor { reference, note };
         }
         let place = Box::leak(Box::new(Mutex::new(Place { generation: 0, entity: Some(entity) })));
-        Anchor { reference: AnchorRef { place, generation: 0 }, notes }
+        Anchor { reference: AnchorRef { place, generation: 0 }, note }
     }
 
     /// A reference to the entity.
@@ -94,7 +86,7 @@ impl Anchor {
 
 impl Drop for Anchor {
     fn drop(&mut self) {
-        outdate_plans();
+        outdate_caches();
         let Some(mut place) = self.reference.place.try_lock() else { return };
         let generation = place.generation.wrapping_add(1);
         *place = Place { generation, entity: None };

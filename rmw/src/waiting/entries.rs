@@ -1,13 +1,14 @@
-//! What a [plan](super::plan) knows of each entry of a wait.
+//! What a [cache](super::cache) knows of each entry of a wait.
 
 use std::sync::Arc;
 
-use shoal_registry::{KnownCell, SlotWords};
+use shoal_registry::{KnownCell, Registry, SlotWords};
 use shoal_shm::unread;
 
 use super::active::{ActiveItems, Entity, Wanted};
 use super::anchor::AnchorRef;
 use super::waitable::Waitable;
+use crate::entities::events::PeersSeen;
 use crate::entities::guard_condition::GuardCondition;
 use crate::reading::data_reader::unread_samples::UnreadSamples;
 
@@ -40,7 +41,7 @@ pub(super) struct Guard {
 #[derive(Default)]
 pub(super) struct Event {
     pub(super) key: (usize, u32),
-    pub(super) skipped: Option<(AnchorRef, Wanted)>,
+    pub(super) skipped: Option<(PeersSeen, AnchorRef, Wanted)>,
 }
 
 impl Reader {
@@ -70,6 +71,8 @@ pub(super) struct Entries {
     pub(super) readers: Vec<Reader>,
     pub(super) guards: Vec<Guard>,
     pub(super) events: Vec<Event>,
+    /// The generation of the graph before the topics of the skipped events were last compared.
+    graph_generation: u64,
 }
 
 impl Entries {
@@ -95,6 +98,23 @@ impl Entries {
         self.resize(WaitCounts::default());
     }
 
+    /// Whether the graph has changed, so that a skipped event may have happened.
+    #[inline]
+    pub(super) fn may_have_events(&self, registry: &Registry) -> bool {
+        !self.events.is_empty() && self.graph_generation != registry.graph().graph_generation()
+    }
+
+    /// Activates the events whose topics have changed. A change moves its topic's generation before that of the graph.
+    #[cold]
+    pub(super) fn activate_events(&mut self, registry: &Registry, active: &mut ActiveItems) {
+        self.graph_generation = registry.graph().graph_generation();
+        for (event, position) in self.events.iter_mut().zip(self.readers.len() + self.guards.len()..) {
+            if let Some((_, anchor, wanted)) = event.skipped.take_if(|(peers, ..)| peers.have_changed(registry)) {
+                active.add_endpoint(position, anchor, wanted);
+            }
+        }
+    }
+
     pub(super) fn activate_all(&mut self, active: &mut ActiveItems) {
         let mut positions = 0..;
         for (reader, position) in self.readers.iter_mut().zip(&mut positions) {
@@ -106,7 +126,7 @@ impl Entries {
             }
         }
         for (event, position) in self.events.iter_mut().zip(positions) {
-            if let Some((anchor, wanted)) = event.skipped.take() {
+            if let Some((_, anchor, wanted)) = event.skipped.take() {
                 active.add_endpoint(position, anchor, wanted);
             }
         }

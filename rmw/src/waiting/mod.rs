@@ -3,6 +3,7 @@
 pub(crate) mod active;
 pub(crate) mod anchor;
 mod busy_loop;
+pub(crate) mod cache;
 pub(crate) mod entries;
 pub(crate) mod interrupt_mode;
 mod items;
@@ -11,7 +12,6 @@ mod lock_step;
 mod notify;
 pub(crate) mod orphaned;
 mod others;
-pub(crate) mod plan;
 mod sleeper;
 pub(crate) mod wait;
 pub(crate) mod waitable;

@@ -54,8 +54,8 @@ impl Allowance {
         self.share
     }
 
-    /// How many bytes the queue may use for samples that it must not drop. The backlog of a stalled recorder does not
-    /// lessen this, because its publisher drops that backlog, or a sender that finds no room evicts it.
+    /// How many bytes the queue may use for samples that it must not drop. The expendable samples of others do not
+    /// lessen this, because their publisher drops them, or a sender that finds no room evicts them.
     pub(crate) fn share_for_promises(&self) -> u64 {
         self.share.max(self.share_without_expendable)
     }

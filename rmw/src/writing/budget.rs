@@ -1,15 +1,14 @@
 //! How much shared memory a data writer (the sending half of a publisher or client) uses, and which samples it drops
 //! when memory is short.
 //!
-//! A data writer always keeps what its QoS promises: its history, and what reliable KEEP_ALL readers have not read.
-//! Beyond that it keeps unread samples and spare blocks only within its [share](shares::share) of the file system, and
-//! waits for reliable KEEP_ALL readers at that share. It asks the file system only when it needs more memory than
-//! before, or when memory is short.
+//! A data writer keeps unread samples and spare blocks only within its [share](shares::share) of the file system, and
+//! waits for reliable KEEP_ALL readers at that share. Its history and its [promises](Rank::Promised) may exceed the
+//! share. It asks the file system only when it needs more memory than before, or when memory is short.
 //!
 //! A sample is stored in a *slot* of the ring buffer, or in a *chunk* of its own if it is large. The ring keeps its
 //! newest *window* of samples. To *retire* a sample makes it unreadable, so that its memory can be reused.
 
-use shoal_registry::{retention, Carries, HotCell, Qos, ReaderFacts, Registry, SlotId, WriterFacts};
+use shoal_registry::{retention, Carries, HotCell, Qos, Rank, ReaderFacts, Registry, SlotId, WriterFacts};
 use shoal_shm::arena::{AllocError, Cache, KEEP};
 use shoal_shm::offer::{Route, LARGE};
 use shoal_shm::ring::{Reservation, Writer, HEADER};
@@ -17,6 +16,7 @@ use shoal_shm::segment::Space;
 use shoal_shm::sync::AtomicU64;
 
 use crate::domain::context::Context;
+use crate::domain::losses::make_larger;
 use crate::domain::memory::shares::{self, MIN_QUEUE_BYTES, STEP};
 use crate::values::clock::mono_ns;
 use crate::values::error;
@@ -38,6 +38,8 @@ pub(crate) struct Budget {
     asks_for_copies: bool,
     /// The largest depth of any reader when spare memory was last freed. A smaller depth needs less spare memory.
     deepest: u32,
+    has_warned_of_history: bool,
+    has_warned_of_backlog: bool,
 }
 
 impl Budget {
@@ -164,6 +166,7 @@ impl RingMemory<'_> {
     #[inline(never)]
     pub(crate) fn settle(&mut self, ring: &AtomicU64, deepest: u32) {
         let size = self.size as u64;
+        self.warn_of_evicted_history();
         if self.history_can_expire() && self.cache.in_use() > KEEP {
             // No share limits a history, and its publisher may be idle when the lifespan ends.
             self.cache.offer_smaller_blocks();
@@ -172,8 +175,7 @@ impl RingMemory<'_> {
         if self.writer.region_bytes() > self.budget.share().max(KEEP) {
             self.shrink_ring(ring);
         }
-        let is_surplus =
-            self.cache.in_use() > self.budget.share() && self.readers.deepest() == 0 && self.promised() == 0;
+        let is_surplus = self.cache.in_use() > self.budget.share() && self.readers.deepest() == 0 && self.firm() == 0;
         if is_surplus {
             // There is no reader and no promised sample. A reader that joins later starts after the newest sample.
             self.retire_all();
@@ -196,6 +198,7 @@ impl RingMemory<'_> {
     /// For a publisher that is being destroyed, and whose history ends with it. No other process can evict small
     /// samples, so they are cut down to the share of a queue if memory is tight.
     pub(crate) fn end_history(&mut self) {
+        self.warn_of_evicted_history();
         let is_pinned = self.has_history() && has_small_samples(self.writer);
         let registry = self.context.registry();
         if is_pinned && self.cache.in_use() > KEEP && registry.dir().space().is_some_and(shares::is_tight) {
@@ -247,7 +250,7 @@ impl RingMemory<'_> {
 
     #[inline(never)]
     fn shrink_to_share(&mut self, more: impl Fn(&Writer) -> u64) {
-        let has_dropped = self.drop_recorded(&more);
+        let has_dropped = self.drop_expendable(&more);
         if has_dropped && self.is_granted(&more) {
             return;
         }
@@ -259,18 +262,18 @@ impl RingMemory<'_> {
         {}
     }
 
-    /// Drops the small samples that only a recorder wants, as far as they exceed
-    /// [their limit](shares::limit_of_recorded). Returns whether they did.
+    /// Drops the [expendable](Rank::Expendable) samples, as far as they exceed their limit. Returns whether they did.
     #[cold]
-    fn drop_recorded(&mut self, more: &impl Fn(&Writer) -> u64) -> bool {
-        let (size, kept) = (self.size as u64, self.writer.kept());
-        if size >= LARGE || !has_small_samples(self.writer) || self.is_awaited() {
-            return false;
-        }
-        let Some(queued) = self.readers.depth_beside_recorders().filter(|queued| *queued < kept) else { return false };
-        let Some(found) = self.context.registry().dir().space() else { return false };
+    fn drop_expendable(&mut self, more: &impl Fn(&Writer) -> u64) -> bool {
+        let kept = self.writer.kept();
+        let Some(queued) = self.readers.firm_depth().filter(|queued| *queued < kept) else { return false };
+        let Some(found) = self.context.registry().dir().space().filter(|_| !self.is_awaited()) else { return false };
         let needed = self.cache.in_use() + more(self.writer);
-        let excess = self.context.excess_of_pinned(shares::limit_of_recorded, found, self.cache.bytes(), needed);
+        let mut excess = needed.saturating_sub(shares::limit_of_expendable(found));
+        if (self.size as u64) < LARGE && has_small_samples(self.writer) {
+            let limit = shares::limit_of_small_expendable;
+            excess = excess.max(self.context.excess_of_pinned(limit, found, self.cache.bytes(), needed));
+        }
         if excess == 0 {
             return false;
         }
@@ -300,14 +303,13 @@ impl RingMemory<'_> {
         let registry = self.context.registry();
         let (needed, owned) = (self.cache.in_use() + more, self.cache.bytes());
         // Promised samples make a data writer grow beyond its share, and then it has to check its ceiling.
-        let grows_in_flight =
-            owned < needed && needed <= self.budget.in_flight() && self.writer.kept() <= self.promised();
+        let grows_in_flight = owned < needed && needed <= self.budget.in_flight() && self.writer.kept() <= self.firm();
         let has_queue = self.writer.window() > 1 || self.readers.deepest_unread(registry, self.info.bit()) > 1;
         let has_unread = has_queue && self.writer.kept() > 0;
         if self.budget.allowance.has_refused(needed, has_unread) && !self.has_news_of_a_shortage() && !grows_in_flight {
             return;
         }
-        let has_backlog = self.readers.any_lossy() && self.writer.kept() > self.promised().max(1);
+        let has_backlog = self.readers.any_lossy() && self.writer.kept() > self.firm().max(1);
         if needed > KEEP && (has_backlog || self.writer.in_limbo() > 0) {
             // Check for dead processes: the readers for which the data writer keeps these samples may have been killed.
             registry.sweep();
@@ -360,6 +362,11 @@ impl RingMemory<'_> {
         while is_full(&outcome) && self.would_fit_alone(size) && self.drop_oldest(0) {
             outcome = attempt(self.writer, self.cache);
         }
+        // Only this data writer can drop a history of small samples.
+        let newest = self.writer.chunks().last().flatten().map_or(0, |block| block.len);
+        while is_full(&outcome) && self.would_fit_alone(size + newest) && self.drop_oldest_of_history() {
+            outcome = attempt(self.writer, self.cache);
+        }
         outcome
     }
 
@@ -379,23 +386,83 @@ impl RingMemory<'_> {
         self.writer.reclaim(self.cache, &mut |chunk| self.readers.hold(self.context.registry(), self.info, chunk));
     }
 
-    /// Drops the oldest sample, unless that sample is promised or is one of the `newest` samples. Returns whether a
-    /// sample was dropped.
+    /// Drops the oldest sample, unless that sample is promised, is history or is one of the `newest` samples. Returns
+    /// whether a sample was dropped.
     fn drop_oldest(&mut self, newest: usize) -> bool {
         let is_expired = self.has_expired_history();
-        let promised = if is_expired { 0 } else { self.promised() };
-        if self.writer.kept() <= promised.max(newest) {
+        let firm = if is_expired { 0 } else { self.firm() };
+        if self.writer.kept() <= firm.max(newest) {
             return false;
         }
-        let (registry, info) = (self.context.registry(), self.info);
         if !is_expired && matches!(self.facts.carries, Carries::Messages | Carries::Calls) && self.readers.any_lossy() {
-            count_drop_of_oldest(registry, info.slot, self.writer, self.cache);
+            count_drop_of_oldest(self.context.registry(), self.info.slot, self.writer, self.cache);
+            self.warn_of_backlog();
         }
-        self.writer.retire_oldest(self.cache, &mut |chunk| self.readers.hold(registry, info, chunk));
+        self.retire_oldest();
         true
     }
 
-    /// Whether the ring has promised samples to late joiners.
+    /// Drops the oldest sample, unless it is promised. Returns whether a sample was dropped.
+    fn drop_oldest_of_history(&mut self) -> bool {
+        if self.writer.kept() <= self.kept_at_least(Rank::Promised) {
+            return false;
+        }
+        count_drop_of_oldest(self.context.registry(), self.info.slot, self.writer, self.cache);
+        self.warn_of_history();
+        self.retire_oldest();
+        true
+    }
+
+    fn retire_oldest(&mut self) {
+        self.writer
+            .retire_oldest(self.cache, &mut |chunk| self.readers.hold(self.context.registry(), self.info, chunk));
+    }
+
+    /// Evictors take the oldest samples of a history first.
+    fn warn_of_evicted_history(&mut self) {
+        if self.budget.has_warned_of_history || self.facts.history <= 1 || !self.has_history() {
+            return;
+        }
+        let before_history = self.writer.kept().saturating_sub(self.facts.history as usize);
+        let oldest = self.writer.chunks().nth(before_history).flatten();
+        let sequence = self.writer.head() + 1 - (self.writer.kept() - before_history) as u64;
+        if oldest.is_some_and(|block| self.cache.is_evicted(block)) && !self.is_expired(sequence) {
+            self.warn_of_history();
+        }
+    }
+
+    #[cold]
+    fn warn_of_history(&mut self) {
+        if !std::mem::replace(&mut self.budget.has_warned_of_history, true) {
+            let depth = self.facts.history;
+            self.warn(format_args!(
+                "drops the oldest of its {depth} latched messages, because shared memory is short. Subscriptions that \
+                 join later count them as lost. Use a smaller depth"
+            ));
+        }
+    }
+
+    fn warn_of_backlog(&mut self) {
+        let is_backlog = || self.readers.firm_depth().is_some_and(|depth| depth < self.writer.kept());
+        if !self.budget.has_warned_of_backlog && is_backlog() {
+            self.budget.has_warned_of_backlog = true;
+            let (count, mib) = (self.writer.kept(), self.cache.in_use().div_ceil(1 << 20));
+            self.warn(format_args!(
+                "keeps {count} messages ({mib} MiB) for a subscription that has asked for all of them and is behind. It \
+                 now drops the oldest. Find that subscription with `shoal why`"
+            ));
+        }
+    }
+
+    fn warn(&self, what: std::fmt::Arguments<'_>) {
+        let registry = self.context.registry();
+        if let Some(own) = registry.graph().detail(self.info.slot) {
+            let line = format!("a publisher of {} {what}, or {}", own.name, make_larger(registry.dir()));
+            self.context.loss_log().warn_later(line);
+        }
+    }
+
+    /// Whether the ring keeps samples for late joiners.
     fn has_history(&self) -> bool {
         self.facts.history > 0 && self.facts.carries == Carries::Messages
     }
@@ -407,33 +474,36 @@ impl RingMemory<'_> {
     /// Whether the lifespan of the two oldest samples of a history has ended. One expired sample has to stay: readers
     /// conclude from it that the earlier samples have expired too, and are no loss.
     fn has_expired_history(&self) -> bool {
-        if !self.history_can_expire() {
-            return false;
-        }
-        let lifespan = self.info.qos.lifespan;
-        let is_expired = |sequence| {
-            let sent_at = self.writer.sent_at(sequence);
-            sent_at.is_some_and(|sent_at| sent_at.saturating_add(lifespan as u64) <= mono_ns())
-        };
-        // A bridge backdates its samples, so the second one may expire first.
+        // The user may backdate samples, so the second one may expire first.
         let oldest = self.writer.head() + 1 - self.writer.kept() as u64;
-        is_expired(oldest) && is_expired(oldest + 1)
+        self.is_expired(oldest) && self.is_expired(oldest + 1)
     }
 
-    /// How many of the newest samples may not be dropped.
-    fn promised(&mut self) -> usize {
+    /// Whether the lifespan of a sample of the history has ended.
+    fn is_expired(&self, sequence: u64) -> bool {
+        let has_ended = |sent_at: u64| sent_at.saturating_add(self.info.qos.lifespan as u64) <= mono_ns();
+        self.history_can_expire() && self.writer.sent_at(sequence).is_some_and(has_ended)
+    }
+
+    /// How many of the newest samples stay beyond the share: the history, and the promised ones.
+    fn firm(&mut self) -> usize {
+        self.kept_at_least(Rank::History)
+    }
+
+    /// How many of the newest samples have this rank or a higher one, apart from the queues of readers.
+    fn kept_at_least(&mut self, rank: Rank) -> usize {
         let head = self.writer.head();
         let unread = head.saturating_sub(self.readers.least_read(self.context, self.info, head));
         let slowest = ReaderFacts { unread, is_lossless: true, ..ReaderFacts::default() };
         if let Carries::Items(unacknowledged) = &mut self.facts.carries {
             *unacknowledged = head - self.acknowledged;
         }
-        usize::try_from(retention(self.facts, &slowest).promised).unwrap_or(usize::MAX)
+        usize::try_from(retention(self.facts, &slowest).at_least(rank)).unwrap_or(usize::MAX)
     }
 }
 
 /// The function that computes the share of a ring whose next sample has `size` bytes. `is_awaited`: the ring carries
-/// requests, responses or the messages of a lock-step run, so somebody waits for each sample.
+/// samples for each of which somebody waits, such as requests or responses.
 pub(crate) fn share_rule(writer: &Writer, size: usize, is_awaited: bool) -> fn(Space, u64) -> u64 {
     if (size as u64) < LARGE && has_small_samples(writer) {
         shares::share_of_small

@@ -13,8 +13,8 @@ pub(crate) mod progress;
 use std::sync::Arc;
 
 use shoal_registry::{
-    retention, Carries, Durability, HotCell, HotQos, Kind, KnownSlot, OwnSlot, Qos, ReaderFacts, Record, SlotId,
-    WriterFacts,
+    retention, Carries, Durability, History, HotCell, HotQos, Kind, KnownSlot, OwnSlot, Qos, ReaderFacts, Record,
+    SlotId, WriterFacts,
 };
 use shoal_shm::arena::Cache;
 use shoal_shm::crash_point;
@@ -30,11 +30,11 @@ use crate::values::messages::message::{Outgoing, Stamp};
 use crate::writing::attached::Attached;
 use crate::writing::back_pressure::{in_flight, BackPressure};
 use crate::writing::budget::{Budget, RingMemory};
-use crate::writing::early::FirstSamples;
 use crate::writing::key_table::KeyTable;
 use crate::writing::lent::{Lent, PublisherLoans};
 use crate::writing::readers::{Readers, WriterInfo};
 use crate::writing::sample::{grow_for, no_memory, stride_for, Prepared, Sample, Scratch};
+use crate::writing::window::WindowRules;
 use mode::{Mode, ModeRules};
 
 /// Owns a ring in this context's memory, and a slot in the registry.
@@ -47,13 +47,12 @@ pub(crate) struct DataWriter {
 
 /// What a data writer keeps under its lock.
 struct WriterState {
-    plan: SendPlan,
+    decided: Decisions,
     writer: Writer,
     /// The shared memory of the ring and of the loans.
     cache: Cache,
     budget: Budget,
     readers: Readers,
-    early: FirstSamples,
     scratch: Scratch,
     loans: PublisherLoans,
     /// Replaced through [`set_mode`](Self::set_mode), which also sets `rules` and `facts`.
@@ -63,7 +62,7 @@ struct WriterState {
     keys: Option<Box<KeyTable>>,
     /// What the rule for keeping samples needs to know, but for the backlog. A work queue's count of items is outdated.
     facts: WriterFacts,
-    /// A bridge keeps the history within a quota, so waiting for readers frees the samples beyond it.
+    /// The user keeps the history within a quota, so waiting for readers frees the samples beyond it.
     is_history_limited: bool,
     /// The user has ended the stream, so nothing can be sent any more.
     finished: bool,
@@ -77,22 +76,17 @@ struct WriterState {
 
 /// What the last [refresh](DataWriter::refresh) has decided, beside what each reader wants.
 #[derive(Default)]
-struct SendPlan {
-    /// The generation of the topic's readers for which the plan holds. `None`: it holds for one sample only.
+struct Decisions {
+    /// The generation of the topic's readers for which they hold. `None`: they hold for one sample only.
     generation: Option<u64>,
-    /// How many samples stay when all readers have read everything, including the next sample.
-    least_window: u32,
-    /// Late joiners read their history from the ring.
-    has_history: bool,
-    /// A sample that all readers have read may be retired before the next one is written.
-    reuses_chunk: bool,
+    window: WindowRules,
     /// A stream, a work queue, a journal or keys take part in the commit.
     has_hooks: bool,
 }
 
 impl Invalidate for WriterState {
     fn invalidate(&mut self) {
-        self.plan.generation = None;
+        self.decided.generation = None;
     }
 }
 
@@ -118,21 +112,6 @@ struct SendState<'a> {
     keys: Option<&'a mut KeyTable>,
 }
 
-/// When a send retires the sample that leaves the window.
-#[derive(Clone, Copy)]
-#[repr(u8)]
-enum Retire {
-    WithCommit,
-    /// The new sample is written into the old one's chunk, which is still in the CPU's caches.
-    First,
-    /// The new sample is a loan and has its own chunk. The readers are woken first, and then the old chunk is freed.
-    AfterWakeUp,
-    /// The old sample is history, and a reader that joins during the send may start at it. Only the check for readers
-    /// after the commit is sure to find that reader. So the sample stays if a reader is still joining, or if the
-    /// readers no longer have this [generation](Readers::settled_generation) then.
-    UnlessJoined(Option<u64>),
-}
-
 /// What goes into a sample.
 #[derive(Clone, Copy)]
 enum Content<'a> {
@@ -154,18 +133,24 @@ impl DataWriter {
         let history = if is_latched { kept(info.qos.history, info.qos.depth) } else { 0 };
         let carries = if info.readers == Kind::Service { Carries::Calls } else { Carries::Messages };
         let state = WriterState {
-            plan: SendPlan::default(),
+            decided: Decisions::default(),
             writer: Writer::new(context.registry().context_index(), stride_for(fixed_size), history.max(1)),
             cache: context.new_cache(),
             budget: Budget::default(),
             readers: Readers::default(),
-            early: FirstSamples::default(),
             scratch: Scratch::new(),
             loans: PublisherLoans::default(),
             mode: Mode::Plain,
             rules: Mode::Plain.rules(),
             keys: None,
-            facts: WriterFacts { carries, history, backlog: 0, is_lossless: info.is_lossless(), has_ended: false },
+            facts: WriterFacts {
+                carries,
+                history,
+                backlog: 0,
+                keeps_all: info.qos.history == History::KeepAll,
+                is_lossless: info.is_lossless(),
+                has_ended: false,
+            },
             is_history_limited: false,
             finished: false,
             days: 0,
@@ -195,10 +180,9 @@ impl DataWriter {
         self.context.registry().slot_words().cell(self.own_slot.cell)
     }
 
-    /// Keeps the first samples until the bag recorders that run now have subscribed. The data writer is in the graph
-    /// already.
-    pub(crate) fn keep_for_recorders(&self, topic: &str) {
-        self.state.lock().early = FirstSamples::find(self.context.registry(), self.info.slot, topic);
+    /// See [`Readers::expect_followers`].
+    pub(crate) fn expect_followers(&self, topic: &str) {
+        self.state.lock().readers.expect_followers(self.context.registry(), &self.info, topic);
     }
 
     /// Writes one sample into the ring, and wakes the matched readers. Returns the sample's sequence number, which
@@ -221,30 +205,30 @@ impl DataWriter {
     /// Works like [`send_locked`](Self::send_locked), but lets the compiler specialize `run` for the caller's content.
     #[inline(always)]
     fn send_inlined(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<u64> {
-        if state.plan.has_hooks || !self.is_planned(state) {
+        if state.decided.has_hooks || !self.is_decided(state) {
             return self.send_locked(state, size, content);
         }
         self.run(state, size, content, false)
     }
 
-    #[inline(always)]
-    fn is_planned(&self, state: &WriterState) -> bool {
-        state.plan.generation == Some(self.context.registry().graph().readers_generation(self.info.channel.topic))
+    #[inline]
+    fn is_decided(&self, state: &WriterState) -> bool {
+        state.decided.generation == Some(self.context.registry().graph().readers_generation(self.info.channel.topic))
     }
 
     fn send_locked(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<u64> {
-        if !self.is_planned(state) {
+        if !self.is_decided(state) {
             self.refresh(state, size, content)?;
         }
-        self.send_planned(state, size, content)
+        self.send_decided(state, size, content)
     }
 
     #[inline(never)]
-    fn send_planned(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<u64> {
-        self.run(state, size, content, state.plan.has_hooks)
+    fn send_decided(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<u64> {
+        self.run(state, size, content, state.decided.has_hooks)
     }
 
-    /// Finds the readers, waits until they have room for a sample of `size` bytes, and plans the next sends.
+    /// Finds the readers, waits until they have room for a sample of `size` bytes, and decides for the next sends.
     #[inline(never)]
     fn refresh(&self, state: &mut WriterState, size: usize, content: Content<'_>) -> Result<()> {
         if state.finished {
@@ -257,7 +241,7 @@ impl DataWriter {
         if state.readers.any_waited_for() {
             self.back_pressure(state).wait_for_bounded(&mut state.readers);
         }
-        self.plan(state, size);
+        self.decide(state, size);
         Ok(())
     }
 
@@ -319,57 +303,40 @@ impl DataWriter {
         )
     }
 
-    /// Writes a sample into the ring, and notifies the readers. The caller has a valid plan.
+    /// Serializes a sample, commits it, and wakes the readers. The decisions of the last refresh hold.
     #[inline(always)]
     fn run(&self, state: &mut WriterState, size: usize, content: Content<'_>, has_hooks: bool) -> Result<u64> {
         let (registry, info, hot) = (self.context.registry(), &self.info, self.hot());
-        let (window, retire) = self.window(state, content);
-        let deepest = state.readers.deepest();
-        state.writer.set_window(window);
-        if matches!(retire, Retire::First) {
-            self.memory(state, size).retire_all();
-        }
         if let (true, Mode::Queue(queue)) = (has_hooks, &mut state.mode) {
             queue.open_item(state.writer.head() + 1)?;
         }
-        self.memory(state, size).retire_surplus();
-        if state.writer.is_full() {
-            self.memory(state, size).grow_ring(hot.ring()).map_err(|source| no_memory(size, source))?;
-        }
-        let sample = self.prepare(state, size, content)?;
-        if matches!(retire, Retire::AfterWakeUp | Retire::UnlessJoined(_)) {
-            state.writer.set_window(window.saturating_add(1));
-        }
+        let is_loan = matches!(content, Content::OnLoan(..));
+        let window = state.decided.window.window(registry, info.bit(), &state.readers, &state.writer, is_loan);
+        window.open(self.memory(state, size), hot.ring()).map_err(|source| no_memory(size, source))?;
+
+        let sample = self.serialize(state, size, content)?;
+
+        window.before_commit(&mut state.writer);
         let (mut memory, SendState { scratch, mode, keys }) = self.split(state, size);
         let sequence = if has_hooks {
             mode.commit_with_keys(keys, sample, &mut memory, scratch, hot)?
         } else {
             memory.commit(sample, scratch, hot)?
         };
+
         registry.note_sent(&self.own_slot, state.writer.last_meta().sent_at);
         state.readers.notify(registry, info, state.writer.head());
-        self.memory(state, size).offer_samples();
+
         if let (true, Some(keys)) = (has_hooks, &mut state.keys) {
             keys.offer_newest(&state.cache, info.slot);
         }
-        let is_retired_now = match retire {
-            Retire::WithCommit | Retire::First => false,
-            Retire::AfterWakeUp => true,
-            Retire::UnlessJoined(before) => before.is_some() && before == state.readers.settled_generation(),
-        };
-        if is_retired_now {
-            state.writer.set_window(window);
-            self.memory(state, size).retire_surplus();
-        }
-        if state.budget.is_exceeded_by(&state.cache) {
-            self.memory(state, size).settle(hot.ring(), deepest);
-        }
+        window.close(self.memory(state, size), hot.ring());
         Ok(sequence)
     }
 
     /// Brings a message into reserved memory, or ends the loan of the chunk that contains the message.
     #[inline(always)]
-    fn prepare<'a>(&self, state: &mut WriterState, size: usize, content: Content<'a>) -> Result<Prepared<'a>> {
+    fn serialize<'a>(&self, state: &mut WriterState, size: usize, content: Content<'a>) -> Result<Prepared<'a>> {
         match content {
             Content::InScratch(message) if size <= state.writer.inline_capacity() => {
                 Ok(Sample::of(message, size).written(state.writer.reserve_slot(size)))
@@ -396,52 +363,37 @@ impl DataWriter {
         }
     }
 
-    /// How many of the newest samples have to stay in the ring, including the one that is about to be sent. Those are
-    /// the history for late joiners, and the samples that a matched reader has not read, up to that reader's depth.
-    #[inline(always)]
-    fn window(&self, state: &WriterState, content: Content<'_>) -> (u32, Retire) {
-        let WriterState { plan, readers, writer, .. } = state;
-        let unread = readers.wanted(self.context.registry(), self.info.bit());
-        let retire = match content {
-            _ if plan.has_history => Retire::UnlessJoined(readers.settled_generation()),
-            _ if writer.kept_bytes() == 0 || unread > 0 || !plan.reuses_chunk || !writer.last_is_chunk() => {
-                Retire::WithCommit
-            }
-            Content::Message(_) | Content::InScratch(_) | Content::Attached(_) => Retire::First,
-            Content::OnLoan(..) => Retire::AfterWakeUp,
-        };
-        (unread.max(plan.least_window), retire)
-    }
-
-    /// Decides which samples stay, before a sample of `size` bytes is sent. An extension for which that depends on the
-    /// sample, or on how far a reader has read, gets a plan for this sample only.
-    fn plan(&self, state: &mut WriterState, size: usize) {
+    /// Decides which samples stay, before a sample of `size` bytes is sent. If that depends on the sample, or on how far
+    /// a reader has read, the decisions hold for this sample only.
+    fn decide(&self, state: &mut WriterState, size: usize) {
         let mut facts = state.facts;
-        let WriterState { plan, writer, readers, early, mode, keys, rules, budget, acknowledged, .. } = state;
+        let WriterState { decided, writer, readers, mode, keys, rules, budget, acknowledged, .. } = state;
         let (context, info) = (&self.context, &self.info);
-        let backlog = readers.backlog(context, info, writer.head(), size);
+        let backlog = readers.backlog(context, info, writer, size, budget.share());
         if let Some(window) = rules.queue_window {
             facts.carries = Carries::Items(writer.head() - *acknowledged);
-            readers.decide_wanted(context, info, &facts, writer, budget.share(), 1);
-            *plan = SendPlan { least_window: backlog.max(window as u32), has_hooks: true, ..SendPlan::default() };
+            readers.decide_wanted(&facts, 1);
+            let window = WindowRules { least: backlog.max(window as u32), ..WindowRules::default() };
+            *decided = Decisions { generation: None, window, has_hooks: true };
             return;
         }
-        let first_samples = early.kept(readers, writer.head(), size);
-        self.show_kept(backlog > 0, first_samples > 0);
-        facts.backlog = backlog.max(first_samples).into();
+        facts.backlog = backlog.into();
         if info.readers == Kind::Service && readers.deepest() == 0 {
-            // A bridge that restarts reads the requests that were sent while it was gone.
+            // A service that restarts may ask for the requests that were sent while it was gone.
             facts.backlog = kept(info.qos.history, info.qos.depth).into();
         }
         let limit = |window| if rules.is_on_disk { in_flight(window, size) } else { window };
-        readers.decide_wanted(context, info, &facts, writer, budget.share(), limit(rules.max_unread));
-        let without_readers = retention(&facts, &ReaderFacts::default()).wanted.max(1) as u32;
-        let is_steady = matches!(mode, Mode::Plain) && !info.is_lossless() && !early.expects_recorder();
-        *plan = SendPlan {
+        readers.count_unfiltered(context, info, writer, size, budget.share());
+        readers.decide_wanted(&facts, limit(rules.max_unread));
+        let without_readers = retention(&facts, &ReaderFacts::default()).wanted().max(1) as u32;
+        let is_steady = matches!(mode, Mode::Plain) && !info.is_lossless();
+        *decided = Decisions {
             generation: readers.generation_if_steady().filter(|_| is_steady),
-            least_window: limit(without_readers),
-            has_history: facts.history > 0 && !rules.is_on_disk,
-            reuses_chunk: without_readers == 1 && facts.history == 0,
+            window: WindowRules {
+                least: limit(without_readers),
+                has_history: facts.history > 0 && !rules.is_on_disk,
+                reuses_chunk: without_readers == 1 && facts.history == 0,
+            },
             has_hooks: !matches!(mode, Mode::Plain) || keys.is_some(),
         };
     }
@@ -454,15 +406,6 @@ impl DataWriter {
         let (registry, readers) = (self.context.registry(), &mut self.state.lock_to_run().readers);
         readers.refresh_if_moved(registry, &self.info);
         readers.any_with(registry, has_property)
-    }
-
-    /// Tells evictors of the samples that are kept for readers which may not be in the registry.
-    #[inline]
-    fn show_kept(&self, has_backlog: bool, has_first_samples: bool) {
-        let shown = self.hot().qos();
-        if shown.has_backlog() != has_backlog || shown.has_first_samples() != has_first_samples {
-            self.context.registry().own(self.info.slot).show_kept(has_backlog, has_first_samples);
-        }
     }
 
     /// Ends the stream: nothing can be sent any more, and readers find the end after the last sample. A second call
@@ -491,7 +434,7 @@ impl DataWriter {
         Ok(())
     }
 
-    /// Lets `count` record messages that a bridge could not pass on, and marks the readers so that they read the count. If the
+    /// Lets `count` record messages that were lost on the way to this data writer, and marks the readers so that they read the count. If the
     /// process dies in between, its reaper may leave them unmarked, and they do not learn of these messages.
     pub(crate) fn count_lost_on_the_way(&self, count: impl FnOnce(Record<'_>)) -> Result<()> {
         self.context.check()?;

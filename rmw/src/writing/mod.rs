@@ -3,12 +3,12 @@
 pub(crate) mod allowance;
 pub(crate) mod attached;
 pub(crate) mod back_pressure;
-mod backlog;
 mod budget;
+mod claim;
 pub(crate) mod data_writer;
-pub(crate) mod early;
 mod key_table;
 pub(crate) mod lent;
 pub(crate) mod readers;
 pub(crate) mod responses;
 pub(crate) mod sample;
+mod window;

@@ -5,8 +5,8 @@
 //! Only the acknowledgements of reliable KEEP_ALL readers are in their own memory ([`shoal_shm::credit`]).
 
 use shoal_registry::{
-    gid, retention, Durability, Found, History, HotQos, Kind, KnownCell, Qos, ReaderFacts, Registry, Reliability,
-    SlotId, SlotState, WriterFacts, KEEP_ALL_DEPTH,
+    gid, retention, Durability, Found, HotQos, Kind, KnownCell, Qos, Rank, ReaderFacts, Registry, Reliability, SlotId,
+    SlotState, WriterFacts, KEEP_ALL_DEPTH,
 };
 use shoal_shm::crash_point;
 use shoal_shm::credit::read_by;
@@ -20,15 +20,13 @@ use crate::domain::matching::rules::{
 };
 use crate::domain::memory::peer_mappings::PeerViews;
 use crate::domain::wakeup::unread_marks::{arrived_key, class_bit, is_drained, released_key};
+use crate::values::clock::{mono_ns, FOLLOWER_PATIENCE};
 use crate::values::messages::attachment::AudienceMember;
 use crate::values::spare_capacity::leave_room;
-use crate::writing::backlog::Backlog;
+use crate::writing::claim::{Claim, Expected, Identity};
 
-/// A reader may lag behind its filter by so many samples, whatever their size, or by the data writer's share of memory
-/// divided by [`UNFILTERED_SHARE`], within these bytes. Without a limit, a stopped process would cost the whole share.
-const UNFILTERED_SAMPLES: u64 = 3;
-const UNFILTERED_SHARE: u64 = 32;
-const UNFILTERED_BYTES: (u64, u64) = (8 << 20, 256 << 20);
+/// For how many nanoseconds a data writer expects a remote reader back whose process has ended.
+const SUCCESSOR_PATIENCE: u64 = 60_000_000_000;
 
 /// A data writer as its readers see it.
 pub(crate) struct WriterInfo {
@@ -65,19 +63,17 @@ pub(crate) struct MatchedReader {
     pub(crate) reliable: bool,
     /// The depth that the reader shows to its peers.
     depth: u32,
-    /// The reader is KEEP_LAST with the largest depth, as recorders are.
-    is_recorder: bool,
     /// With the reader's unread samples as of the last send, if it has a filter, and with the most that any ring keeps
     /// otherwise.
     facts: ReaderFacts,
-    /// For a reader with a content filter: how many accepted samples it keeps.
-    filter_depth: Option<u32>,
+    /// What the reader wants beyond its depth. It begins after the last sample that the reader reports as arrived.
+    claim: Option<Claim>,
     /// The reader wants the publisher to wait instead of leaving it more than `depth` unread samples.
     waited_for: bool,
     /// Both the reader and the data writer are reliable and KEEP_ALL, so the reader must not miss a sample.
     pub(crate) lossless: bool,
-    /// For a reliable subscription on another computer: its registration flags, which stay the same when its bridge
-    /// restarts.
+    /// For a reliable subscription on another computer: its registration flags, which stay the same when the
+    /// process that represents it here restarts.
     remote: Option<u64>,
     /// The reader joined after this sample, so it needs no earlier sample even if it has not acknowledged any.
     start: u64,
@@ -108,14 +104,15 @@ impl MatchedReader {
         registry.graph().slot_state(self.slot).map(|_| said.unwrap_or(0).max(self.start))
     }
 
-    /// Counts the samples that have to stay for a reader with a filter of this depth, including the next one.
+    /// How many samples the reader claims, including the next one of `size` bytes.
     #[cold]
-    fn count_unfiltered(&mut self, context: &Context, info: &WriterInfo, depth: u32, ring: &Writer, share: u64) {
-        let released = self.acknowledged(context, arrived_key(info.slot)).unwrap_or(u64::MAX);
-        self.facts.unread = ring.head().saturating_sub(released) + 1;
-        if ring.kept_bytes() > (share / UNFILTERED_SHARE).clamp(UNFILTERED_BYTES.0, UNFILTERED_BYTES.1) {
-            self.facts.unread = self.facts.unread.min((u64::from(depth) + UNFILTERED_SAMPLES).max(ring.kept() as u64));
-        }
+    fn claimed(&mut self, context: &Context, info: &WriterInfo, ring: &Writer, size: usize, share: u64) -> u32 {
+        let Some(claim) = self.claim else { return 0 };
+        let table = context.registry().slot_words().cell(self.cell).ack_table();
+        let arrived = read_by(&self.views.memory(context.peers()), table, arrived_key(info.slot)).unwrap_or(0);
+        // A remote reader may be older than its slot.
+        let start = if self.remote.is_some() { 0 } else { self.start };
+        claim.starting_at(arrived.max(start).saturating_add(1)).samples(ring, size, share)
     }
 }
 
@@ -134,9 +131,7 @@ pub(crate) struct Readers {
     /// The previous list, sorted by slot, while a new list is made. At other times it is empty, and is kept only for
     /// its capacity.
     earlier: Vec<MatchedReader>,
-    /// The samples that are kept until they have arrived on other computers. This is created when the first reliable
-    /// subscription on another computer matches.
-    backlog: Option<Box<Backlog>>,
+    expected: Vec<Expected>,
     /// How many of the newest samples are copies that some readers skip, and do not count against their depth.
     pub(super) copies: u32,
     /// The chunks that the publisher's own user reads after sending them, as pairs of the loan's number and the chunk's
@@ -197,7 +192,7 @@ impl Readers {
         self.deepest = self.list.iter().map(|reader| reader.depth).max().unwrap_or(0);
         self.known_read = 0;
         self.given_up.retain(|slot| self.list.iter().any(|reader| reader.slot == *slot));
-        self.settle_backlog(registry);
+        self.expect_successors(registry);
         leave_room(&mut self.list, &mut self.earlier);
     }
 
@@ -222,6 +217,11 @@ impl Readers {
         let is_remote = reliable && requested.is_remote() && info.readers == Kind::Subscription;
         let facts = ReaderFacts::of(requested, KEEP_ALL_DEPTH.into());
         let own_qos = requested.has_filter().then(|| registry.graph().qos_of(found.slot)).flatten();
+        // A service acknowledges nothing, so a client cannot wait for it.
+        let lossless = info.is_lossless() && info.readers == Kind::Subscription && facts.is_lossless;
+        let unfiltered = own_qos.map(|qos| if lossless { KEEP_ALL_DEPTH } else { kept(qos.history, qos.depth) });
+        let in_transit = is_remote.then(|| Claim::in_transit(registry.dir()));
+        let claim = unfiltered.map(Claim::unfiltered).into_iter().chain(in_transit).reduce(Claim::and);
         MatchedReader {
             slot: found.slot,
             cell: KnownCell::new(found.slot.index),
@@ -232,12 +232,10 @@ impl Readers {
             found_after,
             reliable,
             depth: kept(requested.history(), requested.depth()).max(1),
-            is_recorder: requested.history() == History::KeepLast && requested.depth() >= KEEP_ALL_DEPTH,
             facts,
-            filter_depth: own_qos.map(|qos| kept(qos.history, qos.depth)),
+            claim,
             waited_for: requested.is_waited_for(),
-            // A service acknowledges nothing, so a client cannot wait for it.
-            lossless: info.is_lossless() && info.readers == Kind::Subscription && facts.is_lossless,
+            lossless,
             remote: is_remote.then(|| registry.graph().flags_of(found.slot)).flatten(),
             start,
             needs_key_history,
@@ -246,45 +244,68 @@ impl Readers {
         }
     }
 
-    /// Tells the backlog which remote readers have a running bridge, the process that represents them here. A remote
-    /// reader whose bridge has died may return with the next bridge.
-    fn settle_backlog(&mut self, registry: &Registry) {
+    /// Expects the remote readers back whose process has died, because that is usually restarted.
+    fn expect_successors(&mut self, registry: &Registry) {
         for before in &self.earlier {
-            let Some(flags) = before.remote else { continue };
-            let stays = self.list.iter().any(|now| now.remote == before.remote && now.context_id == before.context_id);
-            if !stays && !registry.context_alive(before.context, before.context_id) {
-                self.backlog.get_or_insert_default().orphan(flags);
+            let Some((flags, claim)) = before.remote.zip(before.claim) else { continue };
+            let stays = self.list.iter().any(|now| now.remote == before.remote);
+            if !stays && !registry.context_runs(before.context, before.context_id) {
+                let (identity, until) = (Identity::Remote(flags), mono_ns() + SUCCESSOR_PATIENCE);
+                self.expected.push(Expected { identity, claim, until });
             }
         }
-        for flags in self.list.iter().filter_map(|reader| reader.remote) {
-            self.backlog.get_or_insert_default().adopt(registry.dir(), flags);
+        self.review_expected();
+    }
+
+    /// Keeps the first samples until the followers that run now have subscribed. The data writer is in the graph already.
+    pub(crate) fn expect_followers(&mut self, registry: &Registry, info: &WriterInfo, topic: &str) {
+        for context in registry.followers().announce(info.slot, topic) {
+            let (identity, until) = (Identity::Context(context), mono_ns() + FOLLOWER_PATIENCE);
+            self.expected.push(Expected { identity, claim: Claim::FIRST_SAMPLES, until });
         }
     }
 
-    /// How many samples have to stay for other computers, including the sample of `size` bytes that is about to follow
-    /// `head`.
-    #[inline]
-    pub(crate) fn backlog(&mut self, context: &Context, info: &WriterInfo, head: u64, size: usize) -> u32 {
-        if self.backlog.is_none() {
-            return 0;
+    /// Forgets the expected readers that are overdue, or have joined and so have their own claims.
+    fn review_expected(&mut self) {
+        let mut expected = std::mem::take(&mut self.expected);
+        let has_joined = |identity| match identity {
+            Identity::Context(id) => self.list.iter().any(|it| it.context_id == id && self.shows_unread(it)),
+            Identity::Remote(flags) => self.list.iter().any(|it| it.remote == Some(flags)),
+        };
+        expected.retain(|reader| mono_ns() < reader.until && !has_joined(reader.identity));
+        self.expected = expected;
+    }
+
+    /// Whether samples are kept for a reader that has yet to join.
+    pub(crate) fn expects_more(&self) -> bool {
+        !self.expected.is_empty()
+    }
+
+    /// How many samples have to stay whatever the marks say, including the next one of `size` bytes: those that the
+    /// expected and the remote readers claim. Also shows these claims to evictors.
+    pub(crate) fn backlog(
+        &mut self,
+        context: &Context,
+        info: &WriterInfo,
+        ring: &Writer,
+        size: usize,
+        share: u64,
+    ) -> u32 {
+        self.review_expected();
+        let (mut in_transit, mut first_samples) = (0, 0);
+        for reader in self.list.iter_mut().filter(|reader| reader.remote.is_some()) {
+            in_transit = in_transit.max(reader.claimed(context, info, ring, size, share));
         }
-        self.add_to_backlog(context, info, head, size)
+        for Expected { identity, claim, .. } in &self.expected {
+            let count = if let Identity::Context(_) = identity { &mut first_samples } else { &mut in_transit };
+            *count = claim.samples(ring, size, share).max(*count);
+        }
+        context.registry().own(info.slot).show_kept(in_transit > 0, first_samples > 0);
+        in_transit.max(first_samples)
     }
 
-    #[cold]
-    #[inline(never)]
-    fn add_to_backlog(&mut self, context: &Context, info: &WriterInfo, head: u64, size: usize) -> u32 {
-        let Some(backlog) = &mut self.backlog else { return 0 };
-        let arrived = self.list.iter_mut().filter(|reader| reader.remote.is_some()).map(|reader| {
-            let table = context.registry().slot_words().cell(reader.cell).ack_table();
-            read_by(&reader.views.memory(context.peers()), table, arrived_key(info.slot))
-        });
-        let least = arrived.map(|arrived| arrived.unwrap_or(0)).min();
-        backlog.add(size, least.and_then(|least| head.checked_sub(least)))
-    }
-
-    /// Whether the samples up to `target` have arrived on the computers of all reliable remote readers. A bridge also
-    /// reports a replaced sample as arrived, but the one at the `head` is never replaced.
+    /// Whether the samples up to `target` have arrived on the computers of all reliable remote readers. Those also
+    /// report a replaced sample as arrived, but the one at the `head` is never replaced.
     pub(crate) fn have_arrived(&mut self, context: &Context, info: &WriterInfo, target: u64, head: u64) -> bool {
         let mut remote = self.list.iter_mut().filter(|reader| reader.joined && reader.remote.is_some());
         remote.all(|reader| {
@@ -304,11 +325,6 @@ impl Readers {
                 Recheck::WasMarked => {}
             }
         }
-    }
-
-    /// Whether samples are kept for the successor of a bridge that has ended.
-    pub(crate) fn expects_bridge(&self) -> bool {
-        self.backlog.as_ref().is_some_and(|backlog| backlog.has_orphans())
     }
 
     /// The readers of a publisher whose class is `bit`.
@@ -334,10 +350,10 @@ impl Readers {
         self.deepest
     }
 
-    /// How many samples the readers other than recorders may want; at least one. `None`: there is no recorder.
-    pub(crate) fn depth_beside_recorders(&self) -> Option<usize> {
-        self.list.iter().find(|reader| reader.is_recorder)?;
-        let others = self.list.iter().filter(|reader| !reader.is_recorder);
+    /// The largest depth of the readers whose samples are not expendable; at least one. `None`: no reader's are.
+    pub(crate) fn firm_depth(&self) -> Option<usize> {
+        self.list.iter().find(|reader| reader.facts.rank == Rank::Expendable)?;
+        let others = self.list.iter().filter(|reader| reader.facts.rank != Rank::Expendable);
         Some(others.map(|reader| reader.facts.depth as usize).max().unwrap_or(1))
     }
 
@@ -360,11 +376,6 @@ impl Readers {
     /// passive subscription never counts as joined.
     fn shows_unread(&self, reader: &MatchedReader) -> bool {
         reader.joined || reader.found_after < self.checked_after
-    }
-
-    /// Whether the unread samples stay for a reader of this context.
-    pub(crate) fn keeps_samples_for(&self, context_id: u64) -> bool {
-        self.list.iter().any(|reader| reader.context_id == context_id && self.shows_unread(reader))
     }
 
     /// The generation of the list. `None` while a reader may have chosen its history without showing that yet.
@@ -420,30 +431,36 @@ impl Readers {
         self.list.iter().any(|reader| has_property(registry.slot_words().cell(reader.cell).qos()))
     }
 
-    /// Decides how many samples each reader wants, up to `limit`. `share` is the data writer's share of memory.
-    pub(crate) fn decide_wanted(
+    /// Notes how many samples the readers with a filter have not filtered, including the next one of `size` bytes.
+    pub(crate) fn count_unfiltered(
         &mut self,
         context: &Context,
         info: &WriterInfo,
-        facts: &WriterFacts,
         ring: &Writer,
+        size: usize,
         share: u64,
-        limit: u32,
     ) {
         let words = context.registry().slot_words();
-        for reader in &mut self.list {
-            if let Some(depth) = reader.filter_depth.filter(|_| !is_drained(words.cell(reader.cell), info.bit())) {
-                reader.count_unfiltered(context, info, depth, ring, share);
+        for reader in self.list.iter_mut().filter(|reader| reader.claim.is_some()) {
+            let cell = words.cell(reader.cell);
+            if cell.qos().has_filter() && !is_drained(cell, info.bit()) {
+                reader.facts.unread = reader.claimed(context, info, ring, size, share).into();
             }
-            let wanted = retention(facts, &reader.facts).wanted.saturating_add(self.copies.into());
+        }
+    }
+
+    /// Decides how many samples each reader wants, up to `limit`.
+    pub(crate) fn decide_wanted(&mut self, facts: &WriterFacts, limit: u32) {
+        for reader in &mut self.list {
+            let wanted = retention(facts, &reader.facts).wanted().saturating_add(self.copies.into());
             reader.wanted = wanted.min(limit.into()).max(1) as u32;
         }
     }
 
     /// The generation of the list, if only a change of the list changes what the readers want.
     pub(crate) fn generation_if_steady(&self) -> Option<u64> {
-        let varies = |reader: &MatchedReader| reader.waited_for || reader.filter_depth.is_some();
-        self.generation.filter(|_| self.backlog.is_none() && !self.list.iter().any(varies))
+        let varies = |reader: &MatchedReader| reader.waited_for || reader.claim.is_some();
+        self.generation.filter(|_| !self.expects_more() && !self.list.iter().any(varies))
     }
 
     /// How many samples the ring keeps for the readers that have unread samples, including the next one. 0: all readers
@@ -481,8 +498,8 @@ impl Readers {
             if is_drained(registry.slot_words().cell(reader.cell), bit) {
                 reader.needs_key_history = false;
             } else if reader.depth < KEEP_ALL_DEPTH || reader.needs_key_history {
-                let unfiltered = reader.filter_depth.map_or(0, |_| reader.facts.unread.min(KEEP_ALL_DEPTH.into()));
-                deepest = deepest.max(reader.depth).max(unfiltered as u32);
+                let unread = reader.facts.unread.min(reader.facts.depth.into());
+                deepest = deepest.max(reader.depth).max(unread as u32);
             }
         }
         deepest

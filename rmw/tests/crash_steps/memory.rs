@@ -1,6 +1,7 @@
 //! Processes that die while they make or remove files and directories, or free the memory of others.
 
 use std::path::{Path, PathBuf};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use shoal_registry::{Registry, Usage};
@@ -10,7 +11,9 @@ use shoal_test_support::TempDir;
 use super::scene::{options, root, Scene};
 use super::victim::{Stage, Victim};
 use crate::common::*;
+use crate::memory::losses::become_real_time;
 use crate::memory::shortage::{in_small_memory, lost, numbers, process};
+use shoal_test_support::until;
 
 /// A victim that creates its first file, then another one for a long sample, and then removes the second file.
 pub fn make_files(stage: &Stage) {
@@ -174,6 +177,30 @@ fn a_sender_finishes_the_work_of_a_reaper_that_dies_while_it_waits() {
     a_sender_gets_the_memory_that_a_reaper_works_on("registry.reap.cleared", |reaper| {
         reaper.dies_there();
         None
+    });
+}
+
+#[test]
+fn a_real_time_thread_does_not_wait_behind_a_sender_that_waits_for_a_reaper() {
+    in_small_memory(|domain| {
+        let lidar = publisher(&process(domain), "/scan", depth(1));
+        let _mapper = subscription(&process(domain), "/scan", depth(10));
+        let _reaper = stopped_reaper(domain, "registry.reap.cleared");
+        let is_allowed = std::thread::spawn(become_real_time).join().expect("no panic");
+        if !is_allowed {
+            return;
+        }
+        // Longer than the watchdog, so the real-time thread hangs if the sender keeps waiting.
+        std::env::set_var("SHOAL_CRASH_REAPER_SECONDS", "1000000");
+        let is_sent = AtomicBool::new(false);
+        let ordinary = || {
+            burst(&lidar);
+            is_sent.store(true, Ordering::Relaxed);
+        };
+        when_asleep(ordinary, || {
+            assert!(become_real_time());
+            until("the other thread has sent its burst", || send(&lidar, [1]) > 0 && is_sent.load(Ordering::Relaxed));
+        });
     });
 }
 

@@ -59,6 +59,7 @@ fn entities_stay_in_the_graph_after_a_shutdown_until_they_are_dropped() {
 /// The first filter of a subscription stores a word into its slot that is the ring of a publisher.
 #[test]
 fn no_call_after_a_shutdown_reaches_the_slot_of_another_publisher() {
+    #[derive(Debug)]
     struct All;
     impl SampleFilter for All {
         fn accepts(&self, _: shoal_rmw::Incoming<'_>) -> bool {

@@ -118,6 +118,41 @@ fn ended_processes_with_large_messages_leave_room_for_new_ones() {
     });
 }
 
+/// Sends a map and a last short message, and waits to be killed.
+#[test]
+#[ignore = "role"]
+fn mapper() {
+    let node = process(parent_domain());
+    let (map, status) = (publisher(&node, "/map", latched(1)), publisher(&node, "/status", depth(10)));
+    send(&map, vec![1; SIZE * 9 / 32]);
+    send(&status, [7]);
+    shoal_test_support::say("sent");
+    shoal_test_support::listen();
+}
+
+#[test]
+fn the_maps_of_killed_nodes_do_not_push_out_their_last_messages_whether_or_not_they_are_wanted() {
+    in_small_memory(|domain| {
+        for has_viewer in [false, true] {
+            let monitor = subscription(&process(domain), "/status", depth(10));
+            let viewer = has_viewer.then(|| subscription(&process(domain), "/map", depth(10)));
+            for _ in 0..3 {
+                let mut mapper = start_child("ended::mapper", domain);
+                mapper.hears("sent");
+                mapper.kill();
+                // The second sweep sees what the first has left.
+                for _ in 0..2 {
+                    shoal_rmw::Deaths::sweep(monitor.context()).expect("the context lives");
+                }
+            }
+            assert_eq!((numbers(&monitor), lost(&monitor)), (vec![7; 3], 0), "{has_viewer}");
+            if let Some(viewer) = viewer {
+                assert_eq!(numbers(&viewer).len() as u64 + lost(&viewer), 3);
+            }
+        }
+    });
+}
+
 #[test]
 fn destroyed_publishers_of_a_live_process_have_the_same_budget() {
     in_small_memory(|domain| {

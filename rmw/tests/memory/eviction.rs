@@ -138,8 +138,8 @@ fn promised_images_stay(qos: Qos) {
 }
 
 #[test]
-fn history_is_not_evicted() {
-    promised_images_stay(latched(3));
+fn a_keep_all_history_is_not_evicted() {
+    promised_images_stay(Qos { durability: shoal_rmw::Durability::TransientLocal, ..keep_all() });
 }
 
 #[test]

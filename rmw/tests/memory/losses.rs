@@ -79,7 +79,7 @@ fn keep_to_one_cpu() {
     }
 }
 
-fn become_real_time() -> bool {
+pub fn become_real_time() -> bool {
     let is_allowed = may(Right::RealTime);
     if is_allowed {
         let priority = libc::sched_param { sched_priority: 1 };
@@ -87,6 +87,25 @@ fn become_real_time() -> bool {
         assert_eq!(unsafe { libc::sched_setscheduler(0, libc::SCHED_FIFO, &priority) }, 0);
     }
     is_allowed
+}
+
+#[test]
+fn a_publisher_limits_an_expendable_backlog_below_its_share_and_says_so() {
+    privileged(|| {
+        let domain = domain();
+        mount("tmpfs", domain_root(), 0, "size=2g").expect("a large file system");
+        logged::listen();
+        let stopped = subscription(&process(domain), "/image", depth(KEEP_ALL_DEPTH));
+        let camera = publisher(&process(domain), "/image", depth(5));
+        let image = Bytes(vec![1; 16 << 20]);
+        for _ in 0..24 {
+            camera.publish(&image).expect("there is room");
+        }
+        assert!(usage(domain) < 300 << 20, "{} bytes", usage(domain));
+        until("the warning", || lines_about("/image").iter().any(|line| line.contains("It now drops the oldest")));
+        let taken = std::iter::from_fn(|| stopped.take(&mut |_| Ok(())).expect("no error")).count() as u64;
+        assert!(taken >= 12 && taken + lost(&stopped) == 24, "{taken}");
+    });
 }
 
 #[test]

@@ -3,8 +3,9 @@
 mod ended;
 mod eviction;
 mod freeing;
+mod history;
 mod keys;
-mod losses;
+pub mod losses;
 mod mappings;
 mod services;
 pub mod shortage;

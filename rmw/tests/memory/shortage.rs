@@ -263,8 +263,8 @@ fn nothing_is_dropped(qos: Qos, most: usize) {
 }
 
 #[test]
-fn history_is_never_dropped() {
-    nothing_is_dropped(latched(20), 10);
+fn a_keep_all_history_is_never_dropped() {
+    nothing_is_dropped(Qos { durability: shoal_rmw::Durability::TransientLocal, ..keep_all() }, 10);
 }
 
 #[test]

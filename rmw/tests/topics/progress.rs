@@ -78,19 +78,6 @@ fn samples_that_keep_last_skips_count_as_taken() {
     assert_eq!(flush(&publisher, AT_ONCE), (Outcome::Ready, 0));
 }
 
-fn registry_of(domain: usize) -> File {
-    let root = std::env::var_os("SHOAL_DIR").expect("set with the first domain");
-    let of_user = std::fs::read_dir(root).expect("a directory").flatten().next().expect("the directory of this user");
-    let path = of_user.path().join(domain.to_string()).join("registry");
-    File::options().read(true).write(true).open(path).expect("our own file")
-}
-
-fn word(file: &File, at: u64) -> u64 {
-    let mut word = [0; 8];
-    file.read_exact_at(&mut word, at).expect("reserved");
-    u64::from_le_bytes(word)
-}
-
 #[test]
 fn a_shutdown_ends_a_flush() {
     let domain = domain();

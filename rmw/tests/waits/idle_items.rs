@@ -11,13 +11,13 @@ use super::wake_ups::race;
 use crate::common::services::{echo, response};
 use crate::common::*;
 use shoal_rmw::{
-    Anchor, Context, EventKind, GuardCondition, InterruptMode, Outcome, Qos, Reliability, Subscription, WaitCounts,
-    WaitPlan, Wanted,
+    Anchor, Context, EventKind, GuardCondition, InterruptMode, Outcome, Qos, Reliability, Subscription, WaitCache,
+    WaitCounts, Wanted,
 };
 use shoal_test_support::patience;
 
 thread_local! {
-    static PLAN: RefCell<WaitPlan> = RefCell::default();
+    static CACHE: RefCell<WaitCache> = RefCell::default();
 }
 
 /// A reader or an event. The address of its anchor is its key.
@@ -54,14 +54,14 @@ impl<'a> Executor<'a> {
 
     /// The positions of the ready items.
     fn wait(&self, timeout: Duration) -> Vec<usize> {
-        let Ok(ready) = PLAN.with_borrow_mut(|plan| self.wait_with(plan, timeout));
+        let Ok(ready) = CACHE.with_borrow_mut(|cache| self.wait_with(cache, timeout));
         ready
     }
 
-    fn wait_with(&self, plan: &mut WaitPlan, timeout: Duration) -> Result<Vec<usize>, Infallible> {
+    fn wait_with(&self, cache: &mut WaitCache, timeout: Duration) -> Result<Vec<usize>, Infallible> {
         let Executor { readers, guards, events, .. } = self;
         let counts = WaitCounts { readers: readers.len(), guards: guards.len(), events: events.len() };
-        let mut wait = plan.begin(self, InterruptMode::Once, Some(self.context), counts);
+        let mut wait = cache.begin(self, InterruptMode::Once, Some(self.context), counts);
         for reader in readers {
             wait.set_readers::<Infallible>(reader.1, &[reader.key()], |_| Ok(&reader.0))?;
         }
@@ -84,7 +84,7 @@ impl<'a> Executor<'a> {
     }
 
     /// Sends and takes until a wait finds the message of its first entry by the watermarks. That needs two rounds, or
-    /// more if other tests of this process outdate the plan.
+    /// more if other tests of this process outdate the cache.
     fn warm_up(&self, subscription: &Subscription, send: impl Fn()) {
         for _ in 0..1000 {
             send();
@@ -172,6 +172,19 @@ fn an_incompatible_peer_is_reported_before_a_wait_and_during_one_until_the_event
     assert_eq!(executor.wait(Duration::ZERO), []);
     let _second = best_effort();
     assert_eq!(executor.wait(Duration::ZERO), [0]);
+}
+
+#[test]
+fn a_change_of_another_topic_makes_a_wait_touch_nothing() {
+    shoal_test_support::isolated(|| {
+        let context = context(domain());
+        let node = node(&context, "n");
+        let subscription = subscription(&node, "/t", depth(1));
+        let event = Entry::new(&subscription, Wanted::SubscriptionEvent(EventKind::IncompatibleQos));
+        let executor = Executor::new(&context, [message_of(&subscription), event]);
+        let _other = publisher(&node, "/other", depth(1));
+        assert_eq!((executor.wait(Duration::ZERO), executor.touched()), (vec![], 0));
+    });
 }
 
 #[test]

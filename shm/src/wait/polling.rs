@@ -8,6 +8,7 @@
 //! the kernel at its first wait, before each yield, and after each poll that found nothing. A real-time thread neither
 //! yields nor polls, so it never asks again.
 
+use crate::background::is_real_time;
 use crate::futex::Deadline;
 use std::cell::Cell;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -82,13 +83,6 @@ pub fn give_way() {
     } else {
         std::thread::yield_now();
     }
-}
-
-/// Asks the kernel whether the calling thread has a real-time policy now.
-pub fn is_real_time() -> bool {
-    // SAFETY: `sched_getscheduler` takes no pointer. 0 is the calling thread.
-    let policy = unsafe { libc::sched_getscheduler(0) } & !libc::SCHED_RESET_ON_FORK;
-    matches!(policy, libc::SCHED_FIFO | libc::SCHED_RR | libc::SCHED_DEADLINE)
 }
 
 fn is_bound_to_one_cpu() -> bool {

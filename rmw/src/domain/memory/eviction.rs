@@ -1,19 +1,24 @@
 //! Taking memory from the contexts of a domain, whether they work, are idle, are stopped or have ended.
 //!
 //! Each context [offers](shoal_shm::offer) its large blocks. This module chooses among them: first the blocks that
-//! nobody will read, the longest unused first; then unread samples, always the oldest one of the longest queue.
+//! nobody will read, the longest unused first; then samples by their [`Rank`], and within a rank always the oldest
+//! sample of the longest queue.
 
+use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet, VecDeque};
 use std::rc::Rc;
 
-use shoal_registry::{Registry, SlotId};
+use shoal_registry::{Rank, Registry, SlotId};
 use shoal_shm::eviction::Offers;
 use shoal_shm::offer::{EvictableBlock, Route};
 
 use crate::domain::memory::peer_mappings::Peers;
-use crate::domain::memory::sample_needs::{SampleNeed, SampleNeeds};
-use crate::domain::memory::shares::Usage;
+use crate::domain::memory::sample_needs::SampleNeeds;
+use crate::domain::memory::shares::{self, Usage};
 use crate::values::clock::mono_ns;
+
+/// An expendable sample counts as queued for this many nanoseconds, in which a reader that keeps up takes it.
+const FRESH: u64 = 1_000_000_000;
 
 /// A block that may be evicted.
 struct Candidate {
@@ -22,15 +27,21 @@ struct Candidate {
     offer: EvictableBlock,
 }
 
-/// The unread samples of one route, oldest first.
+/// The samples of one route that are wanted and not promised, oldest first. Their ranks never fall.
 #[derive(Default)]
 struct Queue {
-    samples: VecDeque<Candidate>,
+    samples: VecDeque<(Rank, Candidate)>,
     bytes: u64,
-    /// The samples are [`SampleNeed::Left`], and go only after those of all other queues.
-    goes_last: bool,
-    /// How many of those bytes, from the oldest sample on, are [`SampleNeed::Expendable`].
-    expendable: u64,
+    has_ended: bool,
+}
+
+impl Queue {
+    /// The rank by which the oldest sample gives way.
+    fn rank(&self, now: u64) -> Option<Rank> {
+        let (rank, oldest) = self.samples.front()?;
+        let is_fresh = *rank == Rank::Expendable && now.saturating_sub(oldest.offer.used_at) < FRESH;
+        Some(if is_fresh { Rank::Queued } else { *rank })
+    }
 }
 
 /// The blocks that could be evicted at one moment.
@@ -83,9 +94,8 @@ impl<'a> Evictable<'a> {
         let EvictableBlock { len, sample, used_at, .. } = candidate.offer;
         let evictor = candidate.offer.evictor();
         // A dead evictor has made the decision already.
-        let interest =
-            sample.filter(|_| evictor.is_none()).map_or(SampleNeed::None, |sample| interests.of(&sample, used_at, len));
-        if interest == SampleNeed::Promised {
+        let rank = sample.filter(|_| evictor.is_none()).and_then(|sample| interests.of(&sample, used_at, len));
+        if rank == Some(Rank::Promised) {
             // The copies in a key table count as pinned, because only their owner can drop them.
             if sample.is_some_and(|sample| sample.route.addressee != sample.route.sender) {
                 self.promised = self.promised.saturating_add(len);
@@ -98,28 +108,26 @@ impl<'a> Evictable<'a> {
             .is_some_and(|id| self.registry.hazard_scan().hazard_held_by_any(id));
         if is_held || evictor.is_some_and(|evictor| self.registry.shortage().is_evictor_alive(evictor)) {
             self.busy = self.busy.saturating_add(len);
-        } else if let Some(sample) = sample.filter(|_| interest != SampleNeed::None) {
+        } else if let Some((sample, rank)) = sample.zip(rank) {
             let queue = self.unread.entry(sample.route).or_default();
-            queue.goes_last |= interest == SampleNeed::Left;
-            if interest == SampleNeed::Expendable {
-                queue.expendable = queue.expendable.saturating_add(len);
-            }
+            queue.has_ended = interests.has_ended(sample.route, len);
             queue.bytes = queue.bytes.saturating_add(len);
-            queue.samples.push_back(candidate);
+            queue.samples.push_back((rank, candidate));
         } else if used_at <= self.idle_since || is_unheard {
             self.unneeded.push(candidate);
         }
     }
 
-    /// The bytes of the unread samples.
+    /// The bytes of the samples that are wanted and not promised.
     pub(super) fn unread_bytes(&self) -> u64 {
         self.unread.values().fold(0, |sum, queue| sum.saturating_add(queue.bytes))
     }
 
-    /// The bytes of the [expendable](SampleNeed::Expendable) samples of all publishers but one.
+    /// The bytes of the [expendable](Rank::Expendable) samples of all publishers but one.
     pub(crate) fn expendable_of_others(&self, publisher: SlotId) -> u64 {
         let others = self.unread.iter().filter(|(route, _)| route.sender != publisher.word());
-        others.fold(0, |sum, (_, queue)| sum.saturating_add(queue.expendable))
+        let samples = others.flat_map(|(_, queue)| &queue.samples).filter(|(rank, _)| *rank == Rank::Expendable);
+        samples.fold(0, |sum, (_, candidate)| sum.saturating_add(candidate.offer.len))
     }
 
     /// The bytes that may be free soon.
@@ -145,38 +153,42 @@ impl<'a> Evictable<'a> {
         }
     }
 
-    /// Evicts unread samples, until the file system has `wanted` free bytes.
+    /// Evicts samples that are not promised, until the file system has `wanted` free bytes.
     pub(super) fn evict_unread(&mut self, wanted: u64) {
         while !self.unread.is_empty() && free_bytes(self.registry) < wanted {
-            self.evict_oldest_of_longest();
+            self.evict_next();
         }
     }
 
-    /// Evicts idle [expendable](SampleNeed::Expendable) samples until `is_enough`, but leaves each queue `length` bytes
-    /// and its newest message. A publisher that sends shortens its queue itself when memory gets short, but an idle one
-    /// cannot.
+    /// Evicts idle samples of the lowest ranks until `is_enough`: expendable ones, and history if the reserve is in use.
+    /// Leaves each queue `length` bytes, and a live sender its newest message. A publisher that sends shortens its queue
+    /// itself when memory gets short, but an idle one cannot.
     pub(crate) fn shorten_queues(mut self, length: u64, is_enough: &mut dyn FnMut() -> bool) {
+        let is_short = self.registry.dir().space().is_some_and(shares::is_short);
+        let highest = if is_short { Rank::History } else { Rank::Expendable };
         loop {
             self.unread.retain(|_, queue| {
-                let is_long = queue.bytes > length && queue.samples.len() > 1;
-                is_long && queue.expendable > 0 && queue.samples[0].offer.used_at <= self.idle_since
+                let Some((rank, oldest)) = queue.samples.front() else { return false };
+                // The newest message of a history is promised, and so is not in the queue.
+                let may_go = queue.samples.len() > 1 || queue.has_ended || *rank == Rank::History;
+                may_go && queue.bytes > length && *rank <= highest && oldest.offer.used_at <= self.idle_since
             });
             if self.unread.is_empty() || is_enough() {
                 return;
             }
-            self.evict_oldest_of_longest();
+            self.evict_next();
         }
     }
 
-    fn evict_oldest_of_longest(&mut self) {
-        let next = self.unread.iter_mut().max_by_key(|(_, queue)| (!queue.goes_last, queue.bytes));
-        let Some((&route, longest)) = next else { return };
-        let Some(oldest) = longest.samples.pop_front() else {
+    fn evict_next(&mut self) {
+        let now = mono_ns();
+        let next = self.unread.iter_mut().min_by_key(|(_, queue)| (queue.rank(now), Reverse(queue.bytes)));
+        let Some((&route, queue)) = next else { return };
+        let Some((_, oldest)) = queue.samples.pop_front() else {
             self.unread.remove(&route);
             return;
         };
-        longest.bytes = longest.bytes.saturating_sub(oldest.offer.len);
-        longest.expendable = longest.expendable.saturating_sub(oldest.offer.len);
+        queue.bytes = queue.bytes.saturating_sub(oldest.offer.len);
         if self.evict(&oldest) {
             self.count_drop(route);
         }

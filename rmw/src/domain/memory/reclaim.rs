@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use shoal_registry::{Deserted, JoinOptions, Registry, Unread};
+use shoal_shm::background::is_real_time;
 use shoal_shm::futex::Deadline;
-use shoal_shm::sync::{AtomicBool, AtomicU64, Ordering};
-use shoal_shm::wait::is_real_time;
+use shoal_shm::sync::{is_real_time_thread_blocked, AtomicBool, AtomicU64, Ordering};
 
 use crate::domain::memory::closed_writers::ClosedWriters;
 use crate::domain::memory::eviction::{free_bytes, Evictable};
@@ -40,7 +40,7 @@ fn reaper_patience() -> Duration {
 }
 
 /// While memory is short, a context visits the other domains at most once in so many nanoseconds, because a visit makes
-/// the waits there plan again.
+/// the waits there refresh their caches.
 const OTHER_DOMAINS_PERIOD: u64 = 10_000_000_000;
 
 /// What a context remembers between its searches.
@@ -181,10 +181,11 @@ impl<'a> RoomSearch<'a> {
     }
 
     /// Whether to wait for another process that cleans up after dead ones. A stopped reaper delays a context only once.
+    /// The caller may hold the lock of a publisher that a real-time thread shares.
     fn must_wait_for_reaper(&self, end: Deadline) -> bool {
         let has_reaper = self.registry.shortage().has_other_reaper();
         let is_stuck = has_reaper && (end.passed() || self.state.is_reaper_stuck.load(Ordering::Relaxed));
         self.state.is_reaper_stuck.store(is_stuck, Ordering::Relaxed);
-        has_reaper && !is_stuck && !is_real_time()
+        has_reaper && !is_stuck && !is_real_time() && !is_real_time_thread_blocked()
     }
 }

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use shoal_registry::{
-    retention, Carries, Detail, Durability, Found, HotCell, Kind, ReaderFacts, Registry, Reliability, Retention,
-    SlotId, SlotState, TopicHash, WriterFacts,
+    retention, Carries, Detail, Durability, Found, History, HotCell, Kind, Rank, ReaderFacts, Registry, Reliability,
+    Retention, SlotId, SlotState, TopicHash, WriterFacts,
 };
 use shoal_shm::credit::read_by;
 use shoal_shm::offer::{Route, Sample};
@@ -14,24 +14,7 @@ use crate::domain::extensions::work_queue;
 use crate::domain::matching::rules::{self, is_lossless};
 use crate::domain::memory::peer_mappings::{PeerViews, Peers};
 use crate::domain::wakeup::unread_marks::{class_bit, is_drained, released_key};
-use crate::values::clock::{mono_ns, RECORDER_PATIENCE};
-
-/// How much a sample is wanted.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum SampleNeed {
-    /// Every reader has read the sample, or is gone.
-    None,
-    /// Like `Unread`, but each such reader is best effort, or has a depth that the file system could never hold. Such a
-    /// reader has asked for whatever memory is left over.
-    Expendable,
-    /// A reader may not have read the sample, and would count it as lost. That reader may still have to join.
-    Unread,
-    /// Like `Unread`, but the reader is reliable and KEEP_ALL, and the publisher has ended. A publisher that restarts
-    /// leaves such samples each time, so they cannot be promised.
-    Left,
-    /// The sample is history or an unacknowledged item, or a reliable KEEP_ALL subscription has not read it.
-    Promised,
-}
+use crate::values::clock::{mono_ns, FOLLOWER_PATIENCE};
 
 /// What the readers of one route want.
 #[derive(Clone, Copy)]
@@ -42,19 +25,17 @@ struct Wanted {
     head: u64,
     /// The age in ns from which no reader gets a sample.
     lifespan: u64,
-    /// A recorder may still subscribe, and would read the recent samples.
-    awaits_recorder: bool,
-    /// How many samples are no [`SampleNeed::Expendable`].
-    queued: u64,
+    /// A follower may still subscribe, and would read the recent samples.
+    awaits_follower: bool,
     has_readers: bool,
+    has_ended: bool,
 }
 
 impl Wanted {
-    /// All samples, or none.
-    fn all(is_promised: bool, is_wanted: bool) -> Self {
-        let count = |is_kept| if is_kept { u64::MAX } else { 0 };
-        let kept = Retention { promised: count(is_promised), left: count(is_promised), wanted: count(is_wanted) };
-        Self { kept, head: 0, lifespan: u64::MAX, awaits_recorder: false, queued: u64::MAX, has_readers: true }
+    /// All samples at this rank, or none.
+    fn all(rank: Option<Rank>) -> Self {
+        let kept = rank.map(|rank| Retention::default().with(rank, u64::MAX)).unwrap_or_default();
+        Self { kept, head: 0, lifespan: u64::MAX, awaits_follower: false, has_readers: true, has_ended: false }
     }
 }
 
@@ -74,24 +55,21 @@ impl<'a> SampleNeeds<'a> {
         Self { registry, peers, total_bytes, known: HashMap::new() }
     }
 
-    /// `len` is the size of the sample's block. The first block of a route stands for all its blocks.
-    pub(super) fn of(&mut self, sample: &Sample, sent_at: u64, len: u64) -> SampleNeed {
+    /// The rank of a sample. `None`: no reader would get it. `len` is the size of the sample's block. The first block
+    /// of a route stands for all its blocks.
+    pub(super) fn of(&mut self, sample: &Sample, sent_at: u64, len: u64) -> Option<Rank> {
         let wanted = self.wanted(sample.route, len);
         let age = mono_ns().saturating_sub(sent_at);
-        let newer = wanted.head.saturating_sub(sample.sequence);
         if age >= wanted.lifespan {
-            SampleNeed::None
-        } else if newer < wanted.kept.promised {
-            SampleNeed::Promised
-        } else if newer < wanted.kept.left {
-            SampleNeed::Left
-        } else if newer < wanted.kept.wanted.min(wanted.queued) {
-            SampleNeed::Unread
-        } else if newer < wanted.kept.wanted || (wanted.awaits_recorder && age < RECORDER_PATIENCE) {
-            SampleNeed::Expendable
-        } else {
-            SampleNeed::None
+            return None;
         }
+        let of_follower = (wanted.awaits_follower && age < FOLLOWER_PATIENCE).then_some(Rank::Expendable);
+        wanted.kept.rank_of(wanted.head.saturating_sub(sample.sequence)).or(of_follower)
+    }
+
+    /// Whether the sender of a route has ended. `len` is the size of one of its blocks.
+    pub(super) fn has_ended(&mut self, route: Route, len: u64) -> bool {
+        self.wanted(route, len).has_ended
     }
 
     /// Whether a route has no reader at all. `len` is the size of one of its blocks.
@@ -109,28 +87,29 @@ impl<'a> SampleNeeds<'a> {
         let Some(sender) =
             SlotId::of_word(route.sender).filter(|slot| self.registry.graph().slot_state(*slot).is_some())
         else {
-            return Wanted::all(false, false);
+            return Wanted::all(None);
         };
         match SlotId::of_word(route.addressee) {
             Some(addressee) if addressee == sender => self.by_key_table(sender, len),
             Some(client) => self.by_client(sender, client),
             // A sender that cannot be read keeps everything.
-            None => self.by_all_readers(sender, len).unwrap_or(Wanted::all(true, true)),
+            None => self.by_all_readers(sender, len).unwrap_or(Wanted::all(Some(Rank::Promised))),
         }
     }
 
     /// A reader would take an evicted copy in a key table for a replaced one, and count no loss. So all copies stay
     /// while the publisher has a history or a reader has unread samples, until their lifespan ends.
     fn by_key_table(&self, publisher: SlotId, len: u64) -> Wanted {
-        let Some(ring) = self.by_all_readers(publisher, len) else { return Wanted::all(true, true) };
-        let is_needed = ring.kept.wanted > 0;
-        Wanted { lifespan: ring.lifespan, ..Wanted::all(is_needed, is_needed) }
+        let Some(ring) = self.by_all_readers(publisher, len) else { return Wanted::all(Some(Rank::Promised)) };
+        let is_needed = ring.kept.wanted() > 0;
+        Wanted { lifespan: ring.lifespan, ..Wanted::all(is_needed.then_some(Rank::Promised)) }
     }
 
     fn by_client(&self, service: SlotId, client: SlotId) -> Wanted {
         let is_behind =
             self.registry.graph().hot(client.index).is_some_and(|cell| !is_drained(cell, class_bit(service)));
-        Wanted::all(false, is_behind && self.registry.graph().slot_state(client).is_some())
+        let is_unread = is_behind && self.registry.graph().slot_state(client).is_some();
+        Wanted::all(is_unread.then_some(Rank::Queued))
     }
 
     fn by_all_readers(&self, sender: SlotId, len: u64) -> Option<Wanted> {
@@ -142,32 +121,40 @@ impl<'a> SampleNeeds<'a> {
         // As for the writer after a commit: a reader that this search does not find starts after the offered samples.
         let topic = TopicHash::of(&detail.name);
         self.registry.graph().readers_after_commit(topic);
-        let (mut has_bridge, mut is_bridge_behind) = (false, false);
+        let (mut has_remote, mut is_remote_behind) = (false, false);
         let mut has_readers = false;
-        // Somebody waits for each request.
-        let mut queued = if readers == Kind::Service { u64::MAX } else { 0 };
         self.registry.graph().for_each_matching(&[readers], topic, cell.match_key(), &mut |reader| {
             has_readers = true;
             let requested = reader.hot.qos();
-            let is_bridge = requested.reliability() == Reliability::Reliable && requested.is_remote();
-            has_bridge |= is_bridge;
-            if !is_drained(reader.hot, class_bit(sender)) {
-                is_bridge_behind |= is_bridge;
-                let depth = u64::from(rules::kept(requested.history(), requested.depth()));
-                if requested.reliability() == Reliability::Reliable && depth.saturating_mul(len) <= self.total_bytes {
-                    queued = queued.max(depth);
-                }
-                let unread = self.released(sender, &reader).map_or(u64::MAX, |last| head.saturating_sub(last));
-                kept = kept.and(retention(&writer, &ReaderFacts::of(requested, unread)));
+            let is_reliable = requested.reliability() == Reliability::Reliable;
+            let is_remote = is_reliable && requested.is_remote();
+            has_remote |= is_remote;
+            if is_drained(reader.hot, class_bit(sender)) {
+                return;
             }
+            is_remote_behind |= is_remote;
+            let unread = self.released(sender, &reader).map_or(u64::MAX, |last| head.saturating_sub(last));
+            let mut facts = ReaderFacts::of(requested, unread);
+            let depth = u64::from(rules::kept(requested.history(), requested.depth()));
+            if !is_reliable || depth.saturating_mul(len) > self.total_bytes {
+                facts.rank = Rank::Expendable;
+            }
+            kept = kept.and(retention(&writer, &facts));
         });
-        // The successor of a bridge that has ended reads the backlog, unless the publisher has ended too.
-        if is_bridge_behind || (cell.qos().has_backlog() && !has_bridge && !writer.has_ended) {
-            kept = kept.and(retention(&WriterFacts { backlog: u64::MAX, ..writer }, &ReaderFacts::default()));
+        // A remote reader whose process has ended is expected back, unless the publisher has ended too.
+        if is_remote_behind || (cell.qos().has_backlog() && !has_remote && !writer.has_ended) {
+            kept = kept.with(Rank::Expendable, u64::MAX);
         }
         let has_lifespan = readers == Kind::Subscription && cell.qos().has_lifespan();
         let lifespan = u64::try_from(detail.qos.lifespan).ok().filter(|_| has_lifespan).unwrap_or(u64::MAX);
-        Some(Wanted { kept, head, lifespan, awaits_recorder: cell.qos().has_first_samples(), queued, has_readers })
+        Some(Wanted {
+            kept,
+            head,
+            lifespan,
+            awaits_follower: cell.qos().has_first_samples(),
+            has_readers,
+            has_ended: writer.has_ended,
+        })
     }
 
     /// `None`: the table of the sender's work queue cannot be read.
@@ -189,6 +176,7 @@ impl<'a> SampleNeeds<'a> {
             carries,
             history: if is_latched { history } else { 0 },
             backlog: 0,
+            keeps_all: sender.qos.history == History::KeepAll,
             is_lossless: is_lossless(&sender.qos),
             has_ended: sender.state == SlotState::Closed,
         })

@@ -65,9 +65,14 @@ pub(crate) fn limit_of_pinned(space: Space, usage: Usage, owned: u64) -> u64 {
     (available.saturating_sub(2 * reserve(space)) / 2).max(headroom / 32).max(least)
 }
 
-/// Like [`limit_of_pinned`], for samples that only a recorder wants. An idle publisher cannot give them up, so they end
+/// How many bytes a queue may use for expendable samples, however large its share is.
+pub(crate) fn limit_of_expendable(space: Space) -> u64 {
+    (space.total / 16).max(256 << 20)
+}
+
+/// Like [`limit_of_pinned`], for expendable samples. An idle publisher cannot give them up, so they end
 /// when a quarter of the file system is pinned.
-pub(crate) fn limit_of_recorded(space: Space, usage: Usage, owned: u64) -> u64 {
+pub(crate) fn limit_of_small_expendable(space: Space, usage: Usage, owned: u64) -> u64 {
     let of_others = usage.pinned.saturating_sub(owned);
     (reserve(space).saturating_sub(of_others) / 2).max(space.total / 256)
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{Kind, Qos, Registry, SlotId};
+use shoal_registry::{Kind, Qos, Registry, SlotId, TopicHash};
 
 use crate::domain::matching::rules::Channel;
 
@@ -18,9 +18,31 @@ pub(crate) struct Endpoint {
 impl Endpoint {
     /// A counter that moves whenever a peer of the endpoint appears, changes or leaves.
     pub(super) fn peers_generation(&self) -> u64 {
-        match self.kind {
-            Kind::Publisher => self.registry.graph().readers_generation(self.channel.topic),
-            _ => self.registry.graph().writers_generation(self.channel.topic),
-        }
+        peers_generation(&self.registry, self.kind, self.channel.topic)
+    }
+
+    pub(super) fn peers_seen(&self) -> PeersSeen {
+        PeersSeen { kind: self.kind, topic: self.channel.topic, generation: self.peers_generation() }
+    }
+}
+
+/// The peers of an endpoint at one moment.
+#[derive(Clone, Copy)]
+pub(crate) struct PeersSeen {
+    kind: Kind,
+    topic: TopicHash,
+    generation: u64,
+}
+
+impl PeersSeen {
+    pub(crate) fn have_changed(&self, registry: &Registry) -> bool {
+        peers_generation(registry, self.kind, self.topic) != self.generation
+    }
+}
+
+fn peers_generation(registry: &Registry, kind: Kind, topic: TopicHash) -> u64 {
+    match kind {
+        Kind::Publisher => registry.graph().readers_generation(topic),
+        _ => registry.graph().writers_generation(topic),
     }
 }

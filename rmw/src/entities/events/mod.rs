@@ -31,6 +31,7 @@ use callbacks::EventCallbacks;
 use count::Count;
 use deadline::{OfferedDeadline, RequestedDeadline};
 use endpoint::Endpoint;
+pub(crate) use endpoint::PeersSeen;
 use liveliness::Assertions;
 use peers::PeerEvents;
 use status::{EventKind, Status};
@@ -203,6 +204,16 @@ impl<'a> Event<'a> {
             EventKind::Liveliness if self.events.endpoint.kind == Kind::Publisher => self.pending_count() > 0,
             _ => self.events.peers.is_ready(&self.events.endpoint, self.kind),
         }
+    }
+
+    /// The peers, if the event is not ready and only a change of them can make it ready. Time, messages or the death of
+    /// a peer cause the other events.
+    pub(crate) fn idle_until(&self) -> Option<PeersSeen> {
+        if !matches!(self.kind, EventKind::IncompatibleQos | EventKind::IncompatibleType) {
+            return None;
+        }
+        // The generation is read first, so that a change during the check is seen later.
+        Some(self.events.endpoint.peers_seen()).filter(|_| !self.is_ready())
     }
 
     /// The kind of the event.

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use shoal_registry::{Detail, Kind, Qos, SlotId, TypeHash, NEWCOMERS};
+use shoal_registry::{follower_slot, Detail, Kind, Qos, SlotId, TypeHash, FOLLOWERS, NEWCOMERS};
 use shoal_shm::sync::{AtomicU64, Ordering};
 use shoal_shm::unread;
 
@@ -15,7 +15,6 @@ use crate::journal::stored::JournalTopic;
 use crate::values::clock::mono_ns;
 use crate::values::error::Result;
 use crate::values::messages::message::TypeInfo;
-use crate::writing::early::{slot_name, RECORDERS};
 
 /// The name of each bridge's own node begins like this.
 const BRIDGE_NODE: &str = "_shoal_bridge";
@@ -64,7 +63,7 @@ impl FirstMessages {
     /// The registry is full, or the context was shut down.
     pub fn keep_for(node: &Arc<Node>, topics: Option<&[&str]>) -> Result<FirstMessages> {
         let claim = |name: &str| {
-            let ty = TypeInfo { name: RECORDERS.into(), hash: TypeHash::NONE, fixed_size: None, loanable_size: None };
+            let ty = TypeInfo { name: FOLLOWERS.into(), hash: TypeHash::NONE, fixed_size: None, loanable_size: None };
             let entry = Entry { kind: Kind::Subscription, name, ty: &ty, qos: &Qos::default(), flags: 0 };
             enter(node, entry).map(|entered| entered.slot)
         };
@@ -76,8 +75,8 @@ impl FirstMessages {
             misses: AtomicU64::new(0),
         };
         let names = match topics {
-            Some(topics) => topics.iter().map(|topic| slot_name(Some(topic))).collect(),
-            None => vec![slot_name(None)],
+            Some(topics) => topics.iter().map(|topic| follower_slot(Some(topic))).collect(),
+            None => vec![follower_slot(None)],
         };
         first.since = mono_ns();
         for name in names {

@@ -19,8 +19,8 @@ impl UnreadSamples {
         Self { topic, watermarks: Watermarks::default() }
     }
 
-    /// Call this when the reader ends. If a plan still has the watermarks, the end of a later reader frees them, because
-    /// the plan's thread may be a real-time thread.
+    /// Call this when the reader ends. If a cache still has the watermarks, the end of a later reader frees them, because
+    /// the cache's thread may be a real-time thread.
     pub(super) fn end(self: &Arc<Self>) {
         static ENDED: ForkSafe<Vec<Arc<UnreadSamples>>> = ForkSafe::new(Vec::new());
         self.watermarks.hide();

@@ -56,7 +56,7 @@ pub struct Audience {
     pub generation: u64,
     /// The matched readers.
     pub members: Vec<AudienceMember>,
-    /// The publisher keeps samples for readers that may come later: late joiners, recorders or bridges.
+    /// The publisher keeps samples for readers that may join later.
     pub expects_more: bool,
     /// The publisher has no journal, keys, stream or work queue, so its samples can have attachments.
     pub allows_attachments: bool,

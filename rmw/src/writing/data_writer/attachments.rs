@@ -16,7 +16,7 @@ impl DataWriter {
         Ok(Audience {
             generation,
             members: state.readers.members(registry, self.info.bit()),
-            expects_more: state.facts.history > 0 || state.early.expects_recorder() || state.readers.expects_bridge(),
+            expects_more: state.facts.history > 0 || state.readers.expects_more(),
             allows_attachments: matches!(state.mode, Mode::Plain) && state.keys.is_none(),
         })
     }

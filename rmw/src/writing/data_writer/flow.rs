@@ -98,8 +98,8 @@ impl DataWriter {
             StreamState { over: true, .. } => Ok(Offered::Finished),
             StreamState { available: 0, .. } => Ok(Offered::Full),
             StreamState { .. } => {
-                self.plan(state, size);
-                self.send_planned(state, size, Content::Message(message))?;
+                self.decide(state, size);
+                self.send_decided(state, size, Content::Message(message))?;
                 Ok(Offered::Sent)
             }
         }

@@ -23,6 +23,8 @@ use std::time::{Duration, Instant};
 
 use parking_lot::lock_api::{self, GuardNoSend, RawMutex as _};
 
+use crate::background::is_real_time;
+
 /// A mutex that inherits priority. It has the methods of parking_lot's, and is not poisoned by a panic.
 pub type Mutex<T> = lock_api::Mutex<RawMutex, T>;
 
@@ -34,6 +36,14 @@ const WAITERS: u32 = 1 << 31;
 
 /// How long a thread sleeps before it tries again, if the kernel refuses to queue it.
 const RETRY: Duration = Duration::from_micros(50);
+
+/// How many real-time threads of this process wait for a mutex. This is only a hint, and needs no memory order.
+static BLOCKED: AtomicU32 = AtomicU32::new(0);
+
+/// Whether a real-time thread waits for some mutex. A thread that holds one must not sleep then.
+pub fn is_real_time_thread_blocked() -> bool {
+    BLOCKED.load(Ordering::Relaxed) > 0
+}
 
 /// The word of a mutex. The product uses std's atomic, because statics cannot hold loom's. The model uses loom's.
 trait Word {
@@ -74,9 +84,17 @@ fn release<S: Strength>(word: &impl Word, thread: u32) -> bool {
 pub struct RawMutex(AtomicU32);
 
 impl RawMutex {
-    /// Waits for the mutex in the kernel's queue. Returns false if the time `end` is reached first.
+    /// Waits for the mutex. Returns false if the time `end` is reached first.
     #[cold]
     fn lock_slow(&self, end: Option<Instant>) -> bool {
+        let count = u32::from(is_real_time());
+        BLOCKED.fetch_add(count, Ordering::Relaxed);
+        let is_locked = self.wait_in_kernel(end);
+        BLOCKED.fetch_sub(count, Ordering::Relaxed);
+        is_locked
+    }
+
+    fn wait_in_kernel(&self, end: Option<Instant>) -> bool {
         loop {
             let left = end.map(|end| end.saturating_duration_since(Instant::now()));
             let is_locked = match left {

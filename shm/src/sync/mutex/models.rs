@@ -3,7 +3,7 @@
 
 use super::{acquire, release, Full, Strength, Word};
 use crate::model;
-use crate::sync::{thread, Arc, AtomicBool, AtomicU32, Ordering, Witness};
+use crate::sync::{thread, Arc, AtomicU32, Ordering, Witness};
 
 #[derive(Default)]
 struct Scene {

@@ -1,20 +1,21 @@
-//! The plan of an executor's wait. Executors list dozens of entries, nearly all idle, and mostly the same as in their
+//! The cache of an executor's wait. Executors list dozens of entries, nearly all idle, and mostly the same as in their
 //! last wait. So a thread remembers for each position how it *skips* the entry's entity:
 //!
 //! - Only a mark can make a reader ready. The wait loads the reader's cell, and for a mark also its watermarks.
 //! - Only its trigger can make a user's guard condition ready.
-//! - Only a change of the graph can cause an event of an incompatible peer.
+//! - Only a change of its topic can cause an event of an incompatible peer. After each change of the graph, the wait
+//!   compares the generations of these topics.
 //!
 //! All other entries are *active*: the wait keeps their entities alive, and asks them in each check.
 //!
-//! # When a plan holds
+//! # When a cache holds
 //! 1. The caller names each entry by a *key*, such as the address of its handle. A position with another key than
-//!    before is planned again. No key changes its meaning without [`outdate_plans`](crate::outdate_plans).
-//! 2. A plan has the context's [revision](Context::note_revision). Each check compares it after reading the cells, and
-//!    before consuming a trigger. If it has changed, all entries become active, and the next wait makes a new plan.
+//!    before is looked up again. No key changes its meaning without [`outdate_caches`](crate::outdate_caches).
+//! 2. A cache has the context's [revision](Context::note_revision). Each check compares it after reading the cells, and
+//!    before consuming a trigger. If it has changed, all entries become active, and the next wait fills the cache again.
 //! 3. An entry is skipped only if it belongs to the waiting context, and its senders ring this thread's doorbell.
 //!
-//! A plan belongs to a thread and not to a wait set: rclpy creates a wait set for each wait, and the threads of a
+//! A cache belongs to a thread and not to a wait set: rclpy creates a wait set for each wait, and the threads of a
 //! multi-threaded executor share one.
 
 use std::marker::PhantomData;
@@ -37,17 +38,17 @@ use super::others::OtherContexts;
 use super::wait::{record_return, wait_for};
 use super::waitable::{Item, Waitable};
 use crate::domain::context::Context;
-use crate::entities::events::status::EventKind;
+use crate::entities::events::PeersSeen;
 use crate::entities::guard_condition::GuardCondition;
 use crate::values::error;
 
-/// How many other lists of entries a plan keeps. A multi-threaded executor leaves out the callback groups that are busy,
+/// How many other lists of entries a cache keeps. A multi-threaded executor leaves out the callback groups that are busy,
 /// and a thread may spin several executors in turn.
 const EARLIER_LISTS: usize = 3;
 
 /// What a thread remembers of its last waits. It keeps no endpoint and no context alive. A wait allocates only if it has
-/// more entries than any earlier wait with this plan.
-pub struct WaitPlan {
+/// more entries than any earlier wait with this cache.
+pub struct WaitCache {
     doorbell: DoorbellId,
     /// `None`: no entry is skipped.
     revision: Option<u64>,
@@ -61,7 +62,7 @@ pub struct WaitPlan {
     not_send: PhantomData<*const ()>,
 }
 
-impl Default for WaitPlan {
+impl Default for WaitCache {
     fn default() -> Self {
         Self {
             doorbell: DoorbellId::of_thread(),
@@ -76,7 +77,7 @@ impl Default for WaitPlan {
     }
 }
 
-impl WaitPlan {
+impl WaitCache {
     /// Begins a wait. `context` is `None` if every context of the caller was finalized. Observers recognize the
     /// threads of one executor by the address of its `wait_set`.
     #[inline(always)]
@@ -86,7 +87,7 @@ impl WaitPlan {
         mode: InterruptMode,
         context: Option<&'a Arc<Context>>,
         counts: WaitCounts,
-    ) -> PlannedWait<'a> {
+    ) -> CachedWait<'a> {
         // The other mode watches the streams of all subscriptions. After a shutdown no reader is ready.
         // A shutdown raises the revision, so that is read first.
         let revision = context.and_then(|context| {
@@ -105,7 +106,7 @@ impl WaitPlan {
             self.change_list(counts);
         }
         self.ready.clear();
-        PlannedWait { plan: self, mode, context, next_reader: 0, wait_set: timeline::Event::subject_of(wait_set) }
+        CachedWait { cache: self, mode, context, next_reader: 0, wait_set: timeline::Event::subject_of(wait_set) }
     }
 
     /// Call this after reading the cells: a reader raises the revision for a reason to poll before it clears its
@@ -150,16 +151,16 @@ impl WaitPlan {
 /// One wait. Set all entries, and then call [`wait`](Self::wait).
 ///
 /// Each method that sets entries gets their keys, and a function that looks up the entry with an index among these
-/// keys. It calls that function only for the positions that it has to plan, and returns that function's first error.
-pub struct PlannedWait<'a> {
-    plan: &'a mut WaitPlan,
+/// keys. It calls that function only for the positions that the cache does not have, and returns that function's first error.
+pub struct CachedWait<'a> {
+    cache: &'a mut WaitCache,
     mode: InterruptMode,
     context: Option<&'a Arc<Context>>,
     next_reader: usize,
     wait_set: u16,
 }
 
-impl PlannedWait<'_> {
+impl CachedWait<'_> {
     /// Sets the next subscriptions, services or clients.
     #[inline(always)]
     pub fn set_readers<'h, E>(
@@ -173,22 +174,22 @@ impl PlannedWait<'_> {
         }
         let first = self.next_reader;
         self.next_reader += keys.len();
-        let readers = &self.plan.entries.readers[first..][..keys.len()];
+        let readers = &self.cache.entries.readers[first..][..keys.len()];
         if readers.iter().zip(keys).all(|(reader, key)| reader.key == *key && reader.skipped.is_some()) {
             return Ok(());
         }
-        self.plan_readers(first, wanted, keys, look_up)
+        self.look_up_readers(first, wanted, keys, look_up)
     }
 
     #[inline(never)]
-    fn plan_readers<'h, E>(
+    fn look_up_readers<'h, E>(
         &mut self,
         first: usize,
         wanted: Wanted,
         keys: &[usize],
         look_up: impl Fn(usize) -> Result<&'h Anchor, E>,
     ) -> Result<(), E> {
-        let WaitPlan { entries, active, revision, doorbell, .. } = &mut *self.plan;
+        let WaitCache { entries, active, revision, doorbell, .. } = &mut *self.cache;
         let Some((revision, context)) = revision.zip(self.context) else {
             for index in 0..keys.len() {
                 active.add_endpoint(first + index, look_up(index)?.to_ref(), wanted);
@@ -206,14 +207,14 @@ impl PlannedWait<'_> {
                 reader.key = key;
                 reader.samples = None;
             }
-            match anchor.notes.reader.read(revision).map(KnownCell::new) {
+            match anchor.note.read(revision).map(KnownCell::new) {
                 Some(cell) if words.cell(cell).doorbells() & doorbell != 0 => {
                     reader.skipped = Some((cell, anchor.to_ref(), wanted));
                 }
                 _ => {
                     reader.skipped = None;
                     let item = active.add_endpoint(first + index, anchor.to_ref(), wanted);
-                    write_note(&anchor.notes.reader, item, revision, context);
+                    write_note(&anchor.note, item, revision, context);
                 }
             }
         }
@@ -227,7 +228,7 @@ impl PlannedWait<'_> {
         keys: &[usize],
         look_up: impl Fn(usize) -> Result<Option<Arc<GuardCondition>>, E>,
     ) -> Result<(), E> {
-        let WaitPlan { entries, active, revision, doorbell, .. } = &mut *self.plan;
+        let WaitCache { entries, active, revision, doorbell, .. } = &mut *self.cache;
         for (index, (&key, guard)) in keys.iter().zip(&mut entries.guards).enumerate() {
             if guard.key == key && guard.skipped.is_some() {
                 continue;
@@ -251,23 +252,19 @@ impl PlannedWait<'_> {
         keys: impl Iterator<Item = (usize, u32)>,
         look_up: impl Fn(usize) -> Result<(&'h Anchor, Wanted), E>,
     ) -> Result<(), E> {
-        let WaitPlan { entries, active, revision, .. } = &mut *self.plan;
+        let WaitCache { entries, active, revision, .. } = &mut *self.cache;
         let first = entries.readers.len() + entries.guards.len();
-        let revision = *revision;
+        let context = self.context.filter(|_| revision.is_some());
         for (index, (key, event)) in keys.zip(&mut entries.events).enumerate() {
             if event.key == key && event.skipped.is_some() {
                 continue;
             }
             let (anchor, wanted) = look_up(index)?;
-            let note = note_of_event(anchor, wanted).zip(revision);
-            if note.is_some_and(|(note, revision)| note.read(revision).is_some()) {
-                *event = Event { key, skipped: Some((anchor.to_ref(), wanted)) };
-                continue;
-            }
-            event.skipped = None;
-            let item = active.add_endpoint(first + index, anchor.to_ref(), wanted);
-            if let (Some((note, revision)), Some(context)) = (note, self.context) {
-                write_note(note, item, revision, context);
+            *event = Event { key, skipped: None };
+            let Some(entity) = Entity::of(anchor.to_ref(), wanted) else { continue };
+            match context.and_then(|context| idle_until(entity.waitable(), context)) {
+                Some(peers) => event.skipped = Some((peers, anchor.to_ref(), wanted)),
+                None => _ = active.add(first + index, entity),
             }
         }
         Ok(())
@@ -280,9 +277,9 @@ impl PlannedWait<'_> {
     pub fn wait(&mut self, timeout: Option<Duration>) -> error::Result<Outcome> {
         let outcome = match self.context {
             Some(context) => wait_for(self.mode, context, self, timeout)?,
-            None => wait_without_context(self.mode, &self.plan.active.items, &mut self.plan.active.ready, timeout),
+            None => wait_without_context(self.mode, &self.cache.active.items, &mut self.cache.active.ready, timeout),
         };
-        let WaitPlan { entries, active, ready, .. } = &mut *self.plan;
+        let WaitCache { entries, active, ready, .. } = &mut *self.cache;
         if !active.items.is_empty() {
             active.report(ready);
         }
@@ -298,17 +295,17 @@ impl PlannedWait<'_> {
     /// The positions of the ready entries, in ascending order.
     #[inline]
     pub fn ready(&self) -> &[usize] {
-        &self.plan.ready
+        &self.cache.ready
     }
 
     /// How many entities the wait has asked.
     pub fn active_count(&self) -> usize {
-        self.plan.active.items.len()
+        self.cache.active.items.len()
     }
 
     /// Sleeps until the calls that have triggered the ready guard conditions have returned.
     pub fn outlast_triggers(&self) {
-        let WaitPlan { entries, active, ready, .. } = &*self.plan;
+        let WaitCache { entries, active, ready, .. } = &*self.cache;
         let guards =
             ready.iter().filter_map(|position| entries.guards.get(position.checked_sub(entries.readers.len())?));
         for condition in guards.filter_map(|guard| guard.skipped.as_ref()) {
@@ -322,21 +319,21 @@ impl PlannedWait<'_> {
     }
 }
 
-impl Drop for PlannedWait<'_> {
+impl Drop for CachedWait<'_> {
     #[inline]
     fn drop(&mut self) {
-        if !self.plan.active.items.is_empty() {
-            self.plan.active.clear();
+        if !self.cache.active.items.is_empty() {
+            self.cache.active.clear();
         }
     }
 }
 
-impl Items for PlannedWait<'_> {
+impl Items for CachedWait<'_> {
     type Item = ActiveItem;
 
     #[inline]
     fn doorbell(&self) -> DoorbellId {
-        self.plan.doorbell
+        self.cache.doorbell
     }
 
     #[inline]
@@ -346,68 +343,72 @@ impl Items for PlannedWait<'_> {
 
     #[inline]
     fn active(&self) -> &[ActiveItem] {
-        &self.plan.active.items
+        &self.cache.active.items
     }
 
     #[inline]
     fn with_results(&mut self) -> (&[ActiveItem], &mut [bool]) {
-        (&self.plan.active.items, &mut self.plan.active.ready)
+        (&self.cache.active.items, &mut self.cache.active.ready)
     }
 
     #[inline]
     fn others(&self) -> &OtherContexts {
-        &self.plan.active.others
+        &self.cache.active.others
     }
 
     #[inline]
     fn with_others(&mut self) -> (&[ActiveItem], &mut OtherContexts) {
-        (&self.plan.active.items, &mut self.plan.active.others)
+        (&self.cache.active.items, &mut self.cache.active.others)
     }
 
     #[inline]
     fn skips_guard(&self) -> bool {
-        self.plan.entries.guards.iter().any(|guard| guard.skipped.is_some())
+        self.cache.entries.guards.iter().any(|guard| guard.skipped.is_some())
     }
 
     #[inline(always)]
     fn is_skipped_item_due(&self, context: &Context) -> bool {
         let words = context.registry().slot_words();
-        let mut conditions = self.plan.entries.guards.iter().filter_map(|guard| guard.skipped.as_ref());
-        self.plan.entries.readers.iter().any(|reader| reader.marks(words) != 0)
+        let mut conditions = self.cache.entries.guards.iter().filter_map(|guard| guard.skipped.as_ref());
+        self.cache.entries.readers.iter().any(|reader| reader.marks(words) != 0)
             || conditions.any(|condition| condition.shared_trigger().is_set())
-            || self.plan.is_outdated(context)
+            || self.cache.is_outdated(context)
+            || self.cache.entries.may_have_events(context.registry())
     }
 
     #[inline(always)]
     fn collect_skipped(&mut self, context: &Context) -> bool {
         let words = context.registry().slot_words();
-        let plan = &mut *self.plan;
-        for (position, reader) in plan.entries.readers.iter_mut().enumerate() {
+        let cache = &mut *self.cache;
+        for (position, reader) in cache.entries.readers.iter_mut().enumerate() {
             let marks = reader.marks(words);
             if marks == 0 {
                 continue;
             }
             if reader.samples.as_ref().is_some_and(|samples| samples.surely_exist(context.registry(), marks)) {
-                plan.ready.push(position);
+                cache.ready.push(position);
             } else {
-                reader.activate(position, &mut plan.active);
+                reader.activate(position, &mut cache.active);
             }
         }
-        if plan.is_outdated(context) {
+        if cache.is_outdated(context) {
             self.activate_all();
             return false;
         }
-        for (index, guard) in plan.entries.guards.iter().enumerate() {
+        if cache.entries.may_have_events(context.registry()) {
+            cache.entries.activate_events(context.registry(), &mut cache.active);
+        }
+        for (index, guard) in cache.entries.guards.iter().enumerate() {
             if guard.skipped.as_ref().is_some_and(|condition| condition.shared_trigger().take()) {
-                plan.ready.push(plan.entries.readers.len() + index);
+                cache.ready.push(cache.entries.readers.len() + index);
             }
         }
-        !plan.ready.is_empty()
+        !cache.ready.is_empty()
     }
 
     fn progress_of_skipped(&self, context: &Context) -> Progress {
         let mut progress = Progress::default();
-        for reader in self.plan.ready.iter().filter_map(|position| self.plan.entries.readers.get(*position)) {
+        for reader in self.cache.ready.iter().filter_map(|position| self.cache.entries.readers.get(*position)) {
             if let Some((cell, _, Wanted::Message)) = reader.skipped {
                 progress.add(context.registry().slot_words().cell(cell));
             }
@@ -417,23 +418,18 @@ impl Items for PlannedWait<'_> {
 
     #[cold]
     fn activate_all(&mut self) {
-        if self.plan.revision.is_some() {
-            self.plan.forget(None);
-            self.plan.ready.clear();
-            self.plan.entries.activate_all(&mut self.plan.active);
+        if self.cache.revision.is_some() {
+            self.cache.forget(None);
+            self.cache.ready.clear();
+            self.cache.entries.activate_all(&mut self.cache.active);
         }
     }
 }
 
-/// `None` for the events that time, messages or the death of a peer cause.
-#[inline(always)]
-fn note_of_event(anchor: &Anchor, wanted: Wanted) -> Option<&IdleNote> {
-    let (Wanted::PublisherEvent(kind) | Wanted::SubscriptionEvent(kind)) = wanted else { return None };
-    match kind {
-        EventKind::IncompatibleQos => Some(&anchor.notes.incompatible_qos),
-        EventKind::IncompatibleType => Some(&anchor.notes.incompatible_type),
-        _ => None,
-    }
+/// For an event of this context that only a change of its topic can make ready: the state of that topic.
+fn idle_until(item: Waitable<'_>, context: &Context) -> Option<PeersSeen> {
+    let Waitable::Event(event) = item else { return None };
+    event.idle_until().filter(|_| Arc::ptr_eq(event.registry(), context.registry()))
 }
 
 /// Writes an item's note if later waits with this revision and context may skip the item.
@@ -447,7 +443,6 @@ fn write_note(note: &IdleNote, item: Option<Waitable<'_>>, revision: u64, contex
         Waitable::Subscription(subscription) => subscription.data_reader().slot_if_marks_suffice(),
         Waitable::Service(service) => service.data_reader().slot_if_marks_suffice(),
         Waitable::Client(client) => Some(client.slot().index),
-        Waitable::Event(event) if !event.is_ready() => Some(0),
         _ => None,
     };
     if let Some(index) = index {

@@ -1,0 +1,124 @@
+//! A KEEP_LAST history gives way before a publish fails: oldest first, and never its newest message.
+
+use std::sync::Arc;
+
+use shoal_rmw::{Error, Publisher, Qos, Subscription};
+use shoal_test_support::{sized, until, Rng};
+
+use super::shortage::{film, in_small_memory, lost, numbers, process, IMAGE, SIZE};
+use crate::common::*;
+
+/// A latched topic, and what is known to be true of it.
+struct Topic {
+    name: String,
+    publisher: Arc<Publisher>,
+    viewer: Option<Arc<Subscription>>,
+    depth: u32,
+    size: usize,
+    sent: u32,
+}
+
+impl Topic {
+    /// A viewer that keeps up gets every message.
+    fn publish(&mut self) {
+        self.sent += 1;
+        let mut body = vec![0; self.size];
+        body[..4].copy_from_slice(&self.sent.to_le_bytes());
+        send(&self.publisher, body);
+        if let Some(viewer) = &self.viewer {
+            assert_eq!((sequences(viewer), lost(viewer)), (vec![self.sent], 0), "{}", self.name);
+        }
+    }
+
+    /// A late joiner gets the newest part of the history and counts the rest, of which the publisher has warned.
+    fn judge(self, domain: usize) {
+        let late = subscription(&process(domain), &self.name, latched(self.depth));
+        let (got, owed) = (sequences(&late), self.sent.min(self.depth));
+        let missing = owed - got.len() as u32;
+        assert!(!got.is_empty() && got.iter().copied().eq(self.sent + 1 - got.len() as u32..=self.sent), "{got:?}");
+        assert_eq!(lost(&late), missing.into(), "{}", self.name);
+        drop(self.publisher);
+        let line = format!("a publisher of {} drops the oldest of its {} latched", self.name, self.depth);
+        if missing > 0 {
+            until(&line, || logged::said().iter().any(|said| said.starts_with(&line)));
+        }
+    }
+}
+
+fn sequences(subscription: &Subscription) -> Vec<u32> {
+    take_all(subscription).iter().map(|body| u32::from_le_bytes(*body.first_chunk().expect("a number"))).collect()
+}
+
+#[test]
+fn histories_of_any_size_and_depth_stop_no_publisher() {
+    in_small_memory(|domain| {
+        logged::listen();
+        for seed in 0..sized(6, 40) {
+            let mut rng = Rng::with_seed(seed);
+            let mut topics = Vec::new();
+            for number in 0..rng.usize(1..=3) {
+                let (name, size) = (format!("/map{seed}_{number}"), rng.usize(50_000..SIZE / 8));
+                let depth = (SIZE / size) as u32 * rng.u32(1..=6) / 4;
+                let publisher = publisher(&process(domain), &name, latched(depth));
+                let viewer = rng.bool().then(|| subscription(&process(domain), &name, latched(1)));
+                topics.push(Topic { name, publisher, viewer, depth, size, sent: 0 });
+            }
+            let mut turns: Vec<usize> = Vec::new();
+            for (index, topic) in topics.iter().enumerate() {
+                turns.extend(std::iter::repeat_n(index, topic.depth as usize * rng.usize(1..=2)));
+            }
+            if rng.bool() {
+                rng.shuffle(&mut turns);
+            }
+            for turn in turns {
+                topics[turn].publish();
+            }
+            for topic in topics {
+                topic.judge(domain);
+            }
+        }
+    });
+}
+
+#[test]
+fn a_history_of_small_messages_gives_way_to_its_own_publisher() {
+    in_small_memory(|domain| {
+        logged::listen();
+        let (name, depth, size) = ("/scan".to_owned(), 2000, 20_000);
+        let publisher = publisher(&process(domain), &name, latched(depth));
+        let late_node = process(domain);
+        let mut topic = Topic { name, publisher, viewer: None, depth, size, sent: 0 };
+        for _ in 0..SIZE / size + 20 {
+            topic.publish();
+        }
+        let late = subscription(&late_node, "/scan", latched(depth));
+        let got = sequences(&late);
+        assert_eq!((got.last(), got.len() as u64 + lost(&late)), (Some(&topic.sent), topic.sent.into()));
+        until("the warning", || logged::said().iter().any(|said| said.starts_with("a publisher of /scan drops")));
+    });
+}
+
+#[test]
+fn a_history_that_nobody_waits_for_gives_way_before_unread_messages() {
+    in_small_memory(|domain| {
+        let viewer = subscription(&process(domain), "/image", depth(10));
+        let camera = publisher(&process(domain), "/image", depth(10));
+        film(&camera, 1..=3);
+        let mapper = publisher(&process(domain), "/map", latched(20));
+        film(&mapper, 1..=20);
+        assert_eq!((numbers(&viewer), lost(&viewer)), (vec![1, 2, 3], 0));
+    });
+}
+
+#[test]
+fn a_message_that_cannot_fit_beside_the_newest_one_costs_no_history() {
+    in_small_memory(|domain| {
+        let mapper = publisher(&process(domain), "/map", latched(5));
+        film(&mapper, 1..=3);
+        for sender in [&mapper, &publisher(&process(domain), "/other", Qos::default())] {
+            let refused = sender.publish(&Bytes(vec![1; SIZE - IMAGE]));
+            assert!(matches!(refused, Err(Error::Alloc { .. })), "{refused:?}");
+        }
+        assert_eq!(numbers(&subscription(&process(domain), "/map", latched(5))), [1, 2, 3]);
+    });
+}
