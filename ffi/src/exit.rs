@@ -12,7 +12,7 @@ use parking_lot::Mutex;
 use shoal_rmw::{Context, FailureReport, ForkSafe};
 
 use crate::handle::ContextData;
-use crate::programs::rclpy::{handles_keyboard_interrupt, is_python_thread};
+use crate::programs::rclpy::handles_keyboard_interrupt;
 use crate::programs::signal_thread::Candidates;
 
 static MEMBERSHIPS: Mutex<Memberships> =
@@ -23,9 +23,6 @@ static NO_FORK: ForkSafe<()> = ForkSafe::new(());
 
 /// How long an exit waits for [`MEMBERSHIPS`]. A signal handler that exits may have interrupted the holder.
 const LOCK_PATIENCE: Duration = Duration::from_millis(250);
-
-/// Whether a Python thread has initialized a context. Looking for Python takes a lock, which a shutdown must not.
-static HAS_PYTHON: AtomicBool = AtomicBool::new(false);
 
 /// Whether a Python program has shut a context down because of Ctrl-C, and has initialized none since. Its main thread
 /// often does that before rclpy's signal thread can.
@@ -69,7 +66,6 @@ pub fn watch(context: &Arc<ContextData>) {
         // SAFETY: the plugin is never unloaded, and the handler does not use its argument.
         unsafe { on_exit(handle_status, std::ptr::null_mut()) };
     }
-    HAS_PYTHON.fetch_or(is_python_thread(), Ordering::Relaxed);
     WAS_INTERRUPTED.store(false, Ordering::Relaxed);
     // Dropped after the locks, because the context of a parent process may end with it.
     let mut finalized = Vec::new();
@@ -109,9 +105,9 @@ pub fn note_node(context: &Context, name: &str, namespace: &str) {
     reports.truncate(MAX_REPORTS);
 }
 
-/// Notes that the calling thread shuts a context down.
-pub fn note_shutdown() {
-    if HAS_PYTHON.load(Ordering::Relaxed) && handles_keyboard_interrupt() {
+/// Notes that Python code shuts a context down.
+pub fn note_shutdown_by_python() {
+    if handles_keyboard_interrupt() {
         WAS_INTERRUPTED.store(true, Ordering::Relaxed);
     }
 }
@@ -148,16 +144,17 @@ fn leave_domains(has_succeeded: bool) {
     let reports = std::mem::take(&mut memberships.reports);
     let contexts = memberships.contexts.clone();
     drop(memberships);
-    if has_failed {
-        for report in &reports {
-            report.send();
-        }
-    }
     for data in contexts {
         if data.is_shut_down() {
             data.end();
         } else if let Some(context) = data.context().ok().filter(|_| has_succeeded) {
             context.note_successful_exit();
+        }
+    }
+    // A report needs a free slot for each node, so the contexts end first.
+    if has_failed {
+        for report in &reports {
+            report.send();
         }
     }
 }

@@ -13,6 +13,7 @@ use crate::layout::{effective_uid, random_u64, ContextEntry, ContextState, Known
 use crate::liveness::life_bytes::{LivenessLock, LivenessProbe};
 use crate::membership::domain_files::{Arrival, Entered};
 use crate::memory::closed_writers::store_sent;
+use crate::memory::hazards::HazardScan;
 use crate::removed_files::beacon::Beacon;
 use crate::removed_files::warnings::Removals;
 use crate::wakeup::handshake::ask;
@@ -303,7 +304,7 @@ impl Registry {
 
     /// Whether a context is [alive](Self::context_alive), and has not been shut down.
     pub fn context_runs(&self, ctx: u16, ctx_id: u64) -> bool {
-        self.context_alive(ctx, ctx_id) && !self.hazard_scan().is_leaver(ctx)
+        self.context_alive(ctx, ctx_id) && !HazardScan::of(self.graph()).is_leaver(ctx)
     }
 
     /// Whether this context holds the slot, in whatever state. Meaningless for a FREE or CLAIMED slot.

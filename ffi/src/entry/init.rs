@@ -5,13 +5,14 @@ use shoal_rmw::{describe_process, ignored, Context, ContextOptions, Deadline};
 use super::init_options::{check as check_options, duplicate, release, DEFAULT_DOMAIN};
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::handle::{check_ours, ContextData, Handle, IDENTIFIER};
+use crate::programs::rclpy;
 use crate::typesupport::find_type;
 use crate::{distribution, exit, log, sys, trace};
 
 exports! {
     /// Initializes a context, which joins its domain.
     fn rmw_init(options: *const sys::rmw_init_options_t, context: *mut sys::rmw_context_t) -> sys::rmw_ret_t = init;
-    /// Shuts a context down: its calls do nothing from now on, and its waits end. Takes no lock.
+    /// Shuts a context down: its calls do nothing from now on, and its waits end.
     fn rmw_shutdown(context: *mut sys::rmw_context_t) -> sys::rmw_ret_t = shutdown;
     /// Frees a context that was shut down, and the entities that were created in it. The context leaves its domain.
     fn rmw_context_fini(context: *mut sys::rmw_context_t) -> sys::rmw_ret_t = fini;
@@ -28,13 +29,15 @@ fn init(options: In<sys::rmw_init_options_t>, context: InOut<sys::rmw_context_t>
     };
     log::relay();
     trace::prepare();
+    // Looking for Python takes a lock, which a shutdown must not.
+    rclpy::is_python_thread();
     describe_process(distribution::NAME, find_type);
     let joined = Context::new(context_options(options, domain_id)?)?;
     warn_of_ignored(options);
     let copy = duplicate(options)?;
     let data = ContextData::new(joined);
     for earlier in exit::contexts().iter().filter_map(|earlier| earlier.context().ok()) {
-        earlier.release_journals();
+        earlier.settle_shutdown();
     }
     exit::watch(&data);
     context.write(sys::rmw_context_t {
@@ -84,8 +87,13 @@ fn shutdown(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
     let data = context.shared().initialized()?;
     let grace = data.entities.grace.left(Deadline::now());
     let end_of_waits = data.shutdown.begin(grace);
-    exit::note_shutdown();
     data.context()?.shutdown_ending_waits_at(end_of_waits)?;
+    if rclpy::holds_interpreter_lock() {
+        // This is no signal handler. rclpy finalizes a context late, and a worker of `multiprocessing` never does.
+        exit::note_shutdown_by_python();
+        data.context()?.settle_shutdown();
+        data.entities.end_if_without_nodes();
+    }
     // Action servers finish their current requests meanwhile. rcl marks its context invalid when this returns.
     std::thread::sleep(data.entities.grace.left(Deadline::now()));
     Ok(())

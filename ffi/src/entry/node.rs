@@ -38,8 +38,13 @@ fn create(
 }
 
 fn destroy(node: InOut<sys::rmw_node_t>) -> Result<(), Failure> {
-    if let Some(node) = node.reclaim()?.node.end() {
+    let data = node.reclaim()?;
+    if let Some(node) = data.node.end() {
+        let is_shut_down = node.context().is_shut_down() && !node.context().is_forked();
         node.leave();
+        if is_shut_down {
+            data.node.owner().end_if_without_nodes();
+        }
     }
     Ok(())
 }

@@ -27,11 +27,21 @@ pub trait Endable: Any + Send + Sync {
     fn is_in_use(&self) -> bool {
         false
     }
+
+    /// Whether this is a node.
+    fn is_node(&self) -> bool {
+        false
+    }
+}
+
+impl Endable for Node {
+    fn is_node(&self) -> bool {
+        true
+    }
 }
 
 impl Endable for Context {}
 impl Endable for GuardCondition {}
-impl Endable for Node {}
 impl Endable for Stream {}
 
 macro_rules! asks_itself {
@@ -64,6 +74,15 @@ impl Entities {
         let added = Entity::new(Arc::downgrade(&entity), self);
         self.by_address.lock().insert(added.address(), entity);
         added
+    }
+
+    /// For a context that was shut down: ends it if the program has destroyed its nodes. The process may be about to
+    /// call `_exit`, as the workers of Python's `multiprocessing` do.
+    pub fn end_if_without_nodes(&self) {
+        let has_nodes = self.by_address.lock().values().any(|entity| entity.is_node());
+        if !has_nodes {
+            self.end();
+        }
     }
 
     /// Ends all entities that are not in use. An entity in use ends when its handle is destroyed.

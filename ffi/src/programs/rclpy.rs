@@ -11,16 +11,26 @@ use crate::python::api::{symbol, Api, Object};
 
 type ThreadState = unsafe extern "C" fn() -> *mut c_void;
 
+/// Only a successful lookup is cached, because a program may load the interpreter later.
+static THREAD_STATE: OnceLock<ThreadState> = OnceLock::new();
+
 /// A program may link its exceptions in a circle.
 const MAX_CHAINED_EXCEPTIONS: usize = 16;
 
 /// Whether the process has a Python interpreter, and that interpreter knows the calling thread.
 pub fn is_python_thread() -> bool {
-    // Only a successful lookup is cached, because a program may load the interpreter later.
-    static FOUND: OnceLock<ThreadState> = OnceLock::new();
-    let thread_state = FOUND.get().copied().or_else(|| look_up().map(|found| *FOUND.get_or_init(|| found)));
+    if THREAD_STATE.get().is_none() {
+        if let Some(found) = look_up() {
+            THREAD_STATE.get_or_init(|| found);
+        }
+    }
+    is_known_python_thread()
+}
+
+/// Works like [`is_python_thread`], but takes no lock. It knows only an interpreter that an earlier call of that has found.
+fn is_known_python_thread() -> bool {
     // SAFETY: any thread may call this CPython function at any time, even without the GIL.
-    thread_state.is_some_and(|thread_state| !unsafe { thread_state() }.is_null())
+    THREAD_STATE.get().is_some_and(|thread_state| !unsafe { thread_state() }.is_null())
 }
 
 fn look_up() -> Option<ThreadState> {
@@ -54,9 +64,11 @@ pub fn handles_keyboard_interrupt() -> bool {
     }
 }
 
-fn holds_interpreter_lock() -> bool {
+/// Whether Python code makes this call. Python runs its signal handlers between two statements, so such a call
+/// interrupts no other call of its thread. Call [`is_python_thread`] once before.
+pub fn holds_interpreter_lock() -> bool {
     // SAFETY: the signature of this function since Python 3.4. Any thread may call it at any time.
-    is_python_thread()
+    is_known_python_thread()
         && symbol("PyGILState_Check\0").is_ok_and(|check| unsafe {
             std::mem::transmute::<*mut c_void, unsafe extern "C" fn() -> c_int>(check.as_ptr())() != 0
         })

@@ -45,12 +45,25 @@ impl Shutdown {
         Some(self.thread.load(Ordering::Relaxed)).filter(|thread| ![0, this_thread()].contains(thread))
     }
 
-    /// Sleeps for the rest of another thread's head start.
+    /// Call this in `exit`, before static objects are destroyed. Sleeps for the rest of a signal thread's head start.
     pub fn let_finish(&self) {
-        if self.other_thread().is_some() {
+        if self.other_thread().is_some() && silence_ctrl_c() {
             let rest = self.end.load(Ordering::Relaxed).saturating_sub(Deadline::now().nanos());
             std::thread::sleep(Duration::from_nanos(rest));
         }
+    }
+}
+
+/// Keeps a second Ctrl-C from waking the signal thread amid destroyed static objects. Returns false, and changes nothing,
+/// if SIGINT has its default action: the client library has then joined its thread.
+fn silence_ctrl_c() -> bool {
+    // SAFETY: neither call takes a pointer.
+    unsafe {
+        let is_default = libc::signal(libc::SIGINT, libc::SIG_IGN) == libc::SIG_DFL;
+        if is_default {
+            libc::signal(libc::SIGINT, libc::SIG_DFL);
+        }
+        !is_default
     }
 }
 

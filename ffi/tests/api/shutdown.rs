@@ -77,12 +77,20 @@ fn a_shutdown_ends_a_wait_although_its_thread_stays_busy() {
     });
 }
 
+/// The signal thread of rclcpp would crash.
+extern "C" fn wake_signal_thread(_: libc::c_int) {
+    std::process::abort();
+}
+
 /// Exits while the thread that has shut the context down is still at work.
 fn exit_during_shutdown(destroy_static_object: extern "C" fn()) {
     let context = leaked_context();
     // ROS creates its logger between the context and the first node, too.
-    // SAFETY: the handler is a function of this program.
-    unsafe { libc::atexit(destroy_static_object) };
+    // SAFETY: the handlers are functions of this program.
+    unsafe {
+        libc::atexit(destroy_static_object);
+        libc::signal(libc::SIGINT, wake_signal_thread as extern "C" fn(libc::c_int) as usize);
+    }
     add_node(&context, c"n");
     let (tell, told) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
@@ -95,7 +103,7 @@ fn exit_during_shutdown(destroy_static_object: extern "C" fn()) {
 }
 
 #[test]
-fn static_objects_are_destroyed_only_after_the_thread_of_the_shutdown_is_done() {
+fn static_objects_are_destroyed_after_the_signal_thread_is_done_and_no_ctrl_c_wakes_it() {
     let root = TempDir::in_shared_memory();
     run(role("exits_with_a_static_object").env("SHOAL_DIR", root.path()));
 }
@@ -107,6 +115,8 @@ fn exits_with_a_static_object() {
         if !was_given_its_time() {
             std::process::abort();
         }
+        // SAFETY: takes no pointer.
+        unsafe { libc::raise(libc::SIGINT) };
     }
     exit_during_shutdown(destroy);
 }

@@ -177,7 +177,11 @@ impl Drop for Registry {
         crash_point!("registry.leave.left");
         let files = ContextFiles::of(self, self.index, self.id);
         files.unlink_timeline();
-        let kept = Slots::of(self).give_up();
+        let mut kept = Slots::of(self).give_up();
+        if kept > 0 {
+            // The newer ones of the data writers that were just closed may replace the older ones.
+            kept = Slots::of(self).give_up();
+        }
         crash_point!("registry.leave.slots");
         Announcer::of(self.graph()).unwatch(index);
         domain_files::leave(&self.dir, &self.lock, &self.beacon);

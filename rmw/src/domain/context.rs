@@ -26,6 +26,7 @@ use crate::domain::wakeup::adaptive_spin;
 use crate::journal::folder::Home;
 use crate::values::config::file::Config;
 use crate::values::error::{Error, Result};
+use crate::values::weak_list::WeakList;
 
 /// Which other contexts a context can discover (`ROS_AUTOMATIC_DISCOVERY_RANGE`).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -77,8 +78,8 @@ pub struct Context {
     config: Config,
     /// The user or group and the domain whose journals this context reads and writes.
     home: Home,
-    /// The publishers of this context, for [`end_of_day`](Self::end_of_day) and [`release_journals`](Self::release_journals).
-    publishers: Mutex<Vec<Weak<dyn ContextPublisher>>>,
+    /// The publishers of this context, for [`end_of_day`](Self::end_of_day) and [`settle_shutdown`](Self::settle_shutdown).
+    publishers: WeakList<dyn ContextPublisher>,
     /// Dropped last, because that removes the files which the other fields map.
     registry: Arc<Registry>,
 }
@@ -145,7 +146,7 @@ impl Context {
             search_state: SearchState::default(),
             config,
             home,
-            publishers: Mutex::new(Vec::new()),
+            publishers: WeakList::default(),
         }))
     }
 
@@ -200,17 +201,15 @@ impl Context {
         (end != 0).then(|| Deadline::at(end))
     }
 
-    /// If the context was shut down, lets other publishers continue the journals of its publishers.
-    pub fn release_journals(&self) {
+    /// If the context was shut down, does what would need a lock there, for endpoints that may never be dropped: logs
+    /// their losses, and lets other publishers continue their journals.
+    pub fn settle_shutdown(&self) {
         if self.is_shut_down() && self.is_intact() {
-            for publisher in self.publishers() {
+            self.loss_log.flush();
+            for publisher in self.publishers.alive() {
                 publisher.end_journal();
             }
         }
-    }
-
-    fn publishers(&self) -> Vec<Arc<dyn ContextPublisher>> {
-        self.publishers.lock().iter().filter_map(Weak::upgrade).collect()
     }
 
     /// Calls [`StreamWriter::end_of_day`](crate::StreamWriter::end_of_day) for every publisher of this context whose
@@ -220,21 +219,14 @@ impl Context {
     /// The context was shut down or belongs to the parent of this forked process.
     pub fn end_of_day(&self) -> Result<()> {
         self.check()?;
-        let publishers = self.publishers();
+        let publishers = self.publishers.alive();
         let said = publishers.iter().map(|publisher| publisher.end_of_day());
         // End the day of every publisher, even if one of them has been finished meanwhile.
         said.filter(|said| !matches!(said, Err(Error::Finished))).fold(Ok(()), Result::and)
     }
 
     pub(crate) fn note_publisher(&self, publisher: Weak<dyn ContextPublisher>) {
-        let mut publishers = self.publishers.lock();
-        // Removing the ended ones each time would take quadratic time.
-        if publishers.len() == publishers.capacity() {
-            publishers.retain(|known| known.strong_count() > 0);
-            let count = publishers.len();
-            publishers.reserve(count);
-        }
-        publishers.push(publisher);
+        self.publishers.add(publisher);
     }
 
     /// Whether the files of the domain were removed, so that nodes which start now do not see this context.

@@ -18,6 +18,7 @@ use shoal_shm::segment::DomainDir;
 use shoal_shm::sync::{AtomicU64, Mutex, Ordering};
 
 use crate::values::clock::mono_ns;
+use crate::values::weak_list::WeakList;
 
 /// The time between two lines about further losses of one endpoint, in nanoseconds.
 const PAUSE: u64 = 60_000_000_000;
@@ -59,11 +60,13 @@ struct Tally {
 }
 
 impl Losses {
-    pub(crate) fn new(registry: &Registry, slot: SlotId) -> Arc<Self> {
+    pub(crate) fn new(registry: &Registry, slot: SlotId, log: &LossLog) -> Arc<Self> {
         let detail = registry.graph().detail(slot);
         let dir = registry.dir().clone();
         let endpoint = detail.map(|it| Endpoint { kind: it.kind, name: it.name, depth: it.qos.depth, dir });
-        Arc::new(Self { slot, endpoint, due_at: AtomicU64::new(NEVER), tally: Mutex::default() })
+        let losses = Arc::new(Self { slot, endpoint, due_at: AtomicU64::new(NEVER), tally: Mutex::default() });
+        log.endpoints.add(Arc::downgrade(&losses));
+        losses
     }
 
     /// Shows lost messages to observers, and makes a line due if the user has to know of them.
@@ -272,6 +275,7 @@ fn line(endpoint: &Endpoint, cause: LossCause, tally: &Tally) -> String {
 pub(crate) struct LossLog {
     /// The first loss that a thread may not log itself starts this thread.
     thread: OnceLock<Option<LogThread>>,
+    endpoints: WeakList<Losses>,
 }
 
 enum Due {
@@ -293,6 +297,15 @@ impl LossLog {
     const STACK_BYTES: usize = 256 << 10;
     /// How long the end of a context waits for the thread. The caller may hold the lock of the logger.
     const LAST_LINE: Duration = Duration::from_secs(1);
+
+    /// Writes the lines that wait for the thread or for the end of a pause.
+    pub(crate) fn flush(&self) {
+        for losses in self.endpoints.alive() {
+            if losses.due_at.load(Ordering::Relaxed) != NEVER {
+                losses.write();
+            }
+        }
+    }
 
     /// Logs a warning for a thread that holds the lock of an endpoint.
     pub(crate) fn warn_later(&self, line: String) {

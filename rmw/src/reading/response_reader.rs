@@ -125,7 +125,7 @@ impl ResponseReader {
             counting: false,
             refused: false,
             arrived: Arc::default(),
-            losses: Losses::new(context.registry(), client),
+            losses: Losses::new(context.registry(), client, context.loss_log()),
             departures: 0,
         }
     }

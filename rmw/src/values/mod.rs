@@ -19,3 +19,4 @@ pub(crate) mod messages;
 pub(crate) mod options;
 pub(crate) mod plugin_label;
 pub(crate) mod spare_capacity;
+pub(crate) mod weak_list;

@@ -156,7 +156,7 @@ fn scenario(space: &Space) {
             space.run(topic, || publisher.publish(&Bytes(body.clone())));
         }
         let kept = if qos.history == History::KeepAll { bodies.len() } else { qos.depth as usize };
-        let may_drop = qos.durability == Durability::Volatile;
+        let may_drop = qos.history == History::KeepLast;
         space.check_newest(&subscription, &bodies[bodies.len() - kept..], may_drop);
     }
     // More than the registry has slots for at the start.

@@ -88,7 +88,7 @@ fn a_context_that_is_shut_down_lets_go_of_its_journals() {
     let before = publisher(&node, "/kept", latched(1));
     send_numbers(&before, 1..=2);
     context.shutdown().expect("it lives");
-    context.release_journals();
+    context.settle_shutdown();
     let (_context, node) = member(domain);
     assert_eq!(numbered(&reader(&node, "/kept", everything())), plain(1..=2));
     send_numbers(&publisher(&node, "/kept", latched(1)), 3..=3);

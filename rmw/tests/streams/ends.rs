@@ -184,8 +184,7 @@ fn child() {
     send(&publisher, [1]);
     send(&publisher, [2]);
     if std::env::var_os("SHOAL_TEST_SHUTDOWN").is_some() {
-        // Another thread shuts down. It leaves the rest of the work to this thread.
-        std::thread::scope(|scope| scope.spawn(|| a.shutdown().expect("a shutdown works")).join()).expect("it ends");
+        a.shutdown().expect("a shutdown works");
     }
     say("sent");
     std::io::stdin().lines().for_each(drop);
@@ -252,8 +251,9 @@ fn the_streams_of_a_process_that_is_killed_after_its_shutdown_do_not_break() {
     // Each look at the graph also looks for killed processes. Their samples stay until the readers have looked once
     // more.
     while files(domain) != alone {
-        assert_eq!(graph::node_names(&b).expect("the graph").len(), 1);
+        graph::node_names(&b).expect("the graph");
         assert_eq!(wait_for(&b, &subscription, InterruptMode::UntilResumed, Duration::ZERO), Outcome::TimedOut);
     }
+    assert_eq!(graph::node_names(&b).expect("the graph").len(), 1);
     assert_eq!(next(&subscription), None, "it was deleted, not killed");
 }

@@ -1,7 +1,5 @@
 //! How far readers are: lag, flush and the join bound.
 
-use std::fs::File;
-use std::os::unix::fs::FileExt;
 use std::time::Duration;
 
 use crate::common::{self, *};

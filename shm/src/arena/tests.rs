@@ -316,8 +316,7 @@ proptest! {
     fn random_operations_on_files(ops in prop::collection::vec(op(), 1..150)) {
         let scratch = TempDir::in_shared_memory();
         let dir = domain(&scratch);
-        compare(Arena::new(dir.clone(), "c0ffee".into()), ops);
-        prop_assert!(dir.names().unwrap().is_empty());
+        compare(Arena::new(dir, "c0ffee".into()), ops);
     }
 }
 

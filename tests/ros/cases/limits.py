@@ -3,6 +3,7 @@ import os
 import time
 
 import rclpy
+from rclpy.qos import HistoryPolicy
 
 from support import ros, system
 from support.case import IS_LONG, case
@@ -26,7 +27,9 @@ def try_to(publish, count):
 
 def big_talker(me, topic):
     ros.start("big_" + topic)
-    p = ros.publisher(UInt8MultiArray, topic, ros.latched(10))
+    history = ros.latched(10)
+    history.history = HistoryPolicy.KEEP_ALL
+    p = ros.publisher(UInt8MultiArray, topic, history)
     me.tell("up")
     while (order := me.hear()) is not None:
         count, size = order

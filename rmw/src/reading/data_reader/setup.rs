@@ -96,7 +96,7 @@ impl ReaderSetup {
             is_retired: AtomicBool::new(false),
             arrived: ArrivalTotal::default(),
             unread: Arc::new(UnreadSamples::new(channel.topic)),
-            losses: Losses::new(context.registry(), slot),
+            losses: Losses::new(context.registry(), slot, context.loss_log()),
         }
     }
 

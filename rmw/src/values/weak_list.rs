@@ -1,0 +1,31 @@
+//! A list that does not keep its elements alive.
+
+use std::sync::{Arc, Weak};
+
+use shoal_shm::sync::Mutex;
+
+pub(crate) struct WeakList<T: ?Sized>(Mutex<Vec<Weak<T>>>);
+
+impl<T: ?Sized> Default for WeakList<T> {
+    fn default() -> Self {
+        Self(Mutex::new(Vec::new()))
+    }
+}
+
+impl<T: ?Sized> WeakList<T> {
+    /// Removes the ended elements only when the list is full, and then doubles its room. Otherwise adding many would
+    /// take quadratic time.
+    pub(crate) fn add(&self, new: Weak<T>) {
+        let mut list = self.0.lock();
+        if list.len() == list.capacity() {
+            list.retain(|known| known.strong_count() > 0);
+            let alive = list.len();
+            list.reserve(alive);
+        }
+        list.push(new);
+    }
+
+    pub(crate) fn alive(&self) -> Vec<Arc<T>> {
+        self.0.lock().iter().filter_map(Weak::upgrade).collect()
+    }
+}
