@@ -54,12 +54,6 @@ extern "C" {
     fn on_exit(handler: extern "C" fn(c_int, *mut c_void), argument: *mut c_void) -> c_int;
 }
 
-/// The contexts of this process and of its parent, including some that were finalized.
-pub fn contexts() -> Vec<Arc<ContextData>> {
-    let _no_fork = NO_FORK.lock();
-    MEMBERSHIPS.lock().contexts.clone()
-}
-
 /// Adds a new context.
 pub fn watch(context: &Arc<ContextData>) {
     if !HAS_STATUS_HANDLER.swap(true, Ordering::Relaxed) {

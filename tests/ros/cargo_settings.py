@@ -37,8 +37,8 @@ def lay_out(work: Path) -> None:
     shutil.copy(SOURCE / "LICENSE", work)
     (work / "CMakeLists.txt").write_text(PROJECT)
     versions = re.findall(r"^(?:rust-)?version = .*\n", (SOURCE / "Cargo.toml").read_text(), re.M)[:2]
-    (work / "Cargo.toml").write_text('[workspace]\nresolver = "2"\nmembers = ["tools/bridges/zenoh"]\n[workspace.package]\n'
-                                     + "".join(versions))
+    (work / "Cargo.toml").write_text('[workspace]\nresolver = "2"\nmembers = ["tools/bridges/zenoh"]\n'
+                                     + "[workspace.package]\n" + "".join(versions))
     (work / ".cargo").mkdir()
     (work / "rclrs/src").mkdir(parents=True)
     (work / "rclrs/src/lib.rs").touch()

@@ -36,9 +36,6 @@ fn init(options: In<sys::rmw_init_options_t>, context: InOut<sys::rmw_context_t>
     warn_of_ignored(options);
     let copy = duplicate(options)?;
     let data = ContextData::new(joined);
-    for earlier in exit::contexts().iter().filter_map(|earlier| earlier.context().ok()) {
-        earlier.settle_shutdown();
-    }
     exit::watch(&data);
     context.write(sys::rmw_context_t {
         instance_id: options.instance_id,
@@ -87,15 +84,19 @@ fn shutdown(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
     let data = context.shared().initialized()?;
     let grace = data.entities.grace.left(Deadline::now());
     let end_of_waits = data.shutdown.begin(grace);
-    data.context()?.shutdown_ending_waits_at(end_of_waits)?;
+    let context = data.context()?;
+    context.shutdown_ending_waits_at(end_of_waits)?;
     if rclpy::holds_interpreter_lock() {
         // This is no signal handler. rclpy finalizes a context late, and a worker of `multiprocessing` never does.
         exit::note_shutdown_by_python();
-        data.context()?.settle_shutdown();
+        context.log_losses();
         data.entities.end_if_without_nodes();
     }
     // Action servers finish their current requests meanwhile. rcl marks its context invalid when this returns.
     std::thread::sleep(data.entities.grace.left(Deadline::now()));
+    if context.has_awaited_endpoints() {
+        data.end();
+    }
     Ok(())
 }
 

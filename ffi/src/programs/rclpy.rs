@@ -9,35 +9,43 @@ use std::sync::OnceLock;
 
 use crate::python::api::{symbol, Api, Object};
 
-type ThreadState = unsafe extern "C" fn() -> *mut c_void;
+/// Two functions of CPython, which any thread may call at any time, even without the GIL.
+#[derive(Clone, Copy)]
+struct Interpreter {
+    thread_state: unsafe extern "C" fn() -> *mut c_void,
+    holds_lock: unsafe extern "C" fn() -> c_int,
+}
 
 /// Only a successful lookup is cached, because a program may load the interpreter later.
-static THREAD_STATE: OnceLock<ThreadState> = OnceLock::new();
+static INTERPRETER: OnceLock<Interpreter> = OnceLock::new();
 
 /// A program may link its exceptions in a circle.
 const MAX_CHAINED_EXCEPTIONS: usize = 16;
 
 /// Whether the process has a Python interpreter, and that interpreter knows the calling thread.
 pub fn is_python_thread() -> bool {
-    if THREAD_STATE.get().is_none() {
-        if let Some(found) = look_up() {
-            THREAD_STATE.get_or_init(|| found);
-        }
-    }
-    is_known_python_thread()
+    let interpreter = INTERPRETER.get().or_else(|| look_up().map(|found| INTERPRETER.get_or_init(|| found)));
+    // SAFETY: see `Interpreter`.
+    interpreter.is_some_and(|python| !unsafe { (python.thread_state)() }.is_null())
 }
 
-/// Works like [`is_python_thread`], but takes no lock. It knows only an interpreter that an earlier call of that has found.
-fn is_known_python_thread() -> bool {
-    // SAFETY: any thread may call this CPython function at any time, even without the GIL.
-    THREAD_STATE.get().is_some_and(|thread_state| !unsafe { thread_state() }.is_null())
+/// Whether Python code makes this call. Python runs its signal handlers between two statements, so such a call
+/// interrupts no other call of its thread. This takes no lock: it knows the interpreter from [`is_python_thread`].
+pub fn holds_interpreter_lock() -> bool {
+    // SAFETY: see `Interpreter`.
+    INTERPRETER.get().is_some_and(|python| unsafe { !(python.thread_state)().is_null() && (python.holds_lock)() != 0 })
 }
 
-fn look_up() -> Option<ThreadState> {
-    // SAFETY: the name ends with NUL. The result is NULL, or the function of CPython's stable ABI with this signature.
+fn look_up() -> Option<Interpreter> {
+    type ThreadState = Option<unsafe extern "C" fn() -> *mut c_void>;
+    type HoldsLock = Option<unsafe extern "C" fn() -> c_int>;
+    // SAFETY: the names end with NUL. Each result is NULL, or the function that has this signature since Python 3.4.
     unsafe {
-        let found = libc::dlsym(libc::RTLD_DEFAULT, c"PyGILState_GetThisThreadState".as_ptr());
-        std::mem::transmute::<*mut c_void, Option<ThreadState>>(found)
+        let find = |name: &std::ffi::CStr| libc::dlsym(libc::RTLD_DEFAULT, name.as_ptr());
+        Some(Interpreter {
+            thread_state: std::mem::transmute::<*mut c_void, ThreadState>(find(c"PyGILState_GetThisThreadState"))?,
+            holds_lock: std::mem::transmute::<*mut c_void, HoldsLock>(find(c"PyGILState_Check"))?,
+        })
     }
 }
 
@@ -62,14 +70,4 @@ pub fn handles_keyboard_interrupt() -> bool {
             .take(MAX_CHAINED_EXCEPTIONS)
             .any(|exception| (api.PyErr_GivenExceptionMatches)(exception.get(), class) != 0)
     }
-}
-
-/// Whether Python code makes this call. Python runs its signal handlers between two statements, so such a call
-/// interrupts no other call of its thread. Call [`is_python_thread`] once before.
-pub fn holds_interpreter_lock() -> bool {
-    // SAFETY: the signature of this function since Python 3.4. Any thread may call it at any time.
-    is_known_python_thread()
-        && symbol("PyGILState_Check\0").is_ok_and(|check| unsafe {
-            std::mem::transmute::<*mut c_void, unsafe extern "C" fn() -> c_int>(check.as_ptr())() != 0
-        })
 }

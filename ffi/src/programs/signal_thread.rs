@@ -31,7 +31,8 @@ impl Shutdown {
     pub fn begin(&self, delay: Duration) -> Deadline {
         let end = Deadline::after(delay + HEAD_START);
         self.end.store(end.nanos(), Ordering::Relaxed);
-        self.thread.store(this_thread(), Ordering::Relaxed);
+        // The first thread counts: the main thread of rclpy may follow its signal thread.
+        let _ = self.thread.compare_exchange(0, this_thread(), Ordering::Relaxed, Ordering::Relaxed);
         end
     }
 

@@ -210,3 +210,26 @@ fn creates_nodes_in_many_threads() {
     shut_down(&context);
     std::process::exit(1);
 }
+
+#[test]
+fn a_shutdown_keeps_a_node_in_the_graph_unless_other_processes_wait_for_its_endpoints() {
+    for (reads_streams, expected) in [(false, 1), (true, 0)] {
+        let mut world = World::new();
+        let discovery = Discovery::Localhost;
+        let domain_id = world.context.actual_domain_id;
+        let options = ContextOptions { domain_id, enclave: "/".into(), discovery, security_enforced: false };
+        let observer = Context::new(options).expect("a context");
+        let subscription = world.subscription(c"/t");
+        // SAFETY: live handles, and out-parameters that live across the calls.
+        unsafe {
+            if reads_streams {
+                let (mut event, mut is_taken) = (std::mem::zeroed(), false);
+                let code = sys::shoal_subscription_take_stream_event(subscription, &mut event, &mut is_taken);
+                assert_eq!(code, sys::RMW_RET_OK);
+            }
+            assert_eq!(sys::rmw_shutdown(&raw mut *world.context), sys::RMW_RET_OK);
+            assert_eq!(shoal_rmw::graph::node_names(&observer).expect("the graph").len(), expected);
+            assert_eq!(sys::rmw_destroy_subscription(world.node, subscription), sys::RMW_RET_OK);
+        }
+    }
+}

@@ -54,7 +54,7 @@ pub(crate) enum ContextState {
     Claimed = 1,
     /// The context takes part in the graph.
     Live = 2,
-    /// The context has left, but its process is still running, or readers still need its samples.
+    /// The context is leaving, or has left and readers still need its samples.
     Left = 3,
     /// The context is being reaped, or stays because readers still want its samples.
     Dead = 4,

@@ -85,6 +85,16 @@ impl Registry {
         HazardScan::of(self.graph()).set_leaver(usize::from(self.index));
     }
 
+    /// Announces that this context is about to leave. From now on the graph does not show its entities.
+    pub fn hide(&self) {
+        self.note_shutdown();
+        crash_point!("registry.leave.marked");
+        if let Some(entry) = self.entry() {
+            entry.set(ContextState::Left, self.incarnation);
+        }
+        crash_point!("registry.leave.left");
+    }
+
     /// Records that this process exits with status 0. If the context does not leave, its nodes then do not count among
     /// the [`deaths`](crate::Graph::deaths). Takes no lock.
     pub fn note_successful_exit(&self) {
@@ -171,10 +181,7 @@ impl Drop for Registry {
             return;
         };
         Keeper::of(self).stop();
-        self.note_shutdown();
-        crash_point!("registry.leave.marked");
-        entry.set(ContextState::Left, self.incarnation);
-        crash_point!("registry.leave.left");
+        self.hide();
         let files = ContextFiles::of(self, self.index, self.id);
         files.unlink_timeline();
         let mut kept = Slots::of(self).give_up();

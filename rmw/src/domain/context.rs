@@ -72,13 +72,14 @@ pub struct Context {
     _advertisement: Option<Advertisement>,
     /// When a shutdown ends the waits, in ns of CLOCK_MONOTONIC. 0: there was no shutdown.
     end_of_waits: AtomicU64,
+    has_awaited_endpoints: AtomicBool,
     closed: Arc<ClosedWriters>,
     search_state: SearchState,
     loss_log: LossLog,
     config: Config,
     /// The user or group and the domain whose journals this context reads and writes.
     home: Home,
-    /// The publishers of this context, for [`end_of_day`](Self::end_of_day) and [`settle_shutdown`](Self::settle_shutdown).
+    /// The publishers of this context, for [`end_of_day`](Self::end_of_day).
     publishers: WeakList<dyn ContextPublisher>,
     /// Dropped last, because that removes the files which the other fields map.
     registry: Arc<Registry>,
@@ -88,8 +89,6 @@ pub struct Context {
 pub(crate) trait ContextPublisher: Send + Sync {
     /// Ends the current session ("day") of the publisher's stream after the samples sent so far.
     fn end_of_day(&self) -> Result<()>;
-    /// Releases the publisher's journal, so that another publisher can continue it.
-    fn end_journal(&self);
 }
 
 impl Context {
@@ -143,6 +142,7 @@ impl Context {
             next_endpoint: AtomicU32::new(1),
             _advertisement: advertisement.flatten(),
             end_of_waits: AtomicU64::new(0),
+            has_awaited_endpoints: AtomicBool::new(false),
             search_state: SearchState::default(),
             config,
             home,
@@ -201,15 +201,30 @@ impl Context {
         (end != 0).then(|| Deadline::at(end))
     }
 
-    /// If the context was shut down, does what would need a lock there, for endpoints that may never be dropped: logs
-    /// their losses, and lets other publishers continue their journals.
-    pub fn settle_shutdown(&self) {
-        if self.is_shut_down() && self.is_intact() {
-            self.loss_log.flush();
-            for publisher in self.publishers.alive() {
-                publisher.end_journal();
-            }
-        }
+    /// Logs the totals of lost messages now, for endpoints that may never be dropped.
+    pub fn log_losses(&self) {
+        self.loss_log.flush();
+    }
+
+    /// Whether an endpoint has had a stream, a work queue or a journal. Other processes wait for such an endpoint to
+    /// end, so drop it soon after the shutdown.
+    pub fn has_awaited_endpoints(&self) -> bool {
+        self.has_awaited_endpoints.load(Ordering::Relaxed)
+    }
+
+    pub(crate) fn note_awaited_endpoint(&self) {
+        self.has_awaited_endpoints.store(true, Ordering::Relaxed);
+    }
+
+    /// Shuts the context down, and hides its entities at once. Publishers of release 0.4.0 and older tell only by that
+    /// whether the process of a remote reader has ended, and so whether to keep samples for its successor.
+    ///
+    /// # Errors
+    /// As [`shutdown`](Self::shutdown).
+    pub fn shutdown_and_hide(&self) -> Result<()> {
+        self.shutdown()?;
+        self.registry.hide();
+        Ok(())
     }
 
     /// Calls [`StreamWriter::end_of_day`](crate::StreamWriter::end_of_day) for every publisher of this context whose

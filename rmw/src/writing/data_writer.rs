@@ -423,6 +423,7 @@ impl DataWriter {
         self.context.check()?;
         let (registry, state) = (self.context.registry(), &mut *self.state.lock());
         if !std::mem::replace(&mut state.finished, true) {
+            self.context.note_awaited_endpoint();
             how(registry.own(self.info.slot));
             crash_point!("stream.finished");
             state.readers.notify(registry, &self.info, state.writer.head());

@@ -132,6 +132,8 @@ pub(crate) struct Readers {
     /// its capacity.
     earlier: Vec<MatchedReader>,
     expected: Vec<Expected>,
+    /// The claim of each remote reader. Its budget is fixed at the first one, so that no passing shortage lowers it.
+    in_transit: Option<Claim>,
     /// How many of the newest samples are copies that some readers skip, and do not count against their depth.
     pub(super) copies: u32,
     /// The chunks that the publisher's own user reads after sending them, as pairs of the loan's number and the chunk's
@@ -220,7 +222,7 @@ impl Readers {
         // A service acknowledges nothing, so a client cannot wait for it.
         let lossless = info.is_lossless() && info.readers == Kind::Subscription && facts.is_lossless;
         let unfiltered = own_qos.map(|qos| if lossless { KEEP_ALL_DEPTH } else { kept(qos.history, qos.depth) });
-        let in_transit = is_remote.then(|| Claim::in_transit(registry.dir()));
+        let in_transit = is_remote.then(|| *self.in_transit.get_or_insert_with(|| Claim::in_transit(registry.dir())));
         let claim = unfiltered.map(Claim::unfiltered).into_iter().chain(in_transit).reduce(Claim::and);
         MatchedReader {
             slot: found.slot,

@@ -81,21 +81,6 @@ fn a_successor_that_sends_nothing_and_goes_takes_no_history_away() {
     assert_eq!(numbered(&late), plain([1]));
 }
 
-#[test]
-fn a_context_that_is_shut_down_lets_go_of_its_journals() {
-    let domain = new_domain();
-    let (context, node) = member(domain);
-    let before = publisher(&node, "/kept", latched(1));
-    send_numbers(&before, 1..=2);
-    context.shutdown().expect("it lives");
-    context.settle_shutdown();
-    let (_context, node) = member(domain);
-    assert_eq!(numbered(&reader(&node, "/kept", everything())), plain(1..=2));
-    send_numbers(&publisher(&node, "/kept", latched(1)), 3..=3);
-    assert_eq!(numbered(&reader(&node, "/kept", everything())), plain(1..=3));
-    drop(before);
-}
-
 /// Locks the only file of a domain's journals as its publisher does.
 fn lock(domain: usize) -> File {
     // SAFETY: takes nothing and always succeeds.

@@ -136,6 +136,9 @@ impl<'a> SampleNeeds<'a> {
             let unread = self.released(sender, &reader).map_or(u64::MAX, |last| head.saturating_sub(last));
             let mut facts = ReaderFacts::of(requested, unread);
             let depth = u64::from(rules::kept(requested.history(), requested.depth()));
+            // What a filter has yet to see is expendable beyond the depth.
+            kept = kept.with(Rank::Expendable, unread.min(facts.depth.into()));
+            facts.depth = facts.depth.min(depth.max(1) as u32);
             if !is_reliable || depth.saturating_mul(len) > self.total_bytes {
                 facts.rank = Rank::Expendable;
             }

@@ -97,8 +97,4 @@ impl ContextPublisher for Publisher {
     fn end_of_day(&self) -> Result<()> {
         self.stream().end_of_day()
     }
-
-    fn end_journal(&self) {
-        self.data_writer().end_journal();
-    }
 }

@@ -68,6 +68,7 @@ impl DataWriter {
             if !matches!(state.mode, Mode::Plain) {
                 return Err(Error::InvalidArgument("this publisher carries a stream already, or a queue".into()));
             }
+            self.context.note_awaited_endpoint();
             state.set_mode(Mode::Stream(Flow { window, peak: 0, wake_at: None, joined: false, deserted: false }));
         }
         // Consumers that come and go wake the threads that wait for credit.

@@ -40,6 +40,7 @@ impl DataWriter {
         }
         let registry = self.context.registry();
         let (_, endpoint) = self.hot().owner();
+        self.context.note_awaited_endpoint();
         state.set_mode(Mode::Queue(work_queue::create(
             registry.dir(),
             registry.context_id(),

@@ -40,6 +40,7 @@ impl DataWriter {
         let (base, folder) = (journal.last(), journal.root().to_owned());
         let (_, endpoint) = self.hot().owner();
         Notice { journal: journal.journal(), base, folder }.write(registry.dir(), registry.context_id(), endpoint)?;
+        self.context.note_awaited_endpoint();
         state.set_mode(Mode::Journal(Box::new(Journaled { journal, base })));
         if state.keys.is_some() {
             self.warn_of_keyed_journal();
@@ -49,17 +50,5 @@ impl DataWriter {
         registry.own(self.info.slot).tell_journal();
         registry.consumers().mark_readers(self.info.slot);
         Ok(())
-    }
-
-    /// Closes the journal, if there is one. The data writer then leaves the graph, because its successor is about to
-    /// enter it. Call this only after the shutdown.
-    pub(crate) fn end_journal(&self) {
-        let state = &mut *self.state.lock();
-        if matches!(state.mode, Mode::Journal(_)) {
-            // A send that has begun before the shutdown may be waiting for the lock.
-            state.finished = true;
-            state.set_mode(Mode::Plain);
-            self.context.registry().slots().close(self.info.slot);
-        }
     }
 }

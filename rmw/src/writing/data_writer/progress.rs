@@ -131,8 +131,6 @@ impl DataWriter {
 
     /// Asks the readers for a wake-up when they have read up to `target`.
     fn wake_at_sequence(&self, target: u64) -> Result<()> {
-        // The context may have been shut down while the caller slept: then the data writer's registry cell may be
-        // another process's, and must not be written.
         self.context.check()?;
         request_wake_up(self.state.lock().mode.wake_at(), self.hot().wake_at(), target);
         Ok(())

@@ -85,7 +85,7 @@ impl Program for Bridge {
         let exit = self.work(heartbeat);
         self.active = None;
         // This fails only in a forked child.
-        let _ = self.member.context.shutdown();
+        let _ = self.member.context.shutdown_and_hide();
         Ok(exit?)
     }
 }

@@ -202,7 +202,7 @@ impl Bridge {
         self.calls.save();
         self.cut_off_publishers();
         // This fails only in a forked child.
-        let _ = self.member.context.shutdown();
+        let _ = self.member.context.shutdown_and_hide();
     }
 
     /// Returns the handle that makes [`run`](Self::run) return.

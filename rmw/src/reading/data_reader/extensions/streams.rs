@@ -19,6 +19,7 @@ impl ReaderStreams<'_> {
     #[inline(never)]
     pub(crate) fn watch(&self) {
         if !self.0.setup.user_asks_for_streams.swap(true, Ordering::Relaxed) {
+            self.0.context().note_awaited_endpoint();
             // This fails only after a shutdown, when nothing is shed any more.
             let _ = self.0.locked(|state| {
                 bounds::leave_rejoining_to_user(&mut state.queue.sources);
@@ -73,6 +74,7 @@ impl ReaderStreams<'_> {
             if matches!(state.take_mode, TakeMode::Work(_)) {
                 return invalid(ONLY_WORK);
             }
+            self.0.context().note_awaited_endpoint();
             state.queue.credit.get_or_insert_default();
             Ok(())
         })

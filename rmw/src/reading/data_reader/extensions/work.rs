@@ -19,6 +19,7 @@ impl Consumer<'_> {
                 return invalid(ONLY_WORK);
             }
             if self.0.context().set_reason_to_poll(&self.0.setup.shares_work) {
+                self.0.context().note_awaited_endpoint();
                 state.take_mode = TakeMode::Work(Work::default());
                 state.queue.bounds.is_suspended = true;
                 state.set_demand(Some(Demand::Work));
