@@ -249,6 +249,19 @@ impl CachedWait<'_> {
     #[inline(never)]
     pub fn set_events<'h, E>(
         &mut self,
+        keys: impl Iterator<Item = (usize, u32)> + Clone,
+        look_up: impl Fn(usize) -> Result<(&'h Anchor, Wanted), E>,
+    ) -> Result<(), E> {
+        let mut events = keys.clone().zip(&self.cache.entries.events);
+        if events.all(|(key, event)| event.key == key && event.skipped.is_some()) {
+            return Ok(());
+        }
+        self.look_up_events(keys, look_up)
+    }
+
+    #[inline(never)]
+    fn look_up_events<'h, E>(
+        &mut self,
         keys: impl Iterator<Item = (usize, u32)>,
         look_up: impl Fn(usize) -> Result<(&'h Anchor, Wanted), E>,
     ) -> Result<(), E> {
