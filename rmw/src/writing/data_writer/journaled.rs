@@ -51,4 +51,10 @@ impl DataWriter {
         registry.consumers().mark_readers(self.info.slot);
         Ok(())
     }
+
+    /// Releases the journal as the death of the process would.
+    #[cfg(test)]
+    pub(crate) fn end_journal(&self) {
+        self.state.lock().set_mode(Mode::Plain);
+    }
 }
