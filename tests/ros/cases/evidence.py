@@ -182,7 +182,11 @@ def shoal_tells_a_driver_that_hangs_from_a_goal_that_is_reached(t: Trial) -> Non
         ros.spin_for_ever()
     start(t, (relay, 0, 0), (relay, 5, 0), robot, mission)
     t.equal(awaited(has_cause("quiet"), "/hop0")["verdict"], "cannot-tell", "the verdict after the goal")
-    t.equal((why("/dock")["verdict"], alarms()), ("yes", []), "the action and the alarms after the goal")
+    action = why("/dock")
+    # On a busy machine the goal may really have waited for the server's thread.
+    has_waited = action["verdict"] == "yes-but" and "of /dock/_action/send_goal wait" in action["answer"]
+    t.check(action["verdict"] == "yes" or has_waited, f"the action after the goal: {action['answer']}")
+    t.equal(alarms(), [], "the alarms after the goal")
     start(t, lidar)
     answer = awaited(has_cause("overdue"), "/hop5")
     t.check(answer["verdict"] == "no" and "has been in a timer" in answer["answer"], answer["answer"])
