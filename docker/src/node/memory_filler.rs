@@ -11,7 +11,8 @@ const SIZE: usize = 1 << 20;
 
 pub fn run(session: &Session, input: &Input, notes: &mut RecordWriter) -> Result<()> {
     let ty = MessageType::load("std_msgs", "String")?;
-    let publisher = Publisher::new(session, "/glutton", ty, Profile::latched(100_000))?;
+    // Only a KEEP_ALL history never gives way.
+    let publisher = Publisher::new(session, "/glutton", ty, Profile { keep_all: true, ..Profile::latched(1) })?;
     let mut writer = TextSender::new("/glutton", Message::new(ty)?);
     while writer.send(SIZE, notes, |message| publisher.publish(message)) {}
     while !input.has_ended() {
