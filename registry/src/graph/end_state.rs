@@ -134,8 +134,8 @@ impl<'a> Endings<'a> {
         dead.map(|it| it.detail).collect()
     }
 
-    /// Whether a context that no longer runs has ended by a shutdown. `node` is the slot of one of its
-    /// nodes. False also if the slot has a new owner, and so does not tell any more.
+    /// Whether a context that no longer runs has ended by a shutdown. `node` is the slot of one of its nodes. False
+    /// also if the slot has a new owner, and so does not tell any more.
     pub fn has_shut_down(self, ctx: u16, ctx_id: u64, node: SlotId) -> bool {
         let entry = self.graph.map.context(usize::from(ctx)).filter(|entry| entry.id() == ctx_id);
         let is_leaving = entry.is_some() && HazardScan::of(self.graph).is_leaver(ctx);

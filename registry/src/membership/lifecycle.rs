@@ -205,7 +205,9 @@ impl Drop for Registry {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::layout::bitmap;
+    use crate::error::ClaimError;
+    use crate::graph::entity::Registration;
+    use crate::layout::{bitmap, MAX_SLOTS};
     use shoal_shm::segment::Access;
     use shoal_test_support::TempDir;
 
@@ -220,6 +222,20 @@ mod tests {
             registry.map.context(index).expect("committed").set(ContextState::Live, 0);
             bitmap::set(registry.map.header().taken(), index);
         }
+    }
+
+    #[test]
+    fn a_full_domain_says_what_is_full() {
+        let root = TempDir::in_shared_memory();
+        let registry = Registry::join(&options(&root)).expect("an empty domain");
+        // Each step of growth would search the whole table first, which takes long without optimization.
+        registry.map.grow_slots(MAX_SLOTS).expect("room");
+        let claim = || registry.slots().claim(&Registration::of_node("n", "/"));
+        let slots: Vec<_> = (0..MAX_SLOTS).map(|_| claim().expect("a free slot")).collect();
+        let refused = claim().expect_err("the table is full");
+        assert!(matches!(refused, ClaimError::Full { limit: 65536, .. }), "{refused}");
+        registry.slots().withdraw(slots[7]);
+        claim().expect("one is free again");
     }
 
     #[test]

@@ -114,22 +114,6 @@ fn names_beyond_their_field_are_refused_with_the_limit() {
 }
 
 #[test]
-fn a_full_domain_says_what_is_full() {
-    watchdog(120);
-    let root = Root::new();
-    let a = root.join();
-    let mut last = None;
-    // Nodes fill it, because each publisher would look through the whole table for its peers when it leaves.
-    for n in 0..65536 {
-        last = Some(a.slots().claim(&registration(Kind::Node, "n", n)).expect("claim"));
-    }
-    let e = a.slots().claim(&registration(Kind::Publisher, "/t", 0)).expect_err("full");
-    assert!(matches!(e, ClaimError::Full { limit: 65536, .. }), "{e}");
-    a.slots().withdraw(last.expect("some"));
-    a.slots().claim(&registration(Kind::Publisher, "/t", 0)).expect("one is free again");
-}
-
-#[test]
 fn a_context_stays_in_the_graph_after_its_shutdown_until_it_is_dropped() {
     let root = Root::new();
     let (a, b) = (root.join(), root.join());
