@@ -29,8 +29,8 @@ exports! {
 }
 
 fn create(context: InOut<sys::rmw_context_t>, _max_conditions: usize) -> Result<*mut sys::rmw_wait_set_t, Failure> {
-    // Creating a wait set also works after a shutdown, because a signal handler may shut the context down just before a
-    // thread waits. That thread must not fail here: its wait then returns as usual.
+    // This also works after a shutdown, until the context has ended, because a signal handler may shut the context down
+    // just before a thread waits.
     Ok(WaitSetData::expose(&context.shared().initialized()?.context()?))
 }
 

@@ -17,7 +17,7 @@ pub struct ContextData {
     context: Weak<Context>,
     /// The entities that were created in this context.
     pub entities: Arc<Entities>,
-    /// Who has shut the context down.
+    /// The thread and the time of the context's shutdown.
     pub shutdown: Shutdown,
 }
 

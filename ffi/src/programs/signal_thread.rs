@@ -17,7 +17,7 @@ use shoal_rmw::Deadline;
 /// A few time slices on a busy machine.
 const HEAD_START: Duration = Duration::from_millis(50);
 
-/// Who has shut a context down, and when.
+/// The thread and the time of a context's shutdown.
 #[derive(Default)]
 pub struct Shutdown {
     /// The kernel's ID of the thread. 0: none.
