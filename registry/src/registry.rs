@@ -171,7 +171,7 @@ impl Registry {
     }
 
     /// The words of the slots that the caller has found before.
-    #[inline(always)]
+    #[inline]
     pub fn slot_words(&self) -> SlotWords<'_> {
         self.map.slot_words()
     }
@@ -208,7 +208,7 @@ impl Registry {
     }
 
     /// What the threads of this context do. It records nothing until it is given a file.
-    #[inline(always)]
+    #[inline]
     pub fn timeline(&self) -> &Timeline {
         &self.timeline
     }
@@ -276,7 +276,7 @@ impl Registry {
     }
 
     /// Like [`park`](Self::park), at the given doorbell.
-    #[inline(always)]
+    #[inline]
     pub fn park_at(&self, at: DoorbellId) -> Parked<'_> {
         self.parking[at.index()].park(self.doorbell().at(at))
     }

@@ -12,61 +12,45 @@
 //! 6. `entities`: what ROS names, such as publishers, subscriptions, services, guard conditions and events; and the
 //!    extensions of these.
 //! 7. `waiting`: the wait, and the notifier that calls callbacks.
+//!
+//! The root exports what the plugin needs, and [`tools`] what only the tools need.
 #![forbid(unsafe_code)]
 
 mod domain;
 mod entities;
 mod journal;
 mod reading;
+pub mod tools;
 mod values;
 mod waiting;
 mod writing;
 
 pub use domain::callbacks::interface::Callback;
 pub use domain::context::{Context, ContextOptions, Discovery};
-pub use domain::extensions::keys::{installed_keys, MAX_KEYS};
-pub use domain::lock_step::driver::{EndedNode, LockStep, StepOptions};
-pub use domain::lock_step::error::StepError;
-pub use domain::lock_step::gate::StepState;
-pub use domain::matching::rules::{ignores_own_context, is_lossless, kept, remote_identity};
-pub use domain::matching::type_mismatch::{
-    advice_on_changed_type, changed_fields, describe_process, FindType, TypeUser,
-};
-pub use domain::notes::file::read_note;
-pub use domain::place::{domain_id, Place};
+pub use domain::graph;
+pub use domain::matching::type_mismatch::{describe_process, FindType};
 #[doc(hidden)]
 pub use domain::wakeup::adaptive_spin::sleep_at_once;
-pub use domain::{graph, neighbours};
 pub use entities::client::Client;
 pub use entities::events::status::{EventKind, LivelinessStatus, MatchedStatus, Status, Totals};
 pub use entities::events::Event;
 pub use entities::extensions::attachments::read_endpoint_note;
-pub use entities::extensions::deaths::{Deaths, FailureReport};
-pub use entities::extensions::recorder::{journaled_topics, FirstMessages, FoundPublisher};
-pub use entities::extensions::relay::{AsProxy, Relay};
-pub use entities::extensions::relayed_queue::RelayedQueue;
+pub use entities::extensions::failure_report::FailureReport;
 pub use entities::extensions::stream::Stream;
 pub use entities::extensions::stream_reader::StreamReader;
 pub use entities::extensions::stream_writer::StreamWriter;
 pub use entities::extensions::subscription_bounds::SubscriptionBounds;
-pub use entities::extensions::tap::{Tap, TapOptions};
 pub use entities::extensions::work_queue::WorkQueue;
 pub use entities::guard_condition::GuardCondition;
 pub use entities::node::Node;
 pub use entities::publisher::Publisher;
 pub use entities::service::Service;
 pub use entities::subscription::{ReservedGid, Subscription, SubscriptionOptions};
-pub use journal::stored::{JournalFile, JournalMessage, JournalTopic};
 pub use reading::data_reader::bounds::SourceLag;
 pub use reading::data_reader::fate::Fates;
-pub use reading::data_reader::relay::{Peeked, PublisherProgress, Replaced};
 pub use reading::data_reader::streams::StreamEvent;
-pub use reading::data_reader::tapped::Origin;
 pub use reading::data_reader::work::WorkItem;
 pub use reading::loan::{Copier, Held, Holder};
-pub use reading::newest::Newest;
-pub use reading::observe;
-pub use reading::send_times::SendTimes;
 pub use shoal_message::{cdr, filter, Encapsulation, Incoming, Key, KeyFields, CDR_LITTLE_ENDIAN};
 pub use shoal_registry::{
     qos_compatible, ArrayUse, Detail, Durability, Ending, Gid, History, Kind, Liveliness, LossCause, PolicyKind, Qos,
@@ -80,20 +64,14 @@ pub use shoal_shm::ring::Payload;
 pub use shoal_shm::sync::{Mutex, MutexGuard};
 pub use shoal_shm::wait::{ArmError, Interrupt, Outcome, Trigger};
 pub use values::action_names;
-pub use values::config::duration::parse_seconds;
-pub use values::config::file::{configured_journals, toml_text};
 pub use values::config::ignored;
-pub use values::config::size::parse_size;
 pub use values::error::{Error, ErrorKind, Result};
 pub use values::machine;
 pub use values::messages::attachment::{Attachment, AttachmentSink, Audience, AudienceMember};
 pub use values::messages::loanable::check_loanable;
 pub use values::messages::message::{MessageInfo, Outgoing, ServiceInfo, Sink, Stamp, TypeInfo};
-pub use values::messages::relayed::Relayed;
 pub use values::options::bounds::{LagBounds, WhenBehind};
-pub use values::options::demand::Demand;
 pub use values::options::journal::JournalOptions;
-pub use values::options::start::Start;
 pub use values::plugin_label::Label;
 pub use waiting::active::Wanted;
 pub use waiting::anchor::{outdate_caches, Anchor};

@@ -8,7 +8,7 @@ use super::process::{self, MemoryUsage};
 use super::trial::Trial;
 use indicatif::ProgressBar;
 use shoal_registry::Observer;
-use shoal_rmw::Place;
+use shoal_rmw::tools::Place;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 

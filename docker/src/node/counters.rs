@@ -1,7 +1,7 @@
 //! Services and clients have no lost event. This reads their counters from the registry, as `shoal why` does.
 
 use shoal_registry::{Kind, Observer};
-use shoal_rmw::Place;
+use shoal_rmw::tools::Place;
 
 /// How many requests the services of the process `life` have lost, and how many responses its clients have lost.
 pub fn lost_requests_and_responses(domain: usize, life: u64) -> Option<(u64, u64)> {

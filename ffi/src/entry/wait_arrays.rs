@@ -41,7 +41,7 @@ impl<'call> Arrays<'call> {
         })
     }
 
-    #[inline(always)]
+    #[inline]
     pub(super) fn counts(&self) -> WaitCounts {
         let readers = self.subscriptions.len() + self.services.len() + self.clients.len();
         WaitCounts { readers, guards: self.guards.len(), events: self.events.len() }
@@ -119,21 +119,21 @@ impl<'call> Arrays<'call> {
     }
 }
 
-#[inline(always)]
+#[inline]
 fn clear(entries: &[Entry]) {
     for entry in entries {
         entry.set(std::ptr::null_mut());
     }
 }
 
-#[inline(always)]
+#[inline]
 fn keys(array: &[Entry]) -> &[usize] {
     // SAFETY: an entry is laid out like an address. No entry is written before the wait has ended.
     unsafe { std::slice::from_raw_parts(array.as_ptr().cast(), array.len()) }
 }
 
 /// The address of an event is no key: the caller owns the struct, and may initialize it again.
-#[inline(always)]
+#[inline]
 fn key_of_event(entry: &Entry) -> (usize, u32) {
     value::<sys::rmw_event_t>(entry).map_or((0, 0), |event| (event.data.addr(), event.event_type))
 }
@@ -146,7 +146,7 @@ fn source_of_event(event: &sys::rmw_event_t) -> Result<(&Anchor, Wanted), Failur
     })
 }
 
-#[inline(always)]
+#[inline]
 fn look_up<'a, D>(array: &'a [Entry], index: usize, name: &str) -> Result<&'a D, Failure> {
     value(&array[index]).ok_or_else(|| has_null_entry(name, index))
 }

@@ -8,7 +8,8 @@ use std::time::{Duration, Instant};
 
 use crate::common::{options_of_role, soon, World};
 use rmw_shoal::sys;
-use shoal_rmw::{Context, ContextOptions, Deaths, Discovery};
+use shoal_client::Deaths;
+use shoal_rmw::{Context, ContextOptions, Discovery};
 use shoal_test_fixtures::when_asleep;
 use shoal_test_support::{isolated, role, run, watchdog, TempDir};
 

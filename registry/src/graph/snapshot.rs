@@ -68,7 +68,7 @@ pub struct Usage {
     /// Slots that are not free.
     pub slots: usize,
     /// Slots whose pages are reserved.
-    pub slots_committed: usize,
+    pub slots_reserved: usize,
 }
 
 /// A private copy of a slot. All its words belong to one entity, but their values are not validated yet.
@@ -97,7 +97,7 @@ impl Map {
         Usage {
             contexts: (0..self.header().contexts_high()).filter(is_taken).count(),
             slots: self.directory().flatten().filter(|cell| !is_free(Word(cell.load(Ordering::Relaxed)))).count(),
-            slots_committed: self.slots(),
+            slots_reserved: self.slots(),
         }
     }
 

@@ -90,7 +90,7 @@ trait Strength {
     /// The fence between storing CLAIMED and filling the entry.
     // ORDERING(registry.context): pairs with the fence in `enclave`: a reader that sees a word written after it sees
     // CLAIMED.
-    #[inline(always)]
+    #[inline]
     fn claimed() {
         fence(Ordering::Release);
     }

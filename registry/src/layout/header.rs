@@ -4,7 +4,7 @@
 //! ```text
 //! words   0  magic   1  layout version   2  file length   3  slots | contexts << 32
 //!         8  graph generation
-//!        16  slots committed    17  contexts high   (both only grow)
+//!        16  slots reserved     17  contexts high   (both only grow)
 //!        24  time of the domain's last sweep, ms
 //!        32  how many contexts have gone    33  how often a shortage of memory was reported
 //!        34  how many nodes have died
@@ -34,7 +34,7 @@ const SIZES: u64 = MAX_SLOTS as u64 | (MAX_CONTEXTS as u64) << 32;
 trait Strength {
     // ORDERING(registry.seal): Release; pairs with `identity`: a process that sees the magic sees the rest.
     const SEALED: Ordering = Ordering::Release;
-    // ORDERING(registry.commit): Release; pairs with `slots_committed` and `contexts_high`: a process that sees the
+    // ORDERING(registry.reserve): Release; pairs with `slots_reserved` and `contexts_high`: a process that sees the
     // count sees the pages reserved.
     const RAISED: Ordering = Ordering::Release;
 }
@@ -97,8 +97,8 @@ impl<'a> Header<'a> {
 
     /// How many slots have reserved pages. The result is always a valid count, even if the word is damaged.
     #[inline]
-    pub(crate) fn slots_committed(&self) -> usize {
-        // ORDERING(registry.commit): Acquire; pairs with `raise`: the pages of the counted slots are reserved.
+    pub(crate) fn slots_reserved(&self) -> usize {
+        // ORDERING(registry.reserve): Acquire; pairs with `raise`: the pages of the counted slots are reserved.
         let n = usize::try_from(self.0[SLOTS].load(Ordering::Acquire)).unwrap_or(MAX_SLOTS).min(MAX_SLOTS);
         n - n % SLOT_BATCH
     }
@@ -109,7 +109,7 @@ impl<'a> Header<'a> {
 
     /// The number of context entries that are or were in use. No entry at or above this index was ever touched.
     pub(crate) fn contexts_high(&self) -> usize {
-        // ORDERING(registry.commit): Acquire; pairs with `raise`.
+        // ORDERING(registry.reserve): Acquire; pairs with `raise`.
         usize::try_from(self.0[CONTEXTS].load(Ordering::Acquire)).unwrap_or(MAX_CONTEXTS).min(MAX_CONTEXTS)
     }
 
@@ -216,7 +216,7 @@ mod models {
             theirs.grown.write();
             theirs.header().raise::<S>(count, SLOT_BATCH);
         });
-        let found = if count == SLOTS { page.header().slots_committed() } else { page.header().contexts_high() };
+        let found = if count == SLOTS { page.header().slots_reserved() } else { page.header().contexts_high() };
         if found != 0 {
             page.grown.read();
         }
@@ -240,7 +240,7 @@ mod models {
 
     model! {
         counted_pages_are_reserved {
-            edges: ["registry.commit"],
+            edges: ["registry.reserve"],
             claim: "slots and contexts that are counted have their pages",
             scenes: [|| growing::<Full>(SLOTS), || growing::<Full>(CONTEXTS)],
             twins: ["the Release of the count": || growing::<Unordered>(SLOTS) => Witness::RACE],

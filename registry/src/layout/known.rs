@@ -59,7 +59,7 @@ pub struct SlotWords<'a> {
 impl<'a> SlotWords<'a> {
     /// # Safety
     /// The longest possible registry is mapped at `start` during `'a`.
-    #[inline(always)]
+    #[inline]
     pub(super) unsafe fn new(start: NonNull<u8>) -> Self {
         Self { start, mapping: PhantomData }
     }
@@ -71,7 +71,7 @@ impl<'a> SlotWords<'a> {
     }
 
     /// Whether the slot has a [state](crate::Graph::slot_state), so that its words still belong to the same endpoint.
-    #[inline(always)]
+    #[inline]
     pub fn is_registered(self, slot: &KnownSlot) -> bool {
         let word = seqlock::load(&self.entry(&DIRECTORY, slot.word)[0]);
         word.incarnation() == slot.id.incarnation && word.is_readable()
@@ -83,7 +83,7 @@ impl<'a> SlotWords<'a> {
         Record::of(self.entry(&DETAILS, slot.detail)).expect("a whole detail slot")
     }
 
-    #[inline(always)]
+    #[inline]
     pub(crate) fn last_sent(self, slot: &KnownSlot) -> &'a AtomicU64 {
         &self.entry(&DETAILS, slot.detail)[LAST_SENT]
     }

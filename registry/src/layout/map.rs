@@ -56,7 +56,7 @@ enum RegistryMemory {
 impl Map {
     /// Makes a new registry: reserves header, buckets, counters and the first slots.
     pub(crate) fn create(segment: Segment) -> Result<Map, CreateError> {
-        segment.commit(0, file_len(0))?;
+        segment.reserve_pages(0, file_len(0))?;
         let map = Map::over(RegistryMemory::Joined(segment), file_len(0)).expect("the header was just reserved");
         map.grow_slots(SLOT_BATCH)?;
         Ok(map)
@@ -154,9 +154,9 @@ impl Map {
         words.unwrap_or(&[])
     }
 
-    fn commit(&self, at: usize, len: usize) -> Result<(), CreateError> {
+    fn reserve_pages(&self, at: usize, len: usize) -> Result<(), CreateError> {
         match &self.memory {
-            RegistryMemory::Joined(segment) => segment.commit(at, len),
+            RegistryMemory::Joined(segment) => segment.reserve_pages(at, len),
             // Observers claim no slots, so they never need more pages.
             RegistryMemory::Observed(_) => Ok(()),
         }
@@ -222,7 +222,7 @@ impl Map {
     /// How many slots are reserved: as many as the header says, or fewer if the file is too short for them.
     pub(crate) fn slots(&self) -> usize {
         let is_there = |slots: &usize| *slots == 0 || !self.entry(&DETAILS, slots - 1).is_empty();
-        let mut counts = (0..=self.header().slots_committed()).rev().step_by(SLOT_BATCH);
+        let mut counts = (0..=self.header().slots_reserved()).rev().step_by(SLOT_BATCH);
         counts.find(is_there).unwrap_or(0)
     }
 
@@ -330,7 +330,7 @@ impl Map {
     /// Whether a slot is reserved and within the file.
     #[cold]
     fn find_slot(&self, index: usize) -> bool {
-        let is_there = index < self.header().slots_committed() && !self.entry(&DETAILS, index).is_empty();
+        let is_there = index < self.header().slots_reserved() && !self.entry(&DETAILS, index).is_empty();
         if is_there {
             self.known_slots.fetch_max(index + 1, Ordering::Relaxed);
         }
@@ -352,7 +352,7 @@ impl Map {
     pub(crate) fn grow_slots(&self, to: usize) -> Result<(), CreateError> {
         let (from, to) = (self.slots(), to.min(MAX_SLOTS));
         if from < to {
-            self.commit(file_len(from), file_len(to) - file_len(from))?;
+            self.reserve_pages(file_len(from), file_len(to) - file_len(from))?;
             self.header().raise_slots(to);
         }
         Ok(())

@@ -15,7 +15,7 @@ const TRIES: usize = 64;
 /// The steps of the protocol. A loom model overrides one of them with a weaker one, to show that it is needed.
 pub(crate) trait Strength {
     /// The fence between the claim and the first write of the new tenant.
-    #[inline(always)]
+    #[inline]
     fn claimed() {
         // ORDERING(registry.slot): Release; pairs with `after_read`: a reader that read a word written after this sees
         // the claim.
@@ -23,7 +23,7 @@ pub(crate) trait Strength {
     }
 
     /// The fence between a reader's last read of the slot and its second load of the directory word.
-    #[inline(always)]
+    #[inline]
     fn after_read() {
         // ORDERING(registry.slot): Acquire; pairs with `claimed`.
         fence(Ordering::Acquire);
@@ -32,19 +32,19 @@ pub(crate) trait Strength {
     /// Changes the directory word from `from` to `to`, unless another thread has changed it first.
     // ORDERING(registry.slot): Release; pairs with `load`. Acquire: what the last tenant wrote comes before what we
     // write.
-    #[inline(always)]
+    #[inline]
     fn exchange(cell: &AtomicU64, from: Word, to: Word) -> bool {
         cell.compare_exchange(from.0, to.0, Ordering::AcqRel, Ordering::Relaxed).is_ok()
     }
 
     /// The next incarnation. An incarnation counts the tenants of a slot.
-    #[inline(always)]
+    #[inline]
     fn next(incarnation: u32) -> u32 {
         incarnation.wrapping_add(1)
     }
 
     /// Whether an endpoint in this state has chosen its starting sample for each peer.
-    #[inline(always)]
+    #[inline]
     fn has_joined(state: SlotState) -> bool {
         state == SlotState::Live
     }

@@ -69,7 +69,7 @@ impl Table {
     }
 
     /// Where an entry is in the file. Every access calls this. It is inlined so that the compiler divides by constants.
-    #[inline(always)]
+    #[inline]
     pub(crate) const fn offset(&self, index: usize) -> usize {
         BLOCKS_AT + index / self.part * BLOCK_LEN + self.at + index % self.part * self.entry
     }

@@ -192,7 +192,7 @@ fn settle(dir: &DomainDir, lock: &LockFile, arrival: Arrival) -> Result<Map, Joi
     wipe(dir, arrival == Arrival::Beside);
     crash_point!("registry.join.wiped");
     let map = Map::create(Segment::create_growing(dir, FILE, REGISTRY_LEN)?)?;
-    crash_point!("registry.join.committed");
+    crash_point!("registry.join.reserved");
     map.header().seal();
     crash_point!("registry.join.sealed");
     let fail = |source| JoinError::Io { what: "share the lock", path: dir.path().to_owned(), source };

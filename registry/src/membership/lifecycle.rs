@@ -219,7 +219,7 @@ mod tests {
     fn fill_the_table(registry: &Registry) {
         for index in 1..MAX_CONTEXTS {
             registry.map.grow_contexts(index).expect("room");
-            registry.map.context(index).expect("committed").set(ContextState::Live, 0);
+            registry.map.context(index).expect("reserved").set(ContextState::Live, 0);
             bitmap::set(registry.map.header().taken(), index);
         }
     }

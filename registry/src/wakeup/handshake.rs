@@ -24,7 +24,7 @@ pub(crate) trait Strength {
     }
 
     /// The fence between incrementing the generation and reading the bits.
-    #[inline(always)]
+    #[inline]
     fn moved() {
         // ORDERING(registry.watch): pairs with `asked`.
         // ORDERING(registry.interest): pairs with `asked`.

@@ -103,7 +103,7 @@ fn generations(r: &Registry) -> u64 {
     r.graph().writers_generation(topic) + r.graph().readers_generation(topic)
 }
 
-const ALONE: Usage = Usage { contexts: 1, slots: 0, slots_committed: 64 };
+const ALONE: Usage = Usage { contexts: 1, slots: 0, slots_reserved: 64 };
 
 /// Kills a process at each of the steps, the first time that it gets there. A survivor must see what the row says, and
 /// its next look for dead contexts must remove it. With `announced`, that look must also tell the peers to look again.
@@ -184,7 +184,7 @@ fn who_dies_making_or_removing_a_domain_leaves_it_to_the_next_to_join() {
         ("registry.join.opened", Look::Nobody),
         ("registry.join.inside", Look::Nobody),
         ("registry.join.wiped", Look::Nobody),
-        ("registry.join.committed", Look::Unfinished),
+        ("registry.join.reserved", Look::Unfinished),
         ("registry.join.sealed", Look::Whole(0)),
         ("registry.leave.left", Look::Whole(1)),
         ("registry.leave.unlocked", Look::Whole(1)),

@@ -113,7 +113,7 @@ fn killing_many_does_not_make_the_registry_grow() {
         peer.kill();
         r.sweep_now();
     }
-    assert_eq!(r.graph().usage(), Usage { contexts: 1, slots: 0, slots_committed: 64 });
+    assert_eq!(r.graph().usage(), Usage { contexts: 1, slots: 0, slots_reserved: 64 });
 }
 #[test]
 fn a_stopped_process_blocks_nobody_and_stays_in_the_graph() {

@@ -24,6 +24,7 @@ use crate::domain::neighbours::{other_shm, Advertisement};
 use crate::domain::place::{is_chosen_mount_point, Place};
 use crate::domain::wakeup::adaptive_spin;
 use crate::journal::folder::Home;
+use crate::journal::stored::JournalTopic;
 use crate::values::config::file::Config;
 use crate::values::error::{Error, Result};
 use crate::values::weak_list::WeakList;
@@ -173,7 +174,7 @@ impl Context {
         Ok(())
     }
 
-    /// Records that this process exits with status 0, so that its nodes are no [`Deaths`](crate::Deaths) even without a
+    /// Records that this process exits with status 0, so that its nodes do not count as dead even without a
     /// shutdown. The context stays usable.
     pub fn note_successful_exit(&self) {
         self.registry.note_successful_exit();
@@ -264,7 +265,7 @@ impl Context {
 
     /// Fails in a forked child, after a shutdown, and if the registry file has lost pages.
     #[inline]
-    pub(crate) fn check(&self) -> Result<()> {
+    pub fn check(&self) -> Result<()> {
         if !self.is_usable() {
             return self.check_slow();
         }
@@ -272,14 +273,14 @@ impl Context {
     }
 
     /// Whether [`check`](Self::check) would succeed.
-    #[inline(always)]
-    pub(crate) fn is_usable(&self) -> bool {
+    #[inline]
+    pub fn is_usable(&self) -> bool {
         self.is_intact() && !self.is_shut_down()
     }
 
     /// Whether the context may write into its slots, as it does to destroy an entity after the shutdown.
     #[inline]
-    pub(crate) fn is_intact(&self) -> bool {
+    pub fn is_intact(&self) -> bool {
         !self.registry.is_forked() && self.registry.is_whole()
     }
 
@@ -309,7 +310,8 @@ impl Context {
         Ok(endpoint.lock_to_run())
     }
 
-    pub(crate) fn registry(&self) -> &Arc<Registry> {
+    /// The registry of the domain. [Check](Self::check) the context before writing to it.
+    pub fn registry(&self) -> &Arc<Registry> {
         &self.registry
     }
 
@@ -360,6 +362,12 @@ impl Context {
 
     pub(crate) fn config(&self) -> &Config {
         &self.config
+    }
+
+    /// The topics that have files in the journal folders of `SHOAL_CONFIG`, in this domain. A topic is listed once for
+    /// each of its journals. Folders and files that cannot be read are left out.
+    pub fn journaled_topics(&self) -> Vec<JournalTopic> {
+        JournalTopic::all(&self.config, &self.home)
     }
 
     pub(crate) fn home(&self) -> &Home {

@@ -29,7 +29,7 @@ impl<T: Invalidate> EndpointLock<T> {
     }
 
     /// Locks the state for a step of a message's path, which changes nothing that a refresh depends on.
-    #[inline(always)]
+    #[inline]
     pub(crate) fn lock_to_run(&self) -> MutexGuard<'_, T> {
         self.0.lock()
     }

@@ -3,9 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use shoal_registry::{Capability, Detail, Gid, Kind, Qos, SlotId, SlotState, TypeHash};
+use shoal_registry::{Detail, Gid, Kind, Qos, SlotId, SlotState, TypeHash};
 use shoal_shm::background::is_real_time;
-use shoal_shm::{ring, unread};
 
 use crate::domain::context::Context;
 use crate::domain::matching::rules::{offer_is_enough, requested_is_met, Channel};
@@ -65,44 +64,6 @@ fn live<'a>(context: &'a Context, kinds: &'a [Kind]) -> Result<impl Iterator<Ite
 /// The context was shut down or belongs to a parent process.
 pub fn entries(context: &Context) -> Result<Vec<Detail>> {
     Ok(live(context, &Kind::ALL)?.collect())
-}
-
-/// Whether a publisher of any process has sent a message. The answer means nothing once it has left the graph.
-pub fn has_sent(context: &Context, publisher: &Detail) -> bool {
-    context.registry().graph().hot(publisher.slot.index).is_some_and(|hot| ring::newest(hot.head()) > 0)
-}
-
-/// How many messages a publisher, or requests a client, has dropped because shared memory was short. Its readers may
-/// have taken some of them before.
-pub fn dropped_by(context: &Context, writer: &Detail) -> u64 {
-    let registry = context.registry();
-    let is_counted = registry.graph().capabilities_of(writer.ctx, writer.ctx_id).has(Capability::MemoryShortage);
-    registry.graph().record(writer.slot).filter(|_| is_counted).map_or(0, |record| record.drops())
-}
-
-/// How many messages a subscription has lost although its QoS would have kept them. It counts them when it takes.
-/// `None`: the subscription runs on an older release.
-pub fn lost_by(context: &Context, subscription: &Detail) -> Option<u64> {
-    let registry = context.registry();
-    let is_counted = registry.graph().capabilities_of(subscription.ctx, subscription.ctx_id).has(Capability::Losses);
-    registry.graph().record(subscription.slot).filter(|_| is_counted).map(|record| record.losses())
-}
-
-/// How far a subscription has read.
-#[derive(Clone, Copy, Debug)]
-pub struct Inbox {
-    /// When the newest message that it has taken was sent, in ns of CLOCK_MONOTONIC. 0 if it has taken none.
-    pub newest_taken: u64,
-    /// Whether a publisher has sent something that the subscription has not read to its end.
-    pub has_unread: bool,
-}
-
-/// How far a subscription of any process has read. The answer means nothing once it has left the graph.
-pub fn inbox_of(context: &Context, subscription: &Detail) -> Option<Inbox> {
-    let graph = context.registry().graph();
-    let hot = graph.hot(subscription.slot.index)?;
-    let has_unread = !unread::is_drained(hot.pending(), hot.draining(), u64::MAX);
-    Some(Inbox { newest_taken: graph.record(subscription.slot)?.newest(), has_unread })
 }
 
 /// Every node. A name that several nodes share is listed once for each of them.

@@ -54,7 +54,7 @@ impl Node {
 
     /// Works like [`new`](Self::new), for a node on another computer that this process represents. The node's endpoints
     /// match only endpoints of local nodes. Other processes can read the lower 62 bits of `identity` with
-    /// [`remote_identity`](crate::remote_identity).
+    /// [`remote_identity`](crate::tools::remote_identity).
     ///
     /// # Errors
     /// As [`new`](Self::new).
@@ -63,7 +63,7 @@ impl Node {
     }
 
     /// Works like [`new`](Self::new), for a node on another computer that other bridges pass on like a local one.
-    /// Subscriptions treat the messages of its publishers as [relayed](crate::Relayed).
+    /// Subscriptions treat the messages of its publishers as [relayed](crate::tools::Relayed).
     ///
     /// # Errors
     /// As [`new`](Self::new).
@@ -122,7 +122,8 @@ impl Node {
         self.flags & FLAG_REMOTE != 0
     }
 
-    pub(crate) fn is_passive_for(&self, topic: &str) -> bool {
+    /// Whether the node's subscriptions of this topic are [passive](Self::new_passive).
+    pub fn is_passive_for(&self, topic: &str) -> bool {
         self.active_topics.as_ref().is_some_and(|active| !active.contains(topic))
     }
 

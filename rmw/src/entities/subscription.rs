@@ -112,7 +112,6 @@ impl Subscription {
         Self::join(node, topic, ty, qos, options, start, None)
     }
 
-    /// Joins a topic. The bounds of the configuration file do not apply to the subscription of a tap.
     pub(crate) fn join(
         node: &Arc<Node>,
         topic: &str,

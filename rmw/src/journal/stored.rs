@@ -1,4 +1,4 @@
-//! Reading a journal file by its path, for tools that do not join a domain.
+//! Reading the journals on disk without a subscription.
 
 use std::fs::File;
 use std::io;
@@ -6,7 +6,9 @@ use std::io;
 use shoal_registry::{Durability, History, Qos, Reliability};
 
 use crate::journal::file::FileReader;
+use crate::journal::folder::{Folder, Home};
 use crate::journal::format::TopicInfo;
+use crate::values::config::file::Config;
 use crate::values::messages::message::TypeInfo;
 
 /// The topic whose messages a journal keeps.
@@ -21,7 +23,20 @@ pub struct JournalTopic {
 }
 
 impl JournalTopic {
-    pub(crate) fn of(source: &TopicInfo) -> JournalTopic {
+    pub(crate) fn all(config: &Config, home: &Home) -> Vec<JournalTopic> {
+        let mut found = Vec::new();
+        for (topic, options) in config.journals() {
+            let topic = format!("/{}", topic.trim_start_matches('/'));
+            let Ok(Some(folder)) = Folder::open(&options.folder, home, &topic) else { continue };
+            for places in folder.places().unwrap_or_default().chunk_by(|one, next| one.journal == next.journal) {
+                let reader = places.iter().rev().find_map(|place| folder.read(place).ok()?.ok());
+                found.extend(reader.map(|reader| JournalTopic::of(&reader.header.source)));
+            }
+        }
+        found
+    }
+
+    fn of(source: &TopicInfo) -> JournalTopic {
         let reliability = if source.reliable { Reliability::Reliable } else { Reliability::BestEffort };
         let (name, hash) = (source.type_name.clone(), source.type_hash);
         JournalTopic {

@@ -20,7 +20,7 @@ use crate::reading::hazard::LazyHazard;
 use crate::values::clock::wall_at;
 use crate::values::error::{Error, Result};
 use crate::values::messages::message::{Incoming, ServiceInfo, Sink};
-use crate::values::messages::relayed::Related;
+use crate::values::messages::related::Related;
 
 /// A client's reader of responses. The user's threads share it with the thread that calls callbacks.
 pub(crate) struct Inbox {

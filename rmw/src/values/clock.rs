@@ -24,7 +24,7 @@ pub(crate) fn mono_ns() -> u64 {
 
 /// Converts a time of CLOCK_MONOTONIC to nanoseconds since 1970, according to the current setting of the wall clock.
 #[inline]
-pub(crate) fn wall_at(moment: u64) -> i64 {
+pub fn wall_at(moment: u64) -> i64 {
     // A peer may have written any `moment`. The limit is 146 years.
     (moment.min(1 << 62) as i64).wrapping_add(wall_ahead())
 }

@@ -111,7 +111,7 @@ impl WaitCache {
 
     /// Call this after reading the cells: a reader raises the revision for a reason to poll before it clears its
     /// marks, as [`shoal_shm::unread::is_idle`] explains.
-    #[inline(always)]
+    #[inline]
     fn is_outdated(&self, context: &Context) -> bool {
         self.revision.is_some_and(|revision| revision != context.note_revision())
     }

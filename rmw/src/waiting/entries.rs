@@ -46,7 +46,7 @@ pub(super) struct Event {
 
 impl Reader {
     /// The classes that a skipped reader has not read completely.
-    #[inline(always)]
+    #[inline]
     pub(super) fn marks(&self, words: SlotWords<'_>) -> u64 {
         let Some((cell, ..)) = self.skipped else { return 0 };
         let cell = words.cell(cell);
@@ -76,7 +76,7 @@ pub(super) struct Entries {
 }
 
 impl Entries {
-    #[inline(always)]
+    #[inline]
     pub(super) fn counts(&self) -> WaitCounts {
         WaitCounts { readers: self.readers.len(), guards: self.guards.len(), events: self.events.len() }
     }

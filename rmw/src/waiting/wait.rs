@@ -164,7 +164,7 @@ struct TimeLimit {
 }
 
 impl TimeLimit {
-    #[inline(always)]
+    #[inline]
     fn end(&mut self, now: Deadline) -> Option<Deadline> {
         let timeout = self.timeout?;
         Some(*self.end.get_or_insert_with(|| now.plus(timeout)))

@@ -7,7 +7,7 @@ use shoal_registry::Carries;
 use crate::values::error::{Error, Result};
 use crate::values::messages::attachment::AttachmentHeader;
 use crate::values::messages::message::{Encapsulation, Outgoing, Stamp};
-use crate::values::messages::relayed::Related;
+use crate::values::messages::related::Related;
 use crate::writing::budget::RingMemory;
 use crate::writing::sample::{no_memory, Prepared, Sample, Scratch};
 

@@ -16,13 +16,13 @@ use shoal_shm::segment::Space;
 use shoal_shm::sync::AtomicU64;
 
 use crate::domain::context::Context;
-use crate::domain::losses::make_larger;
 use crate::domain::memory::shares::{self, MIN_QUEUE_BYTES, STEP};
 use crate::values::clock::mono_ns;
 use crate::values::error;
 use crate::writing::allowance::{Allowance, Growth};
 use crate::writing::readers::{Readers, WriterInfo};
 use crate::writing::sample::{Prepared, Scratch};
+use crate::writing::warnings::Warnings;
 
 /// A data writer does not wait for its readers while it uses at most this many bytes, however small its share is,
 /// unless it has reached its [`ceiling`].
@@ -38,8 +38,7 @@ pub(crate) struct Budget {
     asks_for_copies: bool,
     /// The largest depth of any reader when spare memory was last freed. A smaller depth needs less spare memory.
     deepest: u32,
-    has_warned_of_history: bool,
-    has_warned_of_backlog: bool,
+    warnings: Warnings,
 }
 
 impl Budget {
@@ -50,7 +49,7 @@ impl Budget {
     }
 
     /// Whether a data writer with this cache has to [settle](RingMemory::settle) after a send.
-    #[inline(always)]
+    #[inline]
     pub(crate) fn is_exceeded_by(&self, cache: &Cache) -> bool {
         cache.bytes() > self.share().min(KEEP)
     }
@@ -149,14 +148,14 @@ impl RingMemory<'_> {
     }
 
     /// Retires the samples that are older than the ring's window.
-    #[inline(always)]
+    #[inline]
     pub(crate) fn retire_surplus(&mut self) {
         self.writer
             .retire_surplus(self.cache, &mut |chunk| self.readers.hold(self.context.registry(), self.info, chunk));
     }
 
     /// Retires all samples. The caller has checked that no reader needs them.
-    #[inline(always)]
+    #[inline]
     pub(crate) fn retire_all(&mut self) {
         self.writer.retire_all(self.cache, &mut |chunk| self.readers.hold(self.context.registry(), self.info, chunk));
     }
@@ -236,14 +235,14 @@ impl RingMemory<'_> {
     }
 
     /// Drops the oldest samples that are not promised, until the data writer stays within its share with `more` bytes.
-    #[inline(always)]
+    #[inline]
     fn admit(&mut self, more: impl Fn(&Writer) -> u64) {
         if !self.is_granted(&more) {
             self.shrink_to_share(more);
         }
     }
 
-    #[inline(always)]
+    #[inline]
     fn is_granted(&self, more: &impl Fn(&Writer) -> u64) -> bool {
         self.budget.allowance.covers(self.cache.in_use() + more(self.writer)) && !self.has_news_of_a_shortage()
     }
@@ -396,7 +395,14 @@ impl RingMemory<'_> {
         }
         if !is_expired && matches!(self.facts.carries, Carries::Messages | Carries::Calls) && self.readers.any_lossy() {
             count_drop_of_oldest(self.context.registry(), self.info.slot, self.writer, self.cache);
-            self.warn_of_backlog();
+            if self.is_oldest_expendable() {
+                self.budget.warnings.drops_backlog(
+                    self.context,
+                    self.info.slot,
+                    self.writer.kept(),
+                    self.cache.in_use(),
+                );
+            }
         }
         self.retire_oldest();
         true
@@ -408,7 +414,7 @@ impl RingMemory<'_> {
             return false;
         }
         count_drop_of_oldest(self.context.registry(), self.info.slot, self.writer, self.cache);
-        self.warn_of_history();
+        self.budget.warnings.drops_history(self.context, self.info.slot, self.facts.history);
         self.retire_oldest();
         true
     }
@@ -420,46 +426,20 @@ impl RingMemory<'_> {
 
     /// Evictors take the oldest samples of a history first.
     fn warn_of_evicted_history(&mut self) {
-        if self.budget.has_warned_of_history || self.facts.history <= 1 || !self.has_history() {
+        if self.budget.warnings.of_history || self.facts.history <= 1 || !self.has_history() {
             return;
         }
         let before_history = self.writer.kept().saturating_sub(self.facts.history as usize);
         let oldest = self.writer.chunks().nth(before_history).flatten();
         let sequence = self.writer.head() + 1 - (self.writer.kept() - before_history) as u64;
         if oldest.is_some_and(|block| self.cache.is_evicted(block)) && !self.is_expired(sequence) {
-            self.warn_of_history();
+            self.budget.warnings.drops_history(self.context, self.info.slot, self.facts.history);
         }
     }
 
-    #[cold]
-    fn warn_of_history(&mut self) {
-        if !std::mem::replace(&mut self.budget.has_warned_of_history, true) {
-            let depth = self.facts.history;
-            self.warn(format_args!(
-                "drops the oldest of its {depth} latched messages, because shared memory is short. Subscriptions that \
-                 join later count them as lost. Use a smaller depth"
-            ));
-        }
-    }
-
-    fn warn_of_backlog(&mut self) {
-        let is_backlog = || self.readers.firm_depth().is_some_and(|depth| depth < self.writer.kept());
-        if !self.budget.has_warned_of_backlog && is_backlog() {
-            self.budget.has_warned_of_backlog = true;
-            let (count, mib) = (self.writer.kept(), self.cache.in_use().div_ceil(1 << 20));
-            self.warn(format_args!(
-                "keeps {count} messages ({mib} MiB) for a subscription that has asked for all of them and is behind. It \
-                 now drops the oldest. Find that subscription with `shoal why`"
-            ));
-        }
-    }
-
-    fn warn(&self, what: std::fmt::Arguments<'_>) {
-        let registry = self.context.registry();
-        if let Some(own) = registry.graph().detail(self.info.slot) {
-            let line = format!("a publisher of {} {what}, or {}", own.name, make_larger(registry.dir()));
-            self.context.loss_log().warn_later(line);
-        }
+    /// Whether the oldest sample is only kept for readers whose samples are [expendable](Rank::Expendable).
+    fn is_oldest_expendable(&self) -> bool {
+        self.readers.firm_depth().is_some_and(|depth| depth < self.writer.kept())
     }
 
     /// Whether the ring keeps samples for late joiners.

@@ -81,23 +81,6 @@ impl Claim {
     }
 }
 
-/// By what a data writer recognizes a reader that it expects.
-#[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Identity {
-    /// Any reader of the context with this id.
-    Context(u64),
-    /// The remote reader with these registration flags, which stay the same when its process is replaced.
-    Remote(u64),
-}
-
-/// A reader that the registry does not show, but that is about to join.
-pub(super) struct Expected {
-    pub(super) identity: Identity,
-    pub(super) claim: Claim,
-    /// When the data writer gives the reader up, in ns of CLOCK_MONOTONIC.
-    pub(super) until: u64,
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;

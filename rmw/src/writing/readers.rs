@@ -20,13 +20,10 @@ use crate::domain::matching::rules::{
 };
 use crate::domain::memory::peer_mappings::PeerViews;
 use crate::domain::wakeup::unread_marks::{arrived_key, class_bit, is_drained, released_key};
-use crate::values::clock::{mono_ns, FOLLOWER_PATIENCE};
 use crate::values::messages::attachment::AudienceMember;
 use crate::values::spare_capacity::leave_room;
-use crate::writing::claim::{Claim, Expected, Identity};
-
-/// For how many nanoseconds a data writer expects a remote reader back whose process has ended.
-const SUCCESSOR_PATIENCE: u64 = 60_000_000_000;
+use crate::writing::claim::Claim;
+use crate::writing::expected::{ExpectedReaders, Identity};
 
 /// A data writer as its readers see it.
 pub(crate) struct WriterInfo {
@@ -87,6 +84,12 @@ pub(crate) struct MatchedReader {
 }
 
 impl MatchedReader {
+    /// Whether the reader's marks show if it has unread samples: the reader has joined, or a commit up to sample `head`
+    /// has marked it. A passive subscription never counts as joined.
+    fn shows_unread(&self, head: u64) -> bool {
+        self.joined || self.found_after < head
+    }
+
     /// The last sample that the reader's user has consumed. `None`: the reader is gone. A reader that has acknowledged
     /// nothing needs all samples since it joined.
     pub(crate) fn done(&mut self, context: &Context, info: &WriterInfo) -> Option<u64> {
@@ -131,7 +134,7 @@ pub(crate) struct Readers {
     /// The previous list, sorted by slot, while a new list is made. At other times it is empty, and is kept only for
     /// its capacity.
     earlier: Vec<MatchedReader>,
-    expected: Vec<Expected>,
+    expected: ExpectedReaders,
     /// The claim of each remote reader. Its budget is fixed at the first one, so that no passing shortage lowers it.
     in_transit: Option<Claim>,
     /// How many of the newest samples are copies that some readers skip, and do not count against their depth.
@@ -252,8 +255,7 @@ impl Readers {
             let Some((flags, claim)) = before.remote.zip(before.claim) else { continue };
             let stays = self.list.iter().any(|now| now.remote == before.remote);
             if !stays && !registry.context_runs(before.context, before.context_id) {
-                let (identity, until) = (Identity::Remote(flags), mono_ns() + SUCCESSOR_PATIENCE);
-                self.expected.push(Expected { identity, claim, until });
+                self.expected.add(Identity::Remote(flags), claim);
             }
         }
         self.review_expected();
@@ -262,20 +264,17 @@ impl Readers {
     /// Keeps the first samples until the followers that run now have subscribed. The data writer is in the graph already.
     pub(crate) fn expect_followers(&mut self, registry: &Registry, info: &WriterInfo, topic: &str) {
         for context in registry.followers().announce(info.slot, topic) {
-            let (identity, until) = (Identity::Context(context), mono_ns() + FOLLOWER_PATIENCE);
-            self.expected.push(Expected { identity, claim: Claim::FIRST_SAMPLES, until });
+            self.expected.add(Identity::Follower(context), Claim::FIRST_SAMPLES);
         }
     }
 
-    /// Forgets the expected readers that are overdue, or have joined and so have their own claims.
     fn review_expected(&mut self) {
-        let mut expected = std::mem::take(&mut self.expected);
-        let has_joined = |identity| match identity {
-            Identity::Context(id) => self.list.iter().any(|it| it.context_id == id && self.shows_unread(it)),
+        self.expected.review(|identity| match identity {
+            Identity::Follower(id) => {
+                self.list.iter().any(|it| it.context_id == id && it.shows_unread(self.checked_after))
+            }
             Identity::Remote(flags) => self.list.iter().any(|it| it.remote == Some(flags)),
-        };
-        expected.retain(|reader| mono_ns() < reader.until && !has_joined(reader.identity));
-        self.expected = expected;
+        });
     }
 
     /// Whether samples are kept for a reader that has yet to join.
@@ -294,13 +293,9 @@ impl Readers {
         share: u64,
     ) -> u32 {
         self.review_expected();
-        let (mut in_transit, mut first_samples) = (0, 0);
+        let (first_samples, mut in_transit) = self.expected.samples(ring, size, share);
         for reader in self.list.iter_mut().filter(|reader| reader.remote.is_some()) {
             in_transit = in_transit.max(reader.claimed(context, info, ring, size, share));
-        }
-        for Expected { identity, claim, .. } in &self.expected {
-            let count = if let Identity::Context(_) = identity { &mut first_samples } else { &mut in_transit };
-            *count = claim.samples(ring, size, share).max(*count);
         }
         context.registry().own(info.slot).show_kept(in_transit > 0, first_samples > 0);
         in_transit.max(first_samples)
@@ -374,15 +369,9 @@ impl Readers {
         self.list.iter().filter(|reader| reader.lossless)
     }
 
-    /// Whether the reader's marks show if it has unread samples: the reader has joined, or a commit has marked it. A
-    /// passive subscription never counts as joined.
-    fn shows_unread(&self, reader: &MatchedReader) -> bool {
-        reader.joined || reader.found_after < self.checked_after
-    }
-
     /// The generation of the list. `None` while a reader may have chosen its history without showing that yet.
     pub(crate) fn settled_generation(&self) -> Option<u64> {
-        self.generation.filter(|_| self.list.iter().all(|reader| self.shows_unread(reader)))
+        self.generation.filter(|_| self.list.iter().all(|reader| reader.shows_unread(self.checked_after)))
     }
 
     /// Whether a reader may miss samples.

@@ -22,7 +22,7 @@ use crate::domain::wakeup::unread_marks::{class_bit, hot_cell, is_drained};
 use crate::values::clock::mono_ns;
 use crate::values::error::{Error, Result};
 use crate::values::messages::message::Outgoing;
-use crate::values::messages::relayed::Related;
+use crate::values::messages::related::Related;
 use crate::writing::allowance::{Allowance, Growth};
 use crate::writing::budget::{ceiling, count_drop_of_oldest, share_rule};
 use crate::writing::sample::{no_memory, stride_for, Sample, Scratch};

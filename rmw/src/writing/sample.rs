@@ -12,7 +12,7 @@ use crate::journal::writer::{Undo, Writer as Journal};
 use crate::values::clock::{mono_ns, wall_at};
 use crate::values::error::{Error, Result};
 use crate::values::messages::message::{write_exactly, Encapsulation, Outgoing, Stamp, CDR_LITTLE_ENDIAN};
-use crate::values::messages::relayed::Related;
+use crate::values::messages::related::Related;
 
 /// The size of a ring's slots in bytes, for types whose size varies. Short strings and poses fit.
 const DEFAULT_STRIDE: usize = 256;
@@ -29,7 +29,7 @@ pub(crate) struct Sample<'a> {
 
 impl<'a> Sample<'a> {
     /// A message of a topic, or a request.
-    #[inline(always)]
+    #[inline]
     pub(crate) fn of(message: &'a dyn Outgoing, size: usize) -> Self {
         Sample { message, size, related: message.relayed().map_or(Related::Nothing, Related::Relayed) }
     }

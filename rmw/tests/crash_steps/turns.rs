@@ -1,6 +1,6 @@
 //! Players and nodes that die in a lock-step run.
 
-use shoal_rmw::{StepError, StepOptions};
+use shoal_client::{StepError, StepOptions};
 
 use super::scene::Scene;
 use super::victim::Stage;

@@ -7,7 +7,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_rmw::filter::{Element, Member, Portable};
-use shoal_rmw::{read_note, Context, Deadline, Demand, Encapsulation, Outgoing, Relayed, CDR_LITTLE_ENDIAN};
+use shoal_rmw::tools::{read_note, Demand, Relayed};
+use shoal_rmw::{Context, Deadline, Encapsulation, Outgoing, CDR_LITTLE_ENDIAN};
 use shoal_shm::ring::ChunkRef;
 
 use crate::common::queues::{acknowledge, claim, keep_all, queue, worker};

@@ -1,10 +1,11 @@
 //! What an observer learns of a subscription without joining its domain.
 
 use crate::common::*;
+use shoal_client::peek::Peek;
 use shoal_registry::{Intake, Kind, Observer};
 use shoal_rmw::filter::SampleFilter;
-use shoal_rmw::observe::Peek;
-use shoal_rmw::{Incoming, Place, Subscription, SubscriptionOptions};
+use shoal_rmw::tools::Place;
+use shoal_rmw::{Incoming, Subscription, SubscriptionOptions};
 use std::sync::Arc;
 
 /// The counts of the domain's only subscription.

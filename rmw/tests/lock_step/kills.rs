@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use shoal_rmw::{StepError, StepOptions};
+use shoal_client::{StepError, StepOptions};
 use shoal_test_support::{say, Rng};
 
 use super::nodes::{start, Player};

@@ -4,9 +4,9 @@ use std::sync::mpsc::channel;
 use std::sync::Arc;
 use std::time::Duration;
 
+use shoal_client::{LockStep, StepError, StepOptions};
 use shoal_rmw::{
-    wait, Context, EventKind, GuardCondition, LockStep, Node, Outcome, Publisher, Qos, Reliability, StepError,
-    StepOptions, Subscription, Waitable,
+    wait, Context, EventKind, GuardCondition, Node, Outcome, Publisher, Qos, Reliability, Subscription, Waitable,
 };
 use shoal_test_support::{parameter, say, slowed, Process};
 

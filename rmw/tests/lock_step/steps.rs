@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use shoal_rmw::{wait, Context, LockStep, Outcome, StepError, StepOptions, StepState, Waitable};
+use shoal_client::{LockStep, StepError, StepOptions};
+use shoal_rmw::tools::StepState;
+use shoal_rmw::{wait, Context, Outcome, Waitable};
 
 use super::nodes::{start, texts, Player};
 use crate::common::{context, depth, domain, node, send, subscription, take};

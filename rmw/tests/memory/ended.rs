@@ -142,7 +142,7 @@ fn the_maps_of_killed_nodes_do_not_push_out_their_last_messages_whether_or_not_t
                 mapper.kill();
                 // The second sweep sees what the first has left.
                 for _ in 0..2 {
-                    shoal_rmw::Deaths::sweep(monitor.context()).expect("the context lives");
+                    shoal_client::Deaths::sweep(monitor.context()).expect("the context lives");
                 }
             }
             assert_eq!((numbers(&monitor), lost(&monitor)), (vec![7; 3], 0), "{has_viewer}");
@@ -178,7 +178,7 @@ fn a_service_counts_the_requests_of_dropped_clients() {
         let entries = shoal_rmw::graph::entries(node.context()).expect("the graph");
         let entry = entries.iter().find(|entry| entry.name == "/s").expect("the service");
         assert!(taken < 200);
-        assert_eq!(shoal_rmw::graph::lost_by(node.context(), entry), Some(200 - taken));
+        assert_eq!(shoal_client::counts::lost_by(node.context(), entry), Some(200 - taken));
     });
 }
 

@@ -6,7 +6,8 @@ use std::time::{Duration, Instant};
 
 use nix::sys::signal::{kill, Signal};
 use nix::unistd::Pid;
-use shoal_rmw::{Error, Node, Qos, Relay};
+use shoal_rmw::tools::Relay;
+use shoal_rmw::{Error, Node, Qos};
 use shoal_test_support::{listen, say, until};
 
 use super::shortage::{film, in_small_memory, lost, numbers, process, IMAGE, SIZE};
@@ -100,7 +101,7 @@ fn the_last_images_of_a_killed_publisher_count_as_lost() {
 fn a_node_that_dies_before_it_was_seen_counts_as_a_death() {
     let domain = domain();
     let observer = context(domain);
-    let mut deaths = shoal_rmw::Deaths::default();
+    let mut deaths = shoal_client::Deaths::default();
     deaths.check_graph(&observer).expect("the context lives");
     assert_eq!(deaths.since(), None);
     let mut camera = start_child("eviction::camera", domain);

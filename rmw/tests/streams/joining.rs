@@ -5,7 +5,8 @@ use std::time::Duration;
 
 use crate::common::*;
 use shoal_registry::{JoinOptions, Kind, Registration, Registry, SlotId};
-use shoal_rmw::{History, Offered, Outcome, Place, Publisher, Qos, Stream};
+use shoal_rmw::tools::Place;
+use shoal_rmw::{History, Offered, Outcome, Publisher, Qos, Stream};
 
 const WINDOW: usize = 4;
 

@@ -5,11 +5,13 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
 
 use crate::common::*;
+use shoal_client::{FirstMessages, Tap, TapOptions};
 use shoal_message::idl::parse_definition;
 use shoal_rmw::filter::SampleFilter;
+use shoal_rmw::tools::{Relay, Start, MAX_KEYS};
 use shoal_rmw::{
-    Callback, EventKind, FirstMessages, History, Incoming, KeyFields, Node, Publisher, Qos, Relay, Reliability, Start,
-    Status, Subscription, SubscriptionOptions, Tap, TapOptions, TypeInfo, MAX_KEYS,
+    Callback, EventKind, History, Incoming, KeyFields, Node, Publisher, Qos, Reliability, Status, Subscription,
+    SubscriptionOptions, TypeInfo,
 };
 use shoal_test_support::{sized, Rng};
 

@@ -2,7 +2,8 @@
 
 use crate::common::queues::worker;
 use crate::common::*;
-use shoal_rmw::{Context, Demand, Node, Outcome, Publisher, PublisherProgress, Qos, Relay, Reliability};
+use shoal_rmw::tools::{Demand, PublisherProgress, Relay};
+use shoal_rmw::{Context, Node, Outcome, Publisher, Qos, Reliability};
 use std::sync::Arc;
 
 fn relay(bridge: &Arc<Context>, qos: Qos) -> (Relay, PublisherProgress) {

@@ -2,9 +2,10 @@
 
 use crate::common::*;
 use shoal_rmw::filter::SampleFilter;
+use shoal_rmw::tools::{remote_identity, Relayed};
 use shoal_rmw::{
-    graph, remote_identity, Context, Encapsulation, Incoming, JournalOptions, Node, Outgoing, Publisher, Qos, Relayed,
-    Result, Subscription, SubscriptionOptions, CDR_LITTLE_ENDIAN,
+    graph, Context, Encapsulation, Incoming, JournalOptions, Node, Outgoing, Publisher, Qos, Result, Subscription,
+    SubscriptionOptions, CDR_LITTLE_ENDIAN,
 };
 use std::sync::Arc;
 use std::time::Duration;

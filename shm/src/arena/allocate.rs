@@ -101,7 +101,7 @@ impl Arena {
         let needed = needed.next_multiple_of(page);
         // No other process can evict the unused part of a segment.
         let most = self.backing.total().map_or(MAX_GROWTH, |total| MAX_GROWTH.min(total / 64));
-        let wanted = segment_for(needed, self.pool.committed(), most);
+        let wanted = segment_for(needed, self.pool.reserved_bytes(), most);
         let number = u16::try_from(self.next_number).map_err(|_| AllocError::TooManySegments)?;
         let segment = match self.backing.create(number, wanted) {
             Err(AllocError::NoSpace { .. }) if wanted > needed => self.backing.create(number, needed)?,
@@ -115,11 +115,11 @@ impl Arena {
 }
 
 /// The length of the next segment, a multiple of the `needed` block size. A large arena grows by at most a quarter of
-/// its `committed` bytes and by at most `most`, unless [`DOUBLING`] or one block is more. So few pages are reserved
+/// its `reserved` bytes and by at most `most`, unless [`DOUBLING`] or one block is more. So few pages are reserved
 /// needlessly, and readers still have few files to map.
-fn segment_for(needed: u64, committed: u64, most: u64) -> u64 {
-    let quarter = (committed / 4).min(most);
-    let step = committed.clamp(FIRST_SEGMENT as u64, DOUBLING).max(quarter);
+fn segment_for(needed: u64, reserved: u64, most: u64) -> u64 {
+    let quarter = (reserved / 4).min(most);
+    let step = reserved.clamp(FIRST_SEGMENT as u64, DOUBLING).max(quarter);
     (step / needed).max(1) * needed
 }
 

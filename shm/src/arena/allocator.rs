@@ -93,8 +93,8 @@ impl Arena {
     }
 
     /// How many bytes the arena has reserved in the file system.
-    pub fn committed(&self) -> usize {
-        usize::try_from(self.pool.committed()).unwrap_or(usize::MAX)
+    pub fn reserved_bytes(&self) -> usize {
+        usize::try_from(self.pool.reserved_bytes()).unwrap_or(usize::MAX)
     }
 
     /// How many bytes are in allocated blocks.

@@ -72,7 +72,7 @@ impl Backing {
             Backing::Heap { left } => return spend(left, hole.len()),
             Backing::Files { dir, prefix } => check_space(dir, &format!("{prefix}.{number}"), hole.len())?,
         }
-        let filled = segment.commit(hole.start as usize, hole.len() as usize);
+        let filled = segment.reserve_pages(hole.start as usize, hole.len() as usize);
         if filled.is_err() {
             // A long hole is reserved in steps, and some of them may have succeeded. The arena still counts the whole
             // range as a hole, so release those pages again.

@@ -26,7 +26,7 @@ struct Extents {
 
 impl Pool {
     /// How many bytes are reserved in the file system: all bytes except the holes.
-    pub(super) fn committed(&self) -> u64 {
+    pub(super) fn reserved_bytes(&self) -> u64 {
         self.len - self.holes
     }
 

@@ -47,11 +47,11 @@ fn the_smallest_extent_that_fits_is_taken() {
 fn the_first_segment_is_small_and_further_ones_double() {
     let mut arena = Arena::heap();
     arena.alloc(64).unwrap();
-    assert_eq!(arena.committed(), FIRST_SEGMENT);
+    assert_eq!(arena.reserved_bytes(), FIRST_SEGMENT);
     arena.alloc(FIRST_SEGMENT).unwrap();
-    assert_eq!(arena.committed(), 2 * FIRST_SEGMENT);
+    assert_eq!(arena.reserved_bytes(), 2 * FIRST_SEGMENT);
     arena.alloc(64 * FIRST_SEGMENT).unwrap();
-    assert_eq!(arena.committed(), 66 * FIRST_SEGMENT);
+    assert_eq!(arena.reserved_bytes(), 66 * FIRST_SEGMENT);
 }
 
 #[test]
@@ -60,7 +60,11 @@ fn large_blocks_reserve_at_most_a_quarter_more_than_they_need() {
     for count in 1..=20 {
         arena.alloc(2 << 20).unwrap();
         arena.alloc(64).unwrap();
-        assert!(arena.committed() <= count * (2 << 20) * 5 / 4 + (1 << 20), "{} for {count}", arena.committed());
+        assert!(
+            arena.reserved_bytes() <= count * (2 << 20) * 5 / 4 + (1 << 20),
+            "{} for {count}",
+            arena.reserved_bytes()
+        );
     }
 }
 
@@ -70,10 +74,10 @@ fn where_doubling_does_not_fit_what_is_needed_does() {
     for kib in [32, 32, 64, 64] {
         arena.alloc(kib << 10).unwrap();
     }
-    assert_eq!(arena.committed(), 192 << 10);
+    assert_eq!(arena.reserved_bytes(), 192 << 10);
     let refused = arena.alloc(64 << 10).unwrap_err();
     assert!(matches!(refused, AllocError::NoSpace { needed: 65536, .. }), "{refused}");
-    assert_eq!((arena.committed(), arena.in_use()), (192 << 10, 192 << 10));
+    assert_eq!((arena.reserved_bytes(), arena.in_use()), (192 << 10, 192 << 10));
     arena.alloc(32 << 10).unwrap();
 }
 
@@ -83,7 +87,7 @@ fn impossible_sizes_are_refused() {
     for len in [usize::MAX, (1 << 34) + 1] {
         assert!(matches!(arena.alloc(len), Err(AllocError::TooLarge { .. })), "{len}");
     }
-    assert_eq!(arena.committed(), 0);
+    assert_eq!(arena.reserved_bytes(), 0);
 }
 
 #[test]
@@ -111,7 +115,7 @@ fn a_load_that_goes_is_given_back_and_its_segment_number_is_not_used_again() {
     assert_eq!(arena.alloc(8 << 20).unwrap(), large, "a load that comes and goes makes no system call");
     arena.free(large);
     arena.tidy();
-    assert_eq!(arena.committed(), FIRST_SEGMENT);
+    assert_eq!(arena.reserved_bytes(), FIRST_SEGMENT);
     assert_eq!(dir.names().unwrap(), ["c0ffee.0"]);
     assert_eq!(arena.alloc(8 << 20).unwrap().segment, 2);
 }
@@ -140,9 +144,9 @@ fn what_is_idle_but_little_is_kept() {
     let mut arena = Arena::heap();
     let block = arena.alloc(1 << 20).unwrap();
     arena.free(block);
-    assert_eq!(arena.committed(), 1 << 20);
+    assert_eq!(arena.reserved_bytes(), 1 << 20);
     arena.trim();
-    assert!(arena.committed() < 4096, "{}", arena.committed());
+    assert!(arena.reserved_bytes() < 4096, "{}", arena.reserved_bytes());
 }
 
 #[test]
@@ -157,7 +161,7 @@ fn holes_are_filled_before_reuse_and_a_full_file_system_is_an_error() {
     }
     arena.trim();
     arena.pool.check();
-    let punched = arena.committed();
+    let punched = arena.reserved_bytes();
     assert!(punched < 1 << 20, "{punched}");
     let mut hog = Vec::new();
     while let Ok(block) = arena.alloc(64 << 10) {
@@ -166,9 +170,9 @@ fn holes_are_filled_before_reuse_and_a_full_file_system_is_an_error() {
         arena.pool.check();
     }
     assert!(matches!(arena.alloc(64 << 10), Err(AllocError::NoSpace { .. })));
-    let before = (arena.committed(), arena.in_use());
+    let before = (arena.reserved_bytes(), arena.in_use());
     assert!(matches!(arena.alloc(3 << 20), Err(AllocError::NoSpace { .. })));
-    assert_eq!((arena.committed(), arena.in_use()), before);
+    assert_eq!((arena.reserved_bytes(), arena.in_use()), before);
     for &block in hog.iter().chain([&blocks[0], &blocks[15]]) {
         assert_intact(&arena, block, block.offset);
         arena.free(block);
@@ -205,7 +209,7 @@ fn a_delayed_block_leaves_no_idle_memory_whichever_call_frees_it() {
         arena.free_later(large);
         arena.grace = std::time::Duration::ZERO;
         call(&mut arena, small);
-        assert!(arena.committed() < 256 << 10, "{} bytes", arena.committed());
+        assert!(arena.reserved_bytes() < 256 << 10, "{} bytes", arena.reserved_bytes());
     }
 }
 
@@ -219,7 +223,7 @@ fn segment_numbers_outlast_any_load() {
         arena.free(block);
     }
     arena.trim();
-    assert!(arena.committed() < 2 << 20);
+    assert!(arena.reserved_bytes() < 2 << 20);
     arena.alloc(2 << 20).unwrap();
     assert_eq!(arena.next_number, KEEP_SEGMENTS_FROM + 2, "the segment is punched and filled again, not replaced");
 }
@@ -280,7 +284,7 @@ fn compare(mut arena: Arena, ops: Vec<Op>) {
         assert_eq!(arena.in_use() as u64, in_use);
         most_live = most_live.max(live.len() as u64);
         if freed {
-            let idle = arena.committed() as u64 - in_use;
+            let idle = arena.reserved_bytes() as u64 - in_use;
             // The arena cannot release a page that is partly covered by a block.
             let fragments = (most_live + 8) * 2 * page_size() as u64;
             assert!(idle <= (1 << 20) + fragments, "{idle} idle, {in_use} in use");

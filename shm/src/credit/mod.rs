@@ -42,14 +42,14 @@ trait Strength {
 
     // ORDERING(credit.ask): the reader acknowledges before it reads `wanted`. Pairs with `ask` and the fence of the
     // park, or `ask_when_parked`.
-    #[inline(always)]
+    #[inline]
     fn acknowledged() {
         fence(Ordering::SeqCst);
     }
 
     // ORDERING(credit.ask): the writer parks and stores `wanted` before it reads the acknowledgements. Pairs with
     // `acknowledge`.
-    #[inline(always)]
+    #[inline]
     fn asked() {
         fence(Ordering::SeqCst);
     }

@@ -71,7 +71,7 @@ impl Deadline {
     }
 }
 
-#[inline(always)]
+#[inline]
 fn now_nanos() -> u64 {
     read(libc::CLOCK_MONOTONIC).wrapping_sub(Deadline::offset()).max(0) as u64
 }

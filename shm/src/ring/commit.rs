@@ -20,7 +20,7 @@ impl<S: Strength> Writer<S> {
     }
 
     /// Like [`reserve`](Writer::reserve), for a body that fits into a slot.
-    #[inline(always)]
+    #[inline]
     pub fn reserve_slot(&self, size: usize) -> Reservation {
         assert!(size <= self.inline_capacity(), "the body is longer than a slot");
         Reservation { size: size as u32, skip: 0, block: None }

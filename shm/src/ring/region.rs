@@ -56,7 +56,7 @@ impl Region {
         }
     }
 
-    #[inline(always)]
+    #[inline]
     fn first_word(&self, seq: u64) -> usize {
         (seq as usize & (self.capacity - 1)) * self.stride
     }

@@ -10,7 +10,7 @@ pub trait Strength {
     /// The writer calls this after making a slot's state odd, before it changes the words.
     // ORDERING(ring.slot): pairs with `slot_read`: a reader that saw one of the new words also sees the odd state, or a
     // later one.
-    #[inline(always)]
+    #[inline]
     fn slot_opened() {
         fence(Ordering::Release);
     }
@@ -35,7 +35,7 @@ pub trait Strength {
 
     /// A reader calls this after copying a slot's words, before it reads state and descriptor again.
     // ORDERING(ring.slot): pairs with `slot_opened`. ORDERING(ring.move): pairs with `moved`.
-    #[inline(always)]
+    #[inline]
     fn slot_read() {
         fence(Ordering::Acquire);
     }
@@ -43,7 +43,7 @@ pub trait Strength {
     /// The writer calls this after storing a new descriptor, before it uses the old region for anything else.
     // ORDERING(ring.move): pairs with `slot_read`: a reader that saw other data in the old region sees the new
     // descriptor.
-    #[inline(always)]
+    #[inline]
     fn moved() {
         fence(Ordering::SeqCst);
     }
@@ -52,14 +52,14 @@ pub trait Strength {
     /// joins.
     // ORDERING(ring.join): pairs with `registered`. Each side stores, fences and loads what the other stored. So the
     // writer sees the joiner, or the joiner sees the head.
-    #[inline(always)]
+    #[inline]
     fn published() {
         fence(Ordering::SeqCst);
     }
 
     /// A reader calls this after it has registered itself, before it loads heads.
     // ORDERING(ring.join): pairs with `published`.
-    #[inline(always)]
+    #[inline]
     fn registered() {
         fence(Ordering::SeqCst);
     }
@@ -68,14 +68,14 @@ pub trait Strength {
     /// slot's state again.
     // ORDERING(hazard.reuse): pairs with `retired`. Each side stores, fences and loads what the other stored. So the
     // reader sees that the slot is retired, or the writer sees the hazard, or both.
-    #[inline(always)]
+    #[inline]
     fn announced() {
         fence(Ordering::SeqCst);
     }
 
     /// The writer calls this after retiring a slot (marking it as no longer readable), before it checks for hazards.
     // ORDERING(hazard.reuse): pairs with `announced`.
-    #[inline(always)]
+    #[inline]
     fn retired() {
         fence(Ordering::SeqCst);
     }

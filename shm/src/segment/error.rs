@@ -126,7 +126,7 @@ fn remedy(answer: &io::Error, usual: &'static str) -> &'static str {
     }
 }
 
-/// Why a segment could not be created or committed. No file is left behind by a failed creation.
+/// Why a segment could not be created or reserved. No file is left behind by a failed creation.
 #[derive(Debug, thiserror::Error)]
 pub enum CreateError {
     /// The file system is full, or this user's quota is.

@@ -55,8 +55,8 @@ impl Segment {
         Some(Segment { memory, len, file_len: AtomicUsize::new(len) })
     }
 
-    /// Creates an empty file that may grow to `len` bytes: [`commit`](Self::commit) makes it longer. Other processes
-    /// may write to it ([`open_rw`](Self::open_rw), [`open_growing`](Self::open_growing)).
+    /// Creates an empty file that may grow to `len` bytes: [`reserve_pages`](Self::reserve_pages) makes it longer.
+    /// Other processes may write to it ([`open_rw`](Self::open_rw), [`open_growing`](Self::open_growing)).
     ///
     /// # Errors
     /// The same as for [`create`](Self::create).
@@ -73,26 +73,26 @@ impl Segment {
         dir: &DomainDir,
         name: &str,
         len: usize,
-        committed: usize,
+        reserved: usize,
         shared: Sharing,
     ) -> Result<Segment, CreateError> {
         let path = dir.path_of(name);
         let file = dir.create_file(name, shared).map_err(|source| creation_failed("create", len, &path, source))?;
         crate::crash_point!("segment.created");
-        Segment::fill(file, path, len, committed).inspect_err(|_| {
+        Segment::fill(file, path, len, reserved).inspect_err(|_| {
             let _ = dir.unlink(name);
         })
     }
 
-    fn fill(file: File, path: PathBuf, len: usize, committed: usize) -> Result<Segment, CreateError> {
-        sys::allocate(&file, 0, committed as u64)
-            .map_err(|source| creation_failed("reserve the pages of", committed, &path, source))?;
+    fn fill(file: File, path: PathBuf, len: usize, reserved: usize) -> Result<Segment, CreateError> {
+        sys::allocate(&file, 0, reserved as u64)
+            .map_err(|source| creation_failed("reserve the pages of", reserved, &path, source))?;
         let map = Mapping::new(&file, len, Protection::ReadWrite).map_err(|source| CreateError::AddressSpace {
             needed: len as u64,
             path: path.clone(),
             source,
         })?;
-        Ok(Segment { memory: SegmentMemory::Mapped { map, file, path }, len, file_len: AtomicUsize::new(committed) })
+        Ok(Segment { memory: SegmentMemory::Mapped { map, file, path }, len, file_len: AtomicUsize::new(reserved) })
     }
 
     /// Maps the first `len` bytes of an existing file for reading and writing.
@@ -104,8 +104,8 @@ impl Segment {
     }
 
     /// Maps `len` bytes of an existing file that has at least `least` bytes and may grow. Pages that other processes
-    /// [`commit`](Self::commit) are accessible at once. The registry is such a file: all processes of a domain share
-    /// it.
+    /// [reserve](Self::reserve_pages) are accessible at once. The registry is such a file: all processes of a domain
+    /// share it.
     ///
     /// # Errors
     /// The same as for [`open_rw`](Self::open_rw).
@@ -160,7 +160,7 @@ impl Segment {
     ///
     /// # Errors
     /// The range is not mapped, or the file system is full. In the second case part of the range may be reserved.
-    pub fn commit(&self, off: usize, len: usize) -> Result<(), CreateError> {
+    pub fn reserve_pages(&self, off: usize, len: usize) -> Result<(), CreateError> {
         let SegmentMemory::Mapped { file, path, .. } = &self.memory else { return Ok(()) };
         if off.checked_add(len).is_none_or(|end| end > self.len) {
             let source = io::Error::from_raw_os_error(libc::EINVAL);
@@ -171,8 +171,8 @@ impl Segment {
     }
 
     /// Gives the pages that are entirely inside a byte range back to the file system, and returns whether any were
-    /// released. They read as zeros afterwards. [`commit`](Self::commit) them before using them again, or a full file
-    /// system causes SIGBUS.
+    /// released. They read as zeros afterwards. [Reserve](Self::reserve_pages) them before using them again, or a
+    /// full file system causes SIGBUS.
     pub fn punch(&self, off: usize, len: usize) -> bool {
         let page = sys::page_size();
         let Some(end) = off.checked_add(len).filter(|&end| end <= self.len) else { return false };

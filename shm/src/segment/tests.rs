@@ -186,7 +186,7 @@ fn no_range_outside_or_askew_is_given() {
         assert!(!segment.punch(0, 4097) && !segment.punch(usize::MAX, 2) && !segment.punch(1, 4095));
     }
     assert!(view.words(0, 512).is_some());
-    assert!(file.commit(4096, 1).is_err() && file.commit(usize::MAX, 2).is_err());
+    assert!(file.reserve_pages(4096, 1).is_err() && file.reserve_pages(usize::MAX, 2).is_err());
 }
 
 #[test]
@@ -215,17 +215,17 @@ fn blocks(path: &Path) -> u64 {
 }
 
 #[test]
-fn a_segment_takes_space_where_it_is_committed_until_it_is_punched() {
+fn a_segment_takes_space_where_it_is_reserved_until_it_is_punched() {
     let scratch = TempDir::in_shared_memory();
     let dir = open(scratch.path()).unwrap();
     let segment = Segment::create_growing(&dir, "a", 1 << 20).unwrap();
     let path = dir.path_of("a");
     assert_eq!(blocks(&path), 0);
     let page = super::sys::page_size();
-    segment.commit(page, 2 * page).unwrap();
+    segment.reserve_pages(page, 2 * page).unwrap();
     segment.words(page, 1).unwrap()[0].store(7, Ordering::Relaxed);
-    segment.commit(0, 4 * page).unwrap();
-    assert_eq!(segment.words(page, 1).unwrap()[0].load(Ordering::Relaxed), 7, "committing again keeps the content");
+    segment.reserve_pages(0, 4 * page).unwrap();
+    assert_eq!(segment.words(page, 1).unwrap()[0].load(Ordering::Relaxed), 7, "reserving again keeps the content");
     let before = blocks(&path);
     assert!(before >= 4 * page as u64);
     if !segment.punch(1, 2 * page) {
@@ -271,14 +271,14 @@ fn what_one_process_adds_to_a_file_others_have_mapped_already() {
     let dir = open(scratch.path()).unwrap();
     let ours = Segment::create_growing(&dir, "a", 1 << 20).unwrap();
     assert!(ours.words(0, 1).is_none() && Segment::open_growing(&dir, "a", 1, 1 << 20).is_err());
-    ours.commit(0, 4096).unwrap();
+    ours.reserve_pages(0, 4096).unwrap();
     let theirs = Segment::open_growing(&dir, "a", 4096, 1 << 20).unwrap();
     let view = View::open_growing(&dir, "a", 1 << 20).unwrap();
     assert!(theirs.words(4096, 1).is_none(), "there is nothing yet");
-    ours.commit(4096, 4096).unwrap();
+    ours.reserve_pages(4096, 4096).unwrap();
     ours.words(8184, 1).unwrap()[0].store(7, Ordering::Relaxed);
     assert_eq!(theirs.words(8184, 1).unwrap()[0].load(Ordering::Relaxed), 7);
     assert_eq!(view.words(8184, 1).unwrap()[0].load(Ordering::Relaxed), 7);
-    assert!(theirs.words(8192, 1).is_none() && ours.commit(1 << 20, 1).is_err());
+    assert!(theirs.words(8192, 1).is_none() && ours.reserve_pages(1 << 20, 1).is_err());
     assert!(ours.is_whole() && theirs.is_whole() && view.is_whole());
 }

@@ -56,12 +56,12 @@ pub struct Event {
 
 impl Event {
     /// A subject for an object of this process. Two objects rarely get the same.
-    #[inline(always)]
+    #[inline]
     pub fn subject_of<T>(object: &T) -> u16 {
         (std::ptr::from_ref(object).addr() >> 4) as u16
     }
 
-    #[inline(always)]
+    #[inline]
     pub(super) fn word(self) -> u64 {
         self.time >> DROPPED_BITS << TIME_AT | (self.step as u64) << STEP_AT | u64::from(self.subject)
     }

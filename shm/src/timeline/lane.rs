@@ -39,12 +39,12 @@ impl Lane<'_> {
         self.0[THREAD].load(Ordering::Relaxed) as u32
     }
 
-    #[inline(always)]
+    #[inline]
     pub(super) fn push(self, word: u64) {
         self.push_with::<Full>(word);
     }
 
-    #[inline(always)]
+    #[inline]
     fn push_with<S: Strength>(self, word: u64) {
         let count = self.0[COUNT].load(Ordering::Relaxed);
         self.0[RING + (count % EVENTS) as usize].store(word, S::WRITTEN);

@@ -113,7 +113,7 @@ impl Timeline {
                 && entry.owner.compare_exchange(0, thread | NO_LANE, Ordering::Relaxed, Ordering::Relaxed).is_ok()
         };
         let index = self.entries.iter().position(claim)?;
-        file.commit(0, ((index + 1) * LANE_BYTES).next_multiple_of(page_size())).ok()?;
+        file.reserve_pages(0, ((index + 1) * LANE_BYTES).next_multiple_of(page_size())).ok()?;
         let words: &[AtomicU64; WORDS] = file.words(index * LANE_BYTES, WORDS)?.try_into().ok()?;
         Lane(words).set_thread(ask_for_thread_id());
         self.entries[index].lane.store(std::ptr::from_ref(words).cast_mut(), Ordering::Relaxed);
@@ -161,7 +161,7 @@ fn this_thread() -> usize {
 }
 
 #[cfg(not(target_arch = "x86_64"))]
-#[inline(always)]
+#[inline]
 fn this_thread() -> usize {
     // SAFETY: `pthread_self` takes no argument, cannot fail, and is async-signal-safe.
     unsafe { libc::pthread_self() as usize }

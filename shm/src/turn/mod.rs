@@ -31,8 +31,13 @@ mod report;
 
 pub use report::{Concern, Concerns, ReportCell};
 
+use std::time::Duration;
+
 use crate::crash_point;
 use crate::sync::{AtomicU64, Ordering};
+
+/// The longest sleep during a run. After it, the player and the contexts check whether the other side is alive.
+pub const CHECK_PERIOD: Duration = Duration::from_millis(20);
 
 /// The value of `given` after a run. No turn has this value, because bit 0 of a turn is clear.
 const ENDED: u64 = 1;

@@ -102,7 +102,7 @@ pub fn is_drained(pending: &AtomicU64, draining: &AtomicU64, bits: u64) -> bool 
 }
 
 /// The classes that a reader has not read completely. It loads the words as [`is_idle`] does.
-#[inline(always)]
+#[inline]
 pub fn classes(pending: &AtomicU64, draining: &AtomicU64) -> u64 {
     classes_with::<Full>(pending, draining)
 }
@@ -150,7 +150,7 @@ pub fn request_recheck(pending: &AtomicU64, draining: &AtomicU64, bit: u64) -> R
 pub(crate) trait Strength {
     /// The reader calls this after clearing `pending`, before it loads heads.
     // ORDERING(drain.mark): pairs with the fence between a writer's commit and its `mark`.
-    #[inline(always)]
+    #[inline]
     fn taken() {
         fence(Ordering::SeqCst);
     }
@@ -219,7 +219,7 @@ fn idle_with<S: Strength, const N: usize>(
     classes_with::<S>(pending, draining) == 0 && !reasons.iter().any(|reason| reason.load(Ordering::Relaxed))
 }
 
-#[inline(always)]
+#[inline]
 fn classes_with<S: Strength>(pending: &AtomicU64, draining: &AtomicU64) -> u64 {
     pending.load(S::IDLE_PENDING) | draining.load(S::IDLE_DRAINING)
 }

@@ -27,7 +27,7 @@ trait Strength {
     /// The fence between setting the mark and reading the place and the names.
     // ORDERING(park.ring): here the mark is the work, and the place names the doorbells. Pairs with the fence of the
     // park.
-    #[inline(always)]
+    #[inline]
     fn marked() {
         fence(Ordering::SeqCst);
     }

@@ -188,7 +188,7 @@ trait Strength {
     // ORDERING(claim.last): the consumer acknowledges before it reads the other items and the end of the stream.
     // Pairs with this fence of a consumer that acknowledges another item, and the fence of the producer that ends the
     // stream.
-    #[inline(always)]
+    #[inline]
     fn acked() {
         fence(Ordering::SeqCst);
     }

@@ -51,7 +51,7 @@ impl Table {
         let window = u64::from(window.min(MAX_ITEMS));
         let len = length(window);
         let segment = Segment::create_growing(dir, name, len)?;
-        if let Err(error) = segment.commit(0, len) {
+        if let Err(error) = segment.reserve_pages(0, len) {
             let _ = dir.unlink(name);
             return Err(error);
         }

@@ -33,7 +33,7 @@ pub fn snapshot(s: &Snapshot) -> Value {
         "layout": layout_version(),
         "generation": s.generation,
         "bytes": s.memory,
-        "slots": {"used": s.usage.slots, "reserved": s.usage.slots_committed},
+        "slots": {"used": s.usage.slots, "reserved": s.usage.slots_reserved},
         "contexts": contexts.collect::<Vec<_>>(),
         "nodes": s.nodes().map(|d| node(d, s)).collect::<Vec<_>>(),
         "endpoints": endpoints,

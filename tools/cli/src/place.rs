@@ -6,9 +6,10 @@ use crate::diagnosis::role::Role;
 use crate::format::{folded, width};
 use crate::problem::Problem;
 use shoal_registry::{ObserveError, Observer};
+use shoal_rmw::ignored;
 use shoal_rmw::ignored::HOW_TO_CONNECT;
-use shoal_rmw::neighbours::neighbours;
-use shoal_rmw::{domain_id, ignored, Place};
+use shoal_rmw::tools::neighbours::neighbours;
+use shoal_rmw::tools::{domain_id, Place};
 use std::path::PathBuf;
 use std::time::Duration;
 

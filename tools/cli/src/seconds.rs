@@ -1,6 +1,6 @@
 //! Times on the command line: seconds, or a number with a unit.
 
-use shoal_rmw::parse_seconds;
+use shoal_client::parse_seconds;
 use std::ops::RangeInclusive;
 use std::time::Duration;
 

@@ -9,7 +9,7 @@ use crate::problem::Problem;
 use crate::{mistakes, waiting};
 use shoal_bags::full_topic;
 use shoal_registry::{Detail, Kind, SlotId};
-use shoal_rmw::Place;
+use shoal_rmw::tools::Place;
 use std::collections::HashSet;
 use std::time::Duration;
 

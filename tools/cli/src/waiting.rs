@@ -11,7 +11,7 @@ use crate::status_line::StatusLine;
 use clap::ArgMatches;
 use shoal_bags::full_topic;
 use shoal_registry::{Detail, Kind, Observer};
-use shoal_rmw::Place;
+use shoal_rmw::tools::Place;
 use std::sync::mpsc::{channel, RecvTimeoutError, Sender};
 use std::thread::JoinHandle;
 use std::time::Duration;

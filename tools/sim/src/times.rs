@@ -18,7 +18,7 @@ pub fn rounded(nanoseconds: u64) -> String {
 
 pub fn time(text: &str) -> Result<u64, String> {
     const YEAR: f64 = 365.0 * 86400e9;
-    let time = shoal_rmw::parse_seconds(text)? * 1e9;
+    let time = shoal_client::parse_seconds(text)? * 1e9;
     if (0.0..=YEAR).contains(&time) {
         Ok(time.round() as u64)
     } else {

@@ -134,7 +134,7 @@ fn run(choice: &Choice) -> Result<()> {
     std::env::set_var("SHOAL_DIR", folder.path());
     let pace = if choice.quick { Pace { seconds: 0.5, idle: 10.0 } } else { Pace { seconds: 2.0, idle: 60.0 } };
     let pace = Pace { seconds: choice.seconds.unwrap_or(pace.seconds), ..pace };
-    let domain = shoal_rmw::domain_id(&std::env::var("ROS_DOMAIN_ID").unwrap_or_default());
+    let domain = shoal_rmw::tools::domain_id(&std::env::var("ROS_DOMAIN_ID").unwrap_or_default());
     let domain = domain.map_err(|e| Error::Other(e.to_string()))?;
     let setup = choice.peers.defaults(&choice.rmws[0]);
     let runner = Runner { setup, pace, domain, dir: folder.path().into(), python: choice.python.clone(), round: 0 };

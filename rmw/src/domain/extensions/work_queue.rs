@@ -41,7 +41,7 @@ pub(crate) fn create(dir: &DomainDir, context: u64, endpoint: u32, window: usize
 ///
 /// # Errors
 /// This process lacks the descriptors or memory to map the table, or the table is damaged.
-pub(crate) fn open(dir: &DomainDir, context: u64, endpoint: u32) -> Result<Option<Table>> {
+pub fn open(dir: &DomainDir, context: u64, endpoint: u32) -> Result<Option<Table>> {
     Ok(Table::open(dir, &name(context, endpoint))?)
 }
 

@@ -8,10 +8,10 @@ use shoal_registry::{Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::futex::Deadline;
 use shoal_shm::sync::Mutex;
-use shoal_shm::turn::{Turn, TurnEnd};
+use shoal_shm::turn::{Turn, TurnEnd, CHECK_PERIOD};
 
 use super::process::{all_asleep, other_threads, this_thread, user_threads, ThreadId};
-use super::schedule::{Next, Schedule, CHECK_PERIOD};
+use super::schedule::{Next, Schedule};
 use super::thread::Awaited;
 use crate::domain::wakeup::adaptive_spin::{self, SlowWait};
 

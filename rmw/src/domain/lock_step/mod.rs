@@ -2,7 +2,7 @@
 //! time, in an order that depends only on names.
 //!
 //! The order has two levels.
-//! 1. The player ([`driver`]) gives *turns* to contexts that have unread messages, in the order of their node names. A
+//! 1. The player (in `tools/client`) gives *turns* to contexts that have unread messages, in the order of their node names. A
 //!    *step* is over when no context has any. [`shoal_shm::turn`] has this protocol.
 //! 2. Within its turn, a context ([`gate`]) lets one waiting thread go at a time, with one message source. It finishes
 //!    the turn when no thread works and no waiting thread has anything to do.
@@ -20,7 +20,7 @@
 //! publishers drop none of them while shared memory has room. If a step does not fit, the run fails.
 //!
 //! # Why no node stays blocked
-//! A thread never sleeps in the gate for longer than [`CHECK_PERIOD`](schedule::CHECK_PERIOD). After that it asks the
+//! A thread never sleeps in the gate for longer than [`CHECK_PERIOD`](shoal_shm::turn::CHECK_PERIOD). After that it asks the
 //! kernel whether the player lives. No lock is shared between processes.
 //!
 //! # Why no wrong result is silent
@@ -30,21 +30,11 @@
 //!
 //! Files of a context, lowest first: `process` (what the kernel reports of its threads), `view` (what it needs of the
 //! registry), `countdown` (finds wall timers), `thread`, `schedule` (which thread runs next), `gate` (where threads wait
-//! for that). Files of the player: `error`, `members` (the contexts as the player sees them), `startup` (the wait for
-//! them), `losses` (what they have not received), `round` (how long they wait for their turns), `warnings`, `turn`,
-//! `driver`.
+//! for that).
 
 pub(crate) mod countdown;
-pub(crate) mod driver;
-pub(crate) mod error;
 pub(crate) mod gate;
-mod losses;
-mod members;
 mod process;
-mod round;
 mod schedule;
-mod startup;
 pub(crate) mod thread;
-mod turn;
 mod view;
-mod warnings;

@@ -6,7 +6,7 @@ use shoal_shm::doorbell::DoorbellId;
 use crate::domain::wakeup::unread_marks::is_drained;
 
 /// The topic of simulated time.
-pub(super) const CLOCK: &str = "/clock";
+const CLOCK: &str = "/clock";
 
 /// The order of a context's endpoints. `/clock` comes first, so a node handles each message at the current time.
 #[derive(Default, PartialEq, Eq, PartialOrd, Ord)]

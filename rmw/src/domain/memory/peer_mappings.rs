@@ -17,7 +17,7 @@ use crate::values::error::{Error, Result};
 const VIEWS_PER_PEER: usize = 64;
 
 /// One context's mappings, by the peer's context id and the segment number.
-pub(crate) struct Peers {
+pub struct Peers {
     dir: Arc<DomainDir>,
     /// Where removed segments are reported. An observer has none.
     registry: Option<Arc<Registry>>,
@@ -25,12 +25,18 @@ pub(crate) struct Peers {
 }
 
 impl Peers {
-    pub(crate) fn new(dir: Arc<DomainDir>) -> Self {
+    /// The mappings of a process that has not joined the domain.
+    pub fn new(dir: Arc<DomainDir>) -> Self {
         Self { dir, registry: None, open: Mutex::new(HashMap::new()) }
     }
 
     pub(crate) fn of_member(registry: &Arc<Registry>) -> Self {
         Self { registry: Some(registry.clone()), ..Self::new(registry.dir().clone()) }
+    }
+
+    /// Maps the memory of a context for one call of `read`.
+    pub fn read<R>(&self, context: u64, read: impl FnOnce(&PeerMemory<'_>) -> R) -> R {
+        read(&PeerViews::new(context).memory(self))
     }
 
     /// The mapping of one segment.
@@ -111,7 +117,7 @@ impl PeerViews {
         }
     }
 
-    #[inline(always)]
+    #[inline]
     fn is_whole(&self) -> bool {
         !has_lost_pages() || self.is_each_whole()
     }
@@ -156,7 +162,7 @@ impl AllViews {
 }
 
 /// A peer's memory, in the form that the ring reader needs. Segments are mapped on first use.
-pub(crate) struct PeerMemory<'a> {
+pub struct PeerMemory<'a> {
     peers: &'a Peers,
     views: &'a PeerViews,
     /// The error of a mapping that failed for lack of descriptors or memory, although the segment may exist.
@@ -237,7 +243,7 @@ impl PeerMemory<'_> {
 }
 
 impl Segments for PeerMemory<'_> {
-    #[inline(always)]
+    #[inline]
     fn words(&self, segment: u16, offset: u64, count: usize) -> Option<&[AtomicU64]> {
         self.view(segment)?.words(usize::try_from(offset).ok()?, count)
     }

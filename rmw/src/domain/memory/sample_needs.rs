@@ -12,7 +12,7 @@ use shoal_shm::ring;
 
 use crate::domain::extensions::work_queue;
 use crate::domain::matching::rules::{self, is_lossless};
-use crate::domain::memory::peer_mappings::{PeerViews, Peers};
+use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::wakeup::unread_marks::{class_bit, is_drained, released_key};
 use crate::values::clock::{mono_ns, FOLLOWER_PATIENCE};
 
@@ -188,7 +188,6 @@ impl<'a> SampleNeeds<'a> {
     /// The last sample that a reader no longer needs, if it reports that.
     fn released(&self, publisher: SlotId, reader: &Found<'_>) -> Option<u64> {
         let table = (reader.kind == Kind::Subscription).then(|| reader.hot.ack_table())?;
-        let mut views = PeerViews::new(reader.hot.ctx_id());
-        read_by(&views.memory(self.peers), table, released_key(publisher, reader.hot))
+        self.peers.read(reader.hot.ctx_id(), |memory| read_by(memory, table, released_key(publisher, reader.hot)))
     }
 }

@@ -104,7 +104,7 @@ fn update_budget(change: impl FnOnce(&mut PollBudget)) {
 }
 
 /// A wait of this thread whose first check found nothing ready.
-pub(crate) struct SlowWait {
+pub struct SlowWait {
     start: Deadline,
     /// What the thread earns if it finds something without sleeping.
     saving: Nanos,
@@ -127,14 +127,14 @@ impl SlowWait {
     }
 
     /// Begins a wait for a turn of a lock-step run, or for the end of a turn.
-    pub(crate) fn for_turn() -> Self {
+    pub fn for_turn() -> Self {
         Self { saving: TURN_SAVING, ..Self::begin_at(Deadline::now()) }
     }
 
     /// Polls `found` for as long as the thread's budget allows, but not beyond the wait's own `end`. Returns whether
     /// `found` returned true or `end` has come. Otherwise the caller sleeps.
-    #[inline(always)]
-    pub(crate) fn poll(&mut self, end: Option<Deadline>, found: impl FnMut() -> bool) -> bool {
+    #[inline]
+    pub fn poll(&mut self, end: Option<Deadline>, found: impl FnMut() -> bool) -> bool {
         let poll_time = poll_time();
         poll_time > 0 && self.poll_for(poll_time, end, found)
     }
@@ -161,13 +161,14 @@ impl SlowWait {
         end.is_some_and(|end| end <= now)
     }
 
-    #[inline(always)]
+    #[inline]
     fn time_until(&self, now: Deadline) -> Nanos {
         now.nanos().saturating_sub(self.start.nanos())
     }
 
+    /// Ends the wait, which has `found` what it has waited for, or not.
     #[inline(always)]
-    fn end(self, found: bool) {
+    pub fn end(self, found: bool) {
         if let Poll::EndedAfter(time) = self.poll {
             update_budget(|budget| {
                 budget.pay(self.time_until(time));

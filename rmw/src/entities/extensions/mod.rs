@@ -5,13 +5,11 @@
 //! what ROS has.
 
 pub(crate) mod attachments;
-pub(crate) mod deaths;
-pub(crate) mod recorder;
+pub(crate) mod failure_report;
 pub(crate) mod relay;
-pub(crate) mod relayed_queue;
 pub(crate) mod stream;
 pub(crate) mod stream_reader;
 pub(crate) mod stream_writer;
 pub(crate) mod subscription_bounds;
-pub(crate) mod tap;
+mod tap;
 pub(crate) mod work_queue;

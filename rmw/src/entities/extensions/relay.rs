@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use shoal_registry::{Gid, HotQos, Kind, Qos, SlotId};
 
+use crate::domain::context::Context;
 use crate::entities::endpoint::{enter, Entry};
 use crate::entities::node::Node;
 use crate::entities::publisher::Publisher;
@@ -112,18 +113,23 @@ impl Relay {
 
     /// The QoS profile of a publisher, even if that publisher has left with unread samples.
     pub fn qos_of(&self, publisher: SlotId) -> Option<Qos> {
-        self.data_reader().context().registry().graph().detail(publisher).map(|detail| detail.qos)
+        self.context().registry().graph().detail(publisher).map(|detail| detail.qos)
     }
 
     /// How long ago a publisher with manual liveliness last asserted its liveliness. `None`: the publisher never did.
     pub fn asserted_ago(&self, publisher: SlotId) -> Option<Duration> {
-        let last = self.data_reader().context().registry().graph().hot(publisher.index)?.last_assertion();
+        let last = self.context().registry().graph().hot(publisher.index)?.last_assertion();
         (last != 0).then(|| Duration::from_nanos(mono_ns().saturating_sub(last)))
     }
 
     /// The QoS profile of the remote subscription.
     pub fn qos(&self) -> &Qos {
         self.data_reader().qos()
+    }
+
+    /// The context that the relay belongs to.
+    pub fn context(&self) -> &Arc<Context> {
+        self.data_reader().context()
     }
 
     pub(crate) fn data_reader(&self) -> &DataReader {

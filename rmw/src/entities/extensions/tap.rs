@@ -1,17 +1,10 @@
-//! A tap reads every publisher of one topic and type, whatever QoS they offer. Recorders and viewers use it.
-//!
-//! On one computer, a best-effort, volatile subscription does that: it matches every publisher, so no node warns of an
-//! incompatible QoS, and it can still read history. But a bridge fetches messages with the QoS that subscriptions
-//! request. So a tap also requests the reliability and durability that each publisher behind a bridge offers. That may
-//! take up to four subscriptions. Each publisher is read by the first of them that matches it. The tap of a
-//! [passive node](Node::new_passive) requests nothing of a bridge, and so has one subscription.
+//! What a *tap* needs to read every publisher of a topic from its first message.
 
 use std::sync::Arc;
 
-use shoal_registry::{qos_compatible, Durability, Qos, Reliability};
+use shoal_registry::{Kind, Qos, SlotId, TypeHash, FOLLOWERS};
 
-use super::recorder::FoundPublisher;
-use crate::domain::extensions::keys::installed_keys;
+use crate::entities::endpoint::{enter, Entry};
 use crate::entities::node::Node;
 use crate::entities::subscription::{Subscription, SubscriptionOptions};
 use crate::reading::data_reader::extensions::tap::TappedReader;
@@ -19,118 +12,52 @@ use crate::reading::data_reader::setup::TapScope;
 use crate::reading::data_reader::tapped::Origin;
 use crate::values::error::Result;
 use crate::values::messages::message::{MessageInfo, TypeInfo};
-use crate::values::options::bounds::LagBounds;
 use crate::values::options::start::Start;
 
-/// The settings of a [`Tap`].
-#[derive(Clone, Copy, Debug)]
-pub struct TapOptions {
-    /// Where the tap starts to read the publishers that were created before `since`.
-    pub start: Start,
-    /// Publishers that were created at this time or later are read from their first message, even if they have ended.
-    /// See [`FirstMessages::since`](crate::FirstMessages::since).
-    pub since: Option<u64>,
-    /// How many unread messages are kept.
-    pub depth: u32,
-    /// The most that the tap requests of a bridge.
-    pub reliability: Reliability,
-}
-
-/// Reads every publisher of one topic and type. No publisher waits for it.
-pub struct Tap {
-    node: Arc<Node>,
-    topic: String,
-    ty: TypeInfo,
-    options: TapOptions,
-    bounds: Option<LagBounds>,
-    subscriptions: Vec<Arc<Subscription>>,
-}
-
-impl Tap {
-    /// A tap without a subscription. [`cover`](Self::cover) subscribes.
-    pub fn new(node: &Arc<Node>, topic: &str, ty: TypeInfo, options: TapOptions) -> Tap {
-        if let Some(Err(reason)) = installed_keys(&ty).map(|keys| node.context().describe_keys(&keys)) {
-            log::warn!("{topic}: {reason}");
-        }
-        Tap { node: node.clone(), topic: topic.to_owned(), ty, options, bounds: None, subscriptions: Vec::new() }
-    }
-
-    /// Adds the subscriptions that these publishers of the tap's topic and type need. Call this after each change of the
-    /// graph. Without publishers, the tap subscribes to what a journal has.
+impl Node {
+    /// Claims the hidden slot of a [follower](shoal_registry::follower_slot). The caller has to withdraw it.
     ///
     /// # Errors
-    /// A name is over-long, or the registry is full.
-    pub fn cover(&mut self, publishers: &[FoundPublisher]) -> Result<()> {
-        let weakest = self.request(Reliability::BestEffort, Durability::Volatile);
-        let is_requested = |publisher: &&FoundPublisher| publisher.is_bridged && !self.node.is_passive_for(&self.topic);
-        let bridged = publishers.iter().filter(is_requested).map(|it| it.detail.qos);
-        let mut requests: Vec<Qos> = bridged.map(|offer| self.request(offer.reliability, offer.durability)).collect();
-        // The strongest come first, so that a publisher is read by the subscription for which its bridge sends.
-        requests.sort_by_key(|qos| std::cmp::Reverse((qos.durability, qos.reliability)));
-        for request in requests {
-            if self.subscriptions.iter().all(|known| *known.qos() != request) {
-                self.subscribe(request)?;
-            }
-        }
-        let is_read = |publisher: &FoundPublisher| {
-            self.subscriptions.iter().any(|known| qos_compatible(&publisher.detail.qos, known.qos()).is_ok())
-        };
-        if self.subscriptions.is_empty() || !publishers.iter().all(is_read) {
-            self.subscribe(weakest)?;
-        }
-        Ok(())
+    /// The registry is full, or the context was shut down.
+    pub fn claim_follower_slot(self: &Arc<Self>, name: &str) -> Result<SlotId> {
+        let ty = TypeInfo { name: FOLLOWERS.into(), hash: TypeHash::NONE, fixed_size: None, loanable_size: None };
+        let entry = Entry { kind: Kind::Subscription, name, ty: &ty, qos: &Qos::default(), flags: 0 };
+        Ok(enter(self, entry)?.slot)
     }
+}
 
-    fn request(&self, reliability: Reliability, durability: Durability) -> Qos {
-        let durability = if self.options.start == Start::Now { Durability::Volatile } else { durability };
-        let reliability = reliability.min(self.options.reliability);
-        Qos { depth: self.options.depth, reliability, durability, ..Qos::default() }
-    }
-
-    fn subscribe(&mut self, qos: Qos) -> Result<()> {
-        let earlier = self.subscriptions.iter().map(|known| *known.qos()).collect();
-        let scope = Some(TapScope { since: self.options.since, earlier });
-        let options = SubscriptionOptions::default();
-        let subscription =
-            Subscription::join(&self.node, &self.topic, self.ty.clone(), qos, options, self.options.start, scope)?;
-        if let Some(bounds) = self.bounds {
-            subscription.bounds().set(bounds)?;
-        }
-        self.subscriptions.push(subscription);
-        Ok(())
-    }
-
-    /// The subscriptions, to wait for. The list only grows.
-    pub fn subscriptions(&self) -> &[Arc<Subscription>] {
-        &self.subscriptions
-    }
-
-    /// Takes the oldest unread message of the subscription with this index, and appends it to `out`, as
-    /// [`Subscription::take_serialized`] does.
+impl Subscription {
+    /// Works like [`starting`](Self::starting), for a tap. The bounds of the configuration file do not apply, and no
+    /// loss is logged.
     ///
     /// # Errors
-    /// As [`Subscription::take_serialized`].
-    pub fn take(&self, index: usize, out: &mut Vec<u8>) -> Result<Option<(MessageInfo, Origin)>> {
-        let Some(subscription) = self.subscriptions.get(index) else { return Ok(None) };
-        let reader = subscription.data_reader();
+    /// As [`new`](Self::new).
+    pub fn of_tap(
+        node: &Arc<Node>,
+        topic: &str,
+        ty: TypeInfo,
+        qos: Qos,
+        start: Start,
+        scope: TapScope,
+    ) -> Result<Arc<Self>> {
+        Self::join(node, topic, ty, qos, SubscriptionOptions::default(), start, Some(scope))
+    }
+
+    /// Works like [`take_serialized`](Self::take_serialized), and also describes the message's publisher.
+    ///
+    /// # Errors
+    /// As [`take_serialized`](Self::take_serialized).
+    pub fn take_with_origin(&self, out: &mut Vec<u8>) -> Result<Option<(MessageInfo, Origin)>> {
+        let reader = self.data_reader();
         let taken = reader.take(&mut |sample| {
             sample.append_to(out);
             Ok(())
         })?;
-        Ok(taken.map(|taken| (subscription.info(&taken), TappedReader(reader).origin(&taken))))
+        Ok(taken.map(|taken| (self.info(&taken), TappedReader(reader).origin(&taken))))
     }
 
-    /// Limits how far the tap may be behind each publisher.
-    ///
-    /// # Errors
-    /// As [`SubscriptionBounds::set`](crate::SubscriptionBounds::set).
-    pub fn set_bounds(&mut self, bounds: LagBounds) -> Result<()> {
-        self.bounds = Some(bounds);
-        self.subscriptions.iter().try_for_each(|subscription| subscription.bounds().set(bounds))
-    }
-
-    /// How many messages the tap has not got: those that were overwritten, dropped for lack of memory, or expired.
-    pub fn lost(&self) -> u64 {
-        self.subscriptions.iter().map(|subscription| TappedReader(subscription.data_reader()).skipped()).sum()
+    /// How many messages the subscription has not got, whether or not QoS allows that.
+    pub fn skipped(&self) -> u64 {
+        TappedReader(self.data_reader()).skipped()
     }
 }

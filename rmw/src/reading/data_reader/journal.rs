@@ -18,7 +18,7 @@ use crate::journal::cursor::Cursor;
 use crate::journal::folder::Folder;
 use crate::values::error::{Error, Result};
 use crate::values::messages::message::Incoming;
-use crate::values::messages::relayed::Related;
+use crate::values::messages::related::Related;
 use crate::values::options::start::Start;
 
 /// The journals that a reader has found.

@@ -1,4 +1,4 @@
-//! The reader of a [`Relay`](crate::Relay), which represents a subscription on another computer. It reads samples
+//! The reader of a [`Relay`](crate::tools::Relay), which represents a subscription on another computer. It reads samples
 //! without taking them, and its user confirms how far the subscription there has taken them.
 
 use std::time::Duration;
@@ -13,7 +13,7 @@ use super::DataReader;
 use crate::domain::wakeup::unread_marks::class_bit;
 use crate::values::clock::mono_ns;
 use crate::values::error::Result;
-use crate::values::messages::relayed::Related;
+use crate::values::messages::related::Related;
 
 /// How often a peek searches for the oldest sample while a fast publisher overwrites that sample.
 const SEARCHES: usize = 4;

@@ -13,7 +13,8 @@ use super::fate::Fate;
 use super::samples::Samples;
 use super::setup::ReaderSetup;
 use super::sources::Sources;
-use crate::values::messages::relayed::{Related, Relayed};
+use crate::values::messages::related::Related;
+use crate::values::messages::relayed::Relayed;
 use crate::values::options::start::Start;
 
 /// How many remote publishers a reader remembers. It forgets first the publisher that has been silent longest.

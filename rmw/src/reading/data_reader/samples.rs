@@ -14,7 +14,7 @@ use crate::reading::hazard::{hazard, LazyHazard};
 use crate::values::error::Result;
 use crate::values::messages::attachment::AttachmentHeader;
 use crate::values::messages::message::{Incoming, Sink};
-use crate::values::messages::relayed::Related;
+use crate::values::messages::related::Related;
 
 /// The result of reading a sample into the user's message. An outer error: this process cannot map the sample, which
 /// stays unread. `None`: the sample is gone. An inner error comes from the user's sink, and the sample is used up.
@@ -283,7 +283,7 @@ pub(super) fn is_wanted_sample(sources: &Sources, source: &Source, meta: &SlotMe
 }
 
 /// Whether the source still has its registry slot.
-#[inline(always)]
+#[inline]
 fn is_registered(sources: &Sources, source: &Source) -> bool {
     source.slot.as_ref().is_some_and(|slot| sources.registry.slot_words().is_registered(slot))
 }

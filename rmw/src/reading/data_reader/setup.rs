@@ -58,14 +58,14 @@ pub(crate) struct ReaderSetup {
     pub(crate) losses: Arc<Losses>,
 }
 
-/// How the subscription of a [`Tap`](crate::Tap) differs from others in the publishers that it reads.
+/// How the subscription of a tap differs from others in the publishers that it reads.
 #[derive(Clone, Default)]
-pub(crate) struct TapScope {
+pub struct TapScope {
     /// Publishers that were created at this time or later are read from their first sample, even if they have ended. In
     /// ns of CLOCK_MONOTONIC.
-    pub(crate) since: Option<u64>,
+    pub since: Option<u64>,
     /// The QoS profiles of the tap's earlier subscriptions. The publishers that match one of them are left to it.
-    pub(crate) earlier: Vec<Qos>,
+    pub earlier: Vec<Qos>,
 }
 
 impl ReaderSetup {

@@ -170,7 +170,7 @@ impl Sources {
     }
 
     /// The active classes, one bit each.
-    #[inline(always)]
+    #[inline]
     pub(super) fn active(&self) -> u64 {
         self.active.mask()
     }
@@ -229,7 +229,7 @@ impl Sources {
     }
 
     /// See [`ActiveClasses::deactivate`].
-    #[inline(always)]
+    #[inline]
     pub(super) fn deactivate(&mut self, classes: u64) {
         self.active.deactivate(self.list.registry.slot_words().cell(self.own_slot.cell), classes);
     }

@@ -26,7 +26,7 @@ use super::{journal, keyed};
 use crate::values::clock::{mono_ns, wall_at};
 use crate::values::error::{Error, Result};
 use crate::values::messages::message::Incoming;
-use crate::values::messages::relayed::Related;
+use crate::values::messages::related::Related;
 
 /// A take gives up after this many unreadable samples, plus as many as the reader keeps of one source.
 const EXTRA_TRIES: u64 = 64;
@@ -410,7 +410,7 @@ impl SampleQueue {
     }
 
     /// Keeps a sample unacknowledged that the user is about to get, if the user holds credit.
-    #[inline(always)]
+    #[inline]
     pub(super) fn hold_credit(&mut self, index: usize, sequence: u64) {
         if let Some(credit) = &mut self.credit {
             credit.hold(&mut self.sources, index, sequence);

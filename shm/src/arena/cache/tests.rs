@@ -53,7 +53,7 @@ fn the_memory_of_a_burst_goes_back_when_a_period_has_passed_without_it() {
     assert_eq!(cache.bytes(), 3 << 20, "one in use, and two for a late reader");
     cache.tidy(2 * PERIOD);
     assert_eq!((cache.bytes(), arena.lock().in_use()), (0, 0));
-    assert!(arena.lock().committed() <= MIB);
+    assert!(arena.lock().reserved_bytes() <= MIB);
 }
 
 #[test]

@@ -200,7 +200,7 @@ pub(super) fn spares_journals(bags: &[Bag], topics: &Topics, options: &PlayOptio
     let folders: BTreeSet<_> = files.map(|file| folder_of(file)).collect();
     let folders = folders.iter().filter_map(|folder| folder.canonicalize().ok());
     let own: Vec<_> = folders.filter(|folder| folder.ends_with(options.domain_id.to_string())).collect();
-    let configured = if own.is_empty() { Vec::new() } else { shoal_rmw::configured_journals()? };
+    let configured = if own.is_empty() { Vec::new() } else { shoal_rmw::tools::configured_journals()? };
     for (topic, journal) in configured {
         let is_read =
             journal.folder.canonicalize().is_ok_and(|root| own.iter().any(|folder| folder.starts_with(&root)));

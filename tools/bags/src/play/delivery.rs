@@ -3,6 +3,7 @@
 use super::publishers::PlayedTopic;
 use super::report::Undelivered;
 use crate::topic::types;
+use shoal_client::counts;
 use shoal_rmw::{graph, Context, Gid, History, Kind, Result};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::{Duration, Instant};
@@ -24,7 +25,7 @@ impl EarlierLosses {
     pub(super) fn read(context: &Context) -> Result<EarlierLosses> {
         let entries = graph::entries(context)?;
         Ok(EarlierLosses(
-            entries.iter().filter_map(|entry| Some((entry.gid, graph::lost_by(context, entry)?))).collect(),
+            entries.iter().filter_map(|entry| Some((entry.gid, counts::lost_by(context, entry)?))).collect(),
         ))
     }
 
@@ -40,7 +41,7 @@ impl EarlierLosses {
         for offer in offers.iter().flatten() {
             let mut readers = BTreeMap::<_, Reader>::new();
             for publisher in &offer.publishers {
-                let dropped = by_gid.get(&publisher.gid()).map_or(0, |own| graph::dropped_by(context, own));
+                let dropped = by_gid.get(&publisher.gid()).map_or(0, |own| counts::dropped_by(context, own));
                 for lag in publisher.stream().lag()?.into_iter().filter(|lag| lag.reliable) {
                     let reader = readers.entry(lag.gid.0).or_default();
                     reader.dropped += dropped;
@@ -50,7 +51,7 @@ impl EarlierLosses {
             for (gid, Reader { dropped, is_behind }) in readers {
                 let Some(subscription) = by_gid.get(&Gid(gid)) else { continue };
                 let before = self.0.get(&subscription.gid).copied().unwrap_or(0);
-                let mut lost = graph::lost_by(context, subscription).map(|lost| lost.saturating_sub(before));
+                let mut lost = counts::lost_by(context, subscription).map(|lost| lost.saturating_sub(before));
                 // Otherwise whatever the subscription has lost came from another publisher.
                 if dropped == 0 && subscription.qos.history != History::KeepAll {
                     lost = Some(0);

@@ -12,7 +12,7 @@ pub enum PlayError {
     Middleware(#[from] shoal_rmw::Error),
     /// A lock-step run cannot begin.
     #[error(transparent)]
-    LockStep(#[from] shoal_rmw::StepError),
+    LockStep(#[from] shoal_client::StepError),
     /// A file cannot be read, or is not a bag.
     #[error(transparent)]
     Capture(#[from] crate::error::Error),

@@ -5,7 +5,7 @@ use super::control::{Control, Item};
 use super::position::Position;
 use super::report::{PlayEnd, PlayEvent};
 use super::ticks::Ticks;
-use shoal_rmw::{LockStep, StepError};
+use shoal_client::{LockStep, StepError};
 use std::time::{Duration, Instant};
 
 /// During a pause, the nodes get turns this often, so that they answer service calls.

@@ -2,7 +2,7 @@
 
 use crate::topic::name::full_topic;
 use crate::topic::selection::{full_name, Selection, SelectionError};
-use shoal_rmw::StepOptions;
+use shoal_client::StepOptions;
 use std::path::PathBuf;
 use std::time::Duration;
 

@@ -8,9 +8,8 @@ use crate::file::sender::Sender;
 use crate::read::topics::Topic;
 use crate::topic::name::is_valid;
 use crate::topic::serialized::Serialized;
-use shoal_rmw::{
-    installed_keys, Durability, Error, History, Node, Outcome, Publisher, Qos, Result, TypeHash, TypeInfo,
-};
+use shoal_rmw::tools::installed_keys;
+use shoal_rmw::{Durability, Error, History, Node, Outcome, Publisher, Qos, Result, TypeHash, TypeInfo};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};

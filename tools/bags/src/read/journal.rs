@@ -7,7 +7,7 @@ use crate::file::index::span;
 use crate::file::sender::Sender;
 use crate::topic::{profile, types};
 use mcap::records::{MessageHeader, Record};
-use shoal_rmw::{kept, JournalFile, JournalMessage};
+use shoal_rmw::tools::{kept, JournalFile, JournalMessage};
 use std::path::{Path, PathBuf};
 
 /// A journal file has one topic, which gets this channel ID.

@@ -12,7 +12,8 @@ use crate::topic::yaml::Node;
 use mcap::records::{Channel, Record};
 use shoal_message::msg::full_type_name;
 use shoal_message::TypeModel;
-use shoal_rmw::{installed_keys, Durability, Key, KeyFields, Qos, TypeHash, TypeInfo};
+use shoal_rmw::tools::installed_keys;
+use shoal_rmw::{Durability, Key, KeyFields, Qos, TypeHash, TypeInfo};
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::sync::Arc;
 

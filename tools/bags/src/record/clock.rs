@@ -7,7 +7,8 @@
 //! each episode needs files of its own.
 
 use crate::topic::types;
-use shoal_rmw::{Gid, Node, Qos, Reliability, Result, Start, Subscription, SubscriptionOptions};
+use shoal_rmw::tools::Start;
+use shoal_rmw::{Gid, Node, Qos, Reliability, Result, Subscription, SubscriptionOptions};
 use std::collections::VecDeque;
 use std::sync::Arc;
 use std::time::{Duration, Instant, SystemTime};

@@ -11,9 +11,9 @@ use crate::topic::overrides::{self, Override, Overrides};
 use crate::topic::selection::Selection;
 use crate::topic::types;
 use crate::topic::{profile, Topic};
-use shoal_rmw::{
-    graph, journaled_topics, FirstMessages, FoundPublisher, Kind, Node, Qos, Reliability, Start, TapOptions,
-};
+use shoal_client::{FirstMessages, FoundPublisher, TapOptions};
+use shoal_rmw::tools::Start;
+use shoal_rmw::{graph, Kind, Node, Qos, Reliability};
 use std::collections::{BTreeMap, HashSet};
 use std::ops::Range;
 use std::path::PathBuf;
@@ -148,7 +148,7 @@ impl Discovery {
         }
         // Journals are listed only in the first scan. A journal that appears later is found through its publisher.
         if !self.has_scanned {
-            for journal in journaled_topics(node) {
+            for journal in node.context().journaled_topics() {
                 let key = Key { name: journal.name, type_name: journal.ty.name, hash: journal.ty.hash };
                 offered.entry(key).or_insert_with(|| Offered { publishers: Vec::new(), profiles: vec![journal.qos] });
             }

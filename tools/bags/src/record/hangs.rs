@@ -4,7 +4,8 @@
 use super::cause::REPETITION_PERIOD;
 use super::clock;
 use super::unseen::is_event;
-use shoal_rmw::{graph, Context, Detail, Kind};
+use shoal_client::counts;
+use shoal_rmw::{Context, Detail, Kind};
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
@@ -70,7 +71,7 @@ impl WatchedNode {
     fn hangs(&mut self, context: &Context) -> bool {
         let mut progress = 0u64;
         let mut has_unread = false;
-        for inbox in self.subscriptions.iter().filter_map(|subscription| graph::inbox_of(context, subscription)) {
+        for inbox in self.subscriptions.iter().filter_map(|subscription| counts::inbox_of(context, subscription)) {
             progress = progress.wrapping_add(inbox.newest_taken);
             has_unread |= inbox.has_unread;
         }

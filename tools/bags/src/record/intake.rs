@@ -10,7 +10,8 @@ use super::source::{Message, RecordedTopic};
 use crate::error::{Error, Result};
 use crate::file::chunk::Chunk;
 use crate::topic::idl;
-use shoal_rmw::{Node, Subscription, Tap};
+use shoal_client::Tap;
+use shoal_rmw::{Node, Subscription};
 use std::collections::BTreeMap;
 use std::sync::Arc;
 

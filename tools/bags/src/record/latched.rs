@@ -5,7 +5,8 @@
 //! does not repeat those, so they expire with the file during which their publisher left.
 
 use crate::file::chunk::{Chunk, Stamp};
-use shoal_rmw::{Gid, Key, MAX_KEYS};
+use shoal_rmw::tools::MAX_KEYS;
+use shoal_rmw::{Gid, Key};
 use std::collections::{HashMap, VecDeque};
 use std::ops::Range;
 use std::sync::Arc;

@@ -5,7 +5,8 @@
 //! latched topic with several publishers always has an entry, because a channel lists equal QoS profiles only once.
 
 use crate::topic::{offer, profile};
-use shoal_rmw::{Durability, FoundPublisher, Qos, SlotState};
+use shoal_client::FoundPublisher;
+use shoal_rmw::{Durability, Qos, SlotState};
 use std::collections::{BTreeMap, HashMap};
 
 /// What the publishers of each topic have offered so far. Both maps have the keys of `custom_data`.

@@ -19,7 +19,8 @@ use super::unseen::{describe_silent, UnseenTopics};
 use crate::error::{Error, Result};
 use crate::file::chunk::Chunk;
 use crate::services::server::Server;
-use shoal_rmw::{graph, wait, Context, ContextOptions, Discovery as Range, GuardCondition, Node, StepState, Waitable};
+use shoal_rmw::tools::StepState;
+use shoal_rmw::{graph, wait, Context, ContextOptions, Discovery as Range, GuardCondition, Node, Waitable};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

@@ -7,7 +7,9 @@ use super::latched::MAX_DEPARTED;
 use super::options::MAX_DEPTH;
 use crate::file::sender::Sender;
 use crate::topic::offer::TRANSFORMS;
-use shoal_rmw::{Durability, FoundPublisher, Gid, Origin, Qos};
+use shoal_client::FoundPublisher;
+use shoal_rmw::tools::Origin;
+use shoal_rmw::{Durability, Gid, Qos};
 
 /// The publishers of one topic.
 #[derive(Default)]

@@ -10,7 +10,9 @@ use super::senders::Senders;
 use super::snapshot::SegmentStart;
 use crate::file::chunk::{Chunk, Stamp};
 use crate::topic::offer::TRANSFORMS;
-use shoal_rmw::{graph, Error, Gid, KeyFields, Kind, LagBounds, Origin, Result, Tap};
+use shoal_client::Tap;
+use shoal_rmw::tools::Origin;
+use shoal_rmw::{graph, Error, Gid, KeyFields, Kind, LagBounds, Result};
 
 /// How many messages a publisher keeps for the recorder at least.
 const MIN_DEPTH: u32 = 16;

@@ -2,7 +2,8 @@
 //! message through the middleware only for a subscription in another process, and do not count a passive one.
 
 use super::split_events;
-use shoal_rmw::{graph, Context, Detail, Kind};
+use shoal_client::counts;
+use shoal_rmw::{Context, Detail, Kind};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 
@@ -54,7 +55,7 @@ impl UnseenTopics {
             return None;
         }
         let mut names = Vec::new();
-        let silent = self.publishers.iter().filter(|publisher| !graph::has_sent(context, publisher));
+        let silent = self.publishers.iter().filter(|publisher| !counts::has_sent(context, publisher));
         let silent: BTreeSet<&str> = silent.map(|publisher| publisher.name.as_str()).collect();
         for (name, _) in recorded.filter(|(name, has_messages)| !has_messages || silent.contains(name)) {
             if self.since.get_mut(name).and_then(|since| since.take_if(|time| time.elapsed() >= PATIENCE)).is_some() {

@@ -1,6 +1,7 @@
 //! The description of an endpoint, and of a serialized message, on either side of a bridge.
 
-use shoal_rmw::{Encapsulation, Kind, Outgoing, Qos, Relayed, Result, TypeHash, TypeInfo};
+use shoal_rmw::tools::Relayed;
+use shoal_rmw::{Encapsulation, Kind, Outgoing, Qos, Result, TypeHash, TypeInfo};
 
 /// The size of the encapsulation header, with which every serialized message begins.
 pub const HEADER: usize = size_of::<Encapsulation>();

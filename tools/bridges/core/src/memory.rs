@@ -5,7 +5,8 @@
 
 use crate::rejections::{Excess, Rejections};
 use parking_lot::Mutex;
-use shoal_rmw::{kept, Durability, Qos};
+use shoal_rmw::tools::kept;
+use shoal_rmw::{Durability, Qos};
 use std::collections::{HashMap, VecDeque};
 use std::sync::Arc;
 

@@ -151,7 +151,7 @@ impl TopicSetting {
             ("congestion", "block") => policy.congestion = Some(Congestion::Block),
             ("congestion", _) => return Err("congestion is drop or block".into()),
             ("max-age", seconds) => {
-                let seconds = shoal_rmw::parse_seconds(seconds).ok().filter(|seconds| *seconds >= 0.001);
+                let seconds = shoal_client::parse_seconds(seconds).ok().filter(|seconds| *seconds >= 0.001);
                 let max_age = seconds.and_then(|seconds| Duration::try_from_secs_f64(seconds).ok());
                 policy.max_age = Some(max_age.ok_or("give seconds, such as max-age=0.2")?);
             }
@@ -168,7 +168,7 @@ fn number(text: &str, least: f64) -> Option<f64> {
 
 /// Parses a size, which may end in `/s`. `text` is in lower case.
 pub fn bytes(text: &str) -> Option<f64> {
-    shoal_rmw::parse_size(text.strip_suffix("/s").unwrap_or(text))
+    shoal_client::parse_size(text.strip_suffix("/s").unwrap_or(text))
 }
 
 #[cfg(test)]

@@ -50,7 +50,7 @@ pub trait Program: Sized {
 )]
 struct Cli {
     /// The domain ID on this computer
-    #[arg(long, short, env = "ROS_DOMAIN_ID", default_value = "0", value_parser = shoal_rmw::domain_id)]
+    #[arg(long, short, env = "ROS_DOMAIN_ID", default_value = "0", value_parser = shoal_rmw::tools::domain_id)]
     domain: usize,
     /// The directory that holds all domains (default: SHOAL_DIR, or /dev/shm)
     #[arg(long)]

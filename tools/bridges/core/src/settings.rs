@@ -145,7 +145,7 @@ fn read_text(path: &Path) -> Result<String, SettingsError> {
     let mut bytes = Vec::new();
     let read = std::fs::File::open(path).and_then(|file| file.take(LONGEST_FILE + 1).read_to_end(&mut bytes));
     let text = match read.map_err(|reason| SettingsError::Read { path: path.to_owned(), reason })? as u64 {
-        0..=LONGEST_FILE => shoal_rmw::toml_text(&bytes).map(str::to_owned),
+        0..=LONGEST_FILE => shoal_rmw::tools::toml_text(&bytes).map(str::to_owned),
         _ => Err(format!("it has more than {LONGEST_FILE} bytes; name another file")),
     };
     text.map_err(|reason| SettingsError::Content { path: path.to_owned(), reason })

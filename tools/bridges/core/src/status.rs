@@ -5,7 +5,8 @@ use crate::rejections::Rejection;
 use crate::rules::Refusal;
 use crate::time::wall;
 use crate::traffic::{Counters, Traffic};
-use shoal_rmw::{graph, read_note, Context, Result};
+use shoal_rmw::tools::read_note;
+use shoal_rmw::{graph, Context, Result};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Instant;
 

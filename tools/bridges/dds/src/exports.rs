@@ -6,7 +6,8 @@ use shoal_bridge_core::local::graph::{is_bridge_node, slots_for_proxies, TypeHas
 use shoal_bridge_core::member::Site;
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rules::Refusal;
-use shoal_rmw::{is_lossless, remote_identity, Detail, Gid, Kind};
+use shoal_rmw::tools::{is_lossless, remote_identity};
+use shoal_rmw::{Detail, Gid, Kind};
 use std::collections::{BTreeSet, HashSet};
 
 /// The history depth of the mirrors of services and clients, which has to hold a burst of calls on a link that loses

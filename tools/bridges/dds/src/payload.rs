@@ -1,7 +1,7 @@
 //! Serialized messages, as the bridge passes them between DDS and the domain.
 
 use shoal_bridge_core::endpoint::{Serialized, HEADER};
-use shoal_rmw::Relayed;
+use shoal_rmw::tools::Relayed;
 
 /// `rmw_cyclonedds_cpp` puts a client ID and a sequence number before the body of each request and response.
 pub(crate) type CycloneHeader = [u8; 16];

@@ -4,7 +4,7 @@ use crate::ends::{LocalSubscription, Sink, Tally};
 use crate::frame::{Entry, Id, Item, Position, Receipt};
 use shoal_bridge_core::local::publisher::Unpublished;
 use shoal_bridge_core::traffic::Traffic;
-use shoal_rmw::{Demand, Relayed};
+use shoal_rmw::tools::{Demand, Relayed};
 use std::collections::VecDeque;
 use std::ops::Range;
 use std::time::Duration;

@@ -4,7 +4,8 @@
 use crate::frame::{Extension, FrameBody, Id};
 use shoal_bridge_core::local::publisher::Unpublished;
 use shoal_bridge_core::time::Time;
-use shoal_rmw::{Demand, Gid, Qos, Relayed};
+use shoal_rmw::tools::{Demand, Relayed};
+use shoal_rmw::{Gid, Qos};
 use std::ops::Range;
 use std::time::Duration;
 

@@ -16,7 +16,8 @@
 use serde::{Deserialize, Serialize};
 pub use shoal_bridge_core::member::Site;
 use shoal_bridge_core::time::Time;
-use shoal_rmw::{Demand, Gid};
+use shoal_rmw::tools::Demand;
+use shoal_rmw::Gid;
 use std::ops::Range;
 use std::time::Duration;
 

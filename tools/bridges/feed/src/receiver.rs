@@ -8,7 +8,8 @@ use shoal_bridge_core::memory::history;
 use shoal_bridge_core::time::{least, span, Time};
 use shoal_bridge_core::traffic::Traffic;
 use shoal_bridge_core::transit::Transit;
-use shoal_rmw::{is_lossless, qos_compatible, Demand, Qos, Reliability};
+use shoal_rmw::tools::{is_lossless, Demand};
+use shoal_rmw::{qos_compatible, Qos, Reliability};
 use std::time::Duration;
 
 /// A receipt is delayed by this time, so that it can cover more entries. A lossless stream gets its receipt sooner,

@@ -15,7 +15,8 @@ use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::Budget;
 use shoal_bridge_core::time::{least, span, Time};
 use shoal_bridge_core::traffic::Traffic;
-use shoal_rmw::{is_lossless, Demand, Peeked, Qos, Result};
+use shoal_rmw::tools::{is_lossless, Demand, Peeked};
+use shoal_rmw::{Qos, Result};
 use std::collections::HashMap;
 use std::time::Duration;
 

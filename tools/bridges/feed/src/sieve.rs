@@ -8,7 +8,8 @@ use shoal_bridge_core::local::cursor::{Cursor, Limits};
 use shoal_bridge_core::local::outbound::JoinPoints;
 use shoal_bridge_core::local::stream::Stream;
 use shoal_rmw::filter::SerializedFilter;
-use shoal_rmw::{Key, Peeked, Result, KEEP_ALL_DEPTH};
+use shoal_rmw::tools::Peeked;
+use shoal_rmw::{Key, Result, KEEP_ALL_DEPTH};
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 /// The sieve remembers at least so many messages that have not arrived. A publisher's ring has no more.

@@ -8,7 +8,8 @@
 use crate::frame::Receipt;
 use shoal_bridge_core::local::cursor::Cursor;
 use shoal_bridge_core::local::stream::{Queue, Stream};
-use shoal_rmw::{Peeked, Result};
+use shoal_rmw::tools::Peeked;
+use shoal_rmw::Result;
 use std::time::Duration;
 
 /// Local consumers do not wake the bridge, so the bridge polls at this interval while an item is unacknowledged.

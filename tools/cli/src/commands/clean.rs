@@ -9,7 +9,7 @@ use crate::format::{bytes, count, folded, width};
 use crate::place;
 use crate::problem::Problem;
 use shoal_registry::{ContextLife, ContextView, Deserted, JoinOptions, ObserveError, Observer, Registry};
-use shoal_rmw::Place;
+use shoal_rmw::tools::Place;
 use shoal_shm::segment::DomainDir;
 use std::io::Write;
 use std::os::unix::fs::MetadataExt;

@@ -11,11 +11,12 @@ use crate::seconds::seconds;
 use crate::waiting::{Wanted, Watch};
 use crate::{contents, place};
 use shoal_bags::{full_topic, DecodeError, Decoder};
+use shoal_client::{FirstMessages, FoundPublisher, Tap, TapOptions};
 use shoal_rmw::action_names::{self, FEEDBACK};
+use shoal_rmw::tools::{kept, Start};
 use shoal_rmw::{
-    graph, journaled_topics, kept, wait, Context, ContextOptions, Discovery, Durability, EventKind, FirstMessages,
-    FoundPublisher, GuardCondition, Kind, Node, Reliability, Start, Subscription, Tap, TapOptions, TypeHash, TypeInfo,
-    Waitable,
+    graph, wait, Context, ContextOptions, Discovery, Durability, EventKind, GuardCondition, Kind, Node, Reliability,
+    Subscription, TypeHash, TypeInfo, Waitable,
 };
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
@@ -232,7 +233,7 @@ impl Echo<'_> {
     /// Subscribes to the types of the topic's journals in `SHOAL_CONFIG`. A type that cannot be decoded is no failure,
     /// because the next publisher may have another type.
     fn subscribe_to_journals(&mut self) -> Result<(), Problem> {
-        let journals = journaled_topics(&self.node).into_iter().filter(|journal| journal.name == self.topic);
+        let journals = self.node.context().journaled_topics().into_iter().filter(|journal| journal.name == self.topic);
         let types: BTreeSet<Type> = journals.map(|journal| (journal.ty.name, journal.ty.hash)).collect();
         for ty in types {
             match self.input(&ty, MAX_QUEUE, Start::Latched) {

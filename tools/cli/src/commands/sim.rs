@@ -4,7 +4,7 @@ use crate::diagnosis::observe::{domain_names, full_name, Snapshot};
 use crate::place;
 use crate::problem::Problem;
 use shoal_registry::Observer;
-use shoal_rmw::Place;
+use shoal_rmw::tools::Place;
 use shoal_sim::{Host, Node, Options};
 use std::path::Path;
 use std::process::ExitCode;

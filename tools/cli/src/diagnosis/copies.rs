@@ -6,9 +6,9 @@ use crate::diagnosis::kind::Cause;
 use crate::diagnosis::observe::{Domain, Endpoint, Snapshot};
 use crate::format::{count, rate};
 use serde_json::{json, Value};
+use shoal_client::peek::Newest;
+use shoal_client::peek::Peek;
 use shoal_registry::{ArrayUse, Detail, Kind, Observer};
-use shoal_rmw::observe::Peek;
-use shoal_rmw::Newest;
 use shoal_shm::ring;
 
 /// Copying fewer bytes per second than this is not reported: it takes less than 1 % of a core.

@@ -1,6 +1,6 @@
 //! Names of nodes, topics and users in sentences, and their order.
 
-use shoal_rmw::neighbours::NodeOwner;
+use shoal_rmw::tools::neighbours::NodeOwner;
 use std::cmp::Ordering;
 
 /// How many names a sentence lists.

@@ -71,7 +71,7 @@ impl Process {
     /// Whether the process was started with this `ROS_DOMAIN_ID`. True if its environment cannot be read.
     pub fn has_domain_id(&self, id: &str) -> bool {
         let Some(variables) = self.variables() else { return true };
-        shoal_rmw::domain_id(variables.get("ROS_DOMAIN_ID").map_or("", String::as_str))
+        shoal_rmw::tools::domain_id(variables.get("ROS_DOMAIN_ID").map_or("", String::as_str))
             .is_ok_and(|own| own.to_string() == id)
     }
 

@@ -20,16 +20,12 @@ use std::time::{Duration, Instant};
 
 use shoal_registry::SlotId;
 use shoal_shm::doorbell::DoorbellId;
-use shoal_shm::turn::{Concern, Concerns, Turn, TurnEnd};
+use shoal_shm::turn::{Concern, Concerns, Turn, TurnEnd, CHECK_PERIOD};
 
 use super::process::{Sighting, Sleep, ThreadId};
 use super::thread::{Activity, Awaited, Thread, MAX_POLLS};
 use super::view::{Rank, View};
 use crate::domain::callbacks::interface::QueueDepth;
-
-/// The longest sleep during a run. After it, the process that gives the turns and the contexts check whether the other
-/// side is alive.
-pub(super) const CHECK_PERIOD: Duration = Duration::from_millis(20);
 
 /// The shortest sleep of the watcher.
 const SHORTEST_WATCH: Duration = Duration::from_micros(30);

@@ -15,7 +15,7 @@ pub(super) struct ActiveClasses {
 }
 
 impl ActiveClasses {
-    #[inline(always)]
+    #[inline]
     pub(super) fn mask(&self) -> u64 {
         self.mask
     }
@@ -42,7 +42,7 @@ impl ActiveClasses {
     }
 
     /// The caller has read these classes up to the heads that it has loaded since it took their marks.
-    #[inline(always)]
+    #[inline]
     pub(super) fn deactivate(&mut self, own: &HotCell, classes: u64) {
         self.mask &= !classes;
         unread::finish(own.draining(), classes);

@@ -39,7 +39,7 @@ impl SourceList {
     }
 
     /// The indices of the sources of the class with this bit.
-    #[inline(always)]
+    #[inline]
     pub(crate) fn class(&self, bit: u64) -> Range<usize> {
         let class = bit.trailing_zeros() as usize % CLASSES;
         self.class_starts[class] as usize..self.class_starts[class + 1] as usize

@@ -7,7 +7,7 @@
 use super::carrier::{Carrier, PATIENCE};
 use crate::time::Time;
 use serde::{Deserialize, Serialize};
-use shoal_rmw::Relayed;
+use shoal_rmw::tools::Relayed;
 use std::collections::VecDeque;
 use std::time::Duration;
 

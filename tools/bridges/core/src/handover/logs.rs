@@ -112,7 +112,7 @@ mod tests {
     use super::super::carrier::Carrier;
     use super::super::log::LENGTH;
     use super::*;
-    use shoal_rmw::Relayed;
+    use shoal_rmw::tools::Relayed;
     use shoal_test_fixtures::{context, domain};
 
     fn two_bridges() -> [Logs; 2] {

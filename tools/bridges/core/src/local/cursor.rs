@@ -2,7 +2,8 @@
 //! To *cross* is to go over the network. A *day* is a session within a stream, whose end the publisher marks.
 
 use super::stream::Stream;
-use shoal_rmw::{Ending, Peeked, Result};
+use shoal_rmw::tools::Peeked;
+use shoal_rmw::{Ending, Result};
 use std::time::Duration;
 
 /// Which messages have to cross.

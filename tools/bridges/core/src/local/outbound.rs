@@ -2,7 +2,8 @@
 //! them. Each message is sent once, however many relays read it.
 
 use super::stream::Ring;
-use shoal_rmw::{Gid, PublisherProgress, Qos, Relay, Result};
+use shoal_rmw::tools::{PublisherProgress, Relay};
+use shoal_rmw::{Gid, Qos, Result};
 use std::collections::BTreeMap;
 use std::time::Duration;
 

@@ -6,9 +6,9 @@ use crate::memory::{history, Account, Room};
 use crate::rejections::Excess;
 use crate::time::{self, span, Time};
 use crate::traffic::Traffic;
+use shoal_rmw::tools::{kept, Relayed, MAX_KEYS};
 use shoal_rmw::{
-    kept, Durability, Error, Gid, Liveliness, Node, Outgoing, Publisher, Qos, Relayed, Reliability, Result,
-    KEEP_ALL_DEPTH, MAX_KEYS,
+    Durability, Error, Gid, Liveliness, Node, Outgoing, Publisher, Qos, Reliability, Result, KEEP_ALL_DEPTH,
 };
 use std::collections::VecDeque;
 use std::sync::Arc;

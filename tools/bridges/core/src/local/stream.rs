@@ -1,7 +1,9 @@
 //! The messages of a local publisher, as a bridge reads them.
 
 use crate::time::slept_since_boot;
-use shoal_rmw::{Ending, Peeked, PublisherProgress, Relay, RelayedQueue, Replaced, Result};
+use shoal_client::RelayedQueue;
+use shoal_rmw::tools::{Peeked, PublisherProgress, Relay, Replaced};
+use shoal_rmw::{Ending, Result};
 use std::ops::{Range, RangeInclusive};
 use std::time::{Duration, UNIX_EPOCH};
 
@@ -114,7 +116,7 @@ impl Stream for Ring<'_> {
     }
 
     fn queue(&self) -> Result<Option<Box<dyn Queue>>> {
-        Ok(self.relay.queue(self.progress.slot)?.map(|queue| Box::new(queue) as _))
+        Ok(RelayedQueue::open(self.relay, self.progress.slot)?.map(|queue| Box::new(queue) as _))
     }
 }
 

@@ -13,7 +13,8 @@ use crate::rejections::Rejections;
 use crate::time::Time;
 use crate::traffic::Traffic;
 use shoal_rmw::filter::{Portable, SampleFilter};
-use shoal_rmw::{graph, Context, EventKind, History, Incoming, Kind, Liveliness, Node, Qos, Relay, Subscription};
+use shoal_rmw::tools::Relay;
+use shoal_rmw::{graph, Context, EventKind, History, Incoming, Kind, Liveliness, Node, Qos, Subscription};
 use shoal_test_fixtures::services::{echo, response};
 use shoal_test_fixtures::{
     bytes_type, client, context, depth, domain, latched, node, publisher, send, service, subscription, take_all, Bytes,

@@ -58,7 +58,7 @@ impl FromStr for Seconds {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let time = Duration::try_from_secs_f64(shoal_rmw::parse_seconds(text)?);
+        let time = Duration::try_from_secs_f64(shoal_client::parse_seconds(text)?);
         time.map(Self).map_err(|_| format!("'{text}' is no time: give seconds, such as 30"))
     }
 }

@@ -9,7 +9,7 @@
 
 use crate::payload::Payload;
 use shoal_bridge_core::time::Time;
-use shoal_rmw::Relayed;
+use shoal_rmw::tools::Relayed;
 use std::time::Duration;
 
 /// DDS does not announce how many messages a writer keeps. The proxy keeps as many as fit into these limits.

@@ -22,7 +22,8 @@ use shoal_bridge_core::memory::{Account, MemoryQuotas};
 use shoal_bridge_core::time::{span, wall, Time};
 use shoal_bridge_core::traffic::{Counter, Traffic};
 use shoal_bridge_core::transit::Transit;
-use shoal_rmw::{kept, qos_compatible, Gid, Node, Qos, Relayed, Reliability};
+use shoal_rmw::tools::{kept, Relayed};
+use shoal_rmw::{qos_compatible, Gid, Node, Qos, Reliability};
 use std::sync::Arc;
 use std::time::Duration;
 

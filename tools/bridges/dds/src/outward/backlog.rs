@@ -8,7 +8,8 @@ use crate::send_queue::Audience;
 use crate::writer::{Route, Writer};
 use shoal_bridge_core::local::outbound::{JoinPoints, Relays, NOTABLE_WAIT};
 use shoal_bridge_core::time::Time;
-use shoal_rmw::{Durability, Peeked, Relay};
+use shoal_rmw::tools::{Peeked, Relay};
+use shoal_rmw::Durability;
 use std::collections::VecDeque;
 
 /// So many of the times at which readers have matched are kept.

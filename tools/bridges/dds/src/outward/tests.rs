@@ -13,7 +13,8 @@ use shoal_bridge_core::losses;
 use shoal_bridge_core::policy::Budget;
 use shoal_bridge_core::time::now;
 use shoal_bridge_core::traffic::{Counter, Traffic};
-use shoal_rmw::{Kind, Publisher, Relayed, Reliability};
+use shoal_rmw::tools::Relayed;
+use shoal_rmw::{Kind, Publisher, Reliability};
 use shoal_test_fixtures::callbacks::until;
 use shoal_test_fixtures::{bytes_type, depth, latched, publisher, send};
 use std::net::IpAddr;
@@ -452,7 +453,7 @@ fn a_reader_that_zenoh_has_served_gets_the_messages_that_the_publisher_has_kept_
 fn a_message_keeps_its_timestamp_unless_another_clock_would_end_its_lifespan() {
     let timestamp_on_dds = |lifespan| {
         let mut stepped = Stepped::new(READER, Qos { lifespan, ..depth(1) });
-        let relayed = shoal_rmw::Relayed { origin: 1, sequence: 1, is_history: false, source_timestamp: 77 };
+        let relayed = shoal_rmw::tools::Relayed { origin: 1, sequence: 1, is_history: false, source_timestamp: 77 };
         stepped.publisher.publish(&Payload(vec![0, 1, 0, 0, 5]).outgoing(Some(relayed))).expect("published");
         assert_eq!(stepped.step(0, &[]), [5]);
         let timestamp = stepped.network.lock().last_timestamp;
@@ -536,7 +537,7 @@ fn a_backlog_that_is_kept_from_a_reader_which_may_have_matched_in_time_is_report
     let join_points = [(ReaderId::Dds(READER), 5)].into();
     for published in [900, 1100] {
         let age = at(2000) - at(published);
-        let message = shoal_rmw::Peeked { sequence: 1, source_timestamp: 0, age, is_history: false };
+        let message = shoal_rmw::tools::Peeked { sequence: 1, source_timestamp: 0, age, is_history: false };
         backlog.reserve(at(2000), &mut network, &message, &join_points, &[].into());
         assert_eq!(backlog.has_withheld_in_doubt(at(2000)), published > 1000);
     }

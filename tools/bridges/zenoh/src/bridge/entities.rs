@@ -14,7 +14,8 @@ use shoal_bridge_core::memory::{history, Account};
 use shoal_bridge_core::policy::Policy;
 use shoal_bridge_core::time::{least, now, span, Time};
 use shoal_bridge_feed::receiver::{FeedReceiver, ReceiveLimits};
-use shoal_rmw::{Kind, Liveliness, Node, Relay};
+use shoal_rmw::tools::Relay;
+use shoal_rmw::{Kind, Liveliness, Node};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 

@@ -1,7 +1,8 @@
 //! A message that came from the network, on its way into the domain.
 
 use shoal_bridge_core::endpoint::HEADER;
-use shoal_rmw::{Encapsulation, Error, Outgoing, Relayed, Result};
+use shoal_rmw::tools::Relayed;
+use shoal_rmw::{Encapsulation, Error, Outgoing, Result};
 use std::io::{Read, Seek, SeekFrom};
 use std::time::Duration;
 use zenoh::bytes::ZBytes;

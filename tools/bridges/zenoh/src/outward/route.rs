@@ -12,7 +12,8 @@ use shoal_bridge_core::policy::{Budget, Policy};
 use shoal_bridge_core::time::{least, now, Time};
 use shoal_bridge_core::traffic::Counter;
 use shoal_bridge_feed::path::Path;
-use shoal_rmw::{Gid, Relay, Result};
+use shoal_rmw::tools::Relay;
+use shoal_rmw::{Gid, Result};
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 

@@ -6,7 +6,8 @@ use crate::format::names::data_key;
 use crate::format::token::{EndpointToken, NodeToken, Token};
 use shoal_bridge_core::rules::Refusal;
 use shoal_bridge_core::view::{full_name, View};
-use shoal_rmw::{remote_identity, Detail, Kind};
+use shoal_rmw::tools::remote_identity;
+use shoal_rmw::{Detail, Kind};
 
 /// The session name that tokens use for a context of the domain.
 pub(super) fn session_name(context_id: u64) -> String {

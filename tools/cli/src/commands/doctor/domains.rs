@@ -11,8 +11,8 @@ use crate::diagnosis::kind::Cause;
 use crate::diagnosis::observe::{Domain, Host};
 use crate::format::{count, whose};
 use shoal_registry::{ContextLife, Deserted, ObserveError};
-use shoal_rmw::neighbours::{neighbours, Neighbour, NodeOwner};
-use shoal_rmw::Place;
+use shoal_rmw::tools::neighbours::{neighbours, Neighbour, NodeOwner};
+use shoal_rmw::tools::Place;
 
 /// So many silent nodes are followed to their inputs. Each may take a walk through the whole graph.
 const FOLLOWED: usize = 10;

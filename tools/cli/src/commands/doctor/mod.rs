@@ -32,7 +32,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     findings.extend(plugin::daemon(&host.processes).filter(|_| is_used));
     findings.extend(dds::examine(&host, place.domain()));
     findings.extend(machine::examine(&found.root));
-    findings.extend(journals::examine(shoal_rmw::configured_journals()));
+    findings.extend(journals::examine(shoal_rmw::tools::configured_journals()));
     findings.sort_by_key(Finding::rank);
     let mut out = std::io::stdout().lock();
     if options.json {

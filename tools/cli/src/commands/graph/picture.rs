@@ -5,8 +5,8 @@ use super::sides::side_of;
 use crate::diagnosis::traffic::{ReceiverTraffic, SenderTraffic, TopicTraffic, Traffic};
 use crate::diagnosis::usual::is_usual;
 use crate::format::{bytes, latency, natural_order, rate};
+use shoal_client::peek::Lag;
 use shoal_rmw::action_names::action_of;
-use shoal_rmw::observe::Lag;
 use std::collections::BTreeMap;
 
 /// Vertices, and arrows between them. The key of an arrow has the indices of its two vertices.

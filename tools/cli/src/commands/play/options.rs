@@ -6,7 +6,7 @@ use crate::ros2_bag::{no_effect, Given, LogLevel, Other, StorageId, Table};
 use crate::seconds::{self, from_zero};
 use clap::ValueEnum;
 use shoal_bags::{full_topic, ClockOptions, Names, PlayOptions, Remap, Selection, Wanted};
-use shoal_rmw::StepOptions;
+use shoal_client::StepOptions;
 use std::path::PathBuf;
 use std::time::Duration;
 

@@ -2,7 +2,7 @@
 
 /// A number of bytes, such as 500M or 2G.
 pub fn bytes(text: &str) -> Result<u64, String> {
-    let size = shoal_rmw::parse_size(text).filter(|size| *size <= u64::MAX as f64).map(|size| size as u64);
+    let size = shoal_client::parse_size(text).filter(|size| *size <= u64::MAX as f64).map(|size| size as u64);
     size.ok_or_else(|| format!("'{text}' is no size; give a number of bytes, or one such as 500M or 2G"))
 }
 

@@ -24,7 +24,7 @@ use super::stages::{Halt, LATE};
 use crate::format::{count, distinct, latency, list, rate, span, things};
 use nothing::nothing;
 use serde_json::{json, Value};
-use shoal_rmw::Place;
+use shoal_rmw::tools::Place;
 
 pub struct Answer {
     pub verdict: Verdict,

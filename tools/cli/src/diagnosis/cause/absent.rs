@@ -11,7 +11,7 @@ use crate::diagnosis::usual::is_usual;
 use crate::format::{count, distinct, list, whose};
 use shoal_registry::Kind;
 use shoal_rmw::action_names::{action_of, is_of_action};
-use shoal_rmw::neighbours::other_shm::HOW_TO_SHARE;
+use shoal_rmw::tools::neighbours::other_shm::HOW_TO_SHARE;
 use std::collections::BTreeSet;
 
 /// The noun for a kind of endpoint in a finding.

@@ -7,8 +7,8 @@ use crate::diagnosis::observe::{Domain, Host};
 use crate::diagnosis::role::Role;
 use crate::format::{count, distinct, list, whose};
 use shoal_rmw::machine::SERVICES_ROOT;
-use shoal_rmw::neighbours::{self, neighbours, service_domains, NodeOwner, HOW_TO_JOIN_SERVICES};
-use shoal_rmw::Place;
+use shoal_rmw::tools::neighbours::{self, neighbours, service_domains, NodeOwner, HOW_TO_JOIN_SERVICES};
+use shoal_rmw::tools::Place;
 
 /// The nodes with this domain ID that belong to other users, to the systemd units, or to another `/dev/shm`.
 pub fn all(place: &Place, domain: &str) -> Vec<Finding> {

@@ -5,7 +5,7 @@ use crate::diagnosis::finding::{note, Finding};
 use crate::diagnosis::observe::{full_name, Domain};
 use crate::format::list;
 use shoal_registry::Kind;
-use shoal_rmw::remote_identity;
+use shoal_rmw::tools::remote_identity;
 
 /// A node publishes an event at the start and at the end of each transition. Its first transition configures it.
 const EVENTS_UNTIL_CONFIGURED: u64 = 2;

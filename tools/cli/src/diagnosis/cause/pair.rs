@@ -6,7 +6,7 @@ use crate::diagnosis::observe::Endpoint;
 use crate::format::span;
 use shoal_bags::installed_type;
 use shoal_registry::{qos_compatible, Detail, Kind, Liveliness, PolicyKind, Qos};
-use shoal_rmw::{advice_on_changed_type, changed_fields, ignores_own_context, TypeUser};
+use shoal_rmw::tools::{advice_on_changed_type, changed_fields, ignores_own_context, TypeUser};
 
 /// Whether the type and QoS of a publisher or client fit those of a subscription or service of the same name.
 pub fn is_match(sender: &Detail, reader: &Detail) -> bool {

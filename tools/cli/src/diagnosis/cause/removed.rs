@@ -5,7 +5,7 @@ use crate::diagnosis::finding::{note, wrong, Finding};
 use crate::diagnosis::observe::{Domain, Endpoint, Host};
 use crate::format::{distinct, list};
 use shoal_registry::{has_survivors, Kind, ObserveError};
-use shoal_rmw::Place;
+use shoal_rmw::tools::Place;
 use shoal_shm::segment::{Access, DomainDir};
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

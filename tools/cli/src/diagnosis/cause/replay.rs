@@ -9,7 +9,7 @@ use crate::diagnosis::usual::is_usual;
 use crate::format::{distinct, list};
 use shoal_bags::PlayerState;
 use shoal_registry::Kind;
-use shoal_rmw::remote_identity;
+use shoal_rmw::tools::remote_identity;
 
 /// The finding for a reader that has taken nothing, if a lock-step run is the reason. `what` says what was observed.
 pub fn held_by_run(reader: Endpoint<'_>, what: &str) -> Option<Finding> {

@@ -6,7 +6,7 @@ use crate::diagnosis::finding::{note, wrong, Finding, Verdict};
 use crate::diagnosis::observe::{full_name, Domain, CLOCK};
 use crate::format::{distinct, list};
 use shoal_registry::Kind;
-use shoal_rmw::remote_identity;
+use shoal_rmw::tools::remote_identity;
 use std::collections::BTreeMap;
 
 /// A finding for each name that `is_wanted` accepts, and that nodes of several processes have.

@@ -5,7 +5,7 @@ use crate::diagnosis::finding::{note, ok, wrong, Finding};
 use crate::diagnosis::observe::{full_name, Process, Snapshot};
 use crate::format::{count, distinct, list};
 use shoal_registry::{Capability, Detail, ObserveError, Version};
-use shoal_rmw::remote_identity;
+use shoal_rmw::tools::remote_identity;
 use shoal_shm::segment::DirError;
 use std::collections::BTreeMap;
 use std::path::Path;

@@ -3,9 +3,10 @@
 use super::rhythm::Rhythm;
 use super::snapshot::Snapshot;
 use crate::machine::process::Process;
+use shoal_client::peek::Peek;
+use shoal_client::peek::{Newest, SendTimes};
 use shoal_registry::{AgeSum, EntityStats, Intake, Kind, Observer, SlotId};
-use shoal_rmw::observe::Peek;
-use shoal_rmw::{Deadline, Newest, SendTimes};
+use shoal_rmw::Deadline;
 use shoal_shm::{ring, unread};
 use std::collections::HashMap;
 use std::sync::atomic::Ordering;

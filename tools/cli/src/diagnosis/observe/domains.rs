@@ -1,8 +1,8 @@
 //! Finds the domains on this computer: those of this user or group, and those of other users and groups.
 
 use shoal_registry::{Deserted, ObserveError, Observer};
-use shoal_rmw::neighbours::{neighbours, Neighbour, NodeOwner};
-use shoal_rmw::Place;
+use shoal_rmw::tools::neighbours::{neighbours, Neighbour, NodeOwner};
+use shoal_rmw::tools::Place;
 use shoal_shm::segment::{Access, DomainDir};
 
 /// A domain that can be read.

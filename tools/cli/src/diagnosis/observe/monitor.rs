@@ -5,8 +5,8 @@ use super::domains::Domains;
 use super::snapshot::Snapshot;
 use crate::machine::process::{self, FileId, Process};
 use shoal_registry::ObserveError;
-use shoal_rmw::neighbours::{other_shm, Neighbour};
-use shoal_rmw::Place;
+use shoal_rmw::tools::neighbours::{other_shm, Neighbour};
+use shoal_rmw::tools::Place;
 use std::collections::{BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 

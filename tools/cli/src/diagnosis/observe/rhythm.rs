@@ -1,6 +1,6 @@
 //! How a publisher has spaced its messages: steadily, in bursts, or not any more.
 
-use shoal_rmw::SendTimes;
+use shoal_client::peek::SendTimes;
 
 /// How many of the newest send times describe the present.
 const RECENT: usize = 32;

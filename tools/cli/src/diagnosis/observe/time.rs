@@ -2,8 +2,8 @@
 
 use super::domain::{Domain, Endpoint, CLOCK};
 use super::frames::parse_frame_id;
+use shoal_client::peek::Newest;
 use shoal_registry::Kind;
-use shoal_rmw::Newest;
 
 /// The newest message of `/clock`.
 #[derive(Clone, Copy, Debug)]

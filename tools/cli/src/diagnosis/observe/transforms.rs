@@ -3,8 +3,8 @@
 
 use super::frames::{parse_transforms, Transform, TF_TYPE};
 use super::snapshot::Snapshot;
+use shoal_client::peek::Peek;
 use shoal_registry::{Detail, Kind, Observer, SlotId};
-use shoal_rmw::observe::Peek;
 use shoal_rmw::Deadline;
 use shoal_shm::ring;
 use std::collections::{BTreeMap, HashMap};

@@ -3,9 +3,9 @@
 use super::{Call, Counts, Halt, Published, Stages, LATE};
 use crate::diagnosis::observe::{Endpoint, Received};
 use crate::diagnosis::timing::{Occupation, Work};
+use shoal_client::peek::Lag;
 use shoal_registry::{Durability, History, Kind, Qos, Reliability};
 use shoal_rmw::action_names::{is_part, GET_RESULT};
-use shoal_rmw::observe::Lag;
 
 fn halt(end: Endpoint<'_>) -> Option<Halt> {
     if end.is_stopped() {

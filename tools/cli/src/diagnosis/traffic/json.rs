@@ -4,7 +4,7 @@ use super::table::{ReceiverTraffic, SenderTraffic, TopicTraffic, Traffic};
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::timing::{Durations, Load};
 use serde_json::{json, Value};
-use shoal_rmw::observe::Lag;
+use shoal_client::peek::Lag;
 
 /// The topics, services and findings of a domain.
 pub fn traffic(traffic: &Traffic) -> Value {

@@ -10,8 +10,8 @@ use crate::diagnosis::observe::{full_name, Domain, Endpoint, Host, SimTime, Stam
 use crate::diagnosis::timing::{Durations, Load};
 use crate::selection::Selected;
 use shoal_bridge_core::status::Status;
+use shoal_client::peek::Lag;
 use shoal_registry::Kind;
-use shoal_rmw::observe::Lag;
 use std::collections::{BTreeSet, HashMap};
 
 #[derive(Clone, Debug, Default)]

@@ -6,7 +6,8 @@ use super::written::{self, five, Mode};
 use nix::sys::signal::Signal;
 use serde_json::{json, Value};
 use shoal_registry::Observer;
-use shoal_rmw::{graph, Durability, Kind, Node, Place, Publisher, Qos, Reliability};
+use shoal_rmw::tools::Place;
+use shoal_rmw::{graph, Durability, Kind, Node, Publisher, Qos, Reliability};
 use shoal_test_support::until;
 use std::time::{Duration, Instant};
 

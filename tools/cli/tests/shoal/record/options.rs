@@ -4,7 +4,8 @@ use super::bag::{messages, numbers};
 use super::robot::{clock, files, latched, number, publish, Commanded, Number, Robot};
 use super::written::{self, five, Mode};
 use nix::sys::signal::Signal;
-use shoal_rmw::{graph, Durability, EventKind, Kind, Publisher, Qos, Start, Status, Subscription, SubscriptionOptions};
+use shoal_rmw::tools::Start;
+use shoal_rmw::{graph, Durability, EventKind, Kind, Publisher, Qos, Status, Subscription, SubscriptionOptions};
 use shoal_test_support::through;
 
 const SECOND: u64 = 1_000_000_000;

@@ -2,7 +2,8 @@
 
 use super::robot::{clock, files, latched, publish, Number, Recording, Robot};
 use nix::sys::signal::Signal;
-use shoal_rmw::{Deaths, Durability, History, Outcome, Publisher, Qos, Reliability};
+use shoal_client::Deaths;
+use shoal_rmw::{Durability, History, Outcome, Publisher, Qos, Reliability};
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 

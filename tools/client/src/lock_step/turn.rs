@@ -3,14 +3,13 @@
 use std::time::{Duration, Instant};
 
 use shoal_registry::Registry;
+use shoal_rmw::tools::SlowWait;
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::futex::Deadline;
-use shoal_shm::turn::{Turn, TurnEnd};
+use shoal_shm::turn::{Turn, TurnEnd, CHECK_PERIOD};
 
 use super::error::{Result, StepError};
 use super::members::Member;
-use super::schedule::CHECK_PERIOD;
-use crate::domain::wakeup::adaptive_spin::{self, SlowWait};
 
 /// A longer gap between two readings of the clock means that the player was stopped, which is no fault of a node.
 pub(super) const MAX_GAP: Duration = Duration::from_millis(100);
@@ -68,7 +67,7 @@ pub(super) fn run_turn(
             None => StepError::Hung(member.name(), timeout),
         })?;
         if let Some(end) = cell.end_of(turn) {
-            adaptive_spin::end_wait(Some(slow_wait), true);
+            slow_wait.end(true);
             return Ok(Some(end));
         }
         // The player's own waits do not use this doorbell, so the end of a turn wakes only this thread.

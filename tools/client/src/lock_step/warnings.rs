@@ -5,9 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use shoal_registry::{Kind, Registry};
 use shoal_shm::turn::Concern;
 
-use super::members::{has_published, Member, Output};
+use super::members::{has_published, Member, Output, CLOCK};
 use super::round::Round;
-use super::view::CLOCK;
 
 /// The advice for everything that a middleware cannot control.
 const USE_SIM: &str = "`shoal sim` controls that, and lock-step does not";

@@ -5,12 +5,13 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
 use shoal_registry::{Detail, Intake, Kind, Registry, SlotId, SlotState};
-use shoal_shm::ring;
+use shoal_rmw::tools::remote_identity;
 use shoal_shm::sync::Ordering;
 use shoal_shm::turn::{Concerns, Turn, TurnEnd};
+use shoal_shm::{ring, unread};
 
-use super::view::{View, CLOCK};
-use crate::domain::matching::rules::remote_identity;
+/// The topic of simulated time.
+pub(super) const CLOCK: &str = "/clock";
 
 /// The name prefix of tf2's listener nodes. tf2 appends a memory address, which differs between runs, so these nodes do
 /// not count for the order of contexts.
@@ -43,6 +44,11 @@ impl Input {
         registry.graph().hot(self.slot.index).map_or(0, |hot| hot.doorbells())
     }
 
+    fn has_unread(&self, registry: &Registry) -> bool {
+        let Some(hot) = registry.graph().hot(self.slot.index) else { return false };
+        !unread::is_drained(hot.pending(), hot.draining(), u64::MAX) && registry.graph().slot_state(self.slot).is_some()
+    }
+
     /// Whether a thread has ever waited for this input.
     pub(super) fn is_awaited(&self, registry: &Registry) -> bool {
         self.doorbells(registry) != 0
@@ -54,7 +60,7 @@ impl Input {
             .graph()
             .hot(self.slot.index)
             .map_or(0, |hot| Intake::of(hot.intake().load(Ordering::Relaxed)).taken);
-        taken == 0 && !self.is_awaited(registry) && registry.has_unread(self.slot)
+        taken == 0 && !self.is_awaited(registry) && self.has_unread(registry)
     }
 
     /// Whether this is a subscription that the node's own code has created.
@@ -64,7 +70,7 @@ impl Input {
 
     /// Whether the input has messages that a thread is expected to take.
     pub(super) fn is_due(&self, registry: &Registry) -> bool {
-        registry.has_unread(self.slot) && self.is_awaited(registry)
+        self.has_unread(registry) && self.is_awaited(registry)
     }
 
     /// Whether the steps have stopped waiting for this input's messages. That lasts until a thread has taken them.

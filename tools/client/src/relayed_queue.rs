@@ -6,13 +6,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_registry::{SlotId, Waker};
+use shoal_rmw::tools::{open_work_queue, Relay};
+use shoal_rmw::{Context, Result};
 use shoal_shm::credit;
 use shoal_shm::work_cell::{Claim, ItemStatus, Table};
-
-use crate::domain::context::Context;
-use crate::domain::extensions::work_queue;
-use crate::entities::extensions::relay::Relay;
-use crate::values::error::Result;
 
 /// Claims items as any consumer does. When the value is dropped, it gives back the items that it has not acknowledged.
 pub struct RelayedQueue {
@@ -24,21 +21,19 @@ pub struct RelayedQueue {
     claims: BTreeMap<u64, Claim>,
 }
 
-impl Relay {
+impl RelayedQueue {
     /// The work queue of a publisher. `None`: the publisher has no queue. A publisher can create a queue only before
     /// its first sample.
     ///
     /// # Errors
     /// This process cannot map the queue now, or the queue is damaged.
-    pub fn queue(&self, publisher: SlotId) -> Result<Option<RelayedQueue>> {
-        let context = self.data_reader().context().clone();
+    pub fn open(relay: &Relay, publisher: SlotId) -> Result<Option<RelayedQueue>> {
+        let context = relay.context().clone();
         let Some(owner) = context.registry().graph().detail(publisher) else { return Ok(None) };
-        let table = work_queue::open(context.dir(), owner.ctx_id, owner.endpoint)?;
+        let table = open_work_queue(context.dir(), owner.ctx_id, owner.endpoint)?;
         Ok(table.map(|table| RelayedQueue { context, slot: publisher, table, floor: 0, claims: BTreeMap::new() }))
     }
-}
 
-impl RelayedQueue {
     /// How long a consumer may keep a claimed item before the item becomes free again.
     pub fn lease(&self) -> Duration {
         Duration::from_micros(self.table.clock().lease)

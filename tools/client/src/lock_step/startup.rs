@@ -10,8 +10,7 @@ use std::time::{Duration, Instant};
 use shoal_registry::Registry;
 
 use super::error::StepError;
-use super::members::{has_published, Member};
-use super::view::CLOCK;
+use super::members::{has_published, Member, CLOCK};
 
 /// How long the missing nodes create no endpoint before the clock starts early.
 const HALT: Duration = Duration::from_secs(2);

@@ -6,11 +6,11 @@
 use std::collections::HashMap;
 
 use shoal_registry::{Capability, Intake, Kind, Registry, SlotId};
+use shoal_rmw::Context;
 use shoal_shm::sync::Ordering;
 
 use super::members::{Input, Member};
-use crate::domain::context::Context;
-use crate::domain::graph::dropped_by;
+use crate::counts::dropped_by;
 
 /// Messages of one step that did not reach a node.
 pub(super) struct Loss {

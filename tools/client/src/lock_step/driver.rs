@@ -5,18 +5,17 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use shoal_registry::{Capability, PlayerLock};
+use shoal_rmw::Context;
 use shoal_shm::futex::Deadline;
-use shoal_shm::turn::{Turn, TurnEnd};
+use shoal_shm::turn::{Turn, TurnEnd, CHECK_PERIOD};
 
 use super::error::{Result, StepError};
 use super::losses::{Loss, Losses};
 use super::members::Member;
 use super::round::Round;
-use super::schedule::CHECK_PERIOD;
 use super::startup::Startup;
 use super::turn::{run_turn, StepTimer, MAX_GAP};
 use super::warnings::Warnings;
-use crate::domain::context::Context;
 
 /// The sleep between two attempts while no context takes its messages.
 const RETRY: Duration = Duration::from_millis(1);

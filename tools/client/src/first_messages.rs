@@ -1,20 +1,12 @@
-//! What a bag recorder needs beyond a subscription: the first messages of new topics, and journals whose publisher is
-//! gone.
+//! Finds the publishers of a domain, also those that end before a tool can subscribe to them.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::Arc;
 
-use shoal_registry::{follower_slot, Detail, Kind, Qos, SlotId, TypeHash, FOLLOWERS, NEWCOMERS};
-use shoal_shm::sync::{AtomicU64, Ordering};
+use shoal_registry::{follower_slot, Detail, Kind, SlotId, NEWCOMERS};
+use shoal_rmw::tools::remote_identity;
+use shoal_rmw::{Deadline, Node, Result};
 use shoal_shm::unread;
-
-use crate::domain::matching::rules::remote_identity;
-use crate::entities::endpoint::{enter, Entry};
-use crate::entities::node::Node;
-use crate::journal::folder::Folder;
-use crate::journal::stored::JournalTopic;
-use crate::values::clock::mono_ns;
-use crate::values::error::Result;
-use crate::values::messages::message::TypeInfo;
 
 /// The name of each bridge's own node begins like this.
 const BRIDGE_NODE: &str = "_shoal_bridge";
@@ -62,14 +54,9 @@ impl FirstMessages {
     /// # Errors
     /// The registry is full, or the context was shut down.
     pub fn keep_for(node: &Arc<Node>, topics: Option<&[&str]>) -> Result<FirstMessages> {
-        let claim = |name: &str| {
-            let ty = TypeInfo { name: FOLLOWERS.into(), hash: TypeHash::NONE, fixed_size: None, loanable_size: None };
-            let entry = Entry { kind: Kind::Subscription, name, ty: &ty, qos: &Qos::default(), flags: 0 };
-            enter(node, entry).map(|entered| entered.slot)
-        };
         let mut first = FirstMessages {
             node: node.clone(),
-            newcomers: claim(NEWCOMERS)?,
+            newcomers: node.claim_follower_slot(NEWCOMERS)?,
             requests: Vec::new(),
             since: 0,
             misses: AtomicU64::new(0),
@@ -78,9 +65,9 @@ impl FirstMessages {
             Some(topics) => topics.iter().map(|topic| follower_slot(Some(topic))).collect(),
             None => vec![follower_slot(None)],
         };
-        first.since = mono_ns();
+        first.since = Deadline::now().nanos();
         for name in names {
-            first.requests.push(claim(&name)?);
+            first.requests.push(node.claim_follower_slot(&name)?);
         }
         Ok(first)
     }
@@ -138,20 +125,4 @@ impl Drop for FirstMessages {
             }
         }
     }
-}
-
-/// The topics that have files in the journal folders of `SHOAL_CONFIG`, in the node's domain. A topic is listed once
-/// for each of its journals. Folders and files that cannot be read are left out.
-pub fn journaled_topics(node: &Node) -> Vec<JournalTopic> {
-    let context = node.context();
-    let mut found = Vec::new();
-    for (topic, options) in context.config().journals() {
-        let topic = format!("/{}", topic.trim_start_matches('/'));
-        let Ok(Some(folder)) = Folder::open(&options.folder, context.home(), &topic) else { continue };
-        for places in folder.places().unwrap_or_default().chunk_by(|one, next| one.journal == next.journal) {
-            let reader = places.iter().rev().find_map(|place| folder.read(place).ok()?.ok());
-            found.extend(reader.map(|reader| JournalTopic::of(&reader.header.source)));
-        }
-    }
-    found
 }

@@ -1,6 +1,7 @@
 //! Finds the nodes whose processes have failed.
 //!
-//! A process that calls `exit` reports its status itself: see [`Context::note_successful_exit`] and [`FailureReport`].
+//! A process that calls `exit` reports its status itself: see [`Context::note_successful_exit`] and
+//! [`FailureReport`](shoal_rmw::FailureReport).
 //! A signal or `_exit` leaves no time for that. Such a process counts as failed if it had no shutdown, unless the
 //! kernel can tell how it has ended.
 
@@ -10,55 +11,14 @@ use std::process::ExitStatus;
 use std::sync::Arc;
 use std::time::Instant;
 
-use shoal_registry::{Detail, EntityState, JoinOptions, Process, Registry, SlotId};
-
-use crate::domain::context::Context;
-use crate::domain::graph;
-use crate::values::error::Result;
+use shoal_registry::{Detail, EntityState, Process, Registry, SlotId};
+use shoal_rmw::{graph, Context, Result};
 
 /// Each process about which the kernel is asked costs a file descriptor.
 const MAX_PROCESSES: usize = 256;
 
 /// A peer may write any count of deaths into shared memory.
 const MAX_NEW_DEATHS: u64 = 1 << 16;
-
-/// A report names the first nodes of its process. Some processes keep creating nodes with new names.
-const MAX_REPORTED_NODES: usize = 256;
-
-/// What a process needs to report its failure to a domain, even after it has left that domain.
-pub struct FailureReport {
-    domain: JoinOptions,
-    /// The name and the namespace of each node.
-    nodes: BTreeSet<(String, String)>,
-}
-
-impl FailureReport {
-    /// A report without nodes, for the domain of this context.
-    pub fn new(context: &Context) -> FailureReport {
-        FailureReport { domain: context.join_options().clone(), nodes: BTreeSet::new() }
-    }
-
-    /// Whether the report is for the domain of this context.
-    pub fn is_for(&self, context: &Context) -> bool {
-        let other = context.join_options();
-        self.domain.root == other.root && self.domain.domain == other.domain
-    }
-
-    /// Notes a node that the process has created.
-    pub fn add_node(&mut self, name: &str, namespace: &str) {
-        if self.nodes.len() < MAX_REPORTED_NODES {
-            self.nodes.insert((name.to_owned(), namespace.to_owned()));
-        }
-    }
-
-    /// Makes the nodes count as [`Deaths`]. Waits for no other process, and does nothing if the domain is empty.
-    pub fn send(&self) {
-        let Some(registry) = Registry::try_join(&self.domain) else { return };
-        for (name, namespace) in &self.nodes {
-            registry.report_failed_node(name, namespace);
-        }
-    }
-}
 
 /// Collects the deaths of the local nodes that are not hidden.
 #[derive(Default)]

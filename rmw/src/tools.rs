@@ -1,0 +1,40 @@
+//! What only the tools need of the core. The plugin's C API uses none of these names.
+//!
+//! A tool joins a domain as a node does, with the types at the root of this crate. This module adds four things:
+//!
+//! | to | use |
+//! |---|---|
+//! | observe | [`Place`] finds a domain, [`Peers`] maps the memory of its contexts, and [`read_note`] reads their notes. [`is_lossless`] and the other rules give the answers that the nodes get |
+//! | tap | [`Subscription::of_tap`](crate::Subscription::of_tap) reads publishers from their first message; [`JournalFile`] reads from disk |
+//! | represent the endpoints of another computer | a [`Relay`] reads and acknowledges for a subscription; [`AsProxy`] publishes for a publisher |
+//! | take part in a lock-step run | [`StepState`], [`SlowWait`] |
+//!
+//! The crate `shoal-client` builds the recorder's taps, the lock-step player and the observers on these.
+
+// Observing
+pub use crate::domain::matching::rules::{ignores_own_context, is_lossless, kept, remote_identity};
+pub use crate::domain::matching::type_mismatch::{advice_on_changed_type, changed_fields, TypeUser};
+pub use crate::domain::memory::peer_mappings::{PeerMemory, Peers};
+pub use crate::domain::neighbours;
+pub use crate::domain::notes::file::read_note;
+pub use crate::domain::place::{domain_id, Place};
+pub use crate::values::clock::wall_at;
+pub use crate::values::config::file::{configured_journals, toml_text};
+
+// Tapping
+pub use crate::domain::extensions::keys::{installed_keys, MAX_KEYS};
+pub use crate::journal::stored::{JournalFile, JournalMessage, JournalTopic};
+pub use crate::reading::data_reader::setup::TapScope;
+pub use crate::reading::data_reader::tapped::Origin;
+pub use crate::values::options::start::Start;
+
+// Representing remote endpoints
+pub use crate::domain::extensions::work_queue::open as open_work_queue;
+pub use crate::entities::extensions::relay::{AsProxy, Relay};
+pub use crate::reading::data_reader::relay::{Peeked, PublisherProgress, Replaced};
+pub use crate::values::messages::relayed::Relayed;
+pub use crate::values::options::demand::Demand;
+
+// Lock-step runs
+pub use crate::domain::lock_step::gate::StepState;
+pub use crate::domain::wakeup::adaptive_spin::SlowWait;

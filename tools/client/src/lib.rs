@@ -1,0 +1,31 @@
+//! What the tools do in a domain beyond what a ROS node does. The plugin contains none of this.
+//!
+//! | to | use |
+//! |---|---|
+//! | read samples and lags without joining the domain | [`peek`] |
+//! | read the counters of other endpoints | [`counts`] |
+//! | read every publisher of a topic from its first message | [`FirstMessages`], [`Tap`] |
+//! | learn which nodes have failed | [`Deaths`] |
+//! | let one thread of the domain work at a time | [`LockStep`] |
+//! | claim work items for a consumer on another computer | [`RelayedQueue`] |
+//! | parse durations and sizes as users write them | [`parse_seconds`], [`parse_size`] |
+#![forbid(unsafe_code)]
+
+pub mod counts;
+mod deaths;
+mod duration;
+mod first_messages;
+mod lock_step;
+pub mod peek;
+mod relayed_queue;
+mod size;
+mod tap;
+
+pub use deaths::Deaths;
+pub use duration::parse_seconds;
+pub use first_messages::{FirstMessages, FoundPublisher};
+pub use lock_step::driver::{EndedNode, LockStep, StepOptions};
+pub use lock_step::error::StepError;
+pub use relayed_queue::RelayedQueue;
+pub use size::parse_size;
+pub use tap::{Tap, TapOptions};
