@@ -61,6 +61,24 @@ def a_late_joiner_gets_what_killed_publishers_have_sent_from_disk(t: Any) -> Non
 
 
 @case()
+def a_shutdown_releases_a_journal_whose_publisher_is_not_destroyed(t: Any) -> None:
+    plugin_only()
+    folder = os.path.join(t.work, "journal")
+
+    def shut_down(me: Any) -> None:
+        node = ros.start("old")
+        publisher = node.create_publisher(Int32, TOPIC, everything())
+        package().make_journal(publisher, folder)
+        publisher.publish(Int32(data=1))
+        node.context.shutdown()
+        me.tell("shut down")
+        me.hear()
+    t.fork(shut_down).expect()
+    t.fork(publish, folder, 2).expect()
+    t.equal(t.fork(read, 4).result(), [(number, number) for number in range(1, 5)], "what a late joiner gets")
+
+
+@case()
 def a_publisher_reports_the_durability_that_a_configured_journal_gives_it(t: Any) -> None:
     plugin_only()
     config = os.path.join(t.work, "shoal.toml")
