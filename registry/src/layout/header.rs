@@ -108,6 +108,7 @@ impl<'a> Header<'a> {
     }
 
     /// The number of context entries that are or were in use. No entry at or above this index was ever touched.
+    #[inline]
     pub(crate) fn contexts_high(&self) -> usize {
         // ORDERING(registry.reserve): Acquire; pairs with `raise`.
         usize::try_from(self.0[CONTEXTS].load(Ordering::Acquire)).unwrap_or(MAX_CONTEXTS).min(MAX_CONTEXTS)

@@ -1,6 +1,6 @@
 //! The byte budget of a queue in shared memory: a ring, the responses to one client, or a table of keys.
 
-use shoal_registry::SlotId;
+use shoal_registry::{Rank, SlotId};
 use shoal_shm::segment::Space;
 
 use crate::domain::context::Context;
@@ -24,8 +24,9 @@ pub(crate) struct Growth<'a> {
     pub(crate) rule: fn(Space, u64) -> u64,
     /// Computes how many bytes the [limit of pinned memory](shares::limit_of_pinned) allows the queue.
     pub(crate) ceiling: &'a dyn Fn(Space) -> u64,
-    /// A larger share would save unread samples, so it is worth freeing the idle memory of others.
-    pub(crate) has_unread: bool,
+    /// The rank of the unread sample that a larger share would save. If there is one, it is worth freeing the memory of
+    /// others.
+    pub(crate) at_stake: Option<Rank>,
     /// The data writer, if the queue is its ring. Only a ring has a [share for promises](Allowance::share_for_promises).
     pub(crate) ring_of: Option<SlotId>,
 }
@@ -41,8 +42,8 @@ pub(crate) struct Allowance {
     granted: u64,
     /// When the queue last asked, in ns of CLOCK_MONOTONIC, if it got less than it needed.
     refused_at: Option<u64>,
-    /// Whether the queue had unread samples then, so that unneeded memory was freed before the answer.
-    had_unread: bool,
+    /// What was [at stake](Growth::at_stake) then, and so what was freed before the answer.
+    at_stake: Option<Rank>,
     /// How many shortages the domain had reported then.
     shortages: u64,
 }
@@ -82,17 +83,17 @@ impl Allowance {
         context.registry().shortage().count() != self.shortages
     }
 
-    /// Whether the queue has just learned that it may not use so many bytes. An answer for which nothing was freed is
-    /// no reason to drop unread samples.
-    pub(crate) fn has_refused(&self, needed: u64, has_unread: bool) -> bool {
+    /// Whether the queue has just learned that it may not use so many bytes. An answer for which less was freed is
+    /// no reason to drop a sample of a higher rank.
+    pub(crate) fn has_refused(&self, needed: u64, at_stake: Option<Rank>) -> bool {
         let is_recent = |time| mono_ns().saturating_sub(time) < RECHECK;
-        needed > self.share && (self.had_unread || !has_unread) && self.refused_at.is_some_and(is_recent)
+        needed > self.share && self.at_stake >= at_stake && self.refused_at.is_some_and(is_recent)
     }
 
     /// The queue's share. Asks the file system first, if the answer may matter.
     pub(crate) fn share_for(&mut self, context: &Context, growth: &Growth<'_>) -> u64 {
-        let Growth { needed, has_unread, .. } = *growth;
-        if !self.covers(needed) && (!self.has_refused(needed, has_unread) || self.is_outdated(context)) {
+        let Growth { needed, at_stake, .. } = *growth;
+        if !self.covers(needed) && (!self.has_refused(needed, at_stake) || self.is_outdated(context)) {
             self.ask(context, growth);
         }
         self.share
@@ -101,24 +102,29 @@ impl Allowance {
     /// Asks the file system how much is free.
     #[cold]
     pub(crate) fn ask(&mut self, context: &Context, growth: &Growth<'_>) {
-        let Growth { owned, needed, rule, has_unread, ring_of, .. } = *growth;
+        let Growth { owned, needed, rule, at_stake, ring_of, .. } = *growth;
         let mut found = self.measure(context, growth);
         let could_fit = |found: Space| needed <= rule(Space { free: found.total, ..found }, 0);
-        if has_unread && needed > self.share && found.is_some_and(could_fit) {
+        if let Some(rank) = at_stake.filter(|_| needed > self.share && found.is_some_and(could_fit)) {
             let evictable = context.room_for(0).free_unneeded(UNUSED);
             found = self.measure(context, growth);
             let expendable = ring_of.map_or(0, |publisher| evictable.expendable_of_others(publisher));
             self.share_without_expendable =
                 found.map_or(0, |found| rule(Space { free: found.free.saturating_add(expendable), ..found }, owned));
             if needed > self.share && needed <= self.ceiling {
-                let fits = &mut || context.registry().dir().space().is_none_or(|found| needed <= rule(found, owned));
-                evictable.shorten_queues(needed, fits);
+                let fits_with = |more: u64| {
+                    let with_more = |found: Space| Space { free: found.free.saturating_add(more), ..found };
+                    context.registry().dir().space().is_none_or(|found| needed <= rule(with_more(found), owned))
+                };
+                // Small samples have less than the ordinary share. No history pays for that difference.
+                let has_ordinary_share = found.is_some_and(|found| needed <= shares::share(found, owned));
+                evictable.shorten_queues(needed, if has_ordinary_share { Rank::Expendable } else { rank }, &fits_with);
                 found = self.measure(context, growth);
             }
         }
         self.granted = self.share.min(shares::grant(found, needed.max(owned)));
         self.refused_at = (needed > self.share).then(mono_ns);
-        self.had_unread = has_unread;
+        self.at_stake = at_stake;
         self.shortages = context.registry().shortage().count();
     }
 

@@ -303,9 +303,8 @@ impl RingMemory<'_> {
         let (needed, owned) = (self.cache.in_use() + more, self.cache.bytes());
         // Promised samples make a data writer grow beyond its share, and then it has to check its ceiling.
         let grows_in_flight = owned < needed && needed <= self.budget.in_flight() && self.writer.kept() <= self.firm();
-        let has_queue = self.writer.window() > 1 || self.readers.deepest_unread(registry, self.info.bit()) > 1;
-        let has_unread = has_queue && self.writer.kept() > 0;
-        if self.budget.allowance.has_refused(needed, has_unread) && !self.has_news_of_a_shortage() && !grows_in_flight {
+        let at_stake = self.rank_at_stake();
+        if self.budget.allowance.has_refused(needed, at_stake) && !self.has_news_of_a_shortage() && !grows_in_flight {
             return;
         }
         let has_backlog = self.readers.any_lossy() && self.writer.kept() > self.firm().max(1);
@@ -316,7 +315,20 @@ impl RingMemory<'_> {
         let rule = share_rule(self.writer, self.size, self.is_awaited());
         let ceiling = &|found| ceiling(self.context, found, self.writer, self.size, more, needed);
         let ring_of = Some(self.info.slot);
-        self.budget.allowance.ask(self.context, &Growth { owned, needed, rule, ceiling, has_unread, ring_of });
+        self.budget.allowance.ask(self.context, &Growth { owned, needed, rule, ceiling, at_stake, ring_of });
+    }
+
+    /// The rank of the oldest sample, if a larger share could save it.
+    fn rank_at_stake(&self) -> Option<Rank> {
+        let (registry, bit, kept) = (self.context.registry(), self.info.bit(), self.writer.kept());
+        let has_queue = self.writer.window() > 1 || self.readers.deepest_unread(registry, bit, Rank::Expendable) > 1;
+        if !has_queue || kept == 0 {
+            return None;
+        }
+        // A history stays beyond the share anyway, so it takes no more from others than expendable samples do.
+        let is_history = self.has_history() && kept <= self.facts.history as usize;
+        let is_queued = self.is_awaited() || self.readers.deepest_unread(registry, bit, Rank::Queued) as usize >= kept;
+        Some(if is_queued && !is_history { Rank::Queued } else { Rank::Expendable })
     }
 
     /// Asks readers to copy instead of holding samples, while the held samples and the history together would exceed
@@ -395,7 +407,7 @@ impl RingMemory<'_> {
         }
         if !is_expired && matches!(self.facts.carries, Carries::Messages | Carries::Calls) && self.readers.any_lossy() {
             count_drop_of_oldest(self.context.registry(), self.info.slot, self.writer, self.cache);
-            if self.is_oldest_expendable() {
+            if self.readers.firm_depth().is_some_and(|depth| depth < self.writer.kept()) {
                 self.budget.warnings.drops_backlog(
                     self.context,
                     self.info.slot,
@@ -435,11 +447,6 @@ impl RingMemory<'_> {
         if oldest.is_some_and(|block| self.cache.is_evicted(block)) && !self.is_expired(sequence) {
             self.budget.warnings.drops_history(self.context, self.info.slot, self.facts.history);
         }
-    }
-
-    /// Whether the oldest sample is only kept for readers whose samples are [expendable](Rank::Expendable).
-    fn is_oldest_expendable(&self) -> bool {
-        self.readers.firm_depth().is_some_and(|depth| depth < self.writer.kept())
     }
 
     /// Whether the ring keeps samples for late joiners.

@@ -11,7 +11,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::sync::Arc;
 
 use shoal_message::{Key, KeyFields};
-use shoal_registry::{Registry, SlotId};
+use shoal_registry::{Rank, Registry, SlotId};
 use shoal_shm::arena::{AllocError, Block, Cache};
 use shoal_shm::offer::{Route, LARGE};
 use shoal_shm::responses::ResponseTable;
@@ -259,9 +259,10 @@ impl KeyTable {
             u64::MAX
         };
         needed
-            <= self
-                .allowance
-                .share_for(memory.context, &Growth { owned, needed, rule, ceiling, has_unread: true, ring_of: None })
+            <= self.allowance.share_for(
+                memory.context,
+                &Growth { owned, needed, rule, ceiling, at_stake: Some(Rank::Queued), ring_of: None },
+            )
     }
 
     fn write(&mut self, index: usize, meta: SlotMeta, memory: &mut TableMemory<'_>) -> Result<(), AllocError> {

@@ -164,7 +164,7 @@ impl Readers {
 
     /// Marks and wakes all matched readers. Call this after committing sample `head`, and after ending a session or the
     /// whole stream of samples at `head`.
-    #[inline(never)]
+    #[inline(always)]
     pub(crate) fn notify(&mut self, registry: &Registry, info: &WriterInfo, head: u64) {
         self.refresh_after_commit(registry, info, head);
         self.announce(registry, info.bit());
@@ -467,17 +467,12 @@ impl Readers {
         wanted
     }
 
-    /// The largest depth of a matched reader that has unread samples of this data writer's class. 0: all readers have
-    /// read everything.
-    #[inline]
-    pub(crate) fn deepest_unread(&self, registry: &Registry, bit: u64) -> u32 {
-        let mut deepest = 0;
-        for reader in &self.list {
-            if reader.depth > deepest && !is_drained(registry.slot_words().cell(reader.cell), bit) {
-                deepest = reader.depth;
-            }
-        }
-        deepest
+    /// The largest depth of a reader that has unread samples of this data writer's class, at this rank or a higher one.
+    /// 0: there is no such reader.
+    pub(crate) fn deepest_unread(&self, registry: &Registry, bit: u64, rank: Rank) -> u32 {
+        let has_unread = |reader: &&MatchedReader| !is_drained(registry.slot_words().cell(reader.cell), bit);
+        let readers = self.list.iter().filter(|reader| reader.facts.rank >= rank).filter(has_unread);
+        readers.map(|reader| reader.depth).max().unwrap_or(0)
     }
 
     /// Works like [`deepest_unread`](Self::deepest_unread) for the readers whose depth counts for each key. The others
@@ -520,6 +515,7 @@ impl Readers {
     /// Whether this chunk is still being read: by a matched reader, a reader whose context has left, or the publisher's
     /// own user. New readers are found first, because a reader that is not in the list yet may already be reading
     /// history.
+    #[inline]
     pub(crate) fn hold(&mut self, registry: &Registry, info: &WriterInfo, chunk: u64) -> bool {
         self.refresh_if_moved(registry, info);
         let mut checked = None;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use shoal_registry::{Gid, Registry, SlotId, SERVICE_DEPTH};
+use shoal_registry::{Gid, Rank, Registry, SlotId, SERVICE_DEPTH};
 use shoal_shm::arena::{AllocError, Cache, KEEP};
 use shoal_shm::offer::{Route, LARGE};
 use shoal_shm::responses::ResponseTable;
@@ -243,5 +243,5 @@ fn share_of(context: &Context, allowance: &mut Allowance, writer: &Writer, size:
     let needed = needed_for(writer, size);
     let ceiling = &|found| ceiling(context, found, writer, size, needed - owned, needed);
     let rule = share_rule(writer, size, true);
-    allowance.share_for(context, &Growth { owned, needed, rule, ceiling, has_unread: true, ring_of: None })
+    allowance.share_for(context, &Growth { owned, needed, rule, ceiling, at_stake: Some(Rank::Queued), ring_of: None })
 }

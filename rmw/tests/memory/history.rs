@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use shoal_rmw::{Error, Publisher, Qos, Subscription};
+use shoal_rmw::{Error, Publisher, Qos, Subscription, KEEP_ALL_DEPTH};
 use shoal_test_support::{sized, until, Rng};
 
 use super::shortage::{film, in_small_memory, lost, numbers, process, IMAGE, SIZE};
@@ -120,5 +120,60 @@ fn a_message_that_cannot_fit_beside_the_newest_one_costs_no_history() {
             assert!(matches!(refused, Err(Error::Alloc { .. })), "{refused:?}");
         }
         assert_eq!(numbers(&subscription(&process(domain), "/map", latched(5))), [1, 2, 3]);
+    });
+}
+
+/// What a viewer has lost of three bursts of a camera, which begins after a mapper has published twelve maps.
+fn losses_beside_history(domain: usize, history: u32, map: usize, image: usize, burst: u32) -> u64 {
+    let mapper = publisher(&process(domain), "/map", latched(history));
+    for _ in 0..12 {
+        send(&mapper, vec![1; map]);
+    }
+    let viewer = subscription(&process(domain), "/image", depth(10));
+    let camera = publisher(&process(domain), "/image", depth(10));
+    for _ in 0..3 {
+        for _ in 0..burst {
+            send(&camera, vec![2; image]);
+        }
+        take_all(&viewer);
+    }
+    lost(&viewer)
+}
+
+#[test]
+fn old_messages_of_a_history_cost_a_shorter_queue_nothing() {
+    in_small_memory(|domain| {
+        for seed in 0..sized(6, 40) {
+            let mut rng = Rng::with_seed(seed);
+            let (map, image, burst) = (rng.usize(SIZE / 20..SIZE / 6), rng.usize(40_000..SIZE / 48), rng.u32(2..=6));
+            let losses = [1, 10].map(|history| losses_beside_history(domain, history, map, image, burst));
+            assert_eq!(losses, [0, 0], "maps of {map} bytes, and bursts of {burst} images of {image} bytes");
+        }
+    });
+}
+
+#[test]
+fn a_history_stays_unless_its_memory_saves_a_message_that_a_subscription_waits_for() {
+    let (stalled, keeps_up) = (Some(depth(KEEP_ALL_DEPTH)), Some(depth(100)));
+    let cases = [
+        ("another history", latched(20), None, None, 100_000),
+        ("expendable messages", depth(1), stalled, None, 100_000),
+        ("expendable messages beside a subscription that keeps up", depth(1), stalled, keeps_up, 100_000),
+        ("small messages, while the reserve is free", depth(1), Some(depth(1000)), None, 8000),
+    ];
+    in_small_memory(|domain| {
+        let other_program = shoal_test_support::domain_root().join("other");
+        std::fs::write(other_program, vec![1; SIZE * 2 / 5]).expect("there is room");
+        for (name, offered, stalled, keeps_up, size) in cases {
+            let mapper = publisher(&process(domain), "/map", latched(3));
+            film(&mapper, 1..=3);
+            let [_stalled, viewer] = [stalled, keeps_up].map(|qos| Some(subscription(&process(domain), "/t", qos?)));
+            let sender = publisher(&process(domain), "/t", offered);
+            for _ in 0..100 {
+                send(&sender, vec![2; size]);
+                viewer.as_deref().map(take_all);
+            }
+            assert_eq!(numbers(&subscription(&process(domain), "/map", latched(3))), [1, 2, 3], "{name}");
+        }
     });
 }

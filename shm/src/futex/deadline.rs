@@ -71,7 +71,7 @@ impl Deadline {
     }
 }
 
-#[inline]
+#[inline(always)]
 fn now_nanos() -> u64 {
     read(libc::CLOCK_MONOTONIC).wrapping_sub(Deadline::offset()).max(0) as u64
 }

@@ -9,9 +9,8 @@ from support.expected_failures import EXPECTED_FAILURES
 from . import payload
 from .choices import BOUND, LINK_TROUBLES, Combination
 
-#: The titles of known faults. The model allows their symptoms only while they are listed.
+#: The title of a known fault. The model allows its symptoms only while it is listed.
 FIRST_STALL = "the first stall of a bounded node drops the messages within its bounds"
-DEAD_MAP = "a dead map that a DDS bridge has not copied pushes out live messages"
 
 
 class Fault(Exception):
@@ -68,9 +67,7 @@ def is_lossless_run(combination: Combination) -> bool:
 
 
 def is_short_of_memory(combination: Combination, phase: Phase) -> bool:
-    claims_map = combination.trouble == "dead-map" and "dds" in combination.bridges
-    keeps_dead_map = claims_map and DEAD_MAP in EXPECTED_FAILURES
-    if phase is Phase.TROUBLE and (combination.trouble == "full-memory" or keeps_dead_map):
+    if phase is Phase.TROUBLE and combination.trouble == "full-memory":
         return True
     return combination.memory == "64MB" and combination.size == "8MB"
 

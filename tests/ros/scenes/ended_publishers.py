@@ -93,4 +93,3 @@ def dead_map(stage: Stage) -> None:
         dropped = 10 - mapper.do("received", "/scan")[0].count(150_000)
         os.remove(f"{folder}/other-program")
     stage.check(not dropped, f"{dropped} of 10 live messages were dropped, and the map of a killed node was kept")
-    stage.wrong = EXPECTED_FAILURES.judge("hosts dds-dead-map", stage.wrong)

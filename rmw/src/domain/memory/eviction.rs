@@ -14,7 +14,7 @@ use shoal_shm::offer::{EvictableBlock, Route};
 
 use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::memory::sample_needs::SampleNeeds;
-use crate::domain::memory::shares::{self, Usage};
+use crate::domain::memory::shares::Usage;
 use crate::values::clock::mono_ns;
 
 /// An expendable sample counts as queued for this many nanoseconds, in which a reader that keeps up takes it.
@@ -41,6 +41,24 @@ impl Queue {
         let (rank, oldest) = self.samples.front()?;
         let is_fresh = *rank == Rank::Expendable && now.saturating_sub(oldest.offer.used_at) < FRESH;
         Some(if is_fresh { Rank::Queued } else { *rank })
+    }
+
+    fn bytes_below(&self, rank: Rank) -> u64 {
+        let lower = self.samples.iter().take_while(|(own, _)| *own < rank);
+        lower.fold(0, |sum, (_, candidate)| sum.saturating_add(candidate.offer.len))
+    }
+
+    /// Whether the oldest sample gives way, so that another queue can keep a sample of the rank `other`.
+    fn gives_way_to(&self, other: Rank, idle_since: u64) -> bool {
+        let Some((rank, oldest)) = self.samples.front() else { return false };
+        let is_idle = oldest.offer.used_at <= idle_since;
+        match *rank {
+            Rank::Expendable if self.has_ended => is_idle || other > Rank::Expendable,
+            // A live sender keeps its newest message.
+            Rank::Expendable => is_idle && self.samples.len() > 1,
+            Rank::History => other > Rank::History,
+            Rank::Queued | Rank::Left | Rank::Promised => false,
+        }
     }
 }
 
@@ -156,32 +174,30 @@ impl<'a> Evictable<'a> {
     /// Evicts samples that are not promised, until the file system has `wanted` free bytes.
     pub(super) fn evict_unread(&mut self, wanted: u64) {
         while !self.unread.is_empty() && free_bytes(self.registry) < wanted {
-            self.evict_next();
+            self.evict_next(mono_ns());
         }
     }
 
-    /// Evicts idle samples of the lowest ranks until `is_enough`: expendable ones, and history if the reserve is in use.
-    /// Leaves each queue `length` bytes, and a live sender its newest message. A publisher that sends shortens its queue
-    /// itself when memory gets short, but an idle one cannot.
-    pub(crate) fn shorten_queues(mut self, length: u64, is_enough: &mut dyn FnMut() -> bool) {
-        let is_short = self.registry.dir().space().is_some_and(shares::is_short);
-        let highest = if is_short { Rank::History } else { Rank::Expendable };
+    /// Evicts the samples that give way to one of this rank, until that one `fits_with` no more free bytes. Leaves each
+    /// queue `length` bytes. A publisher that sends shortens its queue itself when memory gets short, but an idle one
+    /// cannot.
+    pub(crate) fn shorten_queues(mut self, length: u64, mut rank: Rank, fits_with: &dyn Fn(u64) -> bool) {
+        let surplus = self.unread.values().map(|queue| queue.bytes_below(rank).min(queue.bytes.saturating_sub(length)));
+        if !fits_with(surplus.fold(0, u64::saturating_add)) {
+            // No history is evicted in vain.
+            rank = rank.min(Rank::History);
+        }
         loop {
-            self.unread.retain(|_, queue| {
-                let Some((rank, oldest)) = queue.samples.front() else { return false };
-                // The newest message of a history is promised, and so is not in the queue.
-                let may_go = queue.samples.len() > 1 || queue.has_ended || *rank == Rank::History;
-                may_go && queue.bytes > length && *rank <= highest && oldest.offer.used_at <= self.idle_since
-            });
-            if self.unread.is_empty() || is_enough() {
+            self.unread.retain(|_, queue| queue.bytes > length && queue.gives_way_to(rank, self.idle_since));
+            if self.unread.is_empty() || fits_with(0) {
                 return;
             }
-            self.evict_next();
+            // None of these samples counts as fresh.
+            self.evict_next(u64::MAX);
         }
     }
 
-    fn evict_next(&mut self) {
-        let now = mono_ns();
+    fn evict_next(&mut self, now: u64) {
         let next = self.unread.iter_mut().min_by_key(|(_, queue)| (queue.rank(now), Reverse(queue.bytes)));
         let Some((&route, queue)) = next else { return };
         let Some((_, oldest)) = queue.samples.pop_front() else {
