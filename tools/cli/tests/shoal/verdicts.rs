@@ -72,8 +72,10 @@ fn a_killed_subscriber_is_named_beside_other_readers() {
     motor.kill();
     assert_eq!(outcome(&why(&root, &["/x"])), ("yes-but", "ended"));
     monitor.finish();
+    root.add_dds_node();
     for name in ["/x", "/motor"] {
         let answer = why(&root, &[name]);
+        assert!(answer["findings"].to_string().contains("dds_node"), "it may run on DDS now: {answer:#}");
         assert_eq!(outcome(&answer), ("no", "ended"), "{answer:#}");
         assert_eq!(answer["findings"][0]["nodes"][0], "/motor");
     }

@@ -157,6 +157,10 @@ impl Answer {
     /// blocks the name, or the missing node has another `/dev/shm` or is a systemd service. Other answers only get the
     /// notes on bridges.
     fn with_possible_reasons(mut self, question: &Question<'_>, place: &Place) -> Answer {
+        if self.findings.first().is_some_and(|finding| finding.cause == Cause::Ended) {
+            // The node may have been started again in a shell without RMW_IMPLEMENTATION.
+            self = self.with_notes(apart::other_middleware(question.host, question.domain));
+        }
         let bridges = question.home.into_iter().flat_map(|home| obstacles(home, &question.name));
         let Some(at) = self.findings.iter().position(|finding| finding.cause.is_absence()) else {
             self.findings.extend(bridges);
