@@ -61,7 +61,7 @@ pub fn run(profile: &str, command: Command) -> Result<Counts, Failure> {
         ended
     })?;
     let mut counts = std::fs::read_to_string(&report).ok().and_then(|text| count(&text)).unwrap_or_default();
-    if counts.failed == 0 && (ended.code != Some(0) || counts.passed == 0) {
+    if counts.failed == 0 && (ended.code != Some(0) || counts.passed == 0 && counts.skipped.is_empty()) {
         counts += ended.failure(format!("nextest has not completed (log: {})", log.display()));
     }
     if counts.failed == 0 {
@@ -93,13 +93,18 @@ fn count(report: &str) -> Option<Counts> {
             let errors = text_of(test, "system-err").unwrap_or(failure);
             let lines: Vec<&str> = errors.trim().lines().take(LINES).collect();
             counts += Counts::failure(format!("{name}\n    {}", lines.join("\n    ")));
-        } else if let Some(why) = printed.find_map(|line| line.strip_prefix("skipped: ")) {
+        } else if let Some(why) = printed.find_map(reason_of_skip) {
             counts += Counts::skip(&name, why);
         } else if text_of(test, "skipped").is_none() {
             counts.passed += 1;
         }
     }
     Some(counts)
+}
+
+/// With one CPU, the name of a test and its first output share a line.
+fn reason_of_skip(line: &str) -> Option<&str> {
+    line.strip_prefix("skipped: ").or_else(|| Some(line.split_once(" ... skipped: ")?.1))
 }
 
 fn text_of<'a>(test: Node<'a, '_>, tag: &str) -> Option<&'a str> {
