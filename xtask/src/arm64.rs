@@ -17,7 +17,7 @@ use tools::Tools;
 
 /// The packages whose tests run. The others need ROS 2 libraries, which exist for arm64 only as part of an
 /// installation.
-const PACKAGES: [&str; 5] = ["shoal-shm", "shoal-registry", "shoal-message", "shoal-rmw", "shoal-bags"];
+const PACKAGES: [&str; 6] = ["shoal-shm", "shoal-registry", "shoal-message", "shoal-rmw", "shoal-client", "shoal-bags"];
 
 /// Which tests to run.
 #[derive(clap::Args)]

@@ -118,7 +118,9 @@ fn the_functions_at_both_ends_exist() {
 fn no_crate_above_the_registry_orders_memory() {
     const ORDERS: [&str; 6] =
         ["ORDERING(", "fence(", "Ordering::Acquire", "Ordering::Release", "Ordering::AcqRel", "Ordering::SeqCst"];
-    let above = ["message", "rmw", "ffi", "tools/cli"].iter().flat_map(|part| sources(&root().join(part).join("src")));
+    let above = ["message", "rmw", "ffi", "tools/cli", "tools/client"]
+        .iter()
+        .flat_map(|part| sources(&root().join(part).join("src")));
     let mut found = Vec::new();
     for file in above {
         let text = read_to_string(&file).expect("a source file");
