@@ -1,12 +1,12 @@
 //! What the endpoints of other processes have sent, taken and lost.
 
-use shoal_registry::{Capability, Detail};
+use shoal_registry::{Capability, Detail, Registry};
 use shoal_rmw::Context;
 use shoal_shm::{ring, unread};
 
 /// Whether a publisher of any process has sent a message. The answer means nothing once it has left the graph.
-pub fn has_sent(context: &Context, publisher: &Detail) -> bool {
-    context.registry().graph().hot(publisher.slot.index).is_some_and(|hot| ring::newest(hot.head()) > 0)
+pub fn has_sent(registry: &Registry, publisher: &Detail) -> bool {
+    registry.graph().hot(publisher.slot.index).is_some_and(|hot| ring::newest(hot.head()) > 0)
 }
 
 /// How many messages a publisher, or requests a client, has dropped because shared memory was short. Its readers may

@@ -55,7 +55,7 @@ impl UnseenTopics {
             return None;
         }
         let mut names = Vec::new();
-        let silent = self.publishers.iter().filter(|publisher| !counts::has_sent(context, publisher));
+        let silent = self.publishers.iter().filter(|publisher| !counts::has_sent(context.registry(), publisher));
         let silent: BTreeSet<&str> = silent.map(|publisher| publisher.name.as_str()).collect();
         for (name, _) in recorded.filter(|(name, has_messages)| !has_messages || silent.contains(name)) {
             if self.since.get_mut(name).and_then(|since| since.take_if(|time| time.elapsed() >= PATIENCE)).is_some() {

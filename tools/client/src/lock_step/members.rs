@@ -8,7 +8,9 @@ use shoal_registry::{Detail, Intake, Kind, Registry, SlotId, SlotState};
 use shoal_rmw::tools::remote_identity;
 use shoal_shm::sync::Ordering;
 use shoal_shm::turn::{Concerns, Turn, TurnEnd};
-use shoal_shm::{ring, unread};
+use shoal_shm::unread;
+
+use crate::counts::has_sent;
 
 /// The topic of simulated time.
 pub(super) const CLOCK: &str = "/clock";
@@ -287,8 +289,7 @@ impl Member {
 /// Whether a publisher of this topic has sent a message.
 pub(super) fn has_published(registry: &Registry, topic: &str) -> bool {
     let mut publishers = registry.graph().entries_of(&[Kind::Publisher]).filter(|publisher| publisher.name == topic);
-    publishers
-        .any(|publisher| registry.graph().hot(publisher.slot.index).is_some_and(|hot| ring::newest(hot.head()) > 0))
+    publishers.any(|publisher| has_sent(registry, &publisher))
 }
 
 /// Whether a node's full name matches what the user has given: the first slash is optional, and `*` at the end stands
