@@ -6,8 +6,8 @@
 //! ```
 //! The file ends after the last reserved detail, so it has no holes. (A process that locks its memory would make the
 //! kernel fill them.) Every process maps the longest possible registry, so a slot that one process adds is mapped in
-//! all others at once. Nobody touches an entry at or above the reserved counts in the header. Words are little endian,
-//! and every field is on an 8-byte grid.
+//! all others at once. The header counts the entries that have pages, and no process accesses an entry beyond those.
+//! Words are little endian, and every field is on an 8-byte grid.
 //!
 //! Files, in order of dependency: `sizes` (offsets of all tables), `text` (names in words), `sys` (system calls),
 //! `bitmap` (one bit for each context), `word` (the state of a slot), `seqlock` (how a slot is reused while others read
