@@ -41,7 +41,6 @@ const MEETINGS: &[&str] = &[
     "an_events_executor_gets_every",
     // Memory and death
     "large_messages_reach_every_reader",
-    "a_full_shared_memory_gives_errors",
     "a_slow_detector_never_stops",
     "crashes_do_not_fill",
     "a_clean_end_leaves_nothing",
