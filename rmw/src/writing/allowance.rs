@@ -116,7 +116,7 @@ impl Allowance {
                     let with_more = |found: Space| Space { free: found.free.saturating_add(more), ..found };
                     context.registry().dir().space().is_none_or(|found| needed <= rule(with_more(found), owned))
                 };
-                // Small samples have less than the ordinary share. No history pays for that difference.
+                // Small samples have less than the ordinary share. History gives way only once they lack that too.
                 let has_ordinary_share = found.is_some_and(|found| needed <= shares::share(found, owned));
                 evictable.shorten_queues(needed, if has_ordinary_share { Rank::Expendable } else { rank }, &fits_with);
                 found = self.measure(context, growth);

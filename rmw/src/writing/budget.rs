@@ -321,13 +321,13 @@ impl RingMemory<'_> {
     /// The rank of the oldest sample, if a larger share could save it.
     fn rank_at_stake(&self) -> Option<Rank> {
         let (registry, bit, kept) = (self.context.registry(), self.info.bit(), self.writer.kept());
-        let has_queue = self.writer.window() > 1 || self.readers.deepest_unread(registry, bit, Rank::Expendable) > 1;
+        let has_queue = self.writer.window() > 1 || self.readers.deepest_unread(registry, bit) > 1;
         if !has_queue || kept == 0 {
             return None;
         }
         // A history stays beyond the share anyway, so it takes no more from others than expendable samples do.
         let is_history = self.has_history() && kept <= self.facts.history as usize;
-        let is_queued = self.is_awaited() || self.readers.deepest_unread(registry, bit, Rank::Queued) as usize >= kept;
+        let is_queued = self.is_awaited() || self.readers.have_queued_oldest(registry, bit, self.writer);
         Some(if is_queued && !is_history { Rank::Queued } else { Rank::Expendable })
     }
 

@@ -467,12 +467,21 @@ impl Readers {
         wanted
     }
 
-    /// The largest depth of a reader that has unread samples of this data writer's class, at this rank or a higher one.
-    /// 0: there is no such reader.
-    pub(crate) fn deepest_unread(&self, registry: &Registry, bit: u64, rank: Rank) -> u32 {
+    /// The largest depth of a reader that has unread samples of this data writer's class. 0: there is no such reader.
+    pub(crate) fn deepest_unread(&self, registry: &Registry, bit: u64) -> u32 {
         let has_unread = |reader: &&MatchedReader| !is_drained(registry.slot_words().cell(reader.cell), bit);
-        let readers = self.list.iter().filter(|reader| reader.facts.rank >= rank).filter(has_unread);
-        readers.map(|reader| reader.depth).max().unwrap_or(0)
+        self.list.iter().filter(has_unread).map(|reader| reader.depth).max().unwrap_or(0)
+    }
+
+    /// Whether the oldest sample of the ring is unread, within the depth of a reader whose samples are not expendable.
+    pub(super) fn have_queued_oldest(&self, registry: &Registry, bit: u64, ring: &Writer) -> bool {
+        let Some(sent_at) = ring.sent_at(ring.head() + 1 - ring.kept() as u64) else { return false };
+        self.list.iter().any(|reader| {
+            reader.facts.rank >= Rank::Queued
+                && reader.depth as usize >= ring.kept()
+                && !is_drained(registry.slot_words().cell(reader.cell), bit)
+                && registry.graph().record(reader.slot).is_some_and(|record| record.newest() < sent_at)
+        })
     }
 
     /// Works like [`deepest_unread`](Self::deepest_unread) for the readers whose depth counts for each key. The others

@@ -169,9 +169,11 @@ fn a_history_stays_unless_its_memory_saves_a_message_that_a_subscription_waits_f
             film(&mapper, 1..=3);
             let [_stalled, viewer] = [stalled, keeps_up].map(|qos| Some(subscription(&process(domain), "/t", qos?)));
             let sender = publisher(&process(domain), "/t", offered);
+            // The viewer stays one message behind.
+            send(&sender, vec![2; size]);
             for _ in 0..100 {
                 send(&sender, vec![2; size]);
-                viewer.as_deref().map(take_all);
+                viewer.as_deref().map(take);
             }
             assert_eq!(numbers(&subscription(&process(domain), "/map", latched(3))), [1, 2, 3], "{name}");
         }

@@ -43,19 +43,21 @@ impl Queue {
         Some(if is_fresh { Rank::Queued } else { *rank })
     }
 
-    fn bytes_below(&self, rank: Rank) -> u64 {
-        let lower = self.samples.iter().take_while(|(own, _)| *own < rank);
-        lower.fold(0, |sum, (_, candidate)| sum.saturating_add(candidate.offer.len))
+    /// How many bytes give way, so that another queue can keep a sample of the rank `other`.
+    fn bytes_giving_way(&self, other: Rank, idle_since: u64) -> u64 {
+        let samples =
+            self.samples.iter().enumerate().take_while(|(index, _)| self.gives_way(*index, other, idle_since));
+        samples.fold(0, |sum, (_, (_, candidate))| sum.saturating_add(candidate.offer.len))
     }
 
-    /// Whether the oldest sample gives way, so that another queue can keep a sample of the rank `other`.
-    fn gives_way_to(&self, other: Rank, idle_since: u64) -> bool {
-        let Some((rank, oldest)) = self.samples.front() else { return false };
-        let is_idle = oldest.offer.used_at <= idle_since;
+    /// Whether the sample at `index` is one of those, once the older samples are gone.
+    fn gives_way(&self, index: usize, other: Rank, idle_since: u64) -> bool {
+        let Some((rank, sample)) = self.samples.get(index) else { return false };
+        let is_idle = sample.offer.used_at <= idle_since;
         match *rank {
             Rank::Expendable if self.has_ended => is_idle || other > Rank::Expendable,
             // A live sender keeps its newest message.
-            Rank::Expendable => is_idle && self.samples.len() > 1,
+            Rank::Expendable => is_idle && index + 1 < self.samples.len(),
             Rank::History => other > Rank::History,
             Rank::Queued | Rank::Left | Rank::Promised => false,
         }
@@ -182,13 +184,16 @@ impl<'a> Evictable<'a> {
     /// queue `length` bytes. A publisher that sends shortens its queue itself when memory gets short, but an idle one
     /// cannot.
     pub(crate) fn shorten_queues(mut self, length: u64, mut rank: Rank, fits_with: &dyn Fn(u64) -> bool) {
-        let surplus = self.unread.values().map(|queue| queue.bytes_below(rank).min(queue.bytes.saturating_sub(length)));
+        let surplus = self
+            .unread
+            .values()
+            .map(|queue| queue.bytes_giving_way(rank, self.idle_since).min(queue.bytes.saturating_sub(length)));
         if !fits_with(surplus.fold(0, u64::saturating_add)) {
             // No history is evicted in vain.
             rank = rank.min(Rank::History);
         }
         loop {
-            self.unread.retain(|_, queue| queue.bytes > length && queue.gives_way_to(rank, self.idle_since));
+            self.unread.retain(|_, queue| queue.bytes > length && queue.gives_way(0, rank, self.idle_since));
             if self.unread.is_empty() || fits_with(0) {
                 return;
             }

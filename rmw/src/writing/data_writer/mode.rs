@@ -1,7 +1,7 @@
 //! The extensions that change how a data writer sends. They need different QoS profiles, or refuse each other, so a
 //! data writer has at most one.
 
-use shoal_registry::{Carries, HotCell, Rank};
+use shoal_registry::{Carries, HotCell};
 use shoal_shm::work_cell::Table;
 
 use crate::journal::writer::Writer as Journal;
@@ -101,7 +101,7 @@ impl Mode {
         let (registry, info) = (memory.context.registry(), memory.info);
         let history = if memory.facts.carries == Carries::Messages { memory.facts.history } else { 0 };
         // This is read before the commit. A reader that has read everything by then needs no earlier sample.
-        let is_all_read = memory.readers.deepest_unread(registry, info.bit(), Rank::Expendable) == 0;
+        let is_all_read = memory.readers.deepest_unread(registry, info.bit()) == 0;
         let depths = Depths { history, readers: memory.readers.deepest_unread_by_key(registry, info.bit()) };
         sample.with_body(memory.cache, scratch, |encapsulation, body| keys.prepare(encapsulation, body));
         let sequence = self.commit(sample, memory, scratch, hot)?;
