@@ -7,7 +7,7 @@ use std::marker::PhantomData;
 use std::ops::Range;
 use std::sync::Arc;
 
-use shoal_rmw::cdr::{Placed, Plan};
+use shoal_rmw::cdr::{ArrayBuffer, BufferUse, Placed, Plan, Progress};
 use shoal_rmw::{Held, Incoming, Outgoing, CDR_LITTLE_ENDIAN};
 
 use crate::boundary::{Failure, In, InOut};
@@ -94,6 +94,11 @@ impl Outgoing for Typed<'_> {
     fn write(&self, out: &mut [u8]) -> shoal_rmw::Result<usize> {
         // SAFETY: an initialized message of the plan's type, which does not change during the call (see `new`).
         Ok(unsafe { self.plan.encode(self.message, out) }?)
+    }
+
+    fn write_reporting(&self, out: &mut [u8], progress: &mut dyn Progress) -> shoal_rmw::Result<usize> {
+        // SAFETY: an initialized message of the plan's type, which does not change during the call (see `new`).
+        Ok(unsafe { self.plan.encode_reporting(self.message, out, progress) }?)
     }
 
     #[inline]
@@ -225,6 +230,21 @@ impl<'a> Target<'a> {
             in_place::note(self.message, Arrays::received(message_type, placed, held));
         }
         Ok(any)
+    }
+
+    /// As [`fill`](Self::fill), but exchanges the memory of the first long array with that of `buffer`.
+    #[inline(never)]
+    pub fn fill_from(
+        &self,
+        message_type: &MessageType,
+        incoming: Incoming,
+        buffer: &mut ArrayBuffer,
+    ) -> shoal_rmw::Result<BufferUse> {
+        self.clear();
+        heap::note_message(incoming.body.len());
+        // SAFETY: an initialized message of the plan's type, which this call may write (see `new`). A buffer belongs to
+        // one subscription, and so to one type.
+        Ok(unsafe { self.plan.decode_with(incoming, self.message, buffer, message_type.heap()) }?)
     }
 
     /// Deserializes into the message.

@@ -214,6 +214,10 @@ impl<M: Outgoing, F: Fn(Stamp)> Outgoing for Traced<M, F> {
         self.0.write(out)
     }
 
+    fn write_reporting(&self, out: &mut [u8], progress: &mut dyn shoal_rmw::cdr::Progress) -> shoal_rmw::Result<usize> {
+        self.0.write_reporting(out, progress)
+    }
+
     fn write_if_it_fits(&self, out: &mut [u8]) -> shoal_rmw::Result<usize> {
         self.0.write_if_it_fits(out)
     }

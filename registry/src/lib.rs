@@ -81,4 +81,5 @@ pub use removed_files::detection::FileCheck;
 pub use wakeup::announce::Announcer;
 pub use wakeup::graph_changes::GraphChanges;
 pub use wakeup::interest::Interest;
+pub use wakeup::invitations::{Invitation, Invitations};
 pub use wakeup::waker::Waker;

@@ -14,6 +14,7 @@ use crate::memory::shortage::Shortage;
 use crate::registry::Registry;
 use crate::removed_files::detection::FileCheck;
 use crate::wakeup::announce::Announcer;
+use crate::wakeup::invitations::Invitations;
 use crate::wakeup::waker::Waker;
 
 impl Registry {
@@ -88,6 +89,12 @@ impl Registry {
     #[inline]
     pub fn counters(&self) -> Counters<'_> {
         Counters::of(self)
+    }
+
+    /// The words by which subscriptions read ahead.
+    #[inline]
+    pub fn invitations(&self) -> Invitations<'_> {
+        Invitations::of(self.graph())
     }
 
     /// Executes a fence and returns a `Waker`. Before this call, store everything that the peers are to see.

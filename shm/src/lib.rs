@@ -23,6 +23,7 @@
 //! | [`arena`] | the allocator for the memory that a context owns |
 //! | [`hazard`] | how a reader keeps a payload from being reused while it reads it |
 //! | [`ring`] | the samples of one writer: live delivery and history |
+//! | [`read_ahead`] | how a reader copies a long array while the writer still writes it |
 //! | [`eviction`] | freeing the blocks that a context has offered |
 //! | [`unread`] | which writers a reader still has to read from |
 //! | [`credit`] | how a writer that may lose nothing waits for its readers |
@@ -53,6 +54,7 @@ pub mod hazard;
 pub mod lock;
 pub mod offer;
 pub mod procfs;
+pub mod read_ahead;
 pub mod responses;
 pub mod ring;
 pub mod segment;

@@ -2,6 +2,7 @@
 
 use std::ffi::c_void;
 
+use shoal_rmw::cdr::BufferUse;
 use shoal_rmw::{ArrayUse, Holder, Incoming, MessageInfo};
 
 use super::gid::to_gid;
@@ -79,7 +80,10 @@ fn take_typed(
     }
     let receiver = data.subscription.get()?;
     let taken = match &data.devices {
-        None => receiver.take(&mut |incoming| target.fill(incoming)),
+        None => receiver.take_decoded(&mut |incoming, buffer| match buffer {
+            Some(buffer) => target.fill_from(&data.message, incoming, buffer),
+            None => target.fill(incoming).map(|()| BufferUse::Useless),
+        }),
         Some(devices) => devices.take(&receiver, target),
     }?;
     trace::take(subscription, target.address(), taken.as_ref());

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::ffi::{c_char, CString};
 
-use shoal_message::cdr::{Placed, Words};
+use shoal_message::cdr::{Heap, Placed, Words};
 use shoal_message::{FieldPath, Segment};
 
 use super::fields::{find, is_fixed, list, name_of};
@@ -32,6 +32,11 @@ pub struct Named {
 }
 
 impl MessageType {
+    /// Where the memory of this type's sequences comes from.
+    pub fn heap(&self) -> &'static Heap {
+        &self.introspection.binding().heap
+    }
+
     /// Whether messages of this type have sequences of numbers that can be zero-copy.
     pub fn has_numbers(&self) -> bool {
         has_numbers(self.introspection.binding(), self.introspection.members())

@@ -285,24 +285,35 @@ void * shoal_bytes_resize(void * sequence, std::size_t len) noexcept
   }
 }
 
+// For elements that are aligned to at most 8 bytes, their own allocator makes the same calls.
+std::uint8_t * shoal_vector_allocate(std::size_t bytes) noexcept
+{
+  try {
+    return std::allocator<std::uint8_t>().allocate(bytes);
+  } catch (...) {
+    return nullptr;
+  }
+}
+
+void shoal_vector_free(std::uint8_t * first, std::size_t bytes) noexcept
+{
+  std::allocator<std::uint8_t>().deallocate(first, bytes);
+}
+
 // No member of std::vector grows it without writing the elements. assign() would write them once, but needs the type of
 // the elements, and copies by memmove, which is slow for our usual addresses (see bulk.rs).
 void * shoal_vector_overwrite(void * vector, std::size_t bytes) noexcept
 {
-  struct {char * first, * end, * limit;} words;
+  struct {std::uint8_t * first, * end, * limit;} words;
   std::memcpy(&words, vector, sizeof(words));
   const auto capacity = static_cast<std::size_t>(words.limit - words.first);
   if (capacity < bytes) {
-    // For elements that are aligned to at most 8 bytes, their own allocator makes the same calls.
-    std::allocator<char> allocator;
-    char * larger;
-    try {
-      larger = allocator.allocate(bytes);
-    } catch (...) {
+    std::uint8_t * larger = shoal_vector_allocate(bytes);
+    if (larger == nullptr) {
       return nullptr;
     }
     if (words.first != nullptr) {
-      allocator.deallocate(words.first, capacity);
+      shoal_vector_free(words.first, capacity);
     }
     words.first = larger;
     words.limit = larger + bytes;

@@ -57,6 +57,10 @@ void * shoal_bytes_resize(void * sequence, size_t len) SHOAL_NOEXCEPT;
 // memory.
 bool shoal_vector_is_three_addresses(void) SHOAL_NOEXCEPT;
 
+// Allocate and free the memory of a std::vector of numbers. NULL if there is not enough memory.
+uint8_t * shoal_vector_allocate(size_t bytes) SHOAL_NOEXCEPT;
+void shoal_vector_free(uint8_t * first, size_t bytes) SHOAL_NOEXCEPT;
+
 // Makes the elements of a std::vector take `bytes` bytes, without initialising them, and returns where to write them.
 // Only for such vectors of three addresses, and for elements that consist of numbers.
 void * shoal_vector_overwrite(void * vector, size_t bytes) SHOAL_NOEXCEPT;

@@ -2,10 +2,11 @@
 
 use std::ffi::c_void;
 
-use shoal_message::cdr::{Resize, SequenceAccess, StringAccess, Words};
+use shoal_message::cdr::{Heap, Resize, SequenceAccess, StringAccess, Words};
 
 use super::introspection::{Binding, InitFunction, Member};
 use super::{buffers, test_device};
+use crate::strings::default_allocator;
 use crate::sys;
 
 pub(super) static BINDING: Binding = Binding {
@@ -16,6 +17,7 @@ pub(super) static BINDING: Binding = Binding {
     call_resize,
     call_init,
     words,
+    heap: Heap { allocate, free },
     bool_vector: None,
 };
 
@@ -25,6 +27,23 @@ fn sequence(member: &Member, resize: Resize) -> Option<SequenceAccess> {
 
 fn words(member: &Member) -> Option<Words> {
     Some(buffers::words_in_c(member))
+}
+
+/// Allocates as the sequences of the ROS C runtime do.
+extern "C" fn allocate(bytes: usize) -> *mut u8 {
+    let allocator = default_allocator();
+    // SAFETY: a function of the allocator, with its own state.
+    allocator.allocate.map_or(std::ptr::null_mut(), |allocate| unsafe { allocate(bytes, allocator.state) }.cast())
+}
+
+/// # Safety
+/// The memory is of the default allocator, and nothing uses it any more.
+unsafe extern "C" fn free(first: *mut u8, _bytes: usize) {
+    let allocator = default_allocator();
+    if let Some(deallocate) = allocator.deallocate {
+        // SAFETY: the caller guarantees what `# Safety` of this function requires.
+        unsafe { deallocate(first.cast(), allocator.state) };
+    }
 }
 
 /// Replaces the sequence by a new one of this size. It is called only when the capacity is too small.

@@ -6,15 +6,15 @@
 use std::ffi::c_void;
 use std::sync::OnceLock;
 
-use shoal_message::cdr::{BoolVectorFunctions, Resize, SequenceAccess, StringAccess, StringFunctions, Words};
+use shoal_message::cdr::{BoolVectorFunctions, Heap, Resize, SequenceAccess, StringAccess, StringFunctions, Words};
 
 use super::buffers;
 use super::introspection::{Binding, InitFunction, Member};
 use crate::log;
 use crate::sys::{
     shoal_bools_len, shoal_bools_read, shoal_bools_write, shoal_init, shoal_resize, shoal_string_assign,
-    shoal_string_resize, shoal_string_view, shoal_u16string_resize, shoal_u16string_view,
-    shoal_vector_is_three_addresses, shoal_vector_overwrite,
+    shoal_string_resize, shoal_string_view, shoal_u16string_resize, shoal_u16string_view, shoal_vector_allocate,
+    shoal_vector_free, shoal_vector_is_three_addresses, shoal_vector_overwrite,
 };
 
 pub(super) static BINDING: Binding = Binding {
@@ -25,6 +25,7 @@ pub(super) static BINDING: Binding = Binding {
     call_resize,
     call_init,
     words,
+    heap: Heap { allocate: shoal_vector_allocate, free: shoal_vector_free },
     bool_vector: Some(&BOOLS),
 };
 

@@ -7,7 +7,7 @@ use std::ffi::CStr;
 use std::sync::Arc;
 
 use shoal_message::cdr::{
-    BoolVectorFunctions, Extent, Field, Kind, Layout, Resize, SequenceAccess, StringAccess, Words,
+    BoolVectorFunctions, Extent, Field, Heap, Kind, Layout, Resize, SequenceAccess, StringAccess, Words,
 };
 
 use super::error::TypeSupportError;
@@ -176,6 +176,8 @@ pub(super) struct Binding {
     pub call_init: unsafe fn(InitFunction, *mut std::ffi::c_void) -> bool,
     /// The memory layout of a sequence's container; `None` if the container cannot point to shared memory.
     pub words: fn(&Member) -> Option<Words>,
+    /// Where the memory of sequences comes from.
+    pub heap: Heap,
     /// Set when the language packs sequences of booleans into bits.
     pub bool_vector: Option<&'static BoolVectorFunctions>,
 }

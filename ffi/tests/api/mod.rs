@@ -6,6 +6,7 @@ mod events;
 mod graph;
 mod life;
 mod loans;
+mod read_ahead;
 mod shutdown;
 mod symbols;
 mod talk;

@@ -98,6 +98,18 @@ impl Message {
         }
     }
 
+    /// The elements of a sequence of numbers of this width, which is not empty.
+    pub fn elements(&mut self, field: &str, width: usize) -> &mut [u8] {
+        let member = self.ty.member(field);
+        let size = member.size_function.expect("the size function of a sequence");
+        let get = member.get_function.expect("the get function of a sequence");
+        // SAFETY: the member's functions, called with its field.
+        unsafe {
+            let sequence = self.at().byte_add(member.offset_ as usize);
+            std::slice::from_raw_parts_mut(get(sequence, 0).cast(), size(sequence) * width)
+        }
+    }
+
     /// The arrays that are in place: path, type and elements as bytes.
     pub fn arrays(&mut self) -> Vec<(String, char, Vec<u8>)> {
         // SAFETY: zero is a value of all fields.
@@ -145,7 +157,7 @@ pub struct Pair<'w> {
     world: &'w World,
     pub ty: Type,
     pub publisher: *mut sys::rmw_publisher_t,
-    subscription: *mut sys::rmw_subscription_t,
+    pub subscription: *mut sys::rmw_subscription_t,
 }
 
 impl<'w> Pair<'w> {

@@ -156,6 +156,15 @@ fn empty_waits_make_no_system_call(policy: Policy) {
     });
 }
 
+/// On a busy CPU, a yield would cost a loop that works between its waits half of its time.
+#[test]
+fn empty_waits_of_an_ordinary_thread_do_not_yield() {
+    let world = World::new();
+    let mut guards = Guards::new(&world, 1);
+    assert!(!guards.wait(0));
+    assert_eq!(Calls::AllButFutex.first_in(|| (0..20).for_each(|_| assert!(!guards.wait(0)))), None);
+}
+
 #[test]
 fn empty_waits_do_not_yield_under_sched_fifo() {
     empty_waits_make_no_system_call(Policy::fifo());

@@ -4,7 +4,7 @@
 use super::access::{BoolVectorFunctions, StringAccess, StringFunctions};
 use super::bulk;
 use super::error::DecodeError;
-use super::place::{CopyAll, Keep, Placed};
+use super::place::{CopyAll, Keep, LongArray};
 use super::program::{aligned, padding, Element, FieldId, Op, Program, Run, Sequence};
 use super::resize::{resize_raw_string, resize_sequence, resize_to_overwrite};
 use super::Plan;
@@ -383,18 +383,19 @@ unsafe fn sequence<const SWAP: bool, K: Keep>(
         return Ok(());
     }
     let made = |data: Option<*mut u8>| data.ok_or_else(|| Failure::new(field, DecodeCause::Allocation { len }));
-    // SAFETY: the caller's promise, and that of `decode_in_place`: the only caller that keeps arrays. After a resize
-    // the container has `len` elements at `data`, each as large as `element` says. The products cannot overflow,
-    // because `len` elements of `min_size` fit into the body.
+    // SAFETY: the caller's promise. After a resize the container has `len` elements at `data`, each as large as
+    // `element` says. The products cannot overflow, because `len` elements of `min_size` fit into the body.
     unsafe {
         match element {
             Element::Run(each) => {
                 let all = Run { len: len * each.len, align: each.align };
                 // Check the length before resizing: nothing may fail while the elements are uninitialised.
                 let from = decoder.take(all.align, all.len, field)?;
-                match words.filter(|words| keep.wants(all.len) && decoder.is_aligned(all.align) && words.are_in(at)) {
-                    Some(words) => keep.keep(Placed::new(at, words, from.cast_mut(), len, each.len)),
-                    None => copy_values::<SWAP>(from, made(resize_to_overwrite(at, access, len, each.len))?, all),
+                let words =
+                    words.filter(|words| keep.wants(all.len) && decoder.is_aligned(all.align) && words.are_in(at));
+                if !words.is_some_and(|words| keep.fill(LongArray { container: at, words, from, len, width: each.len }))
+                {
+                    copy_values::<SWAP>(from, made(resize_to_overwrite(at, access, len, each.len))?, all);
                 }
                 Ok(())
             }

@@ -8,7 +8,16 @@ use super::access::{BufferFunctions, RawSequence, SequenceAccess, Span, StringAc
 use super::bulk;
 use super::error::EncodeError;
 use super::program::{aligned, Element, FieldId, Op, Program, Run, Sequence};
+use super::read_ahead::{BLOCK_BYTES, MIN_ARRAY_BYTES};
 use super::Plan;
+
+/// Is told how far the first long array of numbers in a body is written, so that readers can read ahead.
+pub trait Progress {
+    /// The array will be at these bytes of the body. Returns whether to report its progress.
+    fn begin(&mut self, array: Range<usize>) -> bool;
+    /// So many bytes of the array are written.
+    fn advance(&mut self, written: usize);
+}
 
 impl Plan {
     /// The length of this message's body.
@@ -47,6 +56,25 @@ impl Plan {
         // SAFETY: the caller promises that `msg` is a valid message of the plan's type.
         unsafe { walk(&self.native, msg, &mut writer) }.map_err(|failure| self.encode_error(*failure))?;
         Ok(writer.at)
+    }
+
+    /// Like [`Plan::encode`], and reports to `progress`.
+    ///
+    /// # Errors
+    /// As for [`Plan::encode`].
+    ///
+    /// # Safety
+    /// As for [`Plan::size`].
+    pub unsafe fn encode_reporting(
+        &self,
+        msg: *const u8,
+        out: &mut [u8],
+        progress: &mut dyn Progress,
+    ) -> Result<usize, EncodeError> {
+        let mut writer = ReportingWriter { body: BodyWriter { out, at: 0 }, progress: Some(progress) };
+        // SAFETY: the caller promises that `msg` is a valid message of the plan's type.
+        unsafe { walk(&self.native, msg, &mut writer) }.map_err(|failure| self.encode_error(*failure))?;
+        Ok(writer.body.at)
     }
 
     /// Returns the length of the body, like [`Plan::size`]. If the body fits into `out`, the same pass writes it there.
@@ -141,7 +169,7 @@ enum EncodeCause {
 type Encoded = Result<(), Box<Failure>>;
 
 /// Receives the bytes of a body: writes them to memory, or only counts them.
-trait Sink {
+trait Sink: Sized {
     /// Whether a buffer on a device is encoded as an empty sequence.
     const SKIPS_DEVICES: bool = false;
     /// Adds padding up to `align`, counted from the start of the body, and then room for `len` bytes. NULL when they
@@ -150,6 +178,16 @@ trait Sink {
     /// Reports the source address of the `len` bytes for which `room` was last called.
     #[inline]
     fn comes_from(&mut self, _from: *const u8, _len: usize) {}
+
+    /// Encodes the elements of a sequence of numbers.
+    ///
+    /// # Safety
+    /// As for [`copy`].
+    #[inline(always)]
+    unsafe fn numbers(&mut self, from: *const u8, run: Run, field: FieldId) -> Encoded {
+        // SAFETY: the caller's promise.
+        unsafe { copy(from, run, field, self) }
+    }
 }
 
 struct Counter(usize);
@@ -238,6 +276,36 @@ impl Sink for BodyWriter<'_> {
         }
         self.at = end;
         Ok(self.out[start..end].as_mut_ptr())
+    }
+}
+
+/// A sink that writes the first long sequence of numbers in blocks.
+struct ReportingWriter<'a> {
+    body: BodyWriter<'a>,
+    /// `None` after that sequence.
+    progress: Option<&'a mut dyn Progress>,
+}
+
+impl Sink for ReportingWriter<'_> {
+    fn room(&mut self, align: usize, len: usize) -> Result<*mut u8, EncodeCause> {
+        self.body.room(align, len)
+    }
+
+    unsafe fn numbers(&mut self, from: *const u8, run: Run, field: FieldId) -> Encoded {
+        let start = aligned(self.body.at, run.align);
+        let progress = self.progress.take_if(|_| run.len >= MIN_ARRAY_BYTES && start + run.len <= self.body.out.len());
+        let Some(progress) = progress.and_then(|progress| progress.begin(start..start + run.len).then_some(progress))
+        else {
+            // SAFETY: the caller's promise.
+            return unsafe { copy(from, run, field, self) };
+        };
+        for written in (0..run.len).step_by(BLOCK_BYTES) {
+            let len = BLOCK_BYTES.min(run.len - written);
+            // SAFETY: the caller's promise. A block is a multiple of each alignment, so no padding separates two.
+            unsafe { copy(from.add(written), Run { len, ..run }, field, self) }?;
+            progress.advance(written + len);
+        }
+        Ok(())
     }
 }
 
@@ -412,7 +480,7 @@ unsafe fn wstring<S: Sink>(at: *const u8, access: StringAccess, field: FieldId, 
 /// `at` is a sequence object of the kind that `sequence` describes.
 #[inline(always)]
 unsafe fn sequence<S: Sink>(at: *const u8, sequence: &Sequence, field: FieldId, sink: &mut S) -> Encoded {
-    let Sequence { access, bound, element, .. } = sequence;
+    let Sequence { access, bound, element, words } = sequence;
     // SAFETY: the caller upholds the contract in this function's `# Safety` section.
     let (data, len) = unsafe { access.elements(at) };
     if S::SKIPS_DEVICES && data.is_null() && matches!(access, SequenceAccess::Buffer(_)) {
@@ -433,7 +501,14 @@ unsafe fn sequence<S: Sink>(at: *const u8, sequence: &Sequence, field: FieldId, 
     // SAFETY: there are `len` elements at `data`, each as large as `element` says.
     unsafe {
         match element {
-            Element::Run(run) => copy(data, Run { len: bytes(run.len)?, align: run.align }, field, sink),
+            Element::Run(run) => {
+                let all = Run { len: bytes(run.len)?, align: run.align };
+                if words.is_some() {
+                    sink.numbers(data, all, field)
+                } else {
+                    copy(data, all, field, sink)
+                }
+            }
             Element::Bools => bools(data, len, field, sink),
             Element::Program { stride, body } => (0..len).try_for_each(|i| walk(body, data.add(i * stride), sink)),
         }

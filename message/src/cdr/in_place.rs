@@ -2,7 +2,7 @@
 
 use super::decode::{walk, Decoder};
 use super::error::DecodeError;
-use super::place::{Keep, Placed};
+use super::place::{Keep, LongArray, Placed};
 use super::Plan;
 
 /// Leaves long arrays in the body.
@@ -16,8 +16,10 @@ impl Keep for LongArrays {
         bytes >= self.least
     }
 
-    fn keep(&mut self, placed: Placed) {
-        self.placed.push(placed);
+    unsafe fn fill(&mut self, LongArray { container, words, from, len, width }: LongArray) -> bool {
+        // SAFETY: the caller's promise, and that of `decode_in_place`.
+        self.placed.push(unsafe { Placed::new(container, words, from.cast_mut(), len, width) });
+        true
     }
 }
 

@@ -22,6 +22,7 @@ mod in_place;
 mod layout;
 mod place;
 mod program;
+mod read_ahead;
 mod resize;
 #[cfg(test)]
 mod tests;
@@ -30,9 +31,11 @@ pub use access::{
     BoolVectorFunctions, BufferFunctions, RawSequence, Resize, SequenceAccess, Span, StringAccess, StringFunctions,
     REASON,
 };
+pub use encode::Progress;
 pub use error::{CompileError, DecodeError, EncodeError};
 pub use layout::{Extent, Field, Kind, Layout};
 pub use place::{Placed, Words};
+pub use read_ahead::{ArrayBuffer, BufferUse, Heap, MIN_ARRAY_BYTES};
 
 use program::{FieldId, Program};
 

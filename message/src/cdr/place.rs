@@ -33,7 +33,7 @@ impl Words {
     ///
     /// # Safety
     /// As for [`are_in`](Self::are_in).
-    unsafe fn find(self, container: *mut u8) -> (*mut [*mut u8; 3], bool) {
+    pub(super) unsafe fn find(self, container: *mut u8) -> (*mut [*mut u8; 3], bool) {
         match self {
             Words::FirstSizeCapacity => (container.cast(), false),
             Words::FirstEndLimit => (container.cast(), true),
@@ -121,15 +121,29 @@ impl Placed {
     }
 }
 
-/// Decides which arrays of numbers stay in the serialized message (*body*) that is decoded, instead of being copied.
-pub(super) trait Keep {
-    /// Whether an array of this many bytes stays in the body.
-    fn wants(&self, bytes: usize) -> bool;
-    /// Records an array that stays in the body.
-    fn keep(&mut self, placed: Placed);
+/// A sequence of numbers that is being decoded, and whose container [has](Words::are_in) its words.
+pub(super) struct LongArray {
+    pub(super) container: *mut u8,
+    pub(super) words: Words,
+    /// The first element in the body.
+    pub(super) from: *const u8,
+    pub(super) len: usize,
+    pub(super) width: usize,
 }
 
-/// Leaves no array in the body: every array is copied.
+/// Fills some sequences of numbers in another way than by a copy from the serialized message (*body*).
+pub(super) trait Keep {
+    /// Whether an array of this many bytes may be filled in another way.
+    fn wants(&self, bytes: usize) -> bool;
+
+    /// Gives the container the array's elements. False: the container is unchanged, and the caller copies them.
+    ///
+    /// # Safety
+    /// The array describes an initialised container that nobody else uses, and readable elements.
+    unsafe fn fill(&mut self, array: LongArray) -> bool;
+}
+
+/// Every array is copied.
 pub(super) struct CopyAll;
 
 impl Keep for CopyAll {
@@ -138,5 +152,7 @@ impl Keep for CopyAll {
         false
     }
 
-    fn keep(&mut self, _: Placed) {}
+    unsafe fn fill(&mut self, _: LongArray) -> bool {
+        false
+    }
 }

@@ -14,6 +14,7 @@
 //!       115        of a reaped context that stays for its readers: low half of ctx_id:32 | KiB of its files:32
 //!       116        ctx_id again, once the process exits with status 0
 //!       117        low half of ctx_id:32 | inode number of the process's PID namespace:32
+//!       118        the newest invitation to read ahead (any publisher may write it)
 //! ```
 //! Only the process that has locked the context's life byte (a byte of a lock file, see `liveness`) changes the entry:
 //! the context itself, or the process that *reaps* it (cleans up after its death).
@@ -43,6 +44,7 @@ const VERSION: usize = DISTRIBUTION + 1;
 const REAPED: usize = VERSION + 1;
 const SUCCEEDED: usize = REAPED + 1;
 const PID_NAMESPACE: usize = SUCCEEDED + 1;
+const INVITATION: usize = PID_NAMESPACE + 1;
 
 /// The state of a context entry.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]
@@ -236,6 +238,10 @@ impl<'a> ContextEntry<'a> {
 
     pub(crate) fn report_cell(&self) -> ReportCell<'a> {
         ReportCell::new(&self.0[REPORT_AT], &self.0[REPORT_AT + 1])
+    }
+
+    pub(crate) fn invitation(&self) -> &'a AtomicU64 {
+        &self.0[INVITATION]
     }
 
     pub(crate) fn hazards(&self) -> &'a [AtomicU64] {

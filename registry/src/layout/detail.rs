@@ -13,10 +13,12 @@
 //!        80..88   ends of a publisher's days (`shoal_shm::ending`); not part of a copy
 //!        80       of any other endpoint: the causes of its losses, one bit each
 //!        81..83   of a subscription: when it has skipped samples (`layout::skips`)
+//!        83       of a subscription: its request to read ahead (`wakeup::invitations`)
 //!        88..96   the record (`layout::record`); not part of a copy, like all later words
 //!        96       of a publisher: the descriptor of its key table
 //!        97       of a data writer: when it sent its newest sample
 //!        98       of a publisher with a limited history: how many samples it keeps for late joiners
+//!       104..108  of a publisher: its transfers (`shoal_shm::read_ahead`)
 //!        98..128  of a reader: the data writers that were dropped (`layout::dropped`)
 //! ```
 
@@ -34,12 +36,16 @@ pub(crate) const DETAIL_WORDS: usize = 80;
 pub(crate) const CLOSED_AT: usize = 79;
 /// The causes of a reader's losses. The word is cleared with the [`DAYS`], which only publishers have.
 pub(crate) const LOSS_CAUSES: usize = 80;
+/// A subscription's request to read ahead.
+pub(crate) const READ_AHEAD_REQUEST: usize = 83;
 /// The descriptor of a publisher's key table, after the record.
 pub(crate) const KEY_TABLE: usize = 96;
 /// When a data writer sent its newest sample.
 pub(crate) const LAST_SENT: usize = 97;
 /// How many samples a publisher keeps for late joiners, if it has limited them.
 pub(crate) const HISTORY: usize = 98;
+/// A publisher's transfers, in a cache line of their own. They are cleared with a reader's dropped data writers.
+pub(crate) const TRANSFERS: std::ops::Range<usize> = 104..104 + shoal_shm::read_ahead::WORDS;
 /// The words that say where a publisher's days (sessions within its stream) ended.
 pub(crate) const DAYS: std::ops::Range<usize> = 80..80 + shoal_shm::ending::WORDS;
 /// Longest name, type name or namespace in bytes.

@@ -33,7 +33,7 @@ mod text;
 mod word;
 
 pub(crate) use context::{ContextEntry, ContextState};
-pub(crate) use detail::{pack_detail, DetailWords, MAX_NAME};
+pub(crate) use detail::{pack_detail, DetailWords, MAX_NAME, READ_AHEAD_REQUEST, TRANSFERS};
 pub use dropped::{Dropped, Notice};
 pub(crate) use header::{Header, Identity};
 pub use hot::HotCell;

@@ -259,3 +259,18 @@ fn filters_and_limited_histories() {
     use crate::matching::hot_qos::{FILTER, LIMITED};
     assert_eq!((FILTER, LIMITED, detail::HISTORY * 8), (1 << 29, 1 << 30, 784));
 }
+
+#[test]
+fn the_words_of_read_ahead() {
+    let words = zeros(1024);
+    assert_eq!(offset(&words[0], ContextEntry::of(&words).expect("an entry").invitation()), 944);
+    let publisher = SlotId { index: 0xabcd, incarnation: 0x1122_3344 };
+    assert_eq!(crate::Invitation { publisher, subscription: 7 }.word(), 0x0007_abcd_1122_3344);
+    assert_eq!((READ_AHEAD_REQUEST * 8, TRANSFERS.start * 8), (664, 832));
+    let transfers = shoal_shm::read_ahead::Transfers::<shoal_shm::read_ahead::Full>::of(words[..4].try_into().unwrap());
+    let open = transfers.open(shoal_shm::ring::ChunkRef::pack(2, 64).expect("a chunk"), 3..8);
+    open.advance(4);
+    assert_eq!(written(&words), [(0, 1 << 32 | 5), (8, 0x2_8000_0001), (16, 3 << 32 | 5)]);
+    open.confirm(9);
+    assert_eq!([0, 3].map(|word| words[word].load(Ordering::Relaxed)), [1 << 32, 1 << 32 | 9]);
+}

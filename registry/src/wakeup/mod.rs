@@ -2,6 +2,7 @@
 //!
 //! - `interest`: the changes for which an endpoint wants to be woken
 //! - `handshake`: how a request to be woken and a change cannot miss each other
+//! - `invitations`: waking a subscription before the commit, so that it reads ahead
 //! - `waker`: waking peers for what was stored for them
 //! - `announce`: incrementing the generation counters, and waking the processes that asked to be notified
 //! - `graph_changes`: which changes of the graph were reported
@@ -10,4 +11,5 @@ pub(crate) mod announce;
 pub(crate) mod graph_changes;
 pub(crate) mod handshake;
 pub(crate) mod interest;
+pub(crate) mod invitations;
 pub(crate) mod waker;

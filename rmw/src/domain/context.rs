@@ -22,6 +22,7 @@ use crate::domain::memory::pinned::{Limit, PinnedMemory};
 use crate::domain::memory::reclaim::{RoomSearch, SearchState};
 use crate::domain::neighbours::{other_shm, Advertisement};
 use crate::domain::place::{is_chosen_mount_point, Place};
+use crate::domain::read_ahead::ReadAhead;
 use crate::domain::wakeup::adaptive_spin;
 use crate::journal::folder::Home;
 use crate::journal::stored::JournalTopic;
@@ -62,7 +63,8 @@ pub struct Context {
     /// The options with which the context has joined the registry.
     joined: JoinOptions,
     arena: Arc<Mutex<Arena>>,
-    peers: Peers,
+    peers: Arc<Peers>,
+    read_ahead: Arc<ReadAhead>,
     pinned: PinnedMemory,
     callbacks: Arc<dyn Callbacks>,
     gate: Arc<Gate>,
@@ -94,7 +96,12 @@ pub(crate) trait ContextPublisher: Send + Sync {
 
 impl Context {
     /// Joins a domain. `callbacks` is the object that will call the context's callbacks. See [`Context::new`].
-    pub(crate) fn join(options: ContextOptions, callbacks: Arc<dyn Callbacks>, gate: Arc<Gate>) -> Result<Arc<Self>> {
+    pub(crate) fn join(
+        options: ContextOptions,
+        callbacks: Arc<dyn Callbacks>,
+        gate: Arc<Gate>,
+        read_ahead: Arc<ReadAhead>,
+    ) -> Result<Arc<Self>> {
         if options.security_enforced {
             return Err(Error::Other(
                 "rmw_shoal does not encrypt or authenticate: with ROS_SECURITY_ENABLE=true and \
@@ -130,7 +137,8 @@ impl Context {
         let prefix = format!("{:016x}", registry.context_id());
         let arena = Arc::new(Mutex::new(Arena::new(registry.dir().clone(), prefix)));
         Ok(Arc::new(Self {
-            peers: Peers::of_member(&registry),
+            peers: Arc::new(Peers::of_member(&registry)),
+            read_ahead,
             pinned: PinnedMemory::new(),
             closed: ClosedWriters::new(registry.clone(), arena.clone()),
             loss_log: LossLog::default(),
@@ -356,8 +364,12 @@ impl Context {
         claimed
     }
 
-    pub(crate) fn peers(&self) -> &Peers {
+    pub(crate) fn peers(&self) -> &Arc<Peers> {
         &self.peers
+    }
+
+    pub(crate) fn read_ahead(&self) -> &ReadAhead {
+        &self.read_ahead
     }
 
     pub(crate) fn config(&self) -> &Config {

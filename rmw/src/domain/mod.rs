@@ -6,6 +6,7 @@
 //! - `matching`: which endpoints match
 //! - `memory`: other contexts' memory, shares and eviction
 //! - `wakeup`: unread marks, and polling before a sleep
+//! - `read_ahead`: copying a long array in place of a sleep
 //! - `callbacks`: the interface to the user's callbacks
 //! - `endpoint_lock`: the lock of a data writer or data reader
 //! - `losses`: counting and logging lost messages
@@ -26,4 +27,5 @@ pub(crate) mod memory;
 pub mod neighbours;
 pub(crate) mod notes;
 pub(crate) mod place;
+pub(crate) mod read_ahead;
 pub(crate) mod wakeup;

@@ -24,7 +24,7 @@ use crate::reading::data_reader::DataReader;
 use crate::reading::loan::{Copier, Holder, Loan, SubscriptionLoans};
 use crate::values::error::{Error, Result};
 use crate::values::messages::loanable::Loanable;
-use crate::values::messages::message::{MessageInfo, Sink, TypeInfo};
+use crate::values::messages::message::{BufferSink, MessageInfo, Sink, TypeInfo};
 use crate::values::options::start::Start;
 use shoal_message::filter::SampleFilter;
 
@@ -190,6 +190,15 @@ impl Subscription {
     /// `sink` cannot deserialize is no error: it counts as lost, and `sink` gets the next one.
     pub fn take(&self, sink: Sink<'_>) -> Result<Option<MessageInfo>> {
         Ok(self.data_reader.take(sink)?.map(|taken| self.info(&taken)))
+    }
+
+    /// Works like [`take`](Self::take), for a sink that deserializes. While this subscription's thread waits for the
+    /// next long message, it may copy that message's array, and the sink then gets the copy.
+    ///
+    /// # Errors
+    /// As [`take`](Self::take).
+    pub fn take_decoded(&self, sink: BufferSink<'_>) -> Result<Option<MessageInfo>> {
+        Ok(self.data_reader.take_decoded(sink)?.map(|taken| self.info(&taken)))
     }
 
     /// Works like [`take`](Self::take), but zero-copy: the function `holder` may keep a sample of at least `least`

@@ -24,6 +24,7 @@ mod key_index;
 mod keyed;
 mod loans;
 mod orphaned_journals;
+mod read_ahead;
 mod rejoining;
 pub(crate) mod relay;
 mod relayed;
@@ -57,7 +58,7 @@ use crate::domain::wakeup::unread_marks::SWEEP_PERIOD;
 use crate::reading::loan::Holder;
 use crate::values::error::Result;
 use crate::values::messages::attachment::AttachmentSink;
-use crate::values::messages::message::Sink;
+use crate::values::messages::message::{BufferSink, Sink};
 use crate::values::options::bounds::Limits;
 use arrivals::Arrivals;
 use fate::Fates;
@@ -118,6 +119,17 @@ impl DataReader {
         self.take_with(&mut |location| match location {
             Location::Source(samples, sources, source, sequence) => samples.read(sources, source, sequence, sink),
             Location::Copy(meta, message) => Ok(Some(sink(message).map(|()| meta))),
+        })
+    }
+
+    /// Works like [`take`](Self::take), and lets the reader read the next long message ahead.
+    #[inline(always)]
+    pub(crate) fn take_decoded(&self, sink: BufferSink<'_>) -> Result<Option<Taken>> {
+        self.take_with(&mut |location| match location {
+            Location::Source(samples, sources, source, sequence) => {
+                read_ahead::read(samples, sources, source, sequence, sink)
+            }
+            Location::Copy(meta, message) => Ok(Some(sink(message, None).map(|_| meta))),
         })
     }
 

@@ -51,6 +51,13 @@ impl Countable for Inbox {
         self.count_arrivals_of(&mut self.reader.lock())
     }
 
+    fn count_with_send_times(&self, reported: u64, times: &mut Vec<u64>) -> u64 {
+        let reader = &mut *self.reader.lock();
+        let ArrivalCount { arrived, available } = self.count_arrivals_of(reader);
+        reader.add_send_times(&self.context, available.min(arrived.saturating_sub(reported)), times);
+        arrived
+    }
+
     fn count_arrivals_soon(&self) -> Option<(ArrivalCount, bool)> {
         let reader = &mut *self.reader.try_lock_for(SOON)?;
         let count_arrivals = self.count_arrivals_of(reader);
@@ -237,6 +244,21 @@ impl ResponseReader {
             let Some(head) = head.ok().flatten().filter(|head| *head > counted) else { continue };
             self.services[index].counted = head;
             self.arrived.add(head - counted);
+        }
+    }
+
+    /// Adds when the newest `count` responses of each service were sent, of those that are counted and unread.
+    fn add_send_times(&mut self, context: &Context, count: u64, times: &mut Vec<u64>) {
+        for KnownService { slot, views, hint, watermark, counted, .. } in &mut self.services {
+            let unread = counted.saturating_sub(count).max(*watermark) + 1..=*counted;
+            let table = context.registry().slot_words().cell(slot.cell).response_table();
+            let memory = views.memory(context.peers());
+            if let Some((entry, _)) =
+                (!unread.is_empty()).then(|| find_head(&memory, table, self.gid.0, hint)).flatten()
+            {
+                let metas = unread.rev().map_while(|sequence| ring::read_meta(&memory, entry.ring(), sequence));
+                times.extend(metas.map(|meta| meta.sent_at));
+            }
         }
     }
 

@@ -25,6 +25,15 @@ impl<T: ?Sized> WeakList<T> {
         list.push(new);
     }
 
+    pub(crate) fn find(&self, is_wanted: impl Fn(&T) -> bool) -> Option<Arc<T>> {
+        self.0.lock().iter().filter_map(Weak::upgrade).find(|element| is_wanted(element))
+    }
+
+    /// Calls `visit` under the list's lock, and allocates nothing.
+    pub(crate) fn for_each(&self, visit: impl Fn(&T)) {
+        self.0.lock().iter().filter_map(Weak::upgrade).for_each(|element| visit(&element));
+    }
+
     pub(crate) fn alive(&self) -> Vec<Arc<T>> {
         self.0.lock().iter().filter_map(Weak::upgrade).collect()
     }

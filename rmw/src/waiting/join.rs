@@ -15,6 +15,7 @@ impl Context {
     pub fn new(options: ContextOptions) -> Result<Arc<Self>> {
         let notifier = Notifier::new();
         let gate = notifier.gate.clone();
-        Self::join(options, notifier, gate)
+        let read_ahead = notifier.read_ahead.clone();
+        Self::join(options, notifier, gate, read_ahead)
     }
 }

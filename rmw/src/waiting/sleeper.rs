@@ -110,7 +110,8 @@ impl<'a> Sleeper<'a> {
         let own = self.context.registry().park_at(items.doorbell());
         if items.others().registries.is_empty() {
             if self.may_sleep(items) {
-                own.sleep(if items.active().is_empty() { self.at } else { self.wake_up_time(items.active()) });
+                let end = if items.active().is_empty() { self.at } else { self.wake_up_time(items.active()) };
+                self.context.read_ahead().sleep(self.context.registry(), &own, items.doorbell(), end);
             }
         } else {
             self.sleep_in_several_contexts(own, items);

@@ -12,12 +12,14 @@ pub(crate) mod progress;
 
 use std::sync::Arc;
 
+use shoal_message::cdr::MIN_ARRAY_BYTES;
 use shoal_registry::{
     retention, Carries, Durability, History, HotCell, HotQos, Kind, KnownSlot, OwnSlot, Qos, ReaderFacts, Record,
     SlotId, WriterFacts,
 };
 use shoal_shm::arena::Cache;
 use shoal_shm::crash_point;
+use shoal_shm::read_ahead::OpenTransfer;
 use shoal_shm::ring::Writer;
 
 use crate::domain::context::Context;
@@ -30,6 +32,7 @@ use crate::values::messages::message::{Outgoing, Stamp};
 use crate::writing::attached::Attached;
 use crate::writing::back_pressure::{in_flight, BackPressure};
 use crate::writing::budget::{Budget, RingMemory};
+use crate::writing::inviter::Inviter;
 use crate::writing::key_table::KeyTable;
 use crate::writing::lent::{Lent, PublisherLoans};
 use crate::writing::readers::{Readers, WriterInfo};
@@ -314,7 +317,8 @@ impl DataWriter {
         let window = state.decided.window.window(registry, info.bit(), &state.readers, &state.writer, is_loan);
         window.open(self.memory(state, size), hot.ring()).map_err(|source| no_memory(size, source))?;
 
-        let sample = self.serialize(state, size, content)?;
+        let mut transfer = None;
+        let sample = self.serialize(state, size, content, &mut transfer)?;
 
         window.before_commit(&mut state.writer);
         let (mut memory, SendState { scratch, mode, keys }) = self.split(state, size);
@@ -323,6 +327,9 @@ impl DataWriter {
         } else {
             memory.commit(sample, scratch, hot)?
         };
+        if let Some(transfer) = transfer {
+            transfer.confirm(state.writer.head());
+        }
 
         registry.note_sent(&self.own_slot, state.writer.last_meta().sent_at);
         state.readers.notify(registry, info, state.writer.head());
@@ -334,9 +341,16 @@ impl DataWriter {
         Ok(sequence)
     }
 
-    /// Brings a message into reserved memory, or ends the loan of the chunk that contains the message.
+    /// Brings a message into reserved memory, or ends the loan of the chunk that contains the message. Opens a
+    /// `transfer` if subscriptions read ahead.
     #[inline(always)]
-    fn serialize<'a>(&self, state: &mut WriterState, size: usize, content: Content<'a>) -> Result<Prepared<'a>> {
+    fn serialize<'a, 'own>(
+        &'own self,
+        state: &mut WriterState,
+        size: usize,
+        content: Content<'a>,
+        transfer: &mut Option<OpenTransfer<'own>>,
+    ) -> Result<Prepared<'a>> {
         match content {
             Content::InScratch(message) if size <= state.writer.inline_capacity() => {
                 Ok(Sample::of(message, size).written(state.writer.reserve_slot(size)))
@@ -348,7 +362,13 @@ impl DataWriter {
             Content::Message(message) => {
                 adaptive_spin::note_copy(size);
                 let reserved = self.memory(state, size).reserve().map_err(|source| no_memory(size, source))?;
-                Sample::of(message, size).prepare(reserved, &mut state.cache, &mut state.writer, &mut state.scratch)
+                let WriterState { cache, writer, scratch, readers, .. } = state;
+                let Some(chunk) = reserved.chunk().filter(|_| size >= MIN_ARRAY_BYTES) else {
+                    return Sample::of(message, size).prepare(reserved, cache, writer, scratch);
+                };
+                let mut inviter =
+                    Inviter { registry: self.context.registry(), info: &self.info, readers, chunk, transfer };
+                Sample::of(message, size).prepare_reporting(reserved, cache, writer, &mut inviter)
             }
             Content::Attached(sample) => {
                 let (mut memory, SendState { scratch, .. }) = self.split(state, size);

@@ -7,6 +7,7 @@ mod budget;
 mod claim;
 pub(crate) mod data_writer;
 mod expected;
+mod inviter;
 mod key_table;
 pub(crate) mod lent;
 pub(crate) mod readers;

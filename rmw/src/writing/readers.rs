@@ -5,8 +5,8 @@
 //! Only the acknowledgements of reliable KEEP_ALL readers are in their own memory ([`shoal_shm::credit`]).
 
 use shoal_registry::{
-    gid, retention, Durability, Found, HotQos, Kind, KnownCell, Qos, Rank, ReaderFacts, Registry, Reliability, SlotId,
-    SlotState, WriterFacts, KEEP_ALL_DEPTH,
+    gid, retention, Durability, Found, HotCell, HotQos, Kind, KnownCell, Qos, Rank, ReaderFacts, Registry, Reliability,
+    SlotId, SlotState, WriterFacts, KEEP_ALL_DEPTH,
 };
 use shoal_shm::crash_point;
 use shoal_shm::credit::read_by;
@@ -336,6 +336,16 @@ impl Readers {
             })
         };
         self.list.iter().filter_map(member).collect()
+    }
+
+    /// The readers that have read all samples of the class `bit`, sorted by context.
+    pub(super) fn drained<'a>(
+        &'a self,
+        registry: &'a Registry,
+        bit: u64,
+    ) -> impl Iterator<Item = (SlotId, &'a HotCell)> {
+        let cells = self.list.iter().map(|reader| (reader.slot, registry.slot_words().cell(reader.cell)));
+        cells.filter(move |(_, cell)| is_drained(cell, bit))
     }
 
     pub(crate) fn list_mut(&mut self) -> &mut [MatchedReader] {

@@ -3,6 +3,7 @@
 
 use std::io;
 
+use shoal_message::cdr::Progress;
 use shoal_shm::arena::{AllocError, Cache};
 use shoal_shm::ring::{Reservation, SlotMeta, Writer, HEADER, MAX_STRIDE};
 use shoal_shm::sync::AtomicU64;
@@ -11,7 +12,9 @@ use crate::journal::format::Head;
 use crate::journal::writer::{Undo, Writer as Journal};
 use crate::values::clock::{mono_ns, wall_at};
 use crate::values::error::{Error, Result};
-use crate::values::messages::message::{write_exactly, Encapsulation, Outgoing, Stamp, CDR_LITTLE_ENDIAN};
+use crate::values::messages::message::{
+    check_length, write_exactly, Encapsulation, Outgoing, Stamp, CDR_LITTLE_ENDIAN,
+};
 use crate::values::messages::related::Related;
 
 /// The size of a ring's slots in bytes, for types whose size varies. Short strings and poses fit.
@@ -61,6 +64,23 @@ impl<'a> Sample<'a> {
             None => write_exactly(self.message, room(scratch, self.size)),
         };
         if let Err(error) = written {
+            writer.abandon(cache, reserved);
+            return Err(error);
+        }
+        Ok(self.written(reserved))
+    }
+
+    /// Like [`prepare`](Self::prepare) for a body in a chunk, and reports the `progress` of its long array.
+    pub(crate) fn prepare_reporting(
+        &self,
+        mut reserved: Reservation,
+        cache: &mut Cache,
+        writer: &mut Writer,
+        progress: &mut dyn Progress,
+    ) -> Result<Prepared<'a>> {
+        let chunk = reserved.body(cache).ok_or_else(|| not_mapped(self.size));
+        let written = chunk.and_then(|mut chunk| self.message.write_reporting(&mut chunk, progress));
+        if let Err(error) = written.and_then(|written| check_length(written, self.size)) {
             writer.abandon(cache, reserved);
             return Err(error);
         }

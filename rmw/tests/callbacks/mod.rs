@@ -3,5 +3,6 @@
 mod backlog;
 mod events;
 mod messages;
+mod order;
 mod own_messages;
 mod thread;

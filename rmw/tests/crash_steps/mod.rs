@@ -5,6 +5,7 @@ mod credit;
 mod journal;
 mod memory;
 mod publishing;
+mod read_ahead;
 mod reading;
 mod scene;
 mod services;
@@ -22,6 +23,8 @@ const ROLES: &[Role] = &[
     ("day ender", publishing::end_day),
     ("subscriber", reading::subscribe),
     ("borrower", reading::borrow),
+    ("camera", read_ahead::film),
+    ("viewer", read_ahead::watch),
     ("reaper", reading::reap),
     ("waiter", waiting::wait_for_samples),
     ("server", services::serve),

@@ -103,7 +103,12 @@ impl Victim {
 
     /// As [`start`](Self::start), but the process stops at the step, and stays there until it is killed.
     pub fn start_to_stop(root: &Path, domain: usize, role: &str, step: &'static str) -> Self {
-        Self::with_end(root, domain, role, step, &format!("{step}:1:stop"))
+        Self::start_to_stop_at(root, domain, role, step, 1)
+    }
+
+    /// As [`start_to_stop`](Self::start_to_stop), at the `pass`-th time.
+    pub fn start_to_stop_at(root: &Path, domain: usize, role: &str, step: &'static str, pass: u32) -> Self {
+        Self::with_end(root, domain, role, step, &format!("{step}:{pass}:stop"))
     }
 
     fn with_end(root: &Path, domain: usize, role: &str, step: &'static str, end: &str) -> Self {

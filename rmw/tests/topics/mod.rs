@@ -10,6 +10,7 @@ mod loans;
 mod lossless;
 mod many_publishers;
 mod progress;
+mod read_ahead;
 mod relays;
 mod remote;
 mod samples;

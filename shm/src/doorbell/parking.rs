@@ -113,6 +113,11 @@ impl Parked<'_> {
         (self.doorbell.word(), self.armed)
     }
 
+    /// Whether a sleep would end at once. The caller checks for work as after a sleep.
+    pub fn has_rung(&self) -> bool {
+        self.doorbell.word().load(Ordering::Relaxed) != self.armed
+    }
+
     /// Sleeps until somebody rings, the deadline passes or a signal comes. The caller must then [`rearm`](Self::rearm)
     /// and check for work again.
     #[inline]

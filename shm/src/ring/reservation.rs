@@ -1,6 +1,7 @@
 //! Room for a sample that is not published yet. A short body is stored *inline*, in the ring's slot. A long body gets a
 //! *chunk* of its own.
 
+use super::desc::ChunkRef;
 use super::memory::BlockAllocator;
 use crate::arena::Block;
 use crate::segment::Segment;
@@ -22,6 +23,12 @@ impl Reservation {
     /// The chunk for the body. `None` if the body is inline: the caller then passes it to the commit.
     pub fn block(&self) -> Option<Block> {
         self.block
+    }
+
+    /// How readers find the body. `None` if the body is inline.
+    pub fn chunk(&self) -> Option<ChunkRef> {
+        let block = self.block?;
+        Some(ChunkRef::pack(block.segment, block.offset)?.skipping(self.skip))
     }
 
     /// The length of the body in bytes.
@@ -58,7 +65,7 @@ pub struct Body<'a> {
 }
 
 impl Reservation {
-    /// The bytes of the chunk, to write the body into them. No reader sees them before the commit. `None` if the body
+    /// The bytes of the chunk, to write the body into them. No reader uses them before the commit. `None` if the body
     /// is inline.
     #[inline(always)]
     pub fn body<'a>(&'a mut self, arena: &'a impl BlockAllocator) -> Option<Body<'a>> {
@@ -74,7 +81,7 @@ impl Deref for Body<'_> {
 
     fn deref(&self) -> &[u8] {
         // SAFETY: the bytes are in the segment, as was checked, and `_segment` keeps it mapped. The arena gave the
-        // block to this reservation alone, which is borrowed. Readers read only chunks that a committed slot names.
+        // block to this reservation alone, which is borrowed. Readers only copy bytes that are written already.
         unsafe { std::slice::from_raw_parts(self.at, self.len) }
     }
 }

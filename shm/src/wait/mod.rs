@@ -23,5 +23,5 @@ pub use doorbells::{enlist, interruption, wake, DoorbellTable, Enlisted, Interru
 pub use guard::{ArmError, Interrupt};
 pub use idle::{IdleNote, Revision};
 pub use outcome::Outcome;
-pub use polling::{give_way, poll_until, Scheduling};
+pub use polling::{give_way, poll_until, usable_cpus, Scheduling};
 pub use trigger::Trigger;

@@ -38,11 +38,19 @@ impl Scheduling {
         KNOWN.get().unwrap_or_else(Scheduling::ask)
     }
 
+    /// Like [`of_thread`](Self::of_thread), but an ordinary thread asks the kernel whether it still is one.
+    pub fn checked() -> Scheduling {
+        if Scheduling::of_thread() != Scheduling::RealTime && is_real_time() {
+            KNOWN.set(Some(Scheduling::RealTime));
+        }
+        Scheduling::of_thread()
+    }
+
     #[cold]
     fn ask() -> Scheduling {
         let found = if is_real_time() {
             Scheduling::RealTime
-        } else if is_bound_to_one_cpu() || has_quota_of_one_cpu() {
+        } else if is_bound_to_one_cpu() || usable_cpus() == 1 {
             Scheduling::OneCpu
         } else {
             Scheduling::SeveralCpus
@@ -75,12 +83,7 @@ pub fn poll_until(start: Deadline, end: Deadline, mut found: impl FnMut() -> boo
 
 /// Lets another thread have the CPU, unless the calling thread is a real-time thread.
 pub fn give_way() {
-    if Scheduling::of_thread() == Scheduling::RealTime {
-        return;
-    }
-    if is_real_time() {
-        KNOWN.set(Some(Scheduling::RealTime));
-    } else {
+    if Scheduling::checked() != Scheduling::RealTime {
         std::thread::yield_now();
     }
 }
@@ -93,14 +96,14 @@ fn is_bound_to_one_cpu() -> bool {
     }
 }
 
-/// Whether the control group's CPU quota is one CPU. std returns the smaller of the quota and the thread's affinity, so
-/// call this only in a thread that may run on several CPUs. std reads files to find the quota, so the result is cached.
-fn has_quota_of_one_cpu() -> bool {
+/// How many CPUs the process can use: the smaller of its control group's quota and the affinity of the thread that asks
+/// first. So call this only in a thread that may run on several CPUs. std reads files to find the quota.
+pub fn usable_cpus() -> usize {
     static CPUS: AtomicUsize = AtomicUsize::new(0);
     if CPUS.load(Ordering::Relaxed) == 0 {
         CPUS.store(std::thread::available_parallelism().map_or(usize::MAX, usize::from), Ordering::Relaxed);
     }
-    CPUS.load(Ordering::Relaxed) == 1
+    CPUS.load(Ordering::Relaxed)
 }
 
 #[cfg(all(test, not(loom)))]

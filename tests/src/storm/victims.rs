@@ -9,6 +9,7 @@ use super::survivors::{stream_subscription, victims_service, ECHO, LARGE};
 use super::talk::{keep_all, Talker};
 use crate::payload::{fixed_type, mix, Mark, Message};
 use shoal_rmw::{EventKind, GuardCondition, Liveliness, Publisher, Qos, Waitable};
+use shoal_test_fixtures::frames::{read_ahead, Frame, MIB};
 use shoal_test_support::{slowed, Rng};
 use std::cell::RefCell;
 use std::sync::atomic::Ordering;
@@ -19,7 +20,7 @@ use std::time::Duration;
 pub type Victim = (&'static str, fn(&VictimProcess));
 
 /// All kinds of victims.
-pub const VICTIMS: [Victim; 29] = [
+pub const VICTIMS: [Victim; 30] = [
     ("publisher", |v| v.publish("/v/flow", Qos::default(), 64, |_| 100)),
     ("latched publisher", |v| v.publish("/v/latched", super::talk::deep_latched(), 64, |_| 100)),
     ("large chunks", |v| v.publish("/v/flow", Qos::default(), 64, |random| 300 + random as usize % 100_000)),
@@ -29,6 +30,7 @@ pub const VICTIMS: [Victim; 29] = [
     ("evictor", VictimProcess::evict),
     ("blocked publisher", VictimProcess::block),
     ("lender", VictimProcess::lend),
+    ("camera and viewer", VictimProcess::film),
     ("worker", VictimProcess::work),
     ("worker of others", VictimProcess::help),
     ("stream", VictimProcess::stream),
@@ -141,6 +143,19 @@ impl VictimProcess {
                 self.talk.take(&reader);
             }
             while publisher.publish(&message).is_ok() {}
+        }
+    }
+
+    /// Publishes frames that a subscription of this process reads ahead.
+    fn film(&self) {
+        let (context, node) = self.talk.start();
+        let topic = format!("/frames{}", self.number);
+        let viewer = self.talk.subscription(&node, &topic, Qos::default());
+        let camera = self.talk.publisher(&node, &topic, Qos::default());
+        let mut taken = Frame::empty();
+        for number in 1..=6 {
+            Frame::new(number, MIB / 4).publish_with_pause(&camera, MIB / 8, || read_ahead(&context, &viewer));
+            taken.take(&viewer);
         }
     }
 

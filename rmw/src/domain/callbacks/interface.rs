@@ -110,6 +110,12 @@ pub(crate) trait Countable: Send + Sync {
     /// [`Callbacks`] or call a callback.
     fn count_arrivals(&self) -> ArrivalCount;
 
+    /// Returns how many have arrived in total. Adds to `times` when the unread messages after the first `reported`
+    /// arrivals were sent, in ns of CLOCK_MONOTONIC and in any order. It may also add the times of older messages.
+    fn count_with_send_times(&self, _reported: u64, _times: &mut Vec<u64>) -> u64 {
+        self.count_arrivals().arrived
+    }
+
     /// Like [`count_arrivals`](Self::count_arrivals), for a thread that must not block for long. `None` if another
     /// thread holds the entity's lock. The boolean says whether something may arrive without a wake-up.
     fn count_arrivals_soon(&self) -> Option<(ArrivalCount, bool)> {

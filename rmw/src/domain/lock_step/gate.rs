@@ -142,10 +142,7 @@ impl Gate {
             let longest = match self.ask(registry, waiter) {
                 Answer::Sleep(longest) => longest,
                 Answer::Leave(passed) => {
-                    let is_found = matches!(passed, Passed::Found(_));
-                    if slow_wait.is_some() || !is_found {
-                        adaptive_spin::end_wait(slow_wait, is_found);
-                    }
+                    adaptive_spin::end_wait(slow_wait, matches!(passed, Passed::Found(_)));
                     return passed;
                 }
             };

@@ -8,11 +8,7 @@
 //! a sleeping thread that is woken gets it at once. A polling thread has not announced that it sleeps, so no other
 //! thread makes a system call to wake it. None of this touches shared memory.
 //!
-//! A thread whose waits have a time-out of zero polls without ever sleeping. That may take the CPU away from the very
-//! thread that it waits for. After a few such waits in a row that found nothing, the thread yields in each further
-//! wait.
-//!
-//! A real-time thread neither polls nor yields, and a thread with one CPU does not poll: see [`Scheduling`].
+//! A real-time thread does not poll, nor does a thread with one CPU: see [`Scheduling`].
 
 use std::cell::Cell;
 use std::ffi::OsStr;
@@ -20,7 +16,8 @@ use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use shoal_shm::futex::Deadline;
-use shoal_shm::wait::{give_way, poll_until, Scheduling};
+use shoal_shm::sync::Mutex;
+use shoal_shm::wait::{poll_until, Scheduling};
 
 use crate::domain::wakeup::poll_budget::{Nanos, PollBudget, SLEEP_COST};
 use crate::values::error::{Error, Result};
@@ -35,6 +32,11 @@ static MAY_POLL: AtomicBool = AtomicBool::new(true);
 pub(crate) fn read_switch() -> Result<()> {
     MAY_POLL.store(is_on(&std::env::var_os(SWITCH).unwrap_or_default())?, Ordering::Relaxed);
     Ok(())
+}
+
+/// Whether the calling thread may poll, as far as it knows its scheduling. Only such threads take part in read-ahead.
+pub(crate) fn may_poll() -> bool {
+    MAY_POLL.load(Ordering::Relaxed) && Scheduling::of_thread() == Scheduling::SeveralCpus
 }
 
 fn is_on(value: &OsStr) -> Result<bool> {
@@ -57,16 +59,11 @@ const BYTES_PER_NANOSECOND: usize = 2;
 /// a longer copy the sleep hardly matters.
 const POLLED_COPIES: RangeInclusive<usize> = 8 << 10..=128 << 10;
 
-/// How many consecutive zero-timeout waits may find nothing before the thread yields.
-const EMPTY_WAITS_BEFORE_YIELD: u32 = 4;
-
 /// What one thread knows of its waits. In a library, each thread-local value would cost a function call.
 struct Waits {
     budget: Cell<PollBudget>,
     /// What the next poll earns because of the last message that this thread has sent.
     copy_time: Cell<Nanos>,
-    /// How many waits in a row have ended at their first check, and found nothing.
-    empty: Cell<u32>,
     never_polls: Cell<bool>,
     is_first: Cell<bool>,
 }
@@ -76,7 +73,6 @@ thread_local! {
         Waits {
             budget: Cell::new(PollBudget::NEW),
             copy_time: Cell::new(0),
-            empty: Cell::new(0),
             never_polls: Cell::new(false),
             is_first: Cell::new(true),
         }
@@ -188,26 +184,19 @@ pub(crate) fn end_wait(pause: Option<SlowWait>, found: bool) {
     if WAITS.with(|waits| waits.is_first.get()) {
         end_first_wait();
     }
-    match pause {
-        Some(pause) => pause.end(found),
-        None if gives_way(found) => give_way(),
-        None => {}
+    if let Some(pause) = pause {
+        pause.end(found);
     }
 }
 
-/// Queries the scheduling now, so that its system calls do not happen in a later, time-critical wait.
+/// Queries the scheduling and the thread's id now, so that these system calls do not happen in a later,
+/// time-critical wait.
 #[cold]
 fn end_first_wait() {
     WAITS.with(|waits| waits.is_first.set(false));
     Scheduling::of_thread();
-}
-
-/// Whether the thread should yield after a wait that ended at its first check.
-fn gives_way(found: bool) -> bool {
-    WAITS.with(|waits| {
-        waits.empty.set(if found { 0 } else { waits.empty.get().saturating_add(1) });
-        waits.empty.get() > EMPTY_WAITS_BEFORE_YIELD
-    })
+    // A thread's first lock asks for the id.
+    drop(Mutex::new(()).lock());
 }
 
 /// Makes the calling thread sleep without polling from now on, for tests of sleeping threads.
@@ -235,12 +224,5 @@ mod tests {
         assert!(!SlowWait::begin_at(Deadline::now()).poll(None, || false));
         assert_eq!(poll_time(), 0);
         assert!(!SlowWait::begin_at(Deadline::now()).poll(None, || unreachable!("the thread has no time to poll")));
-    }
-
-    #[test]
-    fn a_thread_that_polls_in_vain_gives_way_until_it_finds_something() {
-        let polls = [false; 6].map(gives_way);
-        assert_eq!(polls, [false, false, false, false, true, true]);
-        assert_eq!([true, false].map(gives_way), [false, false]);
     }
 }

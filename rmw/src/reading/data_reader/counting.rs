@@ -45,3 +45,13 @@ pub(super) fn available(sources: &Sources, samples: &mut Samples) -> u64 {
         Overflow::ReadJournal | Overflow::Shed | Overflow::Lose => unread,
     })
 }
+
+/// Adds when the newest `count` samples of each source were sent, of those that are counted and unread.
+pub(super) fn add_send_times(sources: &Sources, samples: &mut Samples, count: u64, times: &mut Vec<u64>) {
+    for source in sources.iter().filter(|source| source.is_reading()) {
+        let first = source.watermark().max(source.counted().saturating_sub(count)) + 1;
+        let metas =
+            (first..=source.counted()).rev().map_while(|sequence| samples.meta(sources, source, sequence).ok()?);
+        times.extend(metas.map(|meta| meta.sent_at));
+    }
+}

@@ -1,6 +1,6 @@
 //! The part of a data reader that threads use without its lock: what is fixed when it joins, and a few flags.
 
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 
 use shoal_registry::{Durability, HotCell, HotQos, Kind, Qos, Reliability, SlotId};
 use shoal_shm::sync::{AtomicBool, CachedFlags, Ordering};
@@ -10,6 +10,7 @@ use crate::domain::callbacks::interface::ArrivalTotal;
 use crate::domain::context::Context;
 use crate::domain::losses::{LossCause, Losses};
 use crate::domain::matching::rules::{kept, Channel};
+use crate::domain::read_ahead::subscriber::Subscriber;
 use crate::values::clock::mono_ns;
 use crate::values::options::start::Start;
 
@@ -56,6 +57,8 @@ pub(crate) struct ReaderSetup {
     pub(crate) arrived: ArrivalTotal,
     pub(crate) unread: Arc<UnreadSamples>,
     pub(crate) losses: Arc<Losses>,
+    /// Exists from the first take of a long message on.
+    pub(crate) read_ahead: OnceLock<Arc<Subscriber>>,
 }
 
 /// How the subscription of a tap differs from others in the publishers that it reads.
@@ -97,6 +100,7 @@ impl ReaderSetup {
             arrived: ArrivalTotal::default(),
             unread: Arc::new(UnreadSamples::new(channel.topic)),
             losses: Losses::new(context.registry(), slot, context.loss_log()),
+            read_ahead: OnceLock::new(),
         }
     }
 

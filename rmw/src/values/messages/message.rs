@@ -2,6 +2,7 @@
 
 pub(crate) use shoal_message::{Encapsulation, Incoming, CDR_LITTLE_ENDIAN};
 
+use shoal_message::cdr::{ArrayBuffer, BufferUse, Progress};
 use shoal_registry::{Gid, TypeHash};
 
 use crate::values::error::{Error, Result};
@@ -34,6 +35,14 @@ pub trait Outgoing {
     /// # Errors
     /// The same as for [`size`](Self::size).
     fn write(&self, out: &mut [u8]) -> Result<usize>;
+    /// Like [`write`](Self::write). If the message has a long array, an implementation may report its progress, so that
+    /// subscriptions read ahead.
+    ///
+    /// # Errors
+    /// The same as for [`size`](Self::size).
+    fn write_reporting(&self, out: &mut [u8], _progress: &mut dyn Progress) -> Result<usize> {
+        self.write(out)
+    }
     /// Returns the [`size`](Self::size), and writes the body to the start of `out` if it fits. An implementation may do
     /// both in one pass.
     ///
@@ -63,9 +72,13 @@ pub trait Outgoing {
 /// Writes a body into `out`, which has the size that the message has announced.
 #[inline(always)]
 pub(crate) fn write_exactly(message: &(impl Outgoing + ?Sized), out: &mut [u8]) -> Result<()> {
-    let written = message.write(out)?;
-    if written != out.len() {
-        return Err(has_changed(written, out.len()));
+    check_length(message.write(out)?, out.len())
+}
+
+#[inline(always)]
+pub(crate) fn check_length(written: usize, announced: usize) -> Result<()> {
+    if written != announced {
+        return Err(has_changed(written, announced));
     }
     Ok(())
 }
@@ -94,6 +107,10 @@ pub struct Stamp {
 /// }
 /// ```
 pub type Sink<'a> = &'a mut dyn FnMut(Incoming<'_>) -> Result<()>;
+
+/// Like a [`Sink`] that deserializes. For a long message it may get a buffer with what was read ahead, and then says
+/// what it has done with that buffer.
+pub type BufferSink<'a> = &'a mut dyn FnMut(Incoming<'_>, Option<&mut ArrayBuffer>) -> Result<BufferUse>;
 
 /// The origin and metadata of a taken message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

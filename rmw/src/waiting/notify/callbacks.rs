@@ -113,10 +113,11 @@ impl Callbacks for Notifier {
             }
         }
         let Some(source) = messages else { return !others };
-        if state.busy.is_some() {
+        let key = first_key(to);
+        if state.busy.is_some() || state.deferred.is_some() {
+            state.deferred = Some(key);
             return false;
         }
-        let key = first_key(to);
         state.begin_count(key);
         drop(state);
         let counted = source.count_arrivals_soon();
@@ -125,8 +126,7 @@ impl Callbacks for Notifier {
         drop(source);
         let (arrived, comes_alone) =
             counted.map_or((0, true), |(count_arrivals, comes_alone)| (count_arrivals.arrived, comes_alone));
-        let (_, due) = self.conclude(key, arrived, true);
-        if due.is_some_and(|due| self.call(due)) {
+        if self.begin_call(key, arrived).is_some_and(|due| self.call(due)) {
             registry.doorbell().wake();
         }
         !others && !comes_alone

@@ -40,10 +40,10 @@ impl GatedCalls<'_> {
         drop(state);
         source.clear_stale_marks();
         let arrived = source.count_arrivals().arrived;
-        // Drop `source` before `conclude` lets other threads go on, so that this is never the last reference, whose
+        // Drop `source` before `begin_call` lets other threads go on, so that this is never the last reference, whose
         // drop would destroy the entity in this thread.
         drop(source);
-        self.notifier.conclude(key, arrived, true).1
+        self.notifier.begin_call(key, arrived)
     }
 }
 

@@ -15,6 +15,8 @@
 //! by their entries in the queue's table, because they pass from one consumer to the next without marks: an item counts
 //! each time that it is free to take after another claim.
 //!
+//! Order. The thread counts all entries in a *round*, and then makes the calls in the order of sending (`agenda.rs`).
+//!
 //! Idle entities. The thread does not count a reader that has no marks and whose total was reported, nor an event for
 //! incompatible peers while the peers are unchanged. It finds that out without their locks.
 //!
@@ -56,6 +58,7 @@
 //! 7. A forked child has no such thread, and its copy of the notifier's lock may be locked forever. So a child touches
 //!    nothing here, even if a callback has forked and returns in the child.
 
+mod agenda;
 mod callbacks;
 mod lock_step;
 pub(super) mod notifier;

@@ -11,6 +11,7 @@ use shoal_shm::sync::{AtomicBool, AtomicU32, Mutex, MutexGuard};
 use super::state::{Busy, Due, State};
 use crate::domain::callbacks::interface::Key;
 use crate::domain::lock_step::gate::Gate;
+use crate::domain::read_ahead::ReadAhead;
 
 /// The callbacks of one context.
 pub(crate) struct Notifier {
@@ -22,6 +23,7 @@ pub(crate) struct Notifier {
     /// Where the context's threads wait for their turn in a lock-step run, in which one thread of the domain works at a
     /// time.
     pub(crate) gate: Arc<Gate>,
+    pub(crate) read_ahead: Arc<ReadAhead>,
 }
 
 /// A condition variable that works with the priority-inheritance mutex of `Notifier::state`. Notifying takes no lock.
@@ -48,7 +50,13 @@ impl Notifier {
     pub(crate) fn new() -> Arc<Self> {
         let state = State::default();
         let is_muted = state.is_muted.clone();
-        Arc::new(Self { state: Mutex::new(state), is_muted, moved: Condvar::default(), gate: Arc::default() })
+        Arc::new(Self {
+            state: Mutex::new(state),
+            is_muted,
+            moved: Condvar::default(),
+            gate: Arc::default(),
+            read_ahead: Arc::default(),
+        })
     }
 
     /// Makes the notifier's thread end when it is next woken.
@@ -57,19 +65,24 @@ impl Notifier {
         self.moved.notify_all();
     }
 
-    /// Ends the counting of arrivals for the callback in `busy`. If a call is due and `begin` is true, `busy` then
-    /// records that call, which is returned. Otherwise `busy` is cleared and other threads continue. The boolean says
-    /// whether a call is due.
-    pub(super) fn conclude(&self, key: Key, arrived: u64, begin: bool) -> (bool, Option<Due>) {
+    /// Ends the counting of arrivals for the callback in `busy`, and lets other threads continue. Returns whether a call
+    /// is due.
+    pub(super) fn end_count(&self, key: Key, arrived: u64) -> bool {
         let mut state = self.state.lock();
         let is_due = state.is_due(key, arrived);
-        let due = if begin { state.begin(key, arrived) } else { None };
+        state.busy = None;
+        drop(state);
+        self.moved.notify_all();
+        is_due
+    }
+
+    /// Like [`end_count`](Self::end_count), but if a call is due, `busy` then records that call, which is returned.
+    pub(super) fn begin_call(&self, key: Key, arrived: u64) -> Option<Due> {
+        let due = self.state.lock().begin(key, arrived);
         if due.is_none() {
-            state.busy = None;
-            drop(state);
-            self.moved.notify_all();
+            self.end_count(key, arrived);
         }
-        (is_due, due)
+        due
     }
 
     /// Makes the call that `busy` records. Returns true if another thread waits to report an event until the event's

@@ -4,11 +4,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::thread::ThreadId;
 
-use shoal_registry::{Registry, SlotId};
+use shoal_registry::{KnownCell, Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::sync::{AtomicBool, Ordering};
 use shoal_shm::unread;
 
+use super::agenda::Call;
 use crate::domain::callbacks::interface::{
     ArrivalCount, Callback, CallbackKind, CallbackPlace, Countable, Key, NewCallback,
 };
@@ -22,9 +23,6 @@ pub(super) fn first_key(slot: SlotId) -> Key {
 #[derive(Default)]
 pub(super) struct State {
     pub(super) entries: BTreeMap<Key, Entry>,
-    /// The next check begins at this key. It moves on after each check, so that an entry with many messages does not
-    /// starve the others.
-    pub(super) turn: Key,
     keys: u32,
     pub(super) settings: u64,
     pub(super) thread: Option<ThreadId>,
@@ -33,6 +31,9 @@ pub(super) struct State {
     /// Set by a shutdown, which takes no lock.
     pub(super) is_muted: Arc<AtomicBool>,
     pub(super) busy: Option<Busy>,
+    /// The last call that a sender has left to the context's thread. Later senders do the same until that call begins,
+    /// so that they do not overtake it.
+    pub(super) deferred: Option<Key>,
     /// Whether a thread waits to report an event until the event's callback has run, and has to be woken after that
     /// call.
     pub(super) awaited: bool,
@@ -44,15 +45,24 @@ pub(super) struct Entry {
     pub(super) slot: SlotId,
     pub(super) kind: CallbackKind,
     /// The serial number of the `set` call that installed or cleared the current callback.
-    setting: u64,
+    pub(super) setting: u64,
     /// How many arrivals were reported, or were already consumed before there was a callback.
-    reported: u64,
+    pub(super) reported: u64,
 }
 
 impl Entry {
     /// Whether a count could find something to report.
     pub(super) fn needs_count(&self) -> bool {
         self.callback.is_some() && self.source.total_if_idle().is_none_or(|total| total > self.reported)
+    }
+
+    /// Whether this is the message callback of a reader with unread samples. That is quicker to find out than
+    /// [`needs_count`](Self::needs_count).
+    pub(super) fn has_unread(&self, registry: &Registry) -> bool {
+        let cell = || registry.slot_words().cell(KnownCell::new(self.slot.index));
+        self.kind == CallbackKind::Messages
+            && unread::classes(cell().pending(), cell().draining()) != 0
+            && self.callback.is_some()
     }
 }
 
@@ -107,33 +117,6 @@ impl State {
         }
     }
 
-    /// Moves the turn to the next endpoint that a sender has marked. This only chooses where a round begins, so an
-    /// outdated mark does no harm.
-    pub(super) fn skip_to_marked(&mut self, registry: &Registry) {
-        let is_marked = |entry: &Entry| {
-            entry.kind == CallbackKind::Messages
-                && registry.graph().hot(entry.slot.index).is_some_and(|hot| unread::is_marked(hot.pending()))
-        };
-        let mut in_turn = self.entries.range(self.turn..).chain(self.entries.range(..self.turn));
-        if let Some((key, _)) = in_turn.find(|(_, entry)| is_marked(entry)) {
-            self.turn = *key;
-        }
-    }
-
-    /// Moves the turn past the next entry that needs a count, and returns that entry. Checks at most `unchecked`
-    /// entries, and subtracts those that it has checked.
-    pub(super) fn next_to_count(&mut self, unchecked: &mut usize) -> Option<(Key, Arc<dyn Countable>)> {
-        let in_turn = self.entries.range(self.turn..).chain(self.entries.range(..self.turn));
-        for (key, entry) in in_turn.take(*unchecked) {
-            *unchecked -= 1;
-            if entry.needs_count() {
-                self.turn = key + 1;
-                return Some((*key, entry.source.clone()));
-            }
-        }
-        None
-    }
-
     /// Notes that this thread is counting the arrivals (messages or events) of an entry.
     pub(super) fn begin_count(&mut self, key: Key) {
         self.busy = Some(Busy { key, call: None, thread: std::thread::current().id() });
@@ -150,11 +133,18 @@ impl State {
         if !self.is_due(key, arrived) {
             return None;
         }
+        self.deferred.take_if(|deferred| *deferred == key);
         let entry = self.entries.get_mut(&key)?;
         let callback = entry.callback.clone()?;
         let count = arrived - std::mem::replace(&mut entry.reported, arrived);
         self.busy = Some(Busy { key, call: Some(entry.setting), thread: std::thread::current().id() });
         Some(Due { callback, count: usize::try_from(count).unwrap_or(usize::MAX) })
+    }
+
+    /// Like [`begin`](Self::begin), for a call of the agenda. The key may belong to another entity by now.
+    pub(super) fn begin_if_still_set(&mut self, call: Call) -> Option<Due> {
+        self.entries.get(&call.key).filter(|entry| entry.setting == call.setting)?;
+        self.begin(call.key, call.total)
     }
 
     /// Sets a callback, and returns the earlier one.

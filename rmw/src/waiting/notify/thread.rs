@@ -7,12 +7,14 @@ use shoal_registry::Registry;
 use shoal_shm::background;
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::futex::Deadline;
+use shoal_shm::sync::MutexGuard;
 
+use super::agenda::{Agenda, Call};
 use super::lock_step;
 use super::notifier::Notifier;
-use super::state::{Due, State};
-use crate::domain::callbacks::interface::{Countable, Key};
+use super::state::{Entry, State};
 use crate::domain::wakeup::unread_marks::SWEEP_PERIOD;
+use crate::values::clock::mono_ns;
 use crate::values::error::{Error, Result};
 
 /// The stack size of the callback thread. Callbacks are user code, so they get the default stack of a C program's
@@ -48,40 +50,37 @@ impl Drop for ThreadExit<'_> {
     }
 }
 
-/// What the callback thread did last. That decides whether it checks the entries before it prepares to sleep.
+/// What the callback thread does when its agenda is empty.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
-    /// The thread has started, has made a call, or has found a reason not to sleep. More calls may be due.
+    /// The thread has started, or has found a reason not to sleep. It checks all entries.
     Busy,
-    /// The thread has slept.
+    /// The thread has slept. Most wake-ups bring one message, so it checks only the readers with unread samples.
     Woken,
-    /// The thread has made the first call after a sleep. Most wake-ups bring one message, so the round that precedes
-    /// each sleep is enough.
-    CalledOnce,
-    /// A lock-step run chooses the calls.
-    LockStep,
+    /// The thread checks all entries, and sleeps unless a call is due.
+    Idle,
 }
 
 fn run(notifier: &Notifier, registry: &Weak<Registry>) {
     let _exit = ThreadExit(notifier);
+    let mut agenda = Agenda::default();
     let mut phase = Phase::Busy;
-    while notifier.comes_to_its_turn() {
-        let mut due = match phase {
-            Phase::Busy | Phase::Woken => notifier.round(true).due,
-            Phase::CalledOnce | Phase::LockStep => None,
-        };
-        if due.is_some() {
-            phase = if phase == Phase::Woken { Phase::CalledOnce } else { Phase::Busy };
+    while let Some(mut state) = notifier.lock_in_turn() {
+        let due = if let Some(call) = agenda.next() {
+            let due = state.begin_if_still_set(call);
+            drop(state);
+            due
         } else {
+            drop(state);
             // The registry is dropped with the context, which has stopped this thread.
             let Some(registry) = registry.upgrade() else { return };
-            if registry.turns().is_in_lock_step() {
-                phase = Phase::LockStep;
-                due = lock_step::next_call(notifier, &registry);
+            if phase == Phase::Idle && registry.turns().is_in_lock_step() {
+                lock_step::next_call(notifier, &registry)
             } else {
-                phase = if notifier.sleep(&registry) { Phase::Woken } else { Phase::Busy };
+                phase = notifier.find_calls(phase, &registry, &mut agenda);
+                None
             }
-        }
+        };
         let awaited = due.is_some_and(|due| notifier.call(due));
         if let Some(registry) = awaited.then(|| registry.upgrade()).flatten() {
             registry.doorbell().wake();
@@ -89,13 +88,11 @@ fn run(notifier: &Notifier, registry: &Weak<Registry>) {
     }
 }
 
-/// The result of one round of checking the entries.
+/// What a round has found, beside its agenda.
 #[derive(Default)]
 struct Round {
-    /// Whether a call is due, or another thread is counting an entry or running a callback.
-    any: bool,
-    /// The call that is due, if the round was asked to begin it.
-    due: Option<Due>,
+    /// Whether a call is due, even if it has to wait for the next round.
+    is_any_due: bool,
     /// The next time at which something may arrive without a wake-up.
     moment: Option<Deadline>,
     /// Whether some entry depends on the death of other processes, which only a sweep detects.
@@ -103,79 +100,76 @@ struct Round {
 }
 
 impl Notifier {
-    /// Waits until no other thread is counting or calling. Returns false if this thread has to end.
-    fn comes_to_its_turn(&self) -> bool {
+    /// Waits until no other thread is counting or calling. `None` if this thread has to end.
+    fn lock_in_turn(&self) -> Option<MutexGuard<'_, State>> {
         let mut state = self.state.lock();
         while !state.stopping && state.busy.is_some() {
             self.moved.wait(&mut state);
         }
-        !state.stopping
+        (!state.stopping).then_some(state)
     }
 
-    fn is_stopping(&self) -> bool {
-        self.state.lock().stopping
+    /// Fills the agenda or sleeps, and returns the next phase. This runs no callback: the caller holds a reference to
+    /// the registry, and must not hold it during a callback.
+    fn find_calls(&self, phase: Phase, registry: &Registry, agenda: &mut Agenda) -> Phase {
+        match phase {
+            Phase::Woken => {
+                self.round(phase, agenda, |entry| entry.has_unread(registry));
+                Phase::Idle
+            }
+            Phase::Busy if self.round(phase, agenda, Entry::needs_count).is_any_due => Phase::Busy,
+            Phase::Busy => Phase::Idle,
+            Phase::Idle if self.sleep(registry, agenda) => Phase::Woken,
+            Phase::Idle => Phase::Busy,
+        }
     }
 
-    /// Sleeps until another thread wakes this one, unless a call is due by then. This function runs no callback itself:
-    /// the caller holds a reference to the registry, and must not hold it during a callback. Returns whether it slept.
-    fn sleep(&self, registry: &Registry) -> bool {
+    /// Sleeps until another thread wakes this one, unless a call is due by then. Returns whether it slept.
+    fn sleep(&self, registry: &Registry, agenda: &mut Agenda) -> bool {
         let parked = registry.park_at(DoorbellId::CALLBACKS);
-        // Check once more now that the thread is registered as a sleeper: anything that arrives after this check wakes
-        // the thread.
-        let Round { any, moment, needs_sweeps, .. } = self.round(false);
-        if any || self.is_stopping() || registry.turns().is_in_lock_step() {
+        // Anything that arrives after this round wakes the thread.
+        let Round { is_any_due, moment, needs_sweeps } = self.round(Phase::Idle, agenda, Entry::needs_count);
+        if is_any_due || self.state.lock().stopping || registry.turns().is_in_lock_step() {
             return false;
         }
         let next_sweep = needs_sweeps.then(|| Deadline::after(SWEEP_PERIOD));
-        // The caller checks again, whatever ended the sleep.
-        let _ = parked.sleep(moment.into_iter().chain(next_sweep).min());
+        self.read_ahead.sleep(registry, &parked, DoorbellId::CALLBACKS, moment.into_iter().chain(next_sweep).min());
         drop(parked);
         registry.file_check().heed_alert();
         if needs_sweeps {
             registry.sweep();
         }
-        // This starves no entry, because the thread has checked all of them before it slept.
-        self.state.lock().skip_to_marked(registry);
         true
     }
 
-    /// Checks the entries in turn, up to the first one whose call is due. If `begin` is true, also begins that call.
-    fn round(&self, begin: bool) -> Round {
+    /// Counts the entries that are chosen, and puts their calls on the agenda.
+    fn round(&self, phase: Phase, agenda: &mut Agenda, is_chosen: impl Fn(&Entry) -> bool) -> Round {
         let mut round = Round::default();
-        let mut unchecked = self.state.lock().entries.len();
-        while !round.any {
-            let Some((key, source)) = self.pick(&mut unchecked, &mut round) else { break };
-            self.count(key, source, begin, &mut round);
+        agenda.begin_round(mono_ns());
+        let mut next_key = 0;
+        while let Some(mut state) = self.lock_in_turn() {
+            let Some((&key, entry)) = state.entries.range(next_key..).find(|(_, entry)| is_chosen(entry)) else {
+                break;
+            };
+            let (source, setting, reported) = (entry.source.clone(), entry.setting, entry.reported);
+            next_key = key + 1;
+            state.begin_count(key);
+            drop(state);
+            agenda.times.clear();
+            let total = source.count_with_send_times(reported, &mut agenda.times);
+            if phase == Phase::Idle {
+                round.moment = round.moment.into_iter().chain(source.next_moment().map(Deadline::at)).min();
+                round.needs_sweeps |= source.needs_sweeps();
+            }
+            // Drop `source` before a thread that waits for `busy` continues, so that ours is never the last reference,
+            // whose drop would destroy the entity in this thread.
+            drop(source);
+            if self.end_count(key, total) && total > reported {
+                round.is_any_due = true;
+                agenda.add(reported, Call { key, setting, total });
+            }
         }
+        agenda.sort();
         round
-    }
-
-    fn count(&self, key: Key, source: Arc<dyn Countable>, begin: bool, round: &mut Round) {
-        let arrived = source.count_arrivals().arrived;
-        round.moment = round.moment.into_iter().chain(source.next_moment().map(Deadline::at)).min();
-        round.needs_sweeps |= source.needs_sweeps();
-        // Drop `source` before a thread that waits for `busy` continues, so that ours is never the last reference,
-        // whose drop would destroy the entity in this thread.
-        drop(source);
-        let (any, due) = self.conclude(key, arrived, begin);
-        if any && !begin {
-            // The next round makes this call first.
-            self.state.lock().turn = key;
-        }
-        round.any = any;
-        round.due = due;
-    }
-
-    /// Picks the next of the `unchecked` entries that is not idle, and records that this thread counts it. `None` if
-    /// there is no such entry, or if another thread is counting an entry or running a callback.
-    fn pick(&self, unchecked: &mut usize, round: &mut Round) -> Option<(Key, Arc<dyn Countable>)> {
-        let mut state = self.state.lock();
-        if state.busy.is_some() {
-            round.any = true;
-            return None;
-        }
-        let (key, source) = state.next_to_count(unchecked)?;
-        state.begin_count(key);
-        Some((key, source))
     }
 }

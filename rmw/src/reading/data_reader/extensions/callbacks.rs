@@ -5,7 +5,8 @@ use std::sync::{Arc, Weak};
 use crate::domain::callbacks::interface::{after_refusal, ArrivalCount, Countable, QueueDepth, SOON};
 use crate::domain::endpoint_lock::EndpointLock;
 use crate::reading::data_reader::state::{ReaderState, TakeMode};
-use crate::reading::data_reader::DataReader;
+use crate::reading::data_reader::take::SampleQueue;
+use crate::reading::data_reader::{counting, DataReader};
 
 impl DataReader {
     /// When a count may find new samples without a wake-up, in ns of CLOCK_MONOTONIC.
@@ -19,6 +20,14 @@ impl DataReader {
 impl Countable for DataReader {
     fn count_arrivals(&self) -> ArrivalCount {
         self.state.lock_to_run().count_arrivals(self.context())
+    }
+
+    fn count_with_send_times(&self, reported: u64, times: &mut Vec<u64>) -> u64 {
+        let state = &mut *self.state.lock_to_run();
+        let ArrivalCount { arrived, available } = state.count_arrivals(self.context());
+        let SampleQueue { sources, samples, .. } = &mut state.queue;
+        counting::add_send_times(sources, samples, available.min(arrived.saturating_sub(reported)), times);
+        arrived
     }
 
     fn count_arrivals_soon(&self) -> Option<(ArrivalCount, bool)> {

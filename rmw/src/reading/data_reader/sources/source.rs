@@ -213,6 +213,10 @@ impl Source {
         self.watermark
     }
 
+    pub(crate) fn counted(&self) -> u64 {
+        self.counted
+    }
+
     /// The last sample that was taken or skipped. With a filter it may be lower than the watermark.
     pub(crate) fn taken(&self) -> u64 {
         self.waiting.map_or(self.watermark, |waiting| waiting - 1)

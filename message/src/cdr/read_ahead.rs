@@ -1,0 +1,216 @@
+//! The reader's half of read-ahead: memory that is filled before a take, and that the take moves into the message.
+
+use std::ops::Range;
+
+use shoal_shm::ring::Payload;
+
+use super::bulk;
+use super::decode::{walk, Decoder};
+use super::error::DecodeError;
+use super::place::{Keep, LongArray};
+use super::Plan;
+use crate::incoming::Incoming;
+
+/// The first array of numbers with at least so many bytes is read ahead. A shorter copy ends before a reader is awake.
+pub const MIN_ARRAY_BYTES: usize = 256 << 10;
+
+/// Writer and reader copy so many bytes between two checks.
+pub const BLOCK_BYTES: usize = 64 << 10;
+
+/// How the sequences of one language get and free their memory.
+#[derive(Debug)]
+pub struct Heap {
+    /// Returns so many bytes, aligned for any number, or NULL.
+    pub allocate: unsafe extern "C" fn(usize) -> *mut u8,
+    /// Frees memory of the given size.
+    pub free: unsafe extern "C" fn(*mut u8, usize),
+}
+
+/// Memory of a [`Heap`].
+#[derive(Debug)]
+struct Memory {
+    heap: &'static Heap,
+    first: *mut u8,
+    bytes: usize,
+}
+
+// SAFETY: this value owns the memory, and any thread may free it.
+unsafe impl Send for Memory {}
+
+impl Drop for Memory {
+    fn drop(&mut self) {
+        // SAFETY: the memory is of this heap, and nothing else points to it.
+        unsafe { (self.heap.free)(self.first, self.bytes) };
+    }
+}
+
+/// The copy of the beginning of an array. It belongs to one subscription.
+#[derive(Debug, Default)]
+pub struct ArrayBuffer {
+    /// Known from the first [decoding](Plan::decode_with).
+    heap: Option<&'static Heap>,
+    memory: Option<Memory>,
+    /// Where the array is in the body.
+    array: Range<usize>,
+    copied: usize,
+    /// The address of the memory that was last moved into a message.
+    moved: usize,
+}
+
+/// What a [decoding](Plan::decode_with) has done with an [`ArrayBuffer`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum BufferUse {
+    /// The message has no long array, or has memory of the user's own for it.
+    Useless,
+    /// The message would have accepted a copy, but there was none.
+    Empty,
+    /// The copy was moved into the message.
+    Moved,
+}
+
+impl ArrayBuffer {
+    /// Begins the copy of another array. Returns false if there is no memory for it.
+    pub fn begin(&mut self, array: Range<usize>) -> bool {
+        self.discard();
+        if self.memory.as_ref().is_none_or(|memory| memory.bytes < array.len()) {
+            self.memory = None;
+            let Some(heap) = self.heap else { return false };
+            // SAFETY: a heap accepts any size.
+            let first = unsafe { (heap.allocate)(array.len()) };
+            if first.is_null() {
+                return false;
+            }
+            self.memory = Some(Memory { heap, first, bytes: array.len() });
+        }
+        self.array = array;
+        true
+    }
+
+    /// Copies the next block of the array, but not beyond its first `written` bytes. Returns how many bytes are copied
+    /// in all.
+    pub fn copy_block(&mut self, array: Payload<'_>, written: usize) -> usize {
+        let end = written.min(array.len()).min(self.copied + BLOCK_BYTES);
+        // SAFETY: a payload is readable for its length.
+        unsafe { self.copy_up_to(array.as_ptr(), end) };
+        self.copied
+    }
+
+    /// # Safety
+    /// `array` is readable for `end` bytes.
+    unsafe fn copy_up_to(&mut self, array: *const u8, end: usize) {
+        let end = end.min(self.array.len());
+        let Some(memory) = self.memory.as_ref().filter(|_| end > self.copied) else { return };
+        // SAFETY: the caller's promise, and `begin` has made room for the whole array.
+        unsafe { bulk::copy(array.add(self.copied), memory.first.add(self.copied), end - self.copied) };
+        self.copied = end;
+    }
+
+    /// Forgets the copy, and keeps the memory.
+    pub fn discard(&mut self) {
+        self.array = 0..0;
+        self.copied = 0;
+    }
+
+    /// Forgets the copy, and frees the memory.
+    pub fn free(&mut self) {
+        self.discard();
+        self.memory = None;
+    }
+
+    /// Whether there is anything to [`free`](Self::free).
+    pub fn has_memory(&self) -> bool {
+        self.memory.is_some()
+    }
+}
+
+/// Fills the first long array of a message from a buffer.
+struct Exchange<'a> {
+    buffer: &'a mut ArrayBuffer,
+    heap: &'static Heap,
+    body: *const u8,
+    result: Option<BufferUse>,
+}
+
+impl Keep for Exchange<'_> {
+    fn wants(&self, bytes: usize) -> bool {
+        self.result.is_none() && bytes >= MIN_ARRAY_BYTES
+    }
+
+    unsafe fn fill(&mut self, LongArray { container, words, from, len, width }: LongArray) -> bool {
+        let (buffer, bytes) = (&mut *self.buffer, len * width);
+        // SAFETY: the caller's promise.
+        let (words, are_addresses) = unsafe { words.find(container) };
+        // SAFETY: the container has these words.
+        let [old, _, limit] = unsafe { words.read_unaligned() };
+        let old_bytes = if are_addresses { limit.addr() - old.addr() } else { limit.addr() * width };
+        // Memory that the user has prepared may be static, or registered with a device. A copy would leave it in place.
+        let has_room = old_bytes >= bytes;
+        if has_room && old.addr() != buffer.moved {
+            self.result = Some(BufferUse::Useless);
+            return false;
+        }
+        let start = from.addr() - self.body.addr();
+        let has_copy = buffer.array == (start..start + bytes) && buffer.copied > 0;
+        self.result = Some(BufferUse::Empty);
+        // Even without a copy the message gets its new memory from here, so that the next take recognizes it.
+        if !has_copy && (has_room || !buffer.begin(start..start + bytes)) {
+            return false;
+        }
+        // SAFETY: the caller promises that the elements are readable.
+        unsafe { buffer.copy_up_to(from, bytes) };
+        let Some(new) = buffer.memory.take_if(|memory| memory.bytes % width == 0) else { return false };
+        let new = std::mem::ManuallyDrop::new(new);
+        let word = |bytes: usize| {
+            if are_addresses {
+                new.first.wrapping_add(bytes)
+            } else {
+                std::ptr::without_provenance_mut(bytes / width)
+            }
+        };
+        // SAFETY: the container has these words. Its new memory is of its own heap, and has `len` elements.
+        unsafe { words.write_unaligned([new.first, word(bytes), word(new.bytes)]) };
+        buffer.moved = new.first.addr();
+        if !old.is_null() {
+            buffer.memory = Some(Memory { heap: self.heap, first: old, bytes: old_bytes });
+        }
+        if has_copy {
+            self.result = Some(BufferUse::Moved);
+        }
+        true
+    }
+}
+
+impl Plan {
+    /// Like [`decode`](Self::decode), but the first long array of numbers gets the memory of `buffer`, if that has its
+    /// beginning. The array's old memory then stays in the buffer, for the next copy.
+    ///
+    /// # Errors
+    /// As for [`decode`](Self::decode).
+    ///
+    /// # Safety
+    /// As for [`decode`](Self::decode). `heap` is that of the message's sequences, and the same in each call with this
+    /// buffer.
+    pub unsafe fn decode_with(
+        &self,
+        incoming: Incoming<'_>,
+        msg: *mut u8,
+        buffer: &mut ArrayBuffer,
+        heap: &'static Heap,
+    ) -> Result<BufferUse, DecodeError> {
+        let (body, len) = (incoming.body.as_ptr(), incoming.body.len());
+        if !matches!(incoming.encapsulation, [0, 1, ..]) {
+            // SAFETY: the caller upholds the contract in this function's `# Safety` section.
+            return unsafe { self.decode(incoming.encapsulation, body, len, msg) }.map(|()| BufferUse::Useless);
+        }
+        buffer.heap = Some(heap);
+        let mut exchange = Exchange { buffer, heap, body, result: None };
+        // SAFETY: the caller's promise, and this program is for the native byte order.
+        let read = unsafe { walk::<false, _>(&self.native, &mut Decoder::new(self, body, len), msg, &mut exchange) };
+        exchange.buffer.discard();
+        match read {
+            Ok(()) => Ok(exchange.result.unwrap_or(BufferUse::Useless)),
+            // SAFETY: the caller's promise.
+            Err(failure) => Err(unsafe { self.native_error(failure, body, len, msg) }),
+        }
+    }
+}

@@ -1,0 +1,103 @@
+//! The calls that the callback thread has found due, in the order in which their messages were sent.
+//!
+//! An events executor takes in the order of the calls, and programs rely on it: rclcpp drops the feedback of an action
+//! that it gets before the response to the goal.
+//!
+//! A round checks one entry after the other, so it may miss a response, and then find a message that was sent after
+//! that response. Such a message was sent after the round began. So it is left to the next round.
+
+use crate::domain::callbacks::interface::Key;
+use crate::values::clock::mono_ns;
+
+/// An entry's callback, and the total of its arrivals that it is to know of.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Call {
+    pub(super) key: Key,
+    /// The serial number of the `set` call that installed the callback.
+    pub(super) setting: u64,
+    pub(super) total: u64,
+}
+
+/// The result of one round. Its lists are reused, so that a warm round allocates nothing.
+#[derive(Default)]
+pub(super) struct Agenda {
+    /// When the round began, in ns of CLOCK_MONOTONIC.
+    start: u64,
+    /// With their send times. After [`sort`](Self::sort), the next call is the last one.
+    calls: Vec<(u64, Call)>,
+    /// For the next [`add`](Self::add): when the newest arrivals of its entry were sent, as far as that is known.
+    pub(super) times: Vec<u64>,
+}
+
+impl Agenda {
+    pub(super) fn begin_round(&mut self, now: u64) {
+        self.start = now;
+        self.calls.clear();
+    }
+
+    /// Adds the arrivals of one entry after the `reported` ones, up to the total of `last`.
+    pub(super) fn add(&mut self, reported: u64, last: Call) {
+        self.times.sort_unstable();
+        let unreported = usize::try_from(last.total - reported).unwrap_or(usize::MAX);
+        let times = &self.times[self.times.len().saturating_sub(unreported)..];
+        // A time in the future is wrong, and must not hold back a call. Events have no time.
+        let is_late = |time: &u64| *time > self.start && *time <= mono_ns();
+        let Some((newest, older)) = times.split_last() else { return self.calls.push((self.start, last)) };
+        if times.len() < unreported && times.iter().all(is_late) {
+            // A fast publisher may replace the whole queue in each round.
+            return self.calls.push((self.start, Call { total: reported + 1, ..last }));
+        }
+        // The takes for messages that are gone find nothing only if they come last.
+        let totals = (reported + 1..).map(|total| Call { total, ..last });
+        let calls = older.iter().zip(totals).chain([(newest, last)]);
+        self.calls.extend(calls.take_while(|(time, _)| !is_late(time)).map(|(time, call)| (*time, call)));
+    }
+
+    /// Ends the round.
+    pub(super) fn sort(&mut self) {
+        self.calls.sort_unstable_by_key(|(time, call)| std::cmp::Reverse((*time, call.key, call.total)));
+        // One call reports the arrivals of an entry that follow each other.
+        self.calls.dedup_by_key(|(_, call)| call.key);
+    }
+
+    pub(super) fn next(&mut self) -> Option<Call> {
+        self.calls.pop().map(|(_, call)| call)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// The keys and totals of the calls for entries with so many unreported arrivals, and with these known times.
+    fn calls(entries: &[(u64, &[u64])]) -> Vec<(Key, u64)> {
+        let mut agenda = Agenda::default();
+        agenda.begin_round(100);
+        for (key, (total, times)) in (0..).zip(entries) {
+            agenda.times = times.to_vec();
+            agenda.add(0, Call { key, setting: 0, total: *total });
+        }
+        agenda.sort();
+        std::iter::from_fn(|| agenda.next()).map(|call| (call.key, call.total)).collect()
+    }
+
+    #[test]
+    fn calls_follow_the_send_times_and_neighbours_are_one_call() {
+        assert_eq!(calls(&[(3, &[4, 1, 2]), (2, &[3, 5])]), [(0, 2), (1, 1), (0, 3), (1, 2)]);
+    }
+
+    #[test]
+    fn events_and_replaced_messages_come_last() {
+        assert_eq!(calls(&[(1, &[]), (9, &[1, 3]), (1, &[2])]), [(1, 1), (2, 1), (1, 9), (0, 1)]);
+    }
+
+    #[test]
+    fn a_message_that_was_sent_during_the_round_waits_and_one_from_the_future_does_not() {
+        assert_eq!(calls(&[(2, &[1, 101]), (1, &[u64::MAX])]), [(0, 1), (1, 1)]);
+    }
+
+    #[test]
+    fn a_queue_that_was_replaced_during_the_round_is_not_starved() {
+        assert_eq!(calls(&[(5, &[101]), (1, &[101])]), [(0, 1)]);
+    }
+}

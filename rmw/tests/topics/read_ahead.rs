@@ -1,0 +1,176 @@
+//! A subscription copies a long array while its publisher writes it, and its take moves the copy into the message.
+
+use std::cell::Cell;
+use std::collections::VecDeque;
+use std::sync::Arc;
+use std::time::Duration;
+
+use shoal_rmw::cdr::{BufferUse, MIN_ARRAY_BYTES};
+use shoal_rmw::{wait, Context, Publisher, Subscription, Waitable};
+use shoal_test_support::{sized, until, Rng};
+
+use crate::common::callbacks::{set, Sum};
+use crate::common::frames::{can_read_ahead, read_ahead, Frame, HEAP_CALLS, MIB};
+use crate::common::*;
+
+/// A subscription that has taken one long message, and so asks to read the next one ahead.
+struct Viewer {
+    context: Arc<Context>,
+    subscription: Arc<Subscription>,
+    frame: Frame,
+}
+
+impl Viewer {
+    fn new(domain: usize, camera: &Publisher) -> Viewer {
+        let context = context(domain);
+        let subscription = subscription(&node(&context, "viewer"), "/t", depth(100));
+        camera.publish(&Frame::new(0, MIB)).expect("publishing works");
+        let mut viewer = Viewer { context, subscription, frame: Frame::empty() };
+        assert_eq!(viewer.take(), Some(BufferUse::Empty));
+        viewer
+    }
+
+    fn take(&mut self) -> Option<BufferUse> {
+        self.frame.take(&self.subscription)
+    }
+
+    /// Publishes a frame, of which this viewer reads `bytes` ahead if it is invited. Returns whether it is.
+    fn watch(&self, camera: &Publisher, frame: &Frame, bytes: usize) -> bool {
+        frame.publish_with_pause(camera, bytes, || read_ahead(&self.context, &self.subscription))
+    }
+}
+
+fn camera(domain: usize) -> Arc<Publisher> {
+    publisher(&node(&context(domain), "camera"), "/t", depth(100))
+}
+
+fn camera_and_viewer() -> Option<(Arc<Publisher>, Viewer)> {
+    let domain = domain();
+    let camera = camera(domain);
+    can_read_ahead().then(|| (camera.clone(), Viewer::new(domain, &camera)))
+}
+
+#[test]
+fn each_message_is_read_ahead_and_its_take_neither_allocates_nor_frees() {
+    let Some((camera, mut viewer)) = camera_and_viewer() else { return };
+    for (number, bytes) in [1, MIB / 2, MIB, 1].into_iter().enumerate() {
+        assert!(viewer.watch(&camera, &Frame::new(number as u64 + 1, MIB), bytes));
+        let before = HEAP_CALLS.get();
+        assert_eq!((viewer.take(), viewer.frame.number), (Some(BufferUse::Moved), number as u64 + 1));
+        assert_eq!(HEAP_CALLS.get(), before);
+    }
+}
+
+#[test]
+fn nothing_is_ready_before_the_commit_and_a_take_does_not_wait_for_it() {
+    let Some((camera, mut viewer)) = camera_and_viewer() else { return };
+    let try_to_take = || {
+        read_ahead(&viewer.context, &viewer.subscription);
+        let mut frame = Frame::empty();
+        assert_eq!((viewer.subscription.has_data(), frame.take(&viewer.subscription)), (false, None));
+        assert_eq!(frame.bytes(), []);
+    };
+    assert!(Frame::new(1, MIB).publish_with_pause(&camera, MIB, try_to_take));
+    assert_eq!(viewer.take(), Some(BufferUse::Moved));
+}
+
+#[test]
+fn a_message_keeps_the_memory_that_its_user_has_prepared() {
+    let Some((camera, mut viewer)) = camera_and_viewer() else { return };
+    viewer.frame = Frame::new(0, MIB);
+    let address = viewer.frame.bytes().as_ptr();
+    for (number, is_invited) in [(1, true), (2, false)] {
+        assert_eq!(viewer.watch(&camera, &Frame::new(number, MIB), MIB), is_invited);
+        assert_eq!((viewer.take(), viewer.frame.bytes().as_ptr()), (Some(BufferUse::Useless), address));
+    }
+}
+
+#[test]
+fn an_idle_subscription_frees_its_buffer() {
+    let Some((camera, mut viewer)) = camera_and_viewer() else { return };
+    viewer.watch(&camera, &Frame::new(1, MIB), MIB);
+    assert_eq!(viewer.take(), Some(BufferUse::Moved));
+    let (_, freed) = HEAP_CALLS.get();
+    until("the buffer is freed", || {
+        let items = [Waitable::Subscription(&viewer.subscription)];
+        wait(&viewer.context, &items, &mut [false], Some(Duration::from_millis(700))).expect("waiting works");
+        HEAP_CALLS.get().1 == freed + 1
+    });
+}
+
+#[test]
+fn a_subscription_with_unread_messages_is_not_invited() {
+    let Some((camera, viewer)) = camera_and_viewer() else { return };
+    camera.publish(&Frame::new(1, 10)).expect("publishing works");
+    assert!(!Frame::new(2, MIB).publish_with_pause(&camera, 1, || ()));
+    drop(viewer);
+}
+
+/// An events executor waits in no `rmw_wait`. The publisher has to wake the callback thread, which is asleep.
+#[test]
+fn the_callback_thread_reads_ahead() {
+    let Some((camera, mut viewer)) = camera_and_viewer() else { return };
+    let sum = Sum::new();
+    set(&viewer.subscription, sum.callback());
+    let (frame, mut sent) = (Frame::new(1, 8 * MIB), 0);
+    until("a frame is read ahead", || {
+        camera.publish(&frame.paced(&|_| true)).expect("publishing works");
+        sent += 1;
+        sum.reaches(sent);
+        viewer.take() == Some(BufferUse::Moved)
+    });
+}
+
+/// Two publishers send frames of a few sizes, so that chunks and sequence numbers recur. Publishes fail or report no
+/// progress, and the viewer reads ahead, takes late, and changes its message. `Frame::take` checks each byte.
+#[test]
+fn whatever_happens_between_the_first_block_and_the_take_each_frame_arrives_intact() {
+    if !can_read_ahead() {
+        return;
+    }
+    let mut moved = 0;
+    for seed in 0..sized(5, 40) {
+        let (domain, mut random) = (domain(), Rng::with_seed(seed));
+        let cameras = [camera(domain), camera(domain)];
+        let mut viewer = Viewer::new(domain, &cameras[0]);
+        let mut due = VecDeque::new();
+        for number in 1..40 {
+            let len = [MIN_ARRAY_BYTES - 1, MIN_ARRAY_BYTES, MIB / 2 + 3, MIB / 2 + 3, MIB][random.usize(..5)];
+            let (frame, which, bytes) = (Frame::new(number, len), random.usize(..2), random.usize(..=len));
+            match random.u8(..8) {
+                0 | 1 => {
+                    let is_read = Cell::new(false);
+                    let fail = |written| {
+                        if written >= bytes && !is_read.replace(true) {
+                            read_ahead(&viewer.context, &viewer.subscription);
+                        }
+                        false
+                    };
+                    if cameras[which].publish(&Frame::new(1000 + number, len).paced(&fail)).is_ok() {
+                        due.push_back(1000 + number);
+                    }
+                    cameras[which].publish(&frame).expect("publishing works");
+                }
+                2 => {
+                    let overtake = || {
+                        read_ahead(&viewer.context, &viewer.subscription);
+                        cameras[1 - which].publish(&Frame::new(2000 + number, len)).expect("publishing works");
+                    };
+                    if frame.publish_with_pause(&cameras[which], bytes, overtake) {
+                        due.push_back(2000 + number);
+                    }
+                }
+                _ => _ = viewer.watch(&cameras[which], &frame, bytes),
+            }
+            due.push_back(number);
+            while !due.is_empty() && random.u8(..8) > 0 {
+                if random.u8(..4) == 0 {
+                    viewer.frame = Frame::empty();
+                }
+                moved += usize::from(viewer.take().expect("a frame is due") == BufferUse::Moved);
+                assert_eq!(Some(viewer.frame.number), due.pop_front(), "seed {seed}");
+            }
+        }
+    }
+    assert!(moved >= 10, "only {moved} frames were read ahead");
+}
