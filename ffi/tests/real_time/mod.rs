@@ -156,6 +156,15 @@ fn empty_waits_make_no_system_call(policy: Policy) {
     });
 }
 
+#[test]
+fn a_wait_after_the_end_of_an_endpoint_makes_no_system_call() {
+    let world = World::new();
+    let mut guards = Guards::new(&world, 1);
+    assert!(!guards.wait(0));
+    drop(Topic::new(&world, 1));
+    assert_eq!(Calls::AllButFutex.first_in(|| assert!(!guards.wait(0))), None);
+}
+
 /// On a busy CPU, a yield would cost a loop that works between its waits half of its time.
 #[test]
 fn empty_waits_of_an_ordinary_thread_do_not_yield() {

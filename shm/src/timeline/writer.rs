@@ -75,8 +75,10 @@ impl Timeline {
     /// Notices if the calling thread has the handle of an ended thread, and thereby that thread's lane.
     #[cold]
     pub fn check_thread(&self) {
-        if let Some(lane) = self.own_lane().filter(|lane| lane.thread() != thread_id()) {
-            lane.set_thread(thread_id());
+        // Also without a lane: only the first call in a thread may make a system call.
+        let id = thread_id();
+        if let Some(lane) = self.own_lane().filter(|lane| lane.thread() != id) {
+            lane.set_thread(id);
             lane.push(Event { step: Step::Inherit, subject: 0, time: 0 }.word());
         }
     }
