@@ -7,7 +7,7 @@ use std::marker::PhantomData;
 use std::ops::Range;
 use std::sync::Arc;
 
-use shoal_rmw::cdr::{ArrayBuffer, BufferUse, Placed, Plan, Progress};
+use shoal_rmw::cdr::{ArrayBuffer, Placed, Plan, Progress};
 use shoal_rmw::{Held, Incoming, Outgoing, CDR_LITTLE_ENDIAN};
 
 use crate::boundary::{Failure, In, InOut};
@@ -233,13 +233,13 @@ impl<'a> Target<'a> {
     }
 
     /// As [`fill`](Self::fill), but exchanges the memory of the first long array with that of `buffer`.
-    #[inline(never)]
+    #[cold]
     pub fn fill_from(
         &self,
         message_type: &MessageType,
         incoming: Incoming,
         buffer: &mut ArrayBuffer,
-    ) -> shoal_rmw::Result<BufferUse> {
+    ) -> shoal_rmw::Result<()> {
         self.clear();
         heap::note_message(incoming.body.len());
         // SAFETY: an initialized message of the plan's type, which this call may write (see `new`). A buffer belongs to
@@ -248,7 +248,7 @@ impl<'a> Target<'a> {
     }
 
     /// Deserializes into the message.
-    #[inline]
+    #[inline(always)]
     pub fn fill(&self, incoming: Incoming) -> shoal_rmw::Result<()> {
         self.clear();
         let (encapsulation, ptr, len) = (incoming.encapsulation, incoming.body.as_ptr(), incoming.body.len());

@@ -2,7 +2,6 @@
 
 use std::ffi::c_void;
 
-use shoal_rmw::cdr::BufferUse;
 use shoal_rmw::{ArrayUse, Holder, Incoming, MessageInfo};
 
 use super::gid::to_gid;
@@ -82,7 +81,7 @@ fn take_typed(
     let taken = match &data.devices {
         None => receiver.take_decoded(&mut |incoming, buffer| match buffer {
             Some(buffer) => target.fill_from(&data.message, incoming, buffer),
-            None => target.fill(incoming).map(|()| BufferUse::Useless),
+            None => target.fill(incoming),
         }),
         Some(devices) => devices.take(&receiver, target),
     }?;

@@ -55,12 +55,14 @@ pub struct ArrayBuffer {
     copied: usize,
     /// The address of the memory that was last moved into a message.
     moved: usize,
+    last_use: BufferUse,
 }
 
 /// What a [decoding](Plan::decode_with) has done with an [`ArrayBuffer`].
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum BufferUse {
     /// The message has no long array, or has memory of the user's own for it.
+    #[default]
     Useless,
     /// The message would have accepted a copy, but there was none.
     Empty,
@@ -117,6 +119,11 @@ impl ArrayBuffer {
         self.memory = None;
     }
 
+    /// What the last decoding has done with the buffer.
+    pub fn last_use(&self) -> BufferUse {
+        self.last_use
+    }
+
     /// Whether there is anything to [`free`](Self::free).
     pub fn has_memory(&self) -> bool {
         self.memory.is_some()
@@ -128,15 +135,16 @@ struct Exchange<'a> {
     buffer: &'a mut ArrayBuffer,
     heap: &'static Heap,
     body: *const u8,
-    result: Option<BufferUse>,
+    has_found_array: bool,
 }
 
 impl Keep for Exchange<'_> {
     fn wants(&self, bytes: usize) -> bool {
-        self.result.is_none() && bytes >= MIN_ARRAY_BYTES
+        !self.has_found_array && bytes >= MIN_ARRAY_BYTES
     }
 
     unsafe fn fill(&mut self, LongArray { container, words, from, len, width }: LongArray) -> bool {
+        self.has_found_array = true;
         let (buffer, bytes) = (&mut *self.buffer, len * width);
         // SAFETY: the caller's promise.
         let (words, are_addresses) = unsafe { words.find(container) };
@@ -146,12 +154,11 @@ impl Keep for Exchange<'_> {
         // Memory that the user has prepared may be static, or registered with a device. A copy would leave it in place.
         let has_room = old_bytes >= bytes;
         if has_room && old.addr() != buffer.moved {
-            self.result = Some(BufferUse::Useless);
             return false;
         }
         let start = from.addr() - self.body.addr();
         let has_copy = buffer.array == (start..start + bytes) && buffer.copied > 0;
-        self.result = Some(BufferUse::Empty);
+        buffer.last_use = BufferUse::Empty;
         // Even without a copy the message gets its new memory from here, so that the next take recognizes it.
         if !has_copy && (has_room || !buffer.begin(start..start + bytes)) {
             return false;
@@ -174,7 +181,7 @@ impl Keep for Exchange<'_> {
             buffer.memory = Some(Memory { heap: self.heap, first: old, bytes: old_bytes });
         }
         if has_copy {
-            self.result = Some(BufferUse::Moved);
+            buffer.last_use = BufferUse::Moved;
         }
         true
     }
@@ -196,21 +203,19 @@ impl Plan {
         msg: *mut u8,
         buffer: &mut ArrayBuffer,
         heap: &'static Heap,
-    ) -> Result<BufferUse, DecodeError> {
+    ) -> Result<(), DecodeError> {
+        buffer.last_use = BufferUse::Useless;
         let (body, len) = (incoming.body.as_ptr(), incoming.body.len());
         if !matches!(incoming.encapsulation, [0, 1, ..]) {
             // SAFETY: the caller upholds the contract in this function's `# Safety` section.
-            return unsafe { self.decode(incoming.encapsulation, body, len, msg) }.map(|()| BufferUse::Useless);
+            return unsafe { self.decode(incoming.encapsulation, body, len, msg) };
         }
         buffer.heap = Some(heap);
-        let mut exchange = Exchange { buffer, heap, body, result: None };
+        let mut exchange = Exchange { buffer, heap, body, has_found_array: false };
         // SAFETY: the caller's promise, and this program is for the native byte order.
         let read = unsafe { walk::<false, _>(&self.native, &mut Decoder::new(self, body, len), msg, &mut exchange) };
         exchange.buffer.discard();
-        match read {
-            Ok(()) => Ok(exchange.result.unwrap_or(BufferUse::Useless)),
-            // SAFETY: the caller's promise.
-            Err(failure) => Err(unsafe { self.native_error(failure, body, len, msg) }),
-        }
+        // SAFETY: the caller's promise.
+        read.map_err(|failure| unsafe { self.native_error(failure, body, len, msg) })
     }
 }

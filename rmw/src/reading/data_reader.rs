@@ -129,7 +129,7 @@ impl DataReader {
             Location::Source(samples, sources, source, sequence) => {
                 read_ahead::read(samples, sources, source, sequence, sink)
             }
-            Location::Copy(meta, message) => Ok(Some(sink(message, None).map(|_| meta))),
+            Location::Copy(meta, message) => Ok(Some(sink(message, None).map(|()| meta))),
         })
     }
 

@@ -58,7 +58,7 @@ impl ReadAhead {
         }
     }
 
-    #[inline(never)]
+    #[cold]
     fn copy_and_sleep(&self, registry: &Registry, parked: &Parked<'_>, doorbell: DoorbellId, end: Option<Deadline>) {
         if !may_poll() {
             parked.sleep(end);

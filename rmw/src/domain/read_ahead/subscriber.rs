@@ -104,8 +104,8 @@ impl Subscriber {
         &self,
         registry: &Registry,
         sample: (SlotId, u64),
-        decode: impl FnOnce(Option<&mut ArrayBuffer>) -> Result<BufferUse>,
-    ) -> Result<BufferUse> {
+        decode: impl FnOnce(Option<&mut ArrayBuffer>) -> Result<()>,
+    ) -> Result<()> {
         let Some(mut state) = self.state.try_lock() else { return decode(None) };
         let invitations = registry.invitations();
         let (publisher, sequence) = sample;
@@ -118,11 +118,12 @@ impl Subscriber {
         if !origin.is_some_and(|(owner, transfer)| owner == publisher && is_confirmed(&transfer)) {
             state.buffer.discard();
         }
-        let used = decode(Some(&mut state.buffer))?;
+        decode(Some(&mut state.buffer))?;
+        let used = state.buffer.last_use();
         let was_invited = state.has_asked && !invitations.has_asked(self.slot);
         state.note_take(used, was_invited);
         invitations.set_request(self.slot, state.has_asked);
-        Ok(used)
+        Ok(())
     }
 
     /// Frees the buffer if it is idle. Returns when to check again, if there may still be memory.

@@ -16,7 +16,6 @@ use std::ops::RangeInclusive;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use shoal_shm::futex::Deadline;
-use shoal_shm::sync::Mutex;
 use shoal_shm::wait::{poll_until, Scheduling};
 
 use crate::domain::wakeup::poll_budget::{Nanos, PollBudget, SLEEP_COST};
@@ -189,14 +188,11 @@ pub(crate) fn end_wait(pause: Option<SlowWait>, found: bool) {
     }
 }
 
-/// Queries the scheduling and the thread's id now, so that these system calls do not happen in a later,
-/// time-critical wait.
+/// Queries the scheduling now, so that its system calls do not happen in a later, time-critical wait.
 #[cold]
 fn end_first_wait() {
     WAITS.with(|waits| waits.is_first.set(false));
     Scheduling::of_thread();
-    // A thread's first lock asks for the id.
-    drop(Mutex::new(()).lock());
 }
 
 /// Makes the calling thread sleep without polling from now on, for tests of sleeping threads.

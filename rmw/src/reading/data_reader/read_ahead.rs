@@ -1,6 +1,6 @@
 //! Reading a sample into a message that may get what was [read ahead](crate::domain::read_ahead).
 
-use shoal_message::cdr::{BufferUse, MIN_ARRAY_BYTES};
+use shoal_message::cdr::MIN_ARRAY_BYTES;
 
 use super::samples::{ReadResult, Samples};
 use super::sources::{Source, Sources};
@@ -20,20 +20,20 @@ pub(super) fn read(
 ) -> ReadResult {
     samples.visit(sources, source, sequence, |meta, message| {
         if message.body.len() < MIN_ARRAY_BYTES {
-            return sink(message, None).map(|_| meta);
+            return sink(message, None).map(|()| meta);
         }
-        read_long(sources, source, sequence, message, sink).map(|_| meta)
+        read_long(sources, source, sequence, message, sink).map(|()| meta)
     })
 }
 
-#[inline(never)]
+#[cold]
 fn read_long(
     sources: &Sources,
     source: &Source,
     sequence: u64,
     message: Incoming<'_>,
     sink: BufferSink<'_>,
-) -> Result<BufferUse> {
+) -> Result<()> {
     // A filter may reject the next message.
     let publisher = source.id.slot().filter(|_| !sources.own_cell().qos().has_filter() && may_poll());
     let Some(publisher) = publisher else { return sink(message, None) };
@@ -43,8 +43,8 @@ fn read_long(
         context.read_ahead().add(&subscriber);
         subscriber
     });
-    let used =
+    let result =
         subscriber.take(&sources.registry, (publisher, source.in_ring(sequence)), |buffer| sink(message, buffer));
     context.read_ahead().expire_at(subscriber.free_if_idle());
-    used
+    result
 }

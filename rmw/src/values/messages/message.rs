@@ -2,7 +2,7 @@
 
 pub(crate) use shoal_message::{Encapsulation, Incoming, CDR_LITTLE_ENDIAN};
 
-use shoal_message::cdr::{ArrayBuffer, BufferUse, Progress};
+use shoal_message::cdr::{ArrayBuffer, Progress};
 use shoal_registry::{Gid, TypeHash};
 
 use crate::values::error::{Error, Result};
@@ -108,9 +108,8 @@ pub struct Stamp {
 /// ```
 pub type Sink<'a> = &'a mut dyn FnMut(Incoming<'_>) -> Result<()>;
 
-/// Like a [`Sink`] that deserializes. For a long message it may get a buffer with what was read ahead, and then says
-/// what it has done with that buffer.
-pub type BufferSink<'a> = &'a mut dyn FnMut(Incoming<'_>, Option<&mut ArrayBuffer>) -> Result<BufferUse>;
+/// Like a [`Sink`] that deserializes. For a long message it may get a buffer with what was read ahead.
+pub type BufferSink<'a> = &'a mut dyn FnMut(Incoming<'_>, Option<&mut ArrayBuffer>) -> Result<()>;
 
 /// The origin and metadata of a taken message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
