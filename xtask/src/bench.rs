@@ -1,14 +1,27 @@
 //! `cargo xtask bench`: builds and runs the benchmark (bench/src/bin/compare).
 
-use crate::prefix::{self, Prefix};
+use crate::prefix::{self, layout, Prefix};
 use crate::run::{self, Failure};
-use crate::{env, libclang, paths, plugin};
+use crate::{bundled, env, libclang, paths, plugin};
 use std::ffi::OsString;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The RMWs that the plugin is compared with, if the prefix has them.
 const PEERS: [&str; 3] = ["librmw_fastrtps_cpp.so", "librmw_cyclonedds_cpp.so", "librmw_zenoh_cpp.so"];
+
+/// What bench/rclcpp/node.cpp is linked with. It gets its RMW when it starts.
+const NODE_LIBRARIES: [&str; 9] = [
+    "rclcpp",
+    "libstatistics_collector",
+    "rcl",
+    "rmw",
+    "rcutils",
+    "rcpputils",
+    "tracetools",
+    "sensor_msgs__rosidl_typesupport_cpp",
+    "statistics_msgs__rosidl_typesupport_cpp",
+];
 
 /// What to measure.
 #[derive(clap::Args)]
@@ -17,7 +30,8 @@ pub struct Choice {
     #[arg(long)]
     rmw: Vec<PathBuf>,
     /// Measure only rows whose name contains one of these words, separated by commas (default: a whole robot, a
-    /// node that forwards at each rate, and waits for idle items, beside the tuned configurations of the other RMWs)
+    /// node that forwards at each rate, waits for idle items, and rclcpp nodes, beside the tuned configurations of the
+    /// other RMWs)
     #[arg(long, default_value = "")]
     only: String,
     /// Measure all rows
@@ -29,6 +43,9 @@ pub struct Choice {
     /// Measure for a shorter time
     #[arg(long)]
     quick: bool,
+    /// How many busy processes run during all measurements. Their CPU time is not counted
+    #[arg(long, default_value_t = 0)]
+    busy: usize,
     /// Do not build and measure iceoryx2
     #[arg(long)]
     no_iceoryx2: bool,
@@ -49,6 +66,14 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
         c.arg("--rmw").arg(peer);
     }
     c.arg("--rounds").arg(choice.rounds.to_string()).arg("--out").arg(paths::target().join("bench"));
+    c.arg("--busy").arg(choice.busy.to_string());
+    match build_rclcpp_node(&prefix) {
+        Ok(Some(program)) => {
+            c.arg("--rclcpp").arg(program);
+        }
+        Ok(None) => {}
+        Err(failure) => eprintln!("xtask: the rclcpp node cannot be built: {failure}"),
+    }
     for word in choice.only.split(',').filter(|word| !word.is_empty()) {
         c.arg("--only").arg(word);
     }
@@ -96,6 +121,42 @@ fn build_iceoryx2() -> Result<PathBuf, Failure> {
     cargo.envs(libclang::find_or_fetch()?.map(|folder| ("LIBCLANG_PATH", folder)));
     run::run(cargo.arg("--target-dir").arg(&target))?;
     Ok(paths::output(&target).join("release/shoal-bench-iceoryx2"))
+}
+
+/// Builds bench/rclcpp if it has changed, and returns the path of its program; `None` without rclcpp.
+fn build_rclcpp_node(prefix: &Prefix) -> Result<Option<PathBuf>, Failure> {
+    let mut prefixes = prefix::listed("RCLCPP_PREFIX");
+    prefixes.extend(if prefix.wheels { prefix.all() } else { prefix::sourced() });
+    let has = |path: &str| prefixes.iter().any(|prefix| prefix.join(path).exists());
+    if !has("include/rclcpp") {
+        return Ok(None);
+    }
+    let (source, program) = (paths::workspace().join("bench/rclcpp/node.cpp"), paths::built("release/rclcpp_node"));
+    let mut compiler = Command::new("g++");
+    // From Lyrical on, ROS 2 is written in C++20.
+    compiler.arg(if has("include/rosidl_buffer") { "-std=c++20" } else { "-std=c++17" });
+    compiler.args(["-O2", "-DNDEBUG", "-Wall", "-Wextra", "-pthread"]).arg(&source).arg("-o").arg(&program);
+    compiler.args(prefixes.iter().flat_map(|prefix| include_flags(prefix)));
+    for folder in prefixes.iter().map(|prefix| prefix.join("lib")) {
+        compiler.arg("-L").arg(&folder).args(["-Xlinker", "-rpath", "-Xlinker"]).arg(folder);
+    }
+    compiler.arg("-Wl,--no-as-needed,--enable-new-dtags").args(NODE_LIBRARIES.map(|name| format!("-l{name}")));
+    let inputs = run::shown(&compiler) + &run::at(&source, std::fs::read_to_string(&source))?;
+    let stamp = program.with_extension("inputs");
+    if !program.exists() || !std::fs::read_to_string(&stamp).is_ok_and(|old| old == inputs) {
+        run::run(compiler.env("LD_LIBRARY_PATH", prefix.library_path()).env_remove("LD_PRELOAD"))?;
+        run::at(&stamp, std::fs::write(&stamp, inputs))?;
+    }
+    Ok(Some(program))
+}
+
+/// The flags for the headers of all packages of a prefix. Other folders, such as Cyclone's include/dds, would hide
+/// glibc's.
+fn include_flags(prefix: &Path) -> Vec<String> {
+    let include = prefix.join("include");
+    let mut folders = bundled::children(&include, |name| include.join(name).join(name).is_dir());
+    folders.push(include);
+    layout::include_flags(&folders).collect()
 }
 
 /// The libraries of the other RMWs in the prefix.

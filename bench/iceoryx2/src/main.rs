@@ -2,6 +2,8 @@
 
 #[path = "../../src/bin/compare/headline/harness.rs"]
 mod harness;
+#[path = "../../src/bin/compare/headline/tail.rs"]
+mod tail;
 
 use std::os::unix::ffi::OsStrExt;
 
@@ -21,8 +23,11 @@ fn main() -> Result<()> {
     let mut config = Config::default();
     config.global.set_root_path(&Path::new(task.folder.as_os_str().as_bytes())?);
     config.global.prefix = FileName::new(task.folder.file_name().unwrap_or_default().as_bytes())?;
-    let node = NodeBuilder::new().config(&config).signal_handling_mode(SignalHandlingMode::Disabled).create()?;
-    harness::run(&task, &Iceoryx2 { node, traffic: task.traffic })
+    let connect = |_topic| {
+        let node = NodeBuilder::new().config(&config).signal_handling_mode(SignalHandlingMode::Disabled).create()?;
+        Ok(Iceoryx2 { node, traffic: task.traffic })
+    };
+    tail::run(&task, connect)
 }
 
 struct Iceoryx2 {

@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use super::daemon::{Daemon, DISCOVERY_SERVER};
+use super::error::cannot;
 use super::evidence::Evidence;
 use super::namespace;
 use crate::child::ChildProcess;
@@ -39,6 +40,8 @@ pub struct Setup {
     pub library: PathBuf,
     /// Whether the messages must have a type of fixed size.
     pub needs_fixed_size: bool,
+    /// The number of this library among those with the same name, if it is not the first.
+    build: Option<usize>,
     variables: Vec<(&'static str, String)>,
     daemon: Option<Daemon>,
     /// What shows that the tuning has taken effect; `None` for the defaults.
@@ -122,17 +125,35 @@ impl Setup {
         vec![self, fixed]
     }
 
-    /// `rmw_x` for the defaults of `librmw_x.so`, and otherwise `rmw_x-tuned` or `rmw_x-fixed`.
+    /// `rmw_x` for the defaults of `librmw_x.so`, and otherwise `rmw_x-tuned` or `rmw_x-fixed`. A second build is
+    /// `rmw_x-2`.
     pub fn name(&self) -> String {
-        let stem = self.library.file_stem().unwrap_or_default().to_string_lossy();
-        let rmw = stem.strip_prefix("lib").unwrap_or(&stem);
+        let rmw = self.implementation() + &self.build.map_or(String::new(), |number| format!("-{number}"));
         if self.needs_fixed_size {
             format!("{rmw}-fixed")
         } else if self.is_tuned() {
             format!("{rmw}-tuned")
         } else {
-            rmw.to_owned()
+            rmw
         }
+    }
+
+    fn implementation(&self) -> String {
+        let stem = self.library.file_stem().unwrap_or_default().to_string_lossy();
+        stem.strip_prefix("lib").unwrap_or(&stem).to_owned()
+    }
+
+    /// The same setup for a further build of an RMW. It gets a `SHOAL_DIR` of its own in `parent`, because the formats
+    /// of two builds may differ.
+    ///
+    /// # Errors
+    /// The folder cannot be created.
+    pub fn numbered(mut self, build: usize, parent: &Path) -> io::Result<Setup> {
+        self.build = Some(build);
+        let folder = parent.join(self.name());
+        std::fs::create_dir(&folder).map_err(cannot(format!("make {}", folder.display())))?;
+        self.variables.push(("SHOAL_DIR", folder.display().to_string()));
+        Ok(self)
     }
 
     fn is(&self, rmw: &str) -> bool {
@@ -159,6 +180,24 @@ impl Setup {
     /// Gives the configuration to a process.
     pub fn configure(&self, command: &mut Command) {
         command.envs(self.variables.iter().cloned());
+    }
+
+    /// Gives the RMW and its configuration to a process that uses rcl. rcl fails if it gets another RMW.
+    ///
+    /// # Errors
+    /// The library does not exist, or its folder cannot be part of a search path.
+    pub fn configure_rcl(&self, command: &mut Command) -> io::Result<()> {
+        // The rcl of the wheels is linked to one RMW, so the library is preloaded. The loader has to search for it,
+        // because it splits `LD_PRELOAD` at spaces.
+        std::fs::metadata(&self.library).map_err(cannot(format!("find {}", self.library.display())))?;
+        let inherited = std::env::var_os("LD_LIBRARY_PATH").unwrap_or_default();
+        let folders = self.library.parent().map(Path::to_owned).into_iter().chain(std::env::split_paths(&inherited));
+        command.env("LD_LIBRARY_PATH", std::env::join_paths(folders).map_err(io::Error::other)?);
+        command.env("LD_PRELOAD", self.library.file_name().unwrap_or_default());
+        command.env("RMW_IMPLEMENTATION", self.implementation());
+        let range = std::env::var_os("SHOAL_BENCH_DISCOVERY_RANGE").unwrap_or("LOCALHOST".into());
+        self.configure(command.env("ROS_AUTOMATIC_DISCOVERY_RANGE", range));
+        Ok(())
     }
 
     /// Checks that the configuration has taken effect in a process that has created its endpoints.

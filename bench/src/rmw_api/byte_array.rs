@@ -13,7 +13,8 @@ struct Vector {
 enum Storage {
     /// The message is an array of this length.
     Inline(usize),
-    Vector(*const Vector),
+    /// The message has a vector at this offset.
+    Vector(usize),
 }
 
 /// A message whose content is an array of bytes.
@@ -54,8 +55,17 @@ impl ByteArray {
             if size == 0 || begin != get(field, 0).cast() || end != begin.add(size) {
                 return Err(unknown());
             }
-            Ok(ByteArray { ty, message, storage: Storage::Vector(field.cast()) })
+            Ok(ByteArray { ty, message, storage: Storage::Vector(member.offset_ as usize) })
         }
+    }
+
+    /// Like [`unbounded`](Self::unbounded), but the array is empty and owns no memory, as in a node's new message.
+    ///
+    /// # Errors
+    /// As for that function.
+    pub fn empty() -> Result<ByteArray> {
+        let checked = ByteArray::unbounded(1)?;
+        Ok(ByteArray { message: Message::new(checked.ty)?, ..checked })
     }
 
     /// The type of the message.
@@ -76,8 +86,11 @@ impl ByteArray {
         unsafe {
             match self.storage {
                 Storage::Inline(len) => std::slice::from_raw_parts_mut(self.message.as_ptr().cast(), len),
-                Storage::Vector(vector) => {
-                    let Vector { begin, end } = vector.read();
+                Storage::Vector(offset) => {
+                    let Vector { begin, end } = self.message.as_ptr().byte_add(offset).cast::<Vector>().read();
+                    if begin.is_null() {
+                        return &mut [];
+                    }
                     std::slice::from_raw_parts_mut(begin, end.addr() - begin.addr())
                 }
             }

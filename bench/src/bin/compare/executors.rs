@@ -19,9 +19,13 @@ pub const SLEEPING_CPU: &str = "cpu per message without polling";
 
 /// Measures [`topology::robot`]. The latency is the time from a scan to the command that it causes.
 pub fn robot(job: &Job) -> Result<Vec<Figure>> {
-    let reports = spin(Role::RobotNode, job, topology::robot().len())?;
+    robot_figures(&spin(Role::RobotNode, job, topology::robot().len())?, job.seconds)
+}
+
+/// The figures of a robot that was measured for this many seconds.
+pub fn robot_figures(reports: &[Report], seconds: f64) -> Result<Vec<Figure>> {
     let cpu: u64 = reports.iter().map(|report| report.cpu).sum();
-    Ok([shared_figures(&reports)?, vec![(ROBOT_CPU.into(), cpu as f64 / job.seconds / 1e7)]].concat())
+    Ok([shared_figures(reports)?, vec![(ROBOT_CPU.into(), cpu as f64 / seconds / 1e7)]].concat())
 }
 
 /// Measures [`topology::chain`]. The CPU time is that of the node that forwards. rmw_shoal runs without polling too,
@@ -51,7 +55,11 @@ pub fn forward(job: Job, rate: u32, round: usize) -> Result<Vec<Figure>> {
 }
 
 fn spin(role: Role, job: &Job, count: usize) -> Result<Vec<Report>> {
-    let mut nodes = Process::start_many(role, job, count)?;
+    collect_reports(Process::start_many(role, job, count)?)
+}
+
+/// Lets nodes that are ready begin, and ends them when all have reported.
+pub fn collect_reports(mut nodes: Vec<Process>) -> Result<Vec<Report>> {
     for node in &mut nodes {
         node.tell()?;
     }
@@ -62,7 +70,7 @@ fn spin(role: Role, job: &Job, count: usize) -> Result<Vec<Report>> {
 }
 
 /// The age of the messages at the last node, and the share of all messages that have arrived.
-fn shared_figures(reports: &[Report]) -> Result<Vec<Figure>> {
+pub fn shared_figures(reports: &[Report]) -> Result<Vec<Figure>> {
     let last = reports.last().filter(|last| last.measured > 0);
     let last = last.ok_or_else(|| Error::Other("no measured message has reached the last node".into()))?;
     let total = |count: fn(&Report) -> u64| reports.iter().map(count).sum::<u64>() as f64;

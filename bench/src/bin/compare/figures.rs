@@ -9,6 +9,8 @@ pub const BASELINE: &str = "floor";
 
 /// The median latency in µs: one way to the slowest subscriber, or of a round trip.
 pub const LATENCY: &str = "p50";
+/// The 99.9th percentile of the latency in µs.
+pub const TAIL: &str = "p99.9";
 /// The CPU time for one message, in µs.
 pub const CPU: &str = "cpu per message";
 /// The share of the messages that reached all subscribers.

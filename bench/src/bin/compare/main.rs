@@ -1,6 +1,7 @@
 //! The benchmark, `cargo xtask bench`: compares RMWs. Each does the same work through its C API, in separate processes.
 //! The RMWs take turns within each round. What counts are ratios between medians of the same run.
 
+mod busy;
 mod child;
 mod clock;
 mod contender;
@@ -13,6 +14,7 @@ mod histogram;
 mod job;
 mod measure;
 mod plot;
+mod rclcpp;
 mod report;
 mod role;
 mod system;
@@ -20,7 +22,7 @@ mod targets;
 mod topology;
 mod work;
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use clap::{Parser, Subcommand};
 use indicatif::{ProgressBar, ProgressStyle};
@@ -50,11 +52,15 @@ enum Task {
     /// Run one process of a headline row
     #[command(hide = true)]
     Headline(headline::Arguments),
+    /// Keep a core busy
+    #[command(hide = true)]
+    Busy,
 }
 
 #[derive(clap::Args)]
 struct Choice {
-    /// The library of an RMW; repeat the option for each RMW, and begin with the one to test
+    /// The library of an RMW; repeat the option for each RMW, and begin with the one to test. A second
+    /// library with the same file name gets "-2" after its name in the results
     #[arg(long = "rmw", required = true)]
     rmws: Vec<PathBuf>,
     /// Measure only rows whose name contains one of these words, separated by commas (default: the rows with executors)
@@ -77,6 +83,12 @@ struct Choice {
     /// The program of bench/iceoryx2, to measure iceoryx2 in the headline rows
     #[arg(long)]
     iceoryx2: Option<PathBuf>,
+    /// The program of bench/rclcpp, to measure the rows with rclcpp nodes
+    #[arg(long)]
+    rclcpp: Option<PathBuf>,
+    /// How many busy processes run during all measurements. Their CPU time is not counted
+    #[arg(long, default_value_t = 0)]
+    busy: usize,
     /// Do not measure the baselines
     #[arg(long)]
     no_baselines: bool,
@@ -93,6 +105,7 @@ fn main() -> std::process::ExitCode {
         Task::Run(choice) => run(&choice),
         Task::Role { name, job } => play(&name, &job),
         Task::Headline(arguments) => headline::play(&arguments).map_err(|e| Error::Other(e.to_string())),
+        Task::Busy => busy::work(),
     };
     match outcome {
         Ok(()) => std::process::ExitCode::SUCCESS,
@@ -112,24 +125,38 @@ fn parse_seconds(text: &str) -> std::result::Result<f64, &'static str> {
     text.parse().ok().filter(|seconds| (0.01..=60.0).contains(seconds)).ok_or("give a number from 0.01 to 60")
 }
 
-fn contenders(choice: &Choice) -> Vec<Contender> {
-    let setups = choice.rmws.iter().flat_map(|library| choice.peers.setups(library, Goal::Messages));
-    let mut contenders: Vec<Contender> = setups.map(Contender::Rmw).collect();
+fn rows(choice: &Choice) -> Result<Vec<Row>> {
+    let mut rows = if choice.all { work::rows() } else { work::chosen(&choice.only)? };
+    if choice.rclcpp.is_none() && rows.iter().any(|row| row.work.needs_rclcpp()) {
+        eprintln!("bench: the node- rows are left out: they need a ROS 2 with rclcpp, or RCLCPP_PREFIX");
+        rows.retain(|row| !row.work.needs_rclcpp());
+    }
+    Ok(rows)
+}
+
+fn contenders(choice: &Choice, folder: &Path) -> Result<Vec<Contender>> {
+    let mut contenders = Vec::new();
+    for (index, library) in choice.rmws.iter().enumerate() {
+        let build = choice.rmws[..=index].iter().filter(|other| other.file_name() == library.file_name()).count();
+        for setup in choice.peers.setups(library, Goal::Messages) {
+            contenders.push(Contender::Rmw(if build > 1 { setup.numbered(build, folder)? } else { setup }));
+        }
+    }
     contenders.extend(choice.iceoryx2.clone().map(Contender::Iceoryx2));
     if !choice.no_baselines {
         contenders.push(Contender::Baseline);
     }
-    contenders
+    Ok(contenders)
 }
 
 fn run(choice: &Choice) -> Result<()> {
-    let rows = if choice.all { work::rows() } else { work::chosen(&choice.only)? };
-    let contenders = contenders(choice);
+    let rows = rows(choice)?;
+    let folder = TempDir::in_shared_memory();
+    let contenders = contenders(choice, folder.path())?;
     if contenders.iter().any(|contender| matches!(contender, Contender::Rmw(setup) if !setup.is_shoal())) {
         namespace::acquire_permission()?;
     }
     let names: Vec<String> = contenders.iter().map(Contender::name).filter(|name| name != BASELINE).collect();
-    let folder = TempDir::in_shared_memory();
     // With its own `SHOAL_DIR`, the benchmark discovers no other nodes on this machine.
     std::env::set_var("SHOAL_DIR", folder.path());
     let pace = if choice.quick { Pace { seconds: 0.5, idle: 10.0 } } else { Pace { seconds: 2.0, idle: 60.0 } };
@@ -137,8 +164,11 @@ fn run(choice: &Choice) -> Result<()> {
     let domain = shoal_rmw::tools::domain_id(&std::env::var("ROS_DOMAIN_ID").unwrap_or_default());
     let domain = domain.map_err(|e| Error::Other(e.to_string()))?;
     let setup = choice.peers.defaults(&choice.rmws[0]);
-    let runner = Runner { setup, pace, domain, dir: folder.path().into(), python: choice.python.clone(), round: 0 };
+    let (python, rclcpp) = (choice.python.clone(), choice.rclcpp.clone());
+    let runner = Runner { setup, pace, domain, dir: folder.path().into(), python, rclcpp, round: 0 };
+    let busy = (0..choice.busy).map(|_| busy::start()).collect::<Result<Vec<_>>>()?;
     let figures = measure(choice, &rows, &contenders, &runner);
+    drop(busy);
     report(choice, &rows, &names, &figures)
 }
 
@@ -197,14 +227,19 @@ fn report(choice: &Choice, rows: &[Row], names: &[String], figures: &Figures) ->
     std::fs::create_dir_all(out).map_err(io(format!("make {}", out.display())))?;
     let targets = targets::check(figures);
     let parts = [
+        if choice.busy > 0 {
+            format!("Busy processes during each measurement: {}\n", choice.busy)
+        } else {
+            String::new()
+        },
         report::headline(figures, names),
         report::targets(&targets),
         report::table(figures, rows, names),
         report::executors(figures, rows, names),
     ];
     let text = parts.join("\n").trim_start().to_owned();
-    let all = json!({ "rmws": names, "rounds": choice.rounds, "bars": report::targets_json(&targets),
-        "figures": figures.to_json() });
+    let all = json!({ "rmws": names, "rounds": choice.rounds, "busy": choice.busy,
+        "bars": report::targets_json(&targets), "figures": figures.to_json() });
     let write = |name: &str, text: &str| {
         let path = out.join(name);
         std::fs::write(&path, text).map_err(io(format!("write {}", path.display())))

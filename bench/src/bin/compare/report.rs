@@ -6,7 +6,7 @@ use serde_json::Value;
 use shoal_bench::target::{short, Target};
 
 use crate::executors::{ROBOT_CPU, SLEEPING_CPU};
-use crate::figures::{Figures, BASELINE, CPU, DELIVERED, LATENCY};
+use crate::figures::{Figures, BASELINE, CPU, DELIVERED, LATENCY, TAIL};
 use crate::headline::ROWS;
 use crate::work::{Row, Work};
 
@@ -15,17 +15,18 @@ pub fn headline(figures: &Figures, names: &[String]) -> String {
     let mut text = String::new();
     let Some(first) = names.first() else { return text };
     for (row, traffic) in ROWS.iter().filter(|(row, _)| !figures.names(row).is_empty()) {
+        let (second, title) = if traffic.topics > 1 { (TAIL, "its p99.9") } else { (CPU, "CPU time per message") };
         let _ = match traffic.rate {
-            Some(_) => writeln!(text, "{row:22} {:40} CPU time per message, µs", "one-way latency, µs"),
+            Some(_) => writeln!(text, "{row:22} {:40} {title}, µs", "one-way latency, µs"),
             None => writeln!(text, "{row:22} round-trip latency, µs"),
         };
         for who in names.iter().map(String::as_str).chain([BASELINE]) {
             let Some(latency) = cell(figures, row, [first, who], LATENCY) else { continue };
-            let cpu = cell(figures, row, [first, who], CPU).unwrap_or_default();
+            let second = cell(figures, row, [first, who], second).unwrap_or_default();
             let delivered = figures.rounds(row, who, DELIVERED).iter().copied().fold(1.0, f64::min);
             let losses = if delivered < 1.0 { format!("{:.1} % delivered", 100.0 * delivered) } else { String::new() };
             let name = if who == BASELINE { "baseline" } else { who };
-            let line = format!("  {name:20} {latency:40} {cpu:40} {losses}");
+            let line = format!("  {name:20} {latency:40} {second:40} {losses}");
             let _ = writeln!(text, "{}", line.trim_end());
         }
     }
@@ -63,7 +64,10 @@ pub fn executors(figures: &Figures, rows: &[Row], names: &[String]) -> String {
     add("", "", &|who| Some(who.to_owned()));
     for Row { name, work } in &rows {
         let shown: &[_] = match work {
-            Work::Robot => &[(ROBOT_CPU, "CPU time, % of a core"), (LATENCY, "from scan to command, µs")],
+            Work::Robot | Work::NodeRobot => {
+                &[(ROBOT_CPU, "CPU time, % of a core"), (LATENCY, "from scan to command, µs")]
+            }
+            Work::NodeImages { .. } => &[(LATENCY, "one-way latency, µs"), (CPU, "CPU time per message, µs")],
             Work::IdleWait(_) => &[(LATENCY, "one wait, µs")],
             _ => &[(CPU, "CPU time per message, µs"), (SLEEPING_CPU, "the same without polling")],
         };

@@ -4,7 +4,7 @@ use shoal_bench::target::Target;
 
 use crate::contender::ICEORYX2;
 use crate::executors::{RATES, SLEEPING_CPU};
-use crate::figures::{Figures, BASELINE, CPU, LATENCY};
+use crate::figures::{Figures, BASELINE, CPU, LATENCY, TAIL};
 use crate::work::SIZES;
 
 /// The name of the RMW under test.
@@ -42,6 +42,13 @@ impl Checks<'_> {
         self.ratio(row, figure, format!("{figure} / {peer}"), self.figures.median(row, peer, figure), limit);
     }
 
+    /// Adds a target for rmw_shoal's result divided by the same figure of the baseline.
+    fn baseline(&mut self, row: &str, figure: &str, limit: f64) {
+        let baseline = self.figures.median(row, BASELINE, figure);
+        let measured = self.own(row, figure).zip(baseline).map(|(own, baseline)| own / baseline);
+        self.target(row, format!("{figure} / baseline"), measured, limit, false);
+    }
+
     /// Adds a target for the median latency divided by the sum of a futex round trip (`fx`) and `copies` memcpys
     /// (`mc`).
     fn parts(&mut self, row: &str, copies: f64, limit: f64) {
@@ -71,10 +78,16 @@ impl Checks<'_> {
     fn headline(&mut self) {
         for row in ["robot-64-100hz", "robot-64-100hz-to-8"] {
             for figure in [LATENCY, CPU] {
-                let baseline = self.figures.median(row, BASELINE, figure);
-                let measured = self.own(row, figure).zip(baseline).map(|(own, baseline)| own / baseline);
-                self.target(row, format!("{figure} / baseline"), measured, 1.25, false);
+                self.baseline(row, figure, 1.25);
                 self.peer(row, figure, ICEORYX2, 1.0);
+            }
+        }
+        self.baseline("robot-1m-30hz", LATENCY, 0.7);
+        self.baseline("robot-6m-30hz", LATENCY, 0.6);
+        self.baseline("robot-6m-30hz", CPU, 1.15);
+        for row in ["tail-20", "tail-100", "tail-200"] {
+            for peer in [ICEORYX2, "fastrtps-tuned", "cyclonedds-tuned"] {
+                self.peer(row, TAIL, peer, 1.0);
             }
         }
         self.peer("poll-64", LATENCY, ICEORYX2, 1.0);

@@ -75,6 +75,11 @@ pub fn chain(rate: f64) -> Vec<Node> {
     ]
 }
 
+/// A source of messages with this size and rate, and a sink.
+pub fn camera(size: usize, rate: f64) -> Vec<Node> {
+    vec![Node::new("camera", 0).publishes("/image", size, rate), Node::new("viewer", 0).reads(&["/image"])]
+}
+
 /// A mobile robot with a lidar, a camera and a depth camera. A scan passes five nodes on its way to the last one.
 pub fn robot() -> Vec<Node> {
     const IMAGE: usize = 640 * 480 * 3;

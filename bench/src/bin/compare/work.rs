@@ -14,6 +14,7 @@ use crate::executors;
 use crate::figures::Figure;
 use crate::headline::{self, Traffic};
 use crate::job::{Job, Payload};
+use crate::rclcpp;
 use crate::role::Role;
 use crate::system::{self, FreshDomain};
 
@@ -43,6 +44,10 @@ const DEPTH: usize = 10;
 pub enum Work {
     /// Twenty processes with the topics, rates and idle items of a mobile robot.
     Robot,
+    /// The same robot, made of rclcpp nodes.
+    NodeRobot,
+    /// Images of this size between two rclcpp nodes, at this rate in Hz.
+    NodeImages { size: usize, rate: u32 },
     /// A node that answers each message with another one, at this rate in Hz.
     Forward(u32),
     /// A wait for this many idle subscriptions and their events.
@@ -85,7 +90,12 @@ pub enum Work {
 impl Work {
     /// Whether the nodes wait as executors do. These rows are the default run.
     pub fn has_executors(self) -> bool {
-        matches!(self, Work::Robot | Work::Forward(_) | Work::IdleWait(_))
+        matches!(self, Work::Robot | Work::Forward(_) | Work::IdleWait(_)) || self.needs_rclcpp()
+    }
+
+    /// Whether the nodes are processes of the program in bench/rclcpp.
+    pub fn needs_rclcpp(self) -> bool {
+        matches!(self, Work::NodeRobot | Work::NodeImages { .. })
     }
 }
 
@@ -105,6 +115,12 @@ pub fn rows() -> Vec<Row> {
     let mut rows = vec![row("whole-robot", Work::Robot)];
     rows.extend(executors::RATES.map(|rate| row(&format!("forward-{rate}hz"), Work::Forward(rate))));
     rows.extend([50, 500].map(|count| row(&format!("wait-for-{count}"), Work::IdleWait(count))));
+    rows.extend([
+        row("node-robot", Work::NodeRobot),
+        row("node-64-100hz", Work::NodeImages { size: 64, rate: 100 }),
+        row("node-1m-30hz", Work::NodeImages { size: 1 << 20, rate: 30 }),
+        row("node-6m-30hz", Work::NodeImages { size: 6 << 20, rate: 30 }),
+    ]);
     rows.extend(headline::ROWS.map(|(name, traffic)| row(name, Work::Headline(traffic))));
     rows.extend(SIZES.map(|(name, size)| row(&format!("rtt-{name}"), Work::RoundTrip(size))));
     rows.extend(SIZES.map(|(name, size)| row(&format!("loan-{name}"), Work::Loan(size))));
@@ -165,6 +181,8 @@ pub struct Runner {
     pub dir: PathBuf,
     /// The Python interpreter for nodes with rclpy.
     pub python: PathBuf,
+    /// The program of bench/rclcpp.
+    pub rclcpp: Option<PathBuf>,
     /// The number of the round, from 0.
     pub round: usize,
 }
@@ -198,6 +216,8 @@ impl Runner {
     pub fn run(&self, work: Work, rmw: &Path) -> Result<Vec<Figure>> {
         match work {
             Work::Robot => executors::robot(&self.job(rmw, 0)),
+            Work::NodeRobot => rclcpp::robot(self),
+            Work::NodeImages { size, rate } => rclcpp::images(self, size, rate),
             Work::Forward(rate) => executors::forward(self.job(rmw, 0), rate, self.round),
             Work::IdleWait(count) => self.idle_waits(&Job { count, ..self.job(rmw, 0) }),
             Work::Headline(_) => Ok(Vec::new()),

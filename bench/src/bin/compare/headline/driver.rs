@@ -10,15 +10,19 @@ use shoal_bench::scale::process;
 use shoal_test_support::TempDir;
 
 use super::harness::{percentiles, Report, Task, Traffic};
+use super::tail::TOPICS_PER_PROCESS;
 use crate::child::Process;
 use crate::contender::Contender;
 use crate::error::{io, Error, Result};
-use crate::figures::{Figure, CPU, DELIVERED, LATENCY};
+use crate::figures::{Figure, CPU, DELIVERED, LATENCY, TAIL};
 use crate::system;
 use crate::work::Runner;
 
 /// How long a process may take to match, and to report after its measurement is due to end.
 const PATIENCE: Duration = Duration::from_secs(15);
+
+/// The same for a row with many topics, whose discovery and messages can saturate the cores.
+const TAIL_PATIENCE: Duration = Duration::from_secs(60);
 
 /// From this message size on, discovery is a negligible part of the bytes on the network.
 const LARGE: usize = 1 << 20;
@@ -53,9 +57,10 @@ struct Run<'a> {
 }
 
 impl Run<'_> {
-    fn start(&self, subscriber: Option<usize>) -> Result<Process> {
+    fn start(&self, subscriber: Option<usize>, first_topic: usize) -> Result<Process> {
         let mut command = self.command()?;
-        let task = Task { traffic: self.traffic, seconds: self.seconds, subscriber, folder: self.folder.into() };
+        let task =
+            Task { traffic: self.traffic, seconds: self.seconds, subscriber, first_topic, folder: self.folder.into() };
         namespace::end_with_this_thread(command.arg(serde_json::to_string(&task)?));
         Process::spawn(if subscriber.is_some() { "subscriber" } else { "publisher" }, &mut command)
     }
@@ -74,10 +79,15 @@ impl Run<'_> {
     }
 
     fn measure(&self, daemon: Option<u32>) -> Result<Vec<Figure>> {
-        let roles = (0..self.traffic.subscribers).map(Some).chain([None]);
-        let mut processes = roles.map(|subscriber| self.start(subscriber)).collect::<Result<Vec<_>>>()?;
+        let patience = if self.traffic.topics > 1 { TAIL_PATIENCE } else { PATIENCE };
+        let mut processes = Vec::new();
+        for subscriber in (0..self.traffic.subscribers).map(Some).chain([None]) {
+            for first_topic in (0..self.traffic.topics).step_by(TOPICS_PER_PROCESS) {
+                processes.push(self.start(subscriber, first_topic)?);
+            }
+        }
         for process in &mut processes {
-            process.answer_within(PATIENCE)?;
+            process.answer_within(patience)?;
         }
         // Two busy loops on one CPU would measure the scheduler's time slice. rmw_shoal does not poll when it is bound.
         if self.traffic.rate.is_none() && !matches!(self.contender, Contender::Rmw(_)) {
@@ -92,7 +102,7 @@ impl Run<'_> {
         }
         let mut reports = Vec::new();
         for process in &mut processes {
-            let answer = process.answer_within(PATIENCE + Duration::from_secs_f64(2.0 * self.seconds))?;
+            let answer = process.answer_within(patience + Duration::from_secs_f64(2.0 * self.seconds))?;
             reports.push(serde_json::from_value(answer)?);
         }
         let daemon_cpu_per_second = daemon_cpu().saturating_sub(cpu_before) as f64 / start.elapsed().as_secs_f64();
@@ -100,24 +110,43 @@ impl Run<'_> {
             self.verify(setup, &processes)?;
         }
         Process::end_all(processes);
-        figures(self.traffic, &reports, daemon_cpu_per_second)
-            .ok_or_else(|| Error::Other("no measured message has reached all subscribers".into()))
+        let figures = match self.traffic.topics {
+            1 => figures(self.traffic, &reports, daemon_cpu_per_second),
+            _ => tail_figures(self.traffic, &reports),
+        };
+        figures.ok_or_else(|| Error::Other("no measured message has reached all subscribers".into()))
     }
 
     fn verify(&self, setup: &Setup, processes: &[Process]) -> Result<()> {
         for process in processes {
             setup.verify(process.id(), self.domain)?;
         }
-        if setup.is_tuned() && self.traffic.size >= LARGE {
-            let messages = namespace::loopback_bytes()? / self.traffic.size as u64;
-            // Zenoh sends the first messages of the warm-up through its socket, while it creates its pool.
-            if messages > super::harness::MIN_WARM_UP {
-                let problem = format!("{messages} messages went through the network");
-                return Err(Error::Other(format!("the tuned configuration has not taken effect: {problem}")));
-            }
-        }
-        Ok(())
+        verify_network(setup, self.traffic.size)
     }
+}
+
+/// Checks that a tuned RMW has kept large messages off the network.
+pub fn verify_network(setup: &Setup, size: usize) -> Result<()> {
+    if setup.is_tuned() && size >= LARGE {
+        let messages = namespace::loopback_bytes()? / size as u64;
+        // Zenoh sends the first messages of the warm-up through its socket, while it creates its pool.
+        if messages > super::harness::MIN_WARM_UP {
+            let problem = format!("{messages} messages went through the network");
+            return Err(Error::Other(format!("the tuned configuration has not taken effect: {problem}")));
+        }
+    }
+    Ok(())
+}
+
+/// The figures of a row with many topics. Each arrival at a subscriber counts.
+fn tail_figures(traffic: Traffic, reports: &[Report]) -> Option<Vec<Figure>> {
+    let arrivals = reports.iter().flat_map(|report| &report.arrivals);
+    let mut latencies: Vec<u64> = arrivals.map(|&(sent, arrived)| arrived.saturating_sub(sent)).collect();
+    latencies.sort_unstable();
+    let micros = |per_mille: usize| latencies.get(latencies.len() * per_mille / 1000).map(|&ns| ns as f64 / 1000.0);
+    let due = reports.iter().map(|report| report.sent).sum::<u64>() * traffic.subscribers as u64;
+    let delivered = latencies.len() as f64 / due as f64;
+    Some(vec![(LATENCY.into(), micros(500)?), (TAIL.into(), micros(999)?), (DELIVERED.into(), delivered)])
 }
 
 /// The publisher's report is the last one.
@@ -162,7 +191,7 @@ mod tests {
             subscriber(vec![(10_000, 11_000), (20_000, 25_000), (30_000, 32_000)]),
             Report { cpu: 5_000, sent: 5, ..Report::default() },
         ];
-        let traffic = Traffic { size: 64, loaned: false, rate: Some(100), subscribers: 2 };
+        let traffic = Traffic { size: 64, loaned: false, rate: Some(100), subscribers: 2, topics: 1 };
         let found: BTreeMap<_, _> = figures(traffic, &reports, 200_000.0).expect("figures").into_iter().collect();
         assert_eq!((found[LATENCY], found[CPU], found[DELIVERED]), (5.0, 7.0, 0.75));
     }

@@ -15,17 +15,17 @@ pub type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 pub const DEPTH: usize = 10;
 
 /// The stamp of a message that is not measured.
-const WARM_UP: u64 = 1;
+pub const WARM_UP: u64 = 1;
 
 /// The stamp of the last message.
-const END: u64 = 2;
+pub const END: u64 = 2;
 
 /// The warm-up lasts for a fifth of the measurement, but at least until each buffer of a queue has been used, and
 /// Zenoh has created its pool.
 pub const MIN_WARM_UP: u64 = 3 * DEPTH as u64;
 
 const MAX_ROUND_TRIPS: usize = 2_000_000;
-const SECOND: u64 = 1_000_000_000;
+pub const SECOND: u64 = 1_000_000_000;
 
 /// The messages of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -36,7 +36,10 @@ pub struct Traffic {
     pub loaned: bool,
     /// One-way messages per second; `None` for round trips without pauses, in which both sides poll.
     pub rate: Option<u64>,
+    /// Of each topic.
     pub subscribers: usize,
+    /// A row with more than one runs the loops of tail.rs.
+    pub topics: usize,
 }
 
 /// The task of one process.
@@ -46,6 +49,8 @@ pub struct Task {
     pub seconds: f64,
     /// The number of this subscriber; `None` for the process that sends first.
     pub subscriber: Option<usize>,
+    /// The number of the first topic of this process.
+    pub first_topic: usize,
     /// A folder in shared memory.
     pub folder: PathBuf,
 }
@@ -150,7 +155,7 @@ fn publish(sender: &mut impl Sender, count: u64, period: u64) -> Result<Report> 
     Ok(Report { cpu: cpu() - start, sent: count + 1, ..Report::default() })
 }
 
-fn subscribe(receiver: &mut impl Receiver, count: u64) -> Result<Report> {
+pub fn subscribe(receiver: &mut impl Receiver, count: u64) -> Result<Report> {
     // Write to the memory now, so that the loop has no page faults.
     let mut arrivals = vec![(END, END); count as usize];
     arrivals.clear();
@@ -164,7 +169,8 @@ fn subscribe(receiver: &mut impl Receiver, count: u64) -> Result<Report> {
     }
 }
 
-fn begin(is_matched: impl Fn() -> Result<bool>) -> Result<()> {
+/// Reports that the process is ready, and waits until it has to begin.
+pub fn begin(is_matched: impl Fn() -> Result<bool>) -> Result<()> {
     while !is_matched()? {
         std::thread::sleep(Duration::from_millis(2));
     }
@@ -173,7 +179,8 @@ fn begin(is_matched: impl Fn() -> Result<bool>) -> Result<()> {
     Ok(())
 }
 
-fn finish(report: &Report) -> Result<()> {
+/// Prints the report, and waits until the process has to end.
+pub fn finish(report: &Report) -> Result<()> {
     println!("{}", serde_json::to_string(report)?);
     std::io::stdin().read_line(&mut String::new())?;
     Ok(())
@@ -216,7 +223,7 @@ pub fn cpu() -> u64 {
 }
 
 #[inline]
-fn sleep_until(ns: u64) {
+pub fn sleep_until(ns: u64) {
     let end = libc::timespec { tv_sec: (ns / SECOND) as _, tv_nsec: (ns % SECOND) as _ };
     // SAFETY: the time lives through the call.
     unsafe { libc::clock_nanosleep(libc::CLOCK_MONOTONIC, libc::TIMER_ABSTIME, &end, std::ptr::null_mut()) };

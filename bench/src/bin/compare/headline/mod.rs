@@ -1,35 +1,45 @@
-//! The headline rows: one-way messages at a robot's rates, and polling round trips. The RMWs, iceoryx2 and the baseline
-//! all run the loops of [`harness`].
+//! The headline rows: one-way messages at a robot's rates, on one topic or on many, and polling round trips. The RMWs,
+//! iceoryx2 and the baseline all run the loops of [`harness`] and [`tail`].
 
 mod driver;
 mod futex;
 pub mod harness;
 mod rmw;
+mod tail;
 
 use std::path::PathBuf;
 
-use shoal_bench::rmw_api::{Rmw, Session};
+use shoal_bench::rmw_api::{Context, Rmw, Session};
 
-pub use driver::measure;
+pub use driver::{measure, verify_network};
 use harness::Task;
 pub use harness::Traffic;
 
 const fn one_way(size: usize, rate: u64) -> Traffic {
-    Traffic { size, loaned: false, rate: Some(rate), subscribers: 1 }
+    Traffic { size, loaned: false, rate: Some(rate), subscribers: 1, topics: 1 }
 }
 
 const fn polling(size: usize) -> Traffic {
-    Traffic { size, loaned: false, rate: None, subscribers: 1 }
+    Traffic { size, loaned: false, rate: None, subscribers: 1, topics: 1 }
+}
+
+const fn many(topics: usize) -> Traffic {
+    assert!(topics % tail::TOPICS_PER_PROCESS == 0);
+    Traffic { subscribers: 2, topics, ..one_way(64, 100) }
 }
 
 /// The rows with their names.
-pub const ROWS: [(&str, Traffic); 9] = [
+pub const ROWS: [(&str, Traffic); 13] = [
     ("robot-64-100hz", one_way(64, 100)),
     ("robot-64-100hz-to-8", Traffic { subscribers: 8, ..one_way(64, 100) }),
     ("robot-64-1khz", one_way(64, 1000)),
     ("robot-1m-30hz", one_way(1 << 20, 30)),
     ("robot-6m-30hz", one_way(6 << 20, 30)),
+    ("robot-6m-30hz-to-8", Traffic { subscribers: 8, ..one_way(6 << 20, 30) }),
     ("robot-6m-loaned", Traffic { loaned: true, ..one_way(6 << 20, 30) }),
+    ("tail-20", many(20)),
+    ("tail-100", many(100)),
+    ("tail-200", many(200)),
     ("poll-64", polling(64)),
     ("poll-loaned-64", Traffic { loaned: true, ..polling(64) }),
     ("poll-loaned-8m", Traffic { loaned: true, ..polling(8 << 20) }),
@@ -54,8 +64,11 @@ pub struct Arguments {
 /// Runs one process of a row.
 pub fn play(arguments: &Arguments) -> harness::Result<()> {
     let task: Task = serde_json::from_str(&arguments.task)?;
-    let Some(library) = &arguments.rmw else { return harness::run(&task, &futex::FutexTransport(&task)) };
-    let node = task.subscriber.map_or("publisher".into(), |number| format!("subscriber_{number}"));
-    let session = Session::new(Rmw::load(library)?, arguments.domain, &node)?;
-    harness::run(&task, &rmw::RmwTransport { session, traffic: task.traffic, fixed: arguments.fixed })
+    let Some(library) = &arguments.rmw else { return tail::run(&task, |_| Ok(futex::FutexTransport(&task))) };
+    let role = task.subscriber.map_or("publisher".into(), |number| format!("subscriber_{number}"));
+    let context = Context::new(Rmw::load(library)?, arguments.domain)?;
+    tail::run(&task, |topic| {
+        let session = Session::in_context(&context, &format!("{role}_of_{topic}"))?;
+        Ok(rmw::RmwTransport { session, traffic: task.traffic, fixed: arguments.fixed })
+    })
 }

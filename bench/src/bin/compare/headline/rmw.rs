@@ -18,12 +18,16 @@ struct Endpoint<T> {
 }
 
 impl RmwTransport {
+    fn has_fixed_size(&self) -> bool {
+        self.fixed || self.traffic.loaned
+    }
+
     fn array(&self) -> Result<ByteArray> {
-        let Traffic { size, loaned, .. } = self.traffic;
+        let size = self.traffic.size;
         if size < size_of::<u64>() {
             return Err("a message has no room for its stamp".into());
         }
-        let mut array = if self.fixed || loaned { ByteArray::fixed(size)? } else { ByteArray::unbounded(size)? };
+        let mut array = if self.has_fixed_size() { ByteArray::fixed(size)? } else { ByteArray::unbounded(size)? };
         array.bytes().fill(1);
         Ok(array)
     }
@@ -37,7 +41,7 @@ impl Transport for RmwTransport {
     }
 
     fn receiver(&self, topic: &str) -> Result<impl Receiver> {
-        let array = self.array()?;
+        let array = if self.has_fixed_size() { self.array()? } else { ByteArray::empty()? };
         let entity =
             Subscription::new(&self.session, &format!("/{topic}"), array.message_type(), Profile::last(DEPTH))?;
         Ok(Endpoint { entity, array, traffic: self.traffic })

@@ -53,6 +53,8 @@ impl Runner {
             | Work::Headline(_)
             | Work::LateJoin
             | Work::Robot
+            | Work::NodeRobot
+            | Work::NodeImages { .. }
             | Work::Forward(_)
             | Work::IdleWait(_)
             | Work::Idle => Ok(Vec::new()),

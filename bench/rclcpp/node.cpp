@@ -1,0 +1,202 @@
+// One node of the `node-` rows of `cargo xtask bench`. It uses only rclcpp's ordinary API and its default executor.
+//
+// The first argument describes the node, as bench/src/bin/compare/rclcpp.rs writes it. The program reports that it is
+// ready, waits for a line, spins, prints its report as JSON, and ends with its input.
+
+#include <algorithm>
+#include <chrono>
+#include <cstring>
+#include <ctime>
+#include <iostream>
+#include <list>
+#include <rclcpp/rclcpp.hpp>
+#include <sensor_msgs/msg/image.hpp>
+#include <sstream>
+#include <string>
+#include <thread>
+#include <vector>
+
+namespace
+{
+
+using namespace std::chrono_literals;
+using Clock = std::chrono::steady_clock;
+using Seconds = std::chrono::duration<double>;
+using sensor_msgs::msg::Image;
+
+// Leaves time to use each buffer of a queue at 30 Hz, and for Zenoh to create its pool.
+constexpr auto WARM_UP = 1s;
+
+// The time for the messages that are still on their way at the end.
+constexpr auto QUIET = 200ms;
+
+constexpr size_t DEPTH = 10;
+
+template <typename T>
+T read(std::istream & description)
+{
+  T value;
+  if (!(description >> value)) {
+    throw std::invalid_argument("the description of the node is incomplete");
+  }
+  return value;
+}
+
+struct Output
+{
+  rclcpp::Publisher<Image>::SharedPtr publisher;
+  size_t subscriptions;
+  // Is reused. Its data begins with the time at which a timer has caused the message.
+  Image message;
+};
+
+struct Input
+{
+  rclcpp::Subscription<Image>::SharedPtr subscription;
+  size_t publishers;
+};
+
+class MeasuredNode : public rclcpp::Node
+{
+public:
+  MeasuredNode(const std::string & name, std::istream & description) : Node(name)
+  {
+    for (std::string kind; description >> kind;) {
+      if (kind == "timer") {
+        add_timer(description);
+      } else if (kind == "publisher") {
+        add_output(description);
+      } else if (kind == "subscription") {
+        add_input(description, nullptr);
+      } else if (kind == "forward") {
+        add_input(description, &add_output(description));
+      } else {
+        throw std::invalid_argument("a node cannot have a " + kind);
+      }
+    }
+  }
+
+  bool is_matched() const
+  {
+    auto is_read = [](const Output & out) { return out.publisher->get_subscription_count() == out.subscriptions; };
+    auto is_written = [](const Input & in) { return in.subscription->get_publisher_count() == in.publishers; };
+    return std::all_of(outputs_.begin(), outputs_.end(), is_read) &&
+           std::all_of(inputs_.begin(), inputs_.end(), is_written);
+  }
+
+  void measure(Seconds duration)
+  {
+    rclcpp::executors::SingleThreadedExecutor executor;
+    executor.add_node(get_node_base_interface());
+    start_ = Clock::now() + WARM_UP;
+    end_ = start_ + std::chrono::duration_cast<Clock::duration>(duration);
+    // With a timer for this, the executor would have more to wait for than the node has.
+    std::thread meter([&] {
+      std::this_thread::sleep_until(start_);
+      const std::clock_t before = std::clock();
+      std::this_thread::sleep_until(end_);
+      cpu_ = Seconds(static_cast<double>(std::clock() - before) / CLOCKS_PER_SEC);
+      std::this_thread::sleep_for(QUIET);
+      executor.cancel();
+    });
+    executor.spin();
+    meter.join();
+  }
+
+  // Prints the `Report` of bench/src/bin/compare/role/executor.rs.
+  void report()
+  {
+    std::sort(ages_.begin(), ages_.end());
+    const auto age = ages_.empty() ? 0ns : ages_[ages_.size() / 2];
+    const auto cpu = std::chrono::duration_cast<std::chrono::nanoseconds>(cpu_);
+    std::cout << R"({"due":)" << due_ << R"(,"received":)" << received_ << R"(,"measured":)" << measured_
+              << R"(,"cpu":)" << cpu.count() << R"(,"age":)" << age.count() << "}" << std::endl;
+  }
+
+private:
+  Output & add_output(std::istream & description)
+  {
+    Output & output = outputs_.emplace_back();
+    output.publisher = create_publisher<Image>(read<std::string>(description), DEPTH);
+    output.subscriptions = read<size_t>(description);
+    output.message.data.assign(read<size_t>(description), 1);
+    return output;
+  }
+
+  void add_timer(std::istream & description)
+  {
+    const Seconds period(1 / read<double>(description));
+    timers_.push_back(create_wall_timer(period, [this, &output = add_output(description)] {
+      const auto now = Clock::now();
+      if (now < end_) {
+        send(output, now);
+      }
+    }));
+  }
+
+  void add_input(std::istream & description, Output * answer)
+  {
+    auto callback = [this, answer, is_first = inputs_.empty()](Image::ConstSharedPtr message) {
+      const auto now = Clock::now();
+      Clock::time_point stamp;
+      std::memcpy(&stamp, message->data.data(), sizeof stamp);
+      ++received_;
+      if (start_ <= now && now < end_) {
+        ++measured_;
+        if (is_first) {
+          ages_.push_back(now - stamp);
+        }
+      }
+      if (answer) {
+        send(*answer, stamp);
+      }
+    };
+    Input & input = inputs_.emplace_back();
+    input.subscription = create_subscription<Image>(read<std::string>(description), DEPTH, callback);
+    input.publishers = read<size_t>(description);
+  }
+
+  void send(Output & output, Clock::time_point stamp)
+  {
+    std::memcpy(output.message.data.data(), &stamp, sizeof stamp);
+    output.publisher->publish(output.message);
+    due_ += output.subscriptions;
+  }
+
+  // A list, because callbacks refer to its elements.
+  std::list<Output> outputs_;
+  std::vector<Input> inputs_;
+  std::vector<rclcpp::TimerBase::SharedPtr> timers_;
+  Clock::time_point start_;
+  Clock::time_point end_;
+  Seconds cpu_{};
+  size_t due_ = 0;
+  size_t received_ = 0;
+  size_t measured_ = 0;
+  std::vector<std::chrono::nanoseconds> ages_;
+};
+
+}  // namespace
+
+int main(int argc, char ** argv)
+{
+  if (argc < 2) {
+    std::cerr << "start this with `cargo xtask bench`\n";
+    return 1;
+  }
+  rclcpp::init(argc, argv, rclcpp::InitOptions(), rclcpp::SignalHandlerOptions::None);
+  std::istringstream description(argv[1]);
+  const Seconds duration(read<double>(description));
+  const auto node = std::make_shared<MeasuredNode>(read<std::string>(description), description);
+  while (!node->is_matched()) {
+    std::this_thread::sleep_for(20ms);
+  }
+  std::cout << R"("ready")" << std::endl;
+  std::string line;
+  if (std::getline(std::cin, line)) {
+    node->measure(duration);
+    node->report();
+    std::getline(std::cin, line);
+  }
+  rclcpp::shutdown();
+}
