@@ -55,7 +55,9 @@ fn reports_have_the_order_of_sending() {
         drop(held);
         let reported: Vec<_> = sent.iter().map(|_| reports.recv_timeout(patience()).expect("a report")).collect();
         assert_eq!(reported, sent, "round {round}");
-        subscriptions.iter().for_each(|subscription| _ = take_all(subscription));
+        for subscription in &subscriptions {
+            take_all(subscription);
+        }
         while own_client.take(&mut |_| Ok(())).expect("taking works").is_some() {}
         while own_service.take(&mut |_| Ok(())).expect("taking works").is_some() {}
     }

@@ -132,6 +132,9 @@ fn callbacks_count_what_came_while_no_file_could_be_opened() {
     child.finish();
 }
 
+/// The callback thread maps the ring. A message of this size is in another file, which only the take maps.
+const LONG: usize = 4 << 20;
+
 /// An events executor takes once for each message that a callback has reported.
 #[test]
 #[ignore = "role"]
@@ -146,7 +149,7 @@ fn executor() {
     refused(subscription.take(&mut |_| Ok(())), "topic");
     limit_open_files(before);
     until("the message is reported again", || reported.load(Ordering::Relaxed) == 2);
-    assert_eq!(take_all(&subscription), [[7]]);
+    assert!(take_all(&subscription) == [vec![7; LONG]]);
 }
 
 #[test]
@@ -154,7 +157,7 @@ fn a_message_whose_take_has_failed_is_reported_again() {
     let domain = domain();
     let publisher = publisher(&node(&context(domain), "sender"), "/small", depth(10));
     let mut child = start("open_files::executor", domain);
-    send(&publisher, [7]);
+    send(&publisher, vec![7; LONG]);
     child.finish();
 }
 
@@ -176,7 +179,7 @@ fn failing_executor() {
     until("two reports are repeated", || reported.load(Ordering::Relaxed) >= 4);
     assert!(reported.load(Ordering::Relaxed) < TAKES, "the other failures wait for a take that succeeds");
     limit_open_files(before);
-    assert_eq!(take(&subscription).map(|(body, _)| body), Some(vec![7]));
+    assert!(take(&subscription).is_some_and(|(body, _)| body == vec![7; LONG]));
     until("each failure is made up for", || reported.load(Ordering::Relaxed) == 2 + TAKES);
 }
 
@@ -185,7 +188,7 @@ fn takes_that_keep_failing_are_repeated_one_at_a_time() {
     let domain = domain();
     let publisher = publisher(&node(&context(domain), "sender"), "/small", depth(10));
     let mut child = start("open_files::failing_executor", domain);
-    send(&publisher, [7]);
+    send(&publisher, vec![7; LONG]);
     send(&publisher, [8]);
     child.finish();
 }

@@ -1,4 +1,6 @@
 //! Models: what a reader has copied ahead is the array of the sample for which it uses the copy.
+//!
+//! The writer is the first thread. A reader that ran first would find nothing open, and loom would try no other order.
 
 use super::*;
 use crate::hazard::{scan, HazardTable};
@@ -27,8 +29,8 @@ impl Strength for NoFenceOfReader {
 struct Scene {
     words: [AtomicU64; WORDS],
     hazards: [AtomicU64; 2],
-    /// Two chunks with an array of one word each.
-    chunks: [AtomicU64; 2],
+    /// The array in chunk 0.
+    array: AtomicU64,
     block: Witness,
 }
 
@@ -37,9 +39,9 @@ impl Scene {
         Transfers::of(&self.words)
     }
 
-    fn write<S: Strength>(&self, index: u16, value: u64) -> OpenTransfer<'_, S> {
-        let open = self.transfers().open(chunk(index), 0..8);
-        self.chunks[usize::from(index)].store(value, Ordering::Relaxed);
+    fn write<S: Strength>(&self, value: u64) -> OpenTransfer<'_, S> {
+        let open = self.transfers().open(chunk(0), 0..8);
+        self.array.store(value, Ordering::Relaxed);
         open.advance(8);
         open
     }
@@ -57,16 +59,15 @@ fn chunk(index: u16) -> ChunkRef {
     ChunkRef::pack(index, 0).expect("an aligned chunk")
 }
 
-/// A reader copies while `writer` sends samples. The array of each sample is its sequence number.
-fn copy_against<S: Strength>(writer: fn(&Scene), became_sample: fn(&Scene, &Transfer, u64) -> bool) {
+/// A reader copies while `write` sends samples. The array of each sample is its sequence number.
+fn copy_against(write: fn(&Scene), became_sample: fn(&Scene, &Transfer, u64) -> bool) {
     let scene = Arc::new(Scene::default());
     let theirs = scene.clone();
-    let writer = thread::spawn(move || writer(&theirs));
-    let copy = scene.read::<S, _>(|transfer| {
-        (transfer.clone(), scene.chunks[usize::from(transfer.chunk.segment())].load(Ordering::Relaxed))
+    let reader = thread::spawn(move || {
+        theirs.read::<Full, _>(|transfer| (transfer.clone(), theirs.array.load(Ordering::Relaxed)))
     });
-    writer.join().expect("the writer");
-    let Some((transfer, value)) = copy else { return };
+    write(&scene);
+    let Some((transfer, value)) = reader.join().expect("the reader") else { return };
     assert!(!became_sample(&scene, &transfer, 1) || value == 1, "{WRONG}");
 }
 
@@ -75,12 +76,12 @@ fn confirmed(scene: &Scene, transfer: &Transfer, sequence: u64) -> bool {
 }
 
 fn one_sample<S: Strength>(scene: &Scene) {
-    scene.write::<S>(0, 1).confirm(1);
+    scene.write::<S>(1).confirm(1);
 }
 
 fn failure_then_sample(scene: &Scene) {
-    drop(scene.write::<Full>(0, 9));
-    scene.write::<Full>(0, 1).confirm(1);
+    drop(scene.write::<Full>(9));
+    scene.write::<Full>(1).confirm(1);
 }
 
 model! {
@@ -88,11 +89,11 @@ model! {
         edges: ["ahead.block"],
         claim: "a confirmed copy has the bytes of its sample, also if a failed sample had the same chunk and number",
         scenes: [
-            || copy_against::<Full>(one_sample::<Full>, confirmed),
-            || copy_against::<Full>(failure_then_sample, confirmed),
+            || copy_against(one_sample::<Full>, confirmed),
+            || copy_against(failure_then_sample, confirmed),
         ],
         twins: [
-            "the Release of the progress": || copy_against::<Full>(
+            "the Release of the progress": || copy_against(
                 |scene| {
                     // The place is known already, so that the reader gets as far as the bytes.
                     scene.words[CHUNK].store(chunk(0).word(), Ordering::Relaxed);
@@ -100,7 +101,7 @@ model! {
                 },
                 confirmed,
             ) => WRONG,
-            "the confirmation": || copy_against::<Full>(failure_then_sample, |_, transfer, _| transfer.chunk == chunk(0))
+            "the confirmation": || copy_against(failure_then_sample, |_, transfer, _| transfer.chunk == chunk(0))
                 => WRONG,
         ],
     }
@@ -109,34 +110,34 @@ model! {
 const MIXED: &str = "the place is that of another transfer";
 
 /// The writer ends one transfer and opens the next, in another chunk.
-fn hold_against_reopening<Writer: Strength + 'static, Reader: Strength>() {
+fn hold_against_reopening<Writer: Strength, Reader: Strength>() {
     let scene = Arc::new(Scene::default());
     let theirs = scene.clone();
-    let writer = thread::spawn(move || {
-        drop(theirs.transfers::<Writer>().open(chunk(1), 0..8));
-        drop(theirs.transfers::<Writer>().open(chunk(2), 0..8));
+    let reader = thread::spawn(move || {
+        let table = HazardTable::new(&theirs.hazards);
+        let hazard = table.acquire().expect("a free word");
+        let held = theirs.transfers::<Reader>().hold(OWNER, &hazard);
+        held.map(|held| held.transfer().clone())
     });
-    let table = HazardTable::new(&scene.hazards);
-    let hazard = table.acquire().expect("a free word");
-    if let Some(held) = scene.transfers::<Reader>().hold(OWNER, &hazard) {
-        assert_eq!(held.transfer().chunk, chunk(held.transfer().number as u16), "{MIXED}");
+    for number in 1..=2 {
+        drop(scene.transfers::<Writer>().open(chunk(number), 0..8));
     }
-    writer.join().expect("the writer");
+    if let Some(transfer) = reader.join().expect("the reader") {
+        assert_eq!(transfer.chunk, chunk(transfer.number as u16), "{MIXED}");
+    }
 }
 
 /// The writer commits a sample, retires it, and reuses its chunk unless it finds a hazard.
 fn copy_against_reuse<Reader: Strength>() {
     let scene = Arc::new(Scene::default());
     let theirs = scene.clone();
-    let writer = thread::spawn(move || {
-        theirs.write::<Full>(0, 1).confirm(1);
-        fence(Ordering::SeqCst);
-        if !scan(&theirs.hazards, chunk(0).id(OWNER)) {
-            theirs.block.write();
-        }
-    });
-    scene.read::<Reader, _>(|_| scene.block.read());
-    writer.join().expect("the writer");
+    let reader = thread::spawn(move || theirs.read::<Reader, _>(|_| theirs.block.read()));
+    scene.write::<Full>(1).confirm(1);
+    fence(Ordering::SeqCst);
+    if !scan(&scene.hazards, chunk(0).id(OWNER)) {
+        scene.block.write();
+    }
+    reader.join().expect("the reader");
 }
 
 model! {

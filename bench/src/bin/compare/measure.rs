@@ -6,6 +6,7 @@ use crate::contender::Contender;
 use crate::error::Result;
 use crate::figures::Figure;
 use crate::headline;
+use crate::rclcpp;
 use crate::work::{Runner, Work};
 
 /// Measures the work once. The baselines that need an RMW use the one of `runner`.
@@ -13,7 +14,12 @@ pub fn measure(contender: &Contender, work: Work, runner: &Runner) -> Result<Vec
     match (contender, work) {
         (_, Work::Headline(traffic)) => headline::measure(runner, contender, traffic),
         (Contender::Rmw(setup), _) => setup.run(|_| {
-            let mut figures = Runner { setup: setup.clone(), ..runner.clone() }.run(work, &setup.library)?;
+            let runner = Runner { setup: setup.clone(), ..runner.clone() };
+            let mut figures = match work {
+                Work::NodeRobot => rclcpp::robot(&runner),
+                Work::NodeImages { size, rate } => rclcpp::images(&runner, size, rate),
+                _ => runner.run(work, &setup.library),
+            }?;
             if setup.is_tuned() {
                 // Shows a peer that leaves its shared memory unused for some QoS or size.
                 figures.push(("network MiB".into(), namespace::loopback_bytes()? as f64 / f64::from(1 << 20)));

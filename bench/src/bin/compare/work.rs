@@ -14,7 +14,6 @@ use crate::executors;
 use crate::figures::Figure;
 use crate::headline::{self, Traffic};
 use crate::job::{Job, Payload};
-use crate::rclcpp;
 use crate::role::Role;
 use crate::system::{self, FreshDomain};
 
@@ -216,11 +215,9 @@ impl Runner {
     pub fn run(&self, work: Work, rmw: &Path) -> Result<Vec<Figure>> {
         match work {
             Work::Robot => executors::robot(&self.job(rmw, 0)),
-            Work::NodeRobot => rclcpp::robot(self),
-            Work::NodeImages { size, rate } => rclcpp::images(self, size, rate),
             Work::Forward(rate) => executors::forward(self.job(rmw, 0), rate, self.round),
             Work::IdleWait(count) => self.idle_waits(&Job { count, ..self.job(rmw, 0) }),
-            Work::Headline(_) => Ok(Vec::new()),
+            Work::Headline(_) | Work::NodeRobot | Work::NodeImages { .. } => Ok(Vec::new()),
             Work::RoundTrip(size) => self.pair(Role::Ping, Role::Pong, &self.job(rmw, size)),
             Work::Loan(size) => self.pair(Role::LoanPing, Role::LoanPong, &self.job(rmw, size)),
             Work::Service => self.call(&self.job(rmw, 0)),
