@@ -1,7 +1,7 @@
 //! Callbacks report messages, requests and responses in the order in which one thread has sent them.
 
 use std::sync::mpsc::channel;
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Barrier};
 
 use shoal_rmw::Callback;
 use shoal_test_support::{patience, sized, Rng};
@@ -10,27 +10,40 @@ use crate::common::callbacks::set;
 use crate::common::services::echo;
 use crate::common::*;
 
+const BURST: usize = 400;
 const TOPICS: usize = 2;
 const RESPONSE: usize = TOPICS;
 const REQUEST: usize = TOPICS + 1;
 
-/// In half of the rounds the callback thread is held up while a burst is sent. In the others it races with the burst.
 #[test]
 fn reports_have_the_order_of_sending() {
+    check_order(false);
+}
+
+/// The sender makes some calls itself, and leaves others to the callback thread.
+#[test]
+fn reports_of_what_a_context_sends_to_itself_have_the_order_of_sending() {
+    check_order(true);
+}
+
+/// The callback thread is held up for the first part of each burst, and races with the rest.
+fn check_order(is_same_context: bool) {
     let domain = domain();
-    let (here, there) = (node(&context(domain), "here"), node(&context(domain), "there"));
+    let (here, other) = (node(&context(domain), "here"), node(&context(domain), "other"));
+    let there = if is_same_context { here.clone() } else { other.clone() };
     let (tell, reports) = channel();
-    let hold = Arc::new(Mutex::new(()));
     let callback = |entity: usize| -> Option<Callback> {
-        let (tell, hold) = (tell.clone(), hold.clone());
-        Some(Arc::new(move |count| {
-            let _held = hold.lock();
-            (0..count).for_each(|_| tell.send(entity).expect("the test listens"));
-        }))
+        let tell = tell.clone();
+        Some(Arc::new(move |count| (0..count).for_each(|_| tell.send(entity).expect("the test listens"))))
     };
+    let (blocker, blocked) = (publisher(&other, "/block", depth(1)), subscription(&here, "/block", depth(1)));
+    let barrier = Arc::new(Barrier::new(2));
+    let theirs = barrier.clone();
+    set(&blocked, Some(Arc::new(move |_| (0..2).for_each(|_| _ = theirs.wait()))));
     let topic = |index| format!("/t{index}");
-    let publishers: Vec<_> = (0..TOPICS).map(|index| publisher(&there, &topic(index), depth(20))).collect();
-    let subscriptions: Vec<_> = (0..TOPICS).map(|index| subscription(&here, &topic(index), depth(20))).collect();
+    let publishers: Vec<_> = (0..TOPICS).map(|index| publisher(&there, &topic(index), depth(BURST as u32))).collect();
+    let subscriptions: Vec<_> =
+        (0..TOPICS).map(|index| subscription(&here, &topic(index), depth(BURST as u32))).collect();
     let (own_client, their_service) = (client(&here, "/goal"), service(&there, "/goal"));
     let (own_service, their_client) = (service(&here, "/other"), client(&there, "/other"));
     for (index, subscription) in subscriptions.iter().enumerate() {
@@ -39,10 +52,15 @@ fn reports_have_the_order_of_sending() {
     own_client.on_new_response(callback(RESPONSE)).expect("a callback can be set");
     own_service.on_new_request(callback(REQUEST)).expect("a callback can be set");
     let mut random = Rng::with_seed(1);
-    for round in 0..sized(200, 3000) {
-        let sent: Vec<usize> = (0..random.usize(2..12)).map(|_| random.usize(..=REQUEST)).collect();
-        let held = (round % 2 == 0).then(|| hold.lock());
-        for entity in &sent {
+    for round in 0..sized(300, 1500) {
+        let sent: Vec<usize> = (0..random.usize(2..BURST)).map(|_| random.usize(..=REQUEST)).collect();
+        let release = random.usize(..sent.len());
+        send(&blocker, *b"x");
+        barrier.wait();
+        for (index, entity) in sent.iter().enumerate() {
+            if index == release {
+                barrier.wait();
+            }
             match *entity {
                 RESPONSE => {
                     own_client.send(&Bytes(vec![])).expect("sending works");
@@ -52,7 +70,6 @@ fn reports_have_the_order_of_sending() {
                 topic => _ = send(&publishers[topic], *b"x"),
             }
         }
-        drop(held);
         let reported: Vec<_> = sent.iter().map(|_| reports.recv_timeout(patience()).expect("a report")).collect();
         assert_eq!(reported, sent, "round {round}");
         for subscription in &subscriptions {

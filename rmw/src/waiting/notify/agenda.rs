@@ -23,6 +23,8 @@ pub(super) struct Call {
 pub(super) struct Agenda {
     /// When the round began, in ns of CLOCK_MONOTONIC.
     start: u64,
+    /// How many calls senders had left to the thread by then. The round finds all of them.
+    deferred: u64,
     /// With their send times. After [`sort`](Self::sort), the next call is the last one.
     calls: Vec<(u64, Call)>,
     /// For the next [`add`](Self::add): when the newest arrivals of its entry were sent, as far as that is known.
@@ -30,7 +32,8 @@ pub(super) struct Agenda {
 }
 
 impl Agenda {
-    pub(super) fn begin_round(&mut self, now: u64) {
+    pub(super) fn begin_round(&mut self, deferred: u64, now: u64) {
+        self.deferred = deferred;
         self.start = now;
         self.calls.clear();
     }
@@ -60,6 +63,11 @@ impl Agenda {
         self.calls.dedup_by_key(|(_, call)| call.key);
     }
 
+    /// Once no call is left: how many of the senders' calls are dealt with.
+    pub(super) fn caught_up(&self) -> Option<u64> {
+        self.calls.is_empty().then_some(self.deferred)
+    }
+
     pub(super) fn next(&mut self) -> Option<Call> {
         self.calls.pop().map(|(_, call)| call)
     }
@@ -72,7 +80,7 @@ mod tests {
     /// The keys and totals of the calls for entries with so many unreported arrivals, and with these known times.
     fn calls(entries: &[(u64, &[u64])]) -> Vec<(Key, u64)> {
         let mut agenda = Agenda::default();
-        agenda.begin_round(100);
+        agenda.begin_round(0, 100);
         for (key, (total, times)) in (0..).zip(entries) {
             agenda.times = times.to_vec();
             agenda.add(0, Call { key, setting: 0, total: *total });

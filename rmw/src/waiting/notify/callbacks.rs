@@ -113,17 +113,20 @@ impl Callbacks for Notifier {
             }
         }
         let Some(source) = messages else { return !others };
-        let key = first_key(to);
-        if state.busy.is_some() || state.deferred.is_some() {
-            state.deferred = Some(key);
+        if state.busy.is_some() || state.deferred != state.caught_up {
+            state.deferred += 1;
             return false;
         }
+        let key = first_key(to);
         state.begin_count(key);
         drop(state);
         let counted = source.count_arrivals_soon();
         // Drop `source` before a thread that waits for `busy` continues, so that ours is never the last reference,
         // whose drop would destroy the entity in this thread.
         drop(source);
+        if counted.is_none() {
+            self.state.lock().deferred += 1;
+        }
         let (arrived, comes_alone) =
             counted.map_or((0, true), |(count_arrivals, comes_alone)| (count_arrivals.arrived, comes_alone));
         if self.begin_call(key, arrived).is_some_and(|due| self.call(due)) {

@@ -31,9 +31,10 @@ pub(super) struct State {
     /// Set by a shutdown, which takes no lock.
     pub(super) is_muted: Arc<AtomicBool>,
     pub(super) busy: Option<Busy>,
-    /// The last call that a sender has left to the context's thread. Later senders do the same until that call begins,
-    /// so that they do not overtake it.
-    pub(super) deferred: Option<Key>,
+    /// How many calls senders have left to the context's thread, and how many of those it has begun. While they differ,
+    /// no sender makes a call itself, which would overtake an earlier one.
+    pub(super) deferred: u64,
+    pub(super) caught_up: u64,
     /// Whether a thread waits to report an event until the event's callback has run, and has to be woken after that
     /// call.
     pub(super) awaited: bool,
@@ -133,7 +134,6 @@ impl State {
         if !self.is_due(key, arrived) {
             return None;
         }
-        self.deferred.take_if(|deferred| *deferred == key);
         let entry = self.entries.get_mut(&key)?;
         let callback = entry.callback.clone()?;
         let count = arrived - std::mem::replace(&mut entry.reported, arrived);

@@ -66,7 +66,9 @@ fn run(notifier: &Notifier, registry: &Weak<Registry>) {
     let mut agenda = Agenda::default();
     let mut phase = Phase::Busy;
     while let Some(mut state) = notifier.lock_in_turn() {
-        let due = if let Some(call) = agenda.next() {
+        let call = agenda.next();
+        state.caught_up = agenda.caught_up().unwrap_or(state.caught_up);
+        let due = if let Some(call) = call {
             let due = state.begin_if_still_set(call);
             drop(state);
             due
@@ -145,7 +147,8 @@ impl Notifier {
     /// Counts the entries that are chosen, and puts their calls on the agenda.
     fn round(&self, phase: Phase, agenda: &mut Agenda, is_chosen: impl Fn(&Entry) -> bool) -> Round {
         let mut round = Round::default();
-        agenda.begin_round(mono_ns());
+        let deferred = self.state.lock().deferred;
+        agenda.begin_round(deferred, mono_ns());
         let mut next_key = 0;
         while let Some(mut state) = self.lock_in_turn() {
             let Some((&key, entry)) = state.entries.range(next_key..).find(|(_, entry)| is_chosen(entry)) else {
