@@ -123,6 +123,11 @@ def duty(combination: Combination, phase: Phase, number: int, later: int) -> Dut
     return _duty_of_kept(combination, phase, later)
 
 
+def history_may_have_given_way(combination: Combination, later: int) -> bool:
+    """After the trouble: a KEEP_LAST history gives way before a publish fails, except for its newest message."""
+    return combination.trouble == "full-memory" and combination.depth != "all" and later > 0
+
+
 def _duty_of_history(combination: Combination, later: int) -> Duty:
     if not wants_history(combination):
         return Duty.FORBIDDEN

@@ -173,6 +173,8 @@ class TopicRun:
             # A filtered reader may not have waited for the newest message, so its host may still have an older one.
             if duty is Duty.FORBIDDEN and visit.bridges and self.combination.reader == "filtered":
                 duty = Duty.OPTIONAL
+            if duty is Duty.REQUIRED and model.history_may_have_given_way(visit, later):
+                duty = Duty.COUNTED
             ledger.promises[number] = Promise(duty, 0)
         visitor = Subscription(self.world, "visitor", "plain", latched=True)
         self._settle(visitor, ledger)
