@@ -69,6 +69,10 @@ def is_lossless_run(combination: Combination) -> bool:
 def is_short_of_memory(combination: Combination, phase: Phase) -> bool:
     if phase is Phase.TROUBLE and combination.trouble == "full-memory":
         return True
+    # A DDS bridge may be in the middle of copying the map, and law 7 leaves what a thread is reading. In the scene
+    # `dds-dead-map` the bridge has not begun, and nothing may be lost.
+    if phase is Phase.TROUBLE and combination.trouble == "dead-map" and "dds" in combination.bridges:
+        return True
     return combination.memory == "64MB" and combination.size == "8MB"
 
 
@@ -125,7 +129,7 @@ def duty(combination: Combination, phase: Phase, number: int, later: int) -> Dut
 
 def history_may_have_given_way(combination: Combination, later: int) -> bool:
     """After the trouble: a KEEP_LAST history gives way before a publish fails, except for its newest message."""
-    return combination.trouble == "full-memory" and combination.depth != "all" and later > 0
+    return is_short_of_memory(combination, Phase.TROUBLE) and combination.depth != "all" and later > 0
 
 
 def _duty_of_history(combination: Combination, later: int) -> Duty:
