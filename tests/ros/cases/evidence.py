@@ -86,15 +86,15 @@ def relay(me: Me, hop: int, seconds: float, executor: Any = SingleThreadedExecut
     rclpy.spin(node, executor())
 
 
-def check_chain(t: Trial, kind: str) -> None:
-    """Five relays follow /hop0, and /relay2 has the planted time."""
+def check_chain(t: Trial, kind: str, relays_measure: bool = True) -> None:
+    """Five relays follow /hop0, and /relay2 has the planted time. Only those of rclpy measure their own time."""
     path = awaited(lambda answer: len(answer["path"]) == 5, "/hop5")["path"]
     t.equal([hop["node"] for hop in path], [f"/relay{hop}" for hop in range(5)], f"the path with {kind}")
     slowest = max(path, key=lambda hop: hop["in_node_ns"])
     t.equal(slowest["node"], "/relay2", f"the slowest node with {kind}")
     ratio = slowest["in_node_ns"] / 1e9 / PLANTED
     t.check(ratio > 0.99, f"with {kind}, only {ratio:.2f} of the planted time is found")
-    for hop, longest in zip(path, LONGEST_HOPS):
+    for hop, longest in zip(path, LONGEST_HOPS if relays_measure else []):
         t.check(hop["in_node_ns"] <= longest * 1e6, f"with {kind}, the relay needs at most {longest} ms: {hop}")
     if IS_LONG:
         t.target(ratio - 1, at_most(slowed(0.1)), f"{kind}: error {ratio - 1:.3f}")

@@ -163,7 +163,7 @@ def rclcpp_executors_show_a_planted_time_at_its_hop(t: Trial) -> None:
         planted = [round(1000 * evidence.PLANTED) if hop == 2 else 0 for hop in range(5)]
         relays = [start(program, str(hop), str(milliseconds), executor) for hop, milliseconds in enumerate(planted)]
         evidence.awaited(lambda answer: any(end.get("sent", 0) > 20 for end in answer["endpoints"]), "/hop5")
-        evidence.check_chain(t, executor)
+        evidence.check_chain(t, executor, relays_measure=False)
         [reader] = (end for end in evidence.why("/hop2")["endpoints"] if end["kind"] == "subscription")
         handled = reader["stages"]["handled"]
         # A polling loop shows the end of a callback only by chance, if it takes a parameter event right after that.
