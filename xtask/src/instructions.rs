@@ -19,11 +19,11 @@ const LIMITS: [(&str, Cost); 9] = [
     ("700-bytes", Cost { instructions: 4_250, atomics: 26 }),
     ("two-publishers", Cost { instructions: 3_360, atomics: 22 }),
     ("latched", Cost { instructions: 3_430, atomics: 22 }),
-    ("call", Cost { instructions: 7_600, atomics: 58 }),
+    ("call", Cost { instructions: 7_600, atomics: 54 }),
     ("loan", Cost { instructions: 4_250, atomics: 40 }),
     ("idle-items", Cost { instructions: 6_250, atomics: 22 }),
     ("multi-threaded", Cost { instructions: 11_200, atomics: 39 }),
-    ("callbacks", Cost { instructions: 14_800, atomics: 57 }),
+    ("callbacks", Cost { instructions: 13_700, atomics: 54 }),
 ];
 
 const COUNTED_FUNCTIONS: [&str; 11] = [
