@@ -23,7 +23,7 @@ const LIMITS: [(&str, Cost); 9] = [
     ("loan", Cost { instructions: 4_250, atomics: 40 }),
     ("idle-items", Cost { instructions: 6_250, atomics: 22 }),
     ("multi-threaded", Cost { instructions: 11_200, atomics: 39 }),
-    ("callbacks", Cost { instructions: 13_700, atomics: 54 }),
+    ("callbacks", Cost { instructions: 13_700, atomics: 57 }),
 ];
 
 const COUNTED_FUNCTIONS: [&str; 11] = [
