@@ -126,9 +126,7 @@ impl DataReader {
     #[inline(always)]
     pub(crate) fn take_decoded(&self, sink: BufferSink<'_>) -> Result<Option<Taken>> {
         self.take_with(&mut |location| match location {
-            Location::Source(samples, sources, source, sequence) => {
-                read_ahead::read(samples, sources, source, sequence, sink)
-            }
+            Location::Source(samples, sources, source, sequence) => samples.decode(sources, source, sequence, sink),
             Location::Copy(meta, message) => Ok(Some(sink(message, None).map(|()| meta))),
         })
     }

@@ -1,33 +1,14 @@
 //! Reading a sample into a message that may get what was [read ahead](crate::domain::read_ahead).
 
-use shoal_message::cdr::MIN_ARRAY_BYTES;
-
-use super::samples::{ReadResult, Samples};
 use super::sources::{Source, Sources};
 use crate::domain::read_ahead::subscriber::Subscriber;
 use crate::domain::wakeup::adaptive_spin::may_poll;
 use crate::values::error::Result;
 use crate::values::messages::message::{BufferSink, Incoming};
 
-/// Works like [`Samples::read`].
-#[inline(never)]
-pub(super) fn read(
-    samples: &mut Samples,
-    sources: &Sources,
-    source: &Source,
-    sequence: u64,
-    sink: BufferSink<'_>,
-) -> ReadResult {
-    samples.visit(sources, source, sequence, |meta, message| {
-        if message.body.len() < MIN_ARRAY_BYTES {
-            return sink(message, None).map(|()| meta);
-        }
-        read_long(sources, source, sequence, message, sink).map(|()| meta)
-    })
-}
-
+/// Passes a long sample to the sink, with the subscription's buffer if it may read ahead.
 #[cold]
-fn read_long(
+pub(super) fn read_long(
     sources: &Sources,
     source: &Source,
     sequence: u64,

@@ -3,17 +3,19 @@
 
 use std::collections::HashMap;
 
+use shoal_message::cdr::MIN_ARRAY_BYTES;
 use shoal_shm::ring::{self, InlineBuf, ReadError, SlotMeta};
 
 use super::fate::LossCause;
 use super::journal::Journals;
 use super::key_index::{self, KeyIndex, Stored};
+use super::read_ahead::read_long;
 use super::sources::{JournalLink, SendTime, Source, SourceId, Sources};
 use crate::domain::memory::peer_mappings::{AllViews, LoanViews};
 use crate::reading::hazard::{hazard, LazyHazard};
 use crate::values::error::Result;
 use crate::values::messages::attachment::AttachmentHeader;
-use crate::values::messages::message::{Incoming, Sink};
+use crate::values::messages::message::{BufferSink, Incoming, Sink};
 use crate::values::messages::related::Related;
 
 /// The result of reading a sample into the user's message. An outer error: this process cannot map the sample, which
@@ -41,6 +43,23 @@ impl Samples {
     #[inline(never)]
     pub(super) fn read(&mut self, sources: &Sources, source: &Source, sequence: u64, sink: Sink<'_>) -> ReadResult {
         self.visit(sources, source, sequence, |meta, message| sink(message).map(|()| meta))
+    }
+
+    /// Like [`read`](Self::read), for a sink that deserializes.
+    #[inline(never)]
+    pub(super) fn decode(
+        &mut self,
+        sources: &Sources,
+        source: &Source,
+        sequence: u64,
+        sink: BufferSink<'_>,
+    ) -> ReadResult {
+        self.visit(sources, source, sequence, |meta, message| {
+            if message.body.len() < MIN_ARRAY_BYTES {
+                return sink(message, None).map(|()| meta);
+            }
+            read_long(sources, source, sequence, message, sink).map(|()| meta)
+        })
     }
 
     /// Calls `visitor` with one sample. `Ok(None)`: the sample was overwritten, or its memory is damaged.
