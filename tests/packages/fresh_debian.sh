@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Installs a minimal Debian, copies this work tree into it without .git, installs what packaging/check asks for, and
-# runs the README's first block of commands as written. The last line has their times. Needs root, debootstrap, and
+# runs the README's `cargo xtask` commands as written. The last line has their times. Needs root, debootstrap, and
 # a debian-archive-keyring that has the keys of that release.
 #
 # usage: fresh_debian.sh bookworm|trixie user|root FOLDER
@@ -68,8 +68,7 @@ if ! advice=$(run_as "$user" packaging/check 2>&1); then
     run_as "$user" packaging/check
 fi
 
-# shellcheck disable=SC2016 # The backticks are Markdown.
-mapfile -t commands < <(sed '1,/^```sh/d; /^```/,$d' README.md)
+mapfile -t commands < <(grep '^cargo xtask ' README.md)
 summary="$(cargo --version | cut -d' ' -f1,2), $(python3 --version)"
 TIMEFORMAT='%0R s (CPU: %0U s + %0S s)'
 for command in "${commands[@]}"; do

@@ -1,4 +1,4 @@
-"""Builds the site from the repository's Markdown and from generated references, and checks its links."""
+"""Builds the site from the repository's Markdown and from generated references, and checks its lists and links."""
 import argparse
 import os
 import re
@@ -7,7 +7,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from . import commands, headers, links, mdbook, python_api
+from . import commands, headers, links, mdbook, messages, python_api
 
 HERE = Path(__file__).resolve().parent
 ROOT = HERE.parents[1]
@@ -85,6 +85,9 @@ def main() -> None:
     parser.add_argument("home", type=Path, help="the folder for mdBook and the book; the site goes into its `html`")
     parser.add_argument("shoal", type=Path, help="the program `shoal`")
     arguments = parser.parse_args()
+    problems = messages.check(ROOT) + commands.unlisted(arguments.shoal, ROOT)
+    if problems:
+        sys.exit("\n".join(problems))
     home = arguments.home.resolve()
     shutil.rmtree(home / "pages", ignore_errors=True)
     write_source(home / "pages", arguments.shoal)

@@ -76,7 +76,7 @@ struct Layout {
 }
 
 const BY_SIZE: Layout = Layout {
-    caption: "Median round-trip latency by message size",
+    caption: "Median round trip by size (log scales; only rmw_shoal polls)",
     legend: SeriesLabelPosition::UpperLeft,
     range: 50.0..1.2e7,
     ticks: [64.0, 1024.0, 65_536.0, 1_048_576.0, 8_388_608.0],

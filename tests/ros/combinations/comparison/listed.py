@@ -1,4 +1,4 @@
-"""Finds the differences between two runs of a program, and excuses those that "Coming from DDS" lists.
+"""Finds the differences between two runs of a program, and excuses those that "Differences from Fast DDS" lists.
 
 Each rule belongs to a row of that page. A rule describes both values, so that another fault in the same field is
 still reported."""
@@ -11,7 +11,7 @@ from . import model
 from .model import Habit, mismatches
 from .programs import Answer, Program, Step, filter_of
 
-PAGE = Path(__file__).resolve().parents[4] / "docs/start/coming-from-dds.md"
+PAGE = Path(__file__).resolve().parents[4] / "docs/reference/differences-from-fast-dds.md"
 SECTION = "## What a program sees"
 
 #: This row has no rule, because other defaults change all that follows. Fast DDS gets the plugin's values instead.
