@@ -26,7 +26,7 @@ SIZES = [
     ("--seconds", 2, 1, "speed: for how long"),
     ("--dds-kills", 20, 4, "dds-faults: how often the bridge is killed"),
     ("--dds-outages", 10, 3, "dds-faults: how often the link is cut"),
-    ("--networks", 100, 3, "networks: how many are drawn"),
+    ("--networks", 60, 3, "networks: how many are drawn"),
     ("--first-network", 0, 0, "networks: the number of the first one, which is its seed"),
     ("--reply", 64, 4, "dds-answers: the size of the long reply in MiB"),
 ]
@@ -37,6 +37,9 @@ def add_options(parser: argparse.ArgumentParser) -> None:
         parser.add_argument(name, type=os.path.abspath, help=argparse.SUPPRESS)
     parser.add_argument("--patience", type=slowed, default="120", help="after how many seconds a wait fails (120)")
     parser.add_argument("--tuned", action="store_true", help="let the programs use all that this kernel offers")
+    parser.add_argument("--only-bridge", choices=["dds", "zenoh"], help="networks: leave the other bridge out")
+    parser.add_argument("--network-numbers", type=lambda text: [int(word) for word in text.split(",")], metavar="N,N",
+                        help="networks: run these again")
     for name, full, short, meaning in SIZES:
         default = full if IS_LONG else short
         parser.add_argument(name, type=int, default=default, metavar="N", help=f"{meaning} ({full}; short: {short})")

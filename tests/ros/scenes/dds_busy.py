@@ -8,7 +8,8 @@ from support.target import at_least
 
 from .dds import robot_and_laptop, running_link, start_bridge
 from .network import Host
-from .networks import Stream
+from .random_networks.network import Stream
+from .random_networks.setup import Node
 from .stage import Stage
 
 CAMERA = Stream("image", size=921_600, rate=15, depth=1, is_reliable=True)
@@ -37,16 +38,16 @@ def busy_viewer(stage: Stage) -> None:
 
 
 def count_images(stage: Stage, robot: Host, laptop: Host) -> int:
-    camera = stage.node(robot, "teleop.run", "camera", [CAMERA._asdict()], [])
-    viewer = stage.node(laptop, "teleop.run", "viewer", [], [CAMERA._asdict()])
-    camera.expect()
-    viewer.expect()
+    camera = Node(stage, robot, "camera", [CAMERA], [])
+    viewer = Node(stage, laptop, "viewer", [], [CAMERA])
+    camera.begin()
+    viewer.begin()
+    viewer.process.ask("wait")
     begin = time.monotonic()
-    interrupt_often(viewer, begin + SECONDS)
-    images = sum(begin <= sent < begin + SECONDS for sent, _ in viewer.ask(True)["image"])
+    interrupt_often(viewer.process, begin + SECONDS)
     camera.kill()
     viewer.kill()
-    return images
+    return sum(begin <= sent < begin + SECONDS for sent, _ in viewer.readers()[0].arrivals)
 
 
 def interrupt_often(process: Process, end: float) -> None:

@@ -2,6 +2,7 @@
 
 A host is a network namespace with a /dev/shm of its own. It has no name in the file system and ends with its last
 process. Its only routes lead to the other ends of its links."""
+import copy
 import ctypes
 import fcntl
 import os
@@ -51,6 +52,12 @@ class Host:
                                        stdin=subprocess.PIPE, stdout=subprocess.PIPE)
         assert self.holder.stdout and self.holder.stdout.readline(), f"cannot set up the host {name}"
         self.pid = self.holder.pid
+
+    def with_foreign_nodes(self) -> "Host":
+        """The same host, for starting a node on the other RMW."""
+        same = copy.copy(self)
+        same.foreign = True
+        return same
 
     def inside(self, *words: str) -> list[str]:
         """The command line that runs a program on this host."""

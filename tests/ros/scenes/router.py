@@ -22,6 +22,8 @@ class Conditions(NamedTuple):
     round_trip: float = 0
     #: The share of the packets that are lost after the bottleneck. It is 1 during a dropout.
     loss: float = 0
+    #: Up to so many seconds are added to the delay. The amount changes five times per second.
+    jitter: float = 0
 
 
 class Direction:
@@ -46,7 +48,12 @@ class Direction:
                     continue
                 self.idle_at += len(packet) / bytes_per_second
             if random.random() >= conditions.loss:
-                self.on_the_way.append((self.idle_at + conditions.round_trip / 2, packet))
+                self.on_the_way.append((self.idle_at + self.delay(conditions, now), packet))
+
+    def delay(self, conditions: Conditions, now: float) -> float:
+        """All routers have the same jitter at the same time. No packet overtakes another."""
+        share = int(now * 5) * 2654435761 % 2**32 / 2**32
+        return conditions.round_trip / 2 + share * conditions.jitter
 
     def deliver(self) -> None:
         while self.on_the_way and self.on_the_way[0][0] <= time.monotonic():

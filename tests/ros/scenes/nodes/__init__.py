@@ -21,6 +21,10 @@ def hear(seconds: float | None = None) -> Any:
     return json.loads(line)
 
 
+def patience() -> float:
+    return float(os.environ["PATIENCE"])
+
+
 def spin_until(ready: Callable[[], Any], what: str) -> None:
-    if not ros.spin_until(ready, float(os.environ["PATIENCE"])):
+    if not ros.spin_until(ready, patience()):
         raise TimeoutError(f"waited in vain for {what}")

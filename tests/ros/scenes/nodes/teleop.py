@@ -3,41 +3,63 @@ import struct
 import time
 from typing import Any
 
+from rclpy.event_handler import SubscriptionEventCallbacks
 from support import ros
 from support.ros import UInt8MultiArray
+from support.timing import wait
 
-from . import hear, spin_until, tell
+from . import hear, patience, tell
 
 #: A serialized UInt8MultiArray up to its data, and the time of sending at the start of the data.
 HEADER = struct.Struct("<4sIIId")
 
 
-def run(name: str, sent: list[dict[str, Any]], received: list[dict[str, Any]]) -> None:
-    """Each stream has the fields of `networks.Stream`. Tells when all received streams flow, and then answers each
-    question with the times of sending and of arrival for each of them."""
-    def send(topic: str, size: int, rate: float, depth: int, is_reliable: bool) -> None:
+class Teleop:
+    """The arguments of `send` and `receive` are the fields of a `Stream`."""
+
+    def __init__(self, name: str) -> None:
+        self.node = ros.start(name)
+        self.is_sending = True
+        self.sent: dict[str, list[float]] = {}
+        #: For each topic, when each message was sent and when it has arrived.
+        self.arrivals: dict[str, list[tuple[float, float]]] = {}
+        self.lost: dict[str, int] = {}
+
+    def send(self, topic: str, size: int, rate: float, depth: int, is_reliable: bool) -> None:
         publisher = ros.publisher(UInt8MultiArray, topic, ros.qos(depth, reliable=is_reliable))
+        times = self.sent.setdefault(topic, [])
         rest = bytes(size - 8)
 
         def publish() -> None:
-            publisher.publish(HEADER.pack(b"\0\1\0\0", 0, 0, size, time.monotonic()) + rest)
-        node.create_timer(1 / rate, publish)
+            if self.is_sending:
+                times.append(time.monotonic())
+                publisher.publish(HEADER.pack(b"\0\1\0\0", 0, 0, size, times[-1]) + rest)
+        self.node.create_timer(1 / rate, publish)
 
-    def receive(topic: str, depth: int, is_reliable: bool, **_: Any) -> None:
-        times = arrivals.setdefault(topic, [])
+    def receive(self, topic: str, depth: int, is_reliable: bool, **_: Any) -> None:
+        times = self.arrivals.setdefault(topic, [])
 
         def note(message: bytes) -> None:
             times.append((HEADER.unpack_from(message)[-1], time.monotonic()))
-        node.create_subscription(UInt8MultiArray, topic, note, ros.qos(depth, reliable=is_reliable), raw=True)
+        events = SubscriptionEventCallbacks(message_lost=lambda event: self.lost.update({topic: event.total_count}))
+        self.node.create_subscription(UInt8MultiArray, topic, note, ros.qos(depth, reliable=is_reliable), raw=True,
+                                      event_callbacks=events)
 
-    node = ros.start(name)
-    arrivals: dict[str, list[tuple[float, float]]] = {}
-    for stream in sent:
-        send(**stream)
-    for stream in received:
-        receive(**stream)
-    spin_until(lambda: all(arrivals.values()), "the first messages")
+
+def run(name: str, sent: list[dict[str, Any]], received: list[dict[str, Any]]) -> None:
+    """Creates the node when the scene says "begin". Then answers "wait" when all received streams flow, "stop" when it
+    sends no more, and "record" with all that it has sent and received."""
+    hear()
     tell(True)
+    teleop = Teleop(name)
+    for stream in sent:
+        teleop.send(**stream)
+    for stream in received:
+        teleop.receive(**stream)
     ros.keep_spinning()
-    while hear():
-        tell(arrivals)
+    while request := hear():
+        if request == "wait":
+            wait(lambda: [topic for topic, times in teleop.arrivals.items() if not times], patience())
+        elif request == "stop":
+            teleop.is_sending = False
+        tell(request != "record" or {"sent": teleop.sent, "arrivals": teleop.arrivals, "lost": teleop.lost})

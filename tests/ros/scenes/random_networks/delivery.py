@@ -1,0 +1,75 @@
+"""Compares what a bridge has delivered with what plain Fast DDS has delivered on an equal network."""
+from typing import NamedTuple
+
+from .record import Reader, Record
+
+#: The goals for a bridge in each network, compared with plain Fast DDS. Times are in seconds.
+EXTRA_GAP = 0.3
+EXTRA_AGE = 0.2
+IMAGES_FACTOR = 0.9
+BYTES_FACTOR = 1.5
+
+#: A command that is younger than this is not stale, however fast Fast DDS was.
+FRESH_COMMAND = 1.0
+
+
+class Viewer(NamedTuple):
+    images: int
+    #: How old the image on its screen is, on average over time.
+    age: float
+
+    @staticmethod
+    def of(reader: Reader, begin: float, end: float) -> "Viewer":
+        shown = max((sent for sent, arrived in reader.arrivals if arrived <= begin), default=begin)
+        changes = [(sent, arrived) for sent, arrived in reader.arrivals if begin < arrived < end]
+        since = begin
+        area = 0.0
+        for sent, arrived in [*changes, (end, end)]:
+            area += (arrived - since) * ((arrived + since) / 2 - shown)
+            shown = max(shown, sent)
+            since = arrived
+        return Viewer(len({sent for sent, _ in reader.arrivals if begin <= sent < end}), area / (end - begin))
+
+
+class Delivery(NamedTuple):
+    #: The longest time without a command or without odometry, and the age of the oldest one that has arrived.
+    gap: float
+    oldest_command: float
+    viewers: list[Viewer]
+    sent_bytes: int
+    remote_images: int
+
+    @staticmethod
+    def of(record: Record) -> "Delivery":
+        begin, end = record.begin, record.end
+        gap = 0.0
+        oldest = 0.0
+        for topic in ("cmd_vel", "odom"):
+            # A reboot replaces a reader.
+            arrivals = [it for reader in record.readers_of(topic) for it in reader.arrivals if begin < it[1] < end]
+            times = [begin, *sorted(arrived for _, arrived in arrivals), end]
+            gap = max(gap, *(later - earlier for earlier, later in zip(times, times[1:])))
+            oldest = max([oldest, *(arrived - sent for sent, arrived in arrivals)])
+
+        def viewers(host: str) -> list[Viewer]:
+            """Viewers of one kind are compared by rank, because chance decides which one a full queue hits."""
+            readers = [reader for reader in record.readers_of("image", host) if not reader.was_killed]
+            return [viewer for _, viewer in sorted((it.is_reliable, Viewer.of(it, begin, end)) for it in readers)]
+        remote = viewers("laptop")
+        return Delivery(gap, oldest, remote + viewers("robot"), record.sent_bytes, sum(it.images for it in remote))
+
+    def misses(self, control: "Delivery") -> list[str]:
+        pairs = list(zip(self.viewers, control.viewers, strict=True))
+        goals = {
+            "gap": self.gap <= control.gap + EXTRA_GAP,
+            "stale": self.oldest_command <= max(control.oldest_command + EXTRA_GAP, FRESH_COMMAND),
+            "images": all(own.images >= IMAGES_FACTOR * other.images for own, other in pairs),
+            "age": all(own.age <= other.age + EXTRA_AGE for own, other in pairs),
+            "bytes": self.sent_bytes * control.remote_images <= BYTES_FACTOR * control.sent_bytes * self.remote_images,
+        }
+        return [name for name, is_met in goals.items() if not is_met]
+
+    def __str__(self) -> str:
+        viewers = ", ".join(f"{viewer.images} ({viewer.age:.2f} s)" for viewer in self.viewers)
+        return (f"gap {self.gap:.2f} s, oldest command {self.oldest_command:.2f} s, images {viewers}, "
+                f"{self.sent_bytes / 1e6:.1f} MB")
