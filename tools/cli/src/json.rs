@@ -18,8 +18,8 @@ pub fn nobody(domain: &str) -> Value {
 /// The JSON for a whole snapshot.
 pub fn snapshot(s: &Snapshot) -> Value {
     let names = s.node_names();
-    let endpoints: Vec<_> = s.live.iter().filter(|d| d.kind != Kind::Node).map(|d| endpoint(d, &names)).collect();
-    let dead: Vec<_> = s.dead.iter().map(|d| endpoint(d, &names)).collect();
+    let endpoints: Vec<_> = s.live.iter().filter(|d| d.kind != Kind::Node).map(|d| endpoint(d, s, &names)).collect();
+    let dead: Vec<_> = s.dead.iter().map(|d| endpoint(d, s, &names)).collect();
     let contexts = s.contexts.iter().map(|c| {
         json!({
             "id": format!("{:016x}", c.view.id), "pid": c.view.pid, "uid": c.view.uid, "state": life(c.view.life),
@@ -42,24 +42,25 @@ pub fn snapshot(s: &Snapshot) -> Value {
 }
 
 fn node(node: &Detail, s: &Snapshot) -> Value {
-    let pid = s.contexts.iter().find(|c| c.view.id == node.ctx_id).map(|c| c.view.pid);
-    json!({"name": full_name(node), "context": format!("{:016x}", node.ctx_id), "pid": pid})
+    let context = format!("{:016x}", node.ctx_id);
+    json!({"name": full_name(node), "context": context, "pid": s.pid(node), "remote": s.is_remote(node)})
 }
 
 /// The JSON for a publisher, subscription, service or client.
-pub fn endpoint(d: &Detail, names: &HashMap<SlotId, String>) -> Value {
+pub fn endpoint(d: &Detail, s: &Snapshot, names: &HashMap<SlotId, String>) -> Value {
     json!({
         "kind": kind(d.kind), "name": d.name, "type": d.type_name, "hash": d.type_hash.to_string(),
-        "node": owner(names, d), "context": format!("{:016x}", d.ctx_id), "gid": d.gid.to_string(), "qos": qos(&d.qos),
-        "usual": is_usual(&d.name),
+        "node": owner(names, d), "context": format!("{:016x}", d.ctx_id), "gid": d.gid.to_string(),
+        "qos": qos(&d.qos, s.knows_history(d)), "usual": is_usual(&d.name), "remote": s.is_remote(d),
     })
 }
 
-fn qos(q: &Qos) -> Value {
+fn qos(q: &Qos, knows_history: bool) -> Value {
     let duration = |ns: i64| (ns != Qos::INFINITE).then_some(ns);
     json!({
-        "reliability": format::reliability(q), "durability": format::durability(q), "history": format::history(q),
-        "depth": q.depth, "liveliness": format::liveliness(q), "deadline_ns": duration(q.deadline),
+        "reliability": format::reliability(q), "durability": format::durability(q),
+        "history": knows_history.then(|| format::history(q)), "depth": knows_history.then_some(q.depth),
+        "liveliness": format::liveliness(q), "deadline_ns": duration(q.deadline),
         "lifespan_ns": duration(q.lifespan), "lease_ns": duration(q.lease),
     })
 }

@@ -30,6 +30,11 @@ impl Options {
         &self.domain
     }
 
+    /// The value of `--dir`.
+    pub fn dir(&self) -> Option<&PathBuf> {
+        self.dir.as_ref()
+    }
+
     /// The directory of all domains, and the user or group that can join them (`SHOAL_GROUP`).
     pub fn place(&self) -> Result<Place, Problem> {
         let mut place = Place::from_environment()?;
@@ -72,8 +77,7 @@ impl Options {
         let host = Host::measure(&place, Duration::ZERO);
         let found = apart::of_empty_domain(&place, &host, self.domain());
         if found.is_empty() {
-            let network = network::other_computers(&host, self.domain());
-            return Ok([vec![nobody], apart::sentences(network.as_slice())].concat());
+            return Ok([vec![nobody], apart::sentences(&network::troubles(&host, self.domain()))].concat());
         }
         Ok(apart::sentences(&found))
     }

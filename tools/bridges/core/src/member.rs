@@ -9,6 +9,9 @@ use std::sync::Arc;
 /// The name of a Zenoh bridge's own node. `ros2 node list` hides names that begin with `_`.
 pub const ZENOH_NODE: &str = "_shoal_bridge";
 
+/// The name of a DDS bridge's own node.
+pub const DDS_NODE: &str = "_shoal_bridge_dds";
+
 /// Identifies a *site*: one domain on one computer. All bridges of that domain compute the same number.
 pub type Site = u64;
 

@@ -3,6 +3,7 @@
 use crate::names::BridgeName;
 use crate::policy::TopicSetting;
 use crate::view::View;
+use std::net::IpAddr;
 use std::path::PathBuf;
 use std::str::FromStr;
 use std::time::Duration;
@@ -61,6 +62,20 @@ impl Default for LinkOptions {
             timeout: Duration::from_secs(10),
             quotas: Quotas::default(),
         }
+    }
+}
+
+impl LinkOptions {
+    /// A sentence if no other computer can reach the bridge.
+    pub fn obstacle(&self) -> Option<String> {
+        let is_loopback =
+            |it: &Address| it.host == "localhost" || it.host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());
+        let first = self.listen.first().filter(|_| self.connect.is_empty() && self.listen.iter().all(is_loopback))?;
+        Some(format!(
+            "the bridge listens only on loopback, which no other computer reaches. Start it with --listen 0.0.0.0:{}, \
+             or with --connect HOST:PORT",
+            first.port
+        ))
     }
 }
 

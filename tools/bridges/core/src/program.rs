@@ -127,6 +127,9 @@ fn run<P: Program>(cli: Cli) -> Result<u8, Failure> {
     let file = cli.config.as_deref().map(Settings::read).transpose()?;
     let mut options = P::options(cli.settings.over(file.unwrap_or_default()), cli.domain)?;
     options.supervisor = Some(supervisor);
+    if let Some(obstacle) = options.link.obstacle() {
+        log::info!("{obstacle}");
+    }
     let bridge = P::start(options)?;
     let stop = bridge.stopper();
     supervisor::on_signals(move || stop.stop())?;

@@ -9,6 +9,7 @@ use crate::rule::Rule;
 use crate::rules::Rules;
 use crate::view::View;
 use serde::de::{Deserialize, Deserializer, Error as _};
+use shoal_rmw::tools::{toml_error, toml_text};
 use std::collections::BTreeSet;
 use std::io::Read;
 use std::ops::RangeInclusive;
@@ -145,7 +146,7 @@ fn read_text(path: &Path) -> Result<String, SettingsError> {
     let mut bytes = Vec::new();
     let read = std::fs::File::open(path).and_then(|file| file.take(LONGEST_FILE + 1).read_to_end(&mut bytes));
     let text = match read.map_err(|reason| SettingsError::Read { path: path.to_owned(), reason })? as u64 {
-        0..=LONGEST_FILE => shoal_rmw::tools::toml_text(&bytes).map(str::to_owned),
+        0..=LONGEST_FILE => toml_text(&bytes).map(str::to_owned),
         _ => Err(format!("it has more than {LONGEST_FILE} bytes; name another file")),
     };
     text.map_err(|reason| SettingsError::Content { path: path.to_owned(), reason })
@@ -179,8 +180,8 @@ impl Settings {
     /// # Errors
     /// The file cannot be read, or its content is invalid.
     pub fn read(path: &Path) -> Result<Self, SettingsError> {
-        let wrong = |reason: toml::de::Error| SettingsError::Content { path: path.into(), reason: reason.to_string() };
         let text = std::env::var(KEPT_TEXT).or_else(|_| read_text(path))?;
+        let wrong = |error| SettingsError::Content { path: path.into(), reason: toml_error(&text, &error) };
         let mut settings: Self = toml::from_str(&text).map_err(wrong)?;
         if text.lines().map(str::trim).all(|line| line.is_empty() || line.starts_with('#')) {
             log::warn!("{} sets nothing, so only the command line counts", path.display());
@@ -418,6 +419,14 @@ mod tests {
         assert!(wrong("deny = [\n'/a',\n'b',\n]").contains("line 3") && wrong("allow = []").contains("empty"));
         let said = wrong("conect = []\n");
         assert!(said.contains("line 1") && said.contains("conect"), "{said}");
+    }
+
+    #[test]
+    fn a_character_that_only_looks_right_is_named() {
+        let folder = shoal_test_support::TempDir::on_disk();
+        let path = folder.path().join("bridge.toml");
+        std::fs::write(&path, "name = \u{201c}robot\u{201d}").expect("a file");
+        assert!(Settings::read(&path).expect_err("no TOML").to_string().contains("U+201C"));
     }
 
     #[test]

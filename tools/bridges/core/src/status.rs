@@ -34,6 +34,13 @@ pub struct TopicStatus {
     pub per_second: Traffic,
 }
 
+impl std::fmt::Display for TopicStatus {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let Self { name, direction, traffic, per_second } = self;
+        write!(f, "{direction:3} {}: {traffic}; a second: {per_second}", name.escape_debug())
+    }
+}
+
 /// The state of one link, and the measurements of the peer at its other end.
 #[derive(Clone, Debug, Default, PartialEq, serde::Serialize, serde::Deserialize)]
 #[serde(default)]
@@ -55,6 +62,21 @@ pub struct Neighbour {
     /// What has recently held large messages back on this link, and what helps.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<String>,
+}
+
+impl std::fmt::Display for Neighbour {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        let name = self.certificate.as_ref().map(|name| format!(" ({})", name.escape_debug()));
+        let trip = self.round_trip_seconds.map(|trip| format!(", round trip {:.1} ms", trip * 1e3));
+        let clock = self.clock_ahead_seconds.map(|ahead| format!(", its clock {ahead:+.3} s"));
+        let udp = self.datagrams.then(|| ", also over UDP".to_owned());
+        write!(
+            f,
+            "connected with {}{}",
+            self.address,
+            String::from_iter([name, trip, clock, udp].into_iter().flatten())
+        )
+    }
 }
 
 /// What only a DDS bridge reports.
@@ -96,8 +118,11 @@ impl std::fmt::Display for DdsStatus {
         if self.standby {
             return write!(f, "on standby: another bridge connects with the DDS domain {domain}");
         }
-        let noun = if *participants == 1 { "participant" } else { "participants" };
-        write!(f, "DDS domain {domain}: {participants} {noun}")?;
+        match participants {
+            0 => write!(f, "not connected: no participant answers in DDS domain {domain}")?,
+            1 => write!(f, "connected with DDS domain {domain}: 1 participant")?,
+            _ => write!(f, "connected with DDS domain {domain}: {participants} participants")?,
+        }
         if *humble_participants > 0 {
             let danger = if self.humble { "" } else { ", which this bridge can crash without --humble" };
             write!(f, ", {humble_participants} of ROS 2 Humble{danger}")?;
@@ -131,6 +156,9 @@ pub struct Status {
     pub dds: Option<DdsStatus>,
     /// The open links.
     pub links: Vec<Neighbour>,
+    /// The settings and the failed connections that keep peers out, each as a sentence.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub obstacles: Vec<String>,
     /// The names of the remote bridges that this bridge reaches, directly or through other bridges.
     pub remotes: Vec<String>,
     /// How many remote nodes this bridge shows in the domain.
@@ -160,6 +188,34 @@ impl Status {
         self.dds.as_ref().map_or(&self.troubles, |dds| &dds.troubles)
     }
 
+    /// `DDS` or `Zenoh`.
+    pub fn kind(&self) -> &'static str {
+        self.dds.as_ref().map_or("Zenoh", |_| "DDS")
+    }
+
+    /// Whether a peer has answered, and has not left since.
+    pub fn is_connected(&self) -> bool {
+        self.dds.as_ref().map_or(!self.links.is_empty(), |dds| dds.participants > 0)
+    }
+
+    /// For how many seconds the status has not been renewed, if that is too long.
+    pub fn silence(&self) -> Option<f64> {
+        Some(wall() - self.time).filter(|silence| *silence >= SILENCE)
+    }
+
+    /// A phrase for each connection, or one that says how the bridge waits for peers.
+    pub fn connections(&self) -> Vec<String> {
+        if let Some(dds) = &self.dds {
+            return vec![dds.to_string()];
+        }
+        if self.is_connected() {
+            return self.links.iter().map(Neighbour::to_string).collect();
+        }
+        let listens = self.listen.iter().map(|endpoint| format!("listens on {endpoint}"));
+        let tries = self.connect.iter().map(|endpoint| format!("tries {endpoint}"));
+        vec![format!("not connected: {}", Vec::from_iter(listens.chain(tries)).join(", "))]
+    }
+
     /// The fields that every kind of bridge fills in the same way.
     pub fn new(options: &Options, arrived: &mut Counters, departed: &mut Counters) -> Self {
         let topic = |direction: &str, (name, traffic): (&str, Traffic)| TopicStatus {
@@ -177,6 +233,7 @@ impl Status {
             time: wall(),
             name: options.name.as_str().to_owned(),
             namespace: options.view.namespace.as_str().map(str::to_owned),
+            obstacles: options.link.obstacle().into_iter().collect(),
             topics,
             ..Self::default()
         }
@@ -185,7 +242,7 @@ impl Status {
 
 /// Writes the notes of one bridge.
 pub struct StatusWriter {
-    last: Status,
+    last: Vec<TopicStatus>,
     at: Instant,
     refused: BTreeSet<Refusal>,
     logged: BTreeSet<Refusal>,
@@ -200,7 +257,7 @@ fn write(context: &Context, name: &str, value: &impl serde::Serialize) {
 
 impl Default for StatusWriter {
     fn default() -> Self {
-        Self { last: Status::default(), at: Instant::now(), refused: BTreeSet::new(), logged: BTreeSet::new() }
+        Self { last: Vec::new(), at: Instant::now(), refused: BTreeSet::new(), logged: BTreeSet::new() }
     }
 }
 
@@ -208,17 +265,14 @@ impl StatusWriter {
     /// Adds the rates to a status, and writes it.
     pub fn write(&mut self, context: &Context, mut status: Status) {
         let seconds = std::mem::replace(&mut self.at, Instant::now()).elapsed().as_secs_f64();
-        let before = self.last.topics.iter().map(|topic| ((&topic.name, &topic.direction), topic.traffic));
+        let before = self.last.iter().map(|topic| ((&*topic.name, &*topic.direction), topic.traffic));
         let before: HashMap<_, _> = before.collect();
-        let rates = status.topics.iter().map(|topic| {
-            topic.traffic.since(before.get(&(&topic.name, &topic.direction)).copied().unwrap_or_default(), seconds)
-        });
-        let rates: Vec<_> = rates.collect();
-        for (topic, rate) in status.topics.iter_mut().zip(rates) {
-            topic.per_second = rate;
+        for topic in &mut status.topics {
+            let earlier = before.get(&(&*topic.name, &*topic.direction)).copied().unwrap_or_default();
+            topic.per_second = topic.traffic.since(earlier, seconds);
         }
         write(context, STATUS, &status);
-        self.last = status;
+        self.last = status.topics;
     }
 
     /// Writes the note with the refusals if they have changed, and logs new refusals.
@@ -251,41 +305,24 @@ pub fn status(context: &Context) -> Result<Vec<Status>> {
 
 impl std::fmt::Display for Status {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let nodes = if self.remote_nodes == 1 { "node of another computer" } else { "nodes of other computers" };
-        writeln!(f, "bridge {} (process {}): shows {} {nodes}", self.name, self.pid, self.remote_nodes)?;
-        if let silence @ SILENCE.. = wall() - self.time {
+        let nodes = if self.remote_nodes == 1 { "node" } else { "nodes" };
+        writeln!(f, "bridge {} (process {}): shows {} remote {nodes}", self.name, self.pid, self.remote_nodes)?;
+        if let Some(silence) = self.silence() {
             writeln!(f, "  has reported nothing for {silence:.0} s: it is stopped, or hangs. Its last status:")?;
         }
-        if let Some(dds) = &self.dds {
-            writeln!(f, "  {dds}")?;
-            for caveat in &dds.caveats {
-                writeln!(f, "  note: {}", caveat.replace(char::is_control, "?"))?;
-            }
-        } else if self.links.is_empty() {
-            let listens = self.listen.iter().map(|endpoint| format!("listens on {endpoint}"));
-            let tries = self.connect.iter().map(|endpoint| format!("tries {endpoint}"));
-            writeln!(f, "  not connected: {}", listens.chain(tries).collect::<Vec<_>>().join(", "))?;
+        for connection in self.connections() {
+            writeln!(f, "  {connection}")?;
         }
-        for Neighbour { address, round_trip_seconds, clock_ahead_seconds, certificate, datagrams, limit, .. } in
-            &self.links
-        {
-            let trip = round_trip_seconds.map(|trip| format!(", round trip {:.1} ms", trip * 1e3)).unwrap_or_default();
-            let clock = clock_ahead_seconds.map(|ahead| format!(", its clock {ahead:+.3} s")).unwrap_or_default();
-            let name = certificate.as_ref().map(|name| format!(" ({})", name.escape_debug())).unwrap_or_default();
-            writeln!(
-                f,
-                "  connected with {address}{name}{trip}{clock}{}",
-                if *datagrams { ", also over UDP" } else { "" }
-            )?;
-            if let Some(limit) = limit {
-                writeln!(f, "    note: {}", limit.replace(char::is_control, "?"))?;
-            }
+        let limits = self.links.iter().filter_map(|link| Some(format!("{}: {}", link.address, link.limit.as_ref()?)));
+        let caveats = self.dds.iter().flat_map(|dds| &dds.caveats);
+        for note in self.obstacles.iter().chain(caveats).cloned().chain(limits) {
+            writeln!(f, "  note: {}", note.replace(char::is_control, "?"))?;
         }
         if !self.remotes.is_empty() {
             writeln!(f, "  reaches the bridges {}", self.remotes.join(", ").escape_debug())?;
         }
-        for TopicStatus { name, direction, traffic, per_second } in &self.topics {
-            writeln!(f, "  {direction:3} {}: {traffic}; a second: {per_second}", name.escape_debug())?;
+        for topic in &self.topics {
+            writeln!(f, "  {topic}")?;
         }
         for Rejection { peer, reason, count, topics } in &self.rejections {
             writeln!(f, "  refused {count} of {}: {}", peer.escape_debug(), reason.escape_debug())?;

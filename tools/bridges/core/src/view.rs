@@ -54,6 +54,11 @@ impl View {
         self.rules.permit_node(&full_name(&namespace, name), Direction::In).map(|()| namespace)
     }
 
+    /// Whether a remote node with this namespace on the network is shown also if none of its endpoints crosses.
+    pub fn shows_bare_node(&self, namespace: &str) -> bool {
+        self.rules.show_bare_nodes() && self.namespace.to_domain(namespace).is_some()
+    }
+
     /// Returns the name that a remote endpoint gets in the domain, unless a rule keeps the endpoint out. `node` is the
     /// full name of its node in the domain. `Ok(None)`: the endpoint is outside the bridge's namespace.
     pub fn admit_endpoint(&self, kind: Kind, name: &str, node: &str) -> Result<Option<String>, Refusal> {

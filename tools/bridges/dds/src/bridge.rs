@@ -33,6 +33,7 @@ pub(crate) struct Bridge {
     active: Option<(Session, Flock<File>)>,
     options: Options,
     factory: ParticipantFactory,
+    environment: Environment,
     member: Member,
     status: StatusWriter,
     /// The addresses that this computer had at the last check.
@@ -56,7 +57,8 @@ impl Program for Bridge {
         if shoal_rmw::ignored::asks_for_security() {
             log::warn!("{}", environment.security_warning());
         }
-        let factory = ParticipantFactory::new(Plugin::load(options.dds.humble)?, options.view.domain_id, environment)?;
+        let factory =
+            ParticipantFactory::new(Plugin::load(options.dds.humble)?, options.view.domain_id, environment.clone())?;
         if let Err(reason) = set_writer_defaults() {
             log::warn!("commands may be late on slow links, because the writers keep their defaults: {reason}");
         }
@@ -65,6 +67,7 @@ impl Program for Bridge {
             active: None,
             options,
             factory,
+            environment,
             member,
             status: StatusWriter::default(),
             known_addresses: BTreeSet::new(),
@@ -105,11 +108,15 @@ impl Bridge {
         for caveat in self.factory.caveats() {
             log::warn!("{caveat}");
         }
+        // Scripts wait for the words "is connected".
         log::info!(
-            "domain {} is connected with the DDS domain {}",
+            "domain {} is connected with the DDS domain {} as soon as a participant answers there",
             self.options.domain_id,
             self.options.view.domain_id
         );
+        if let Some(obstacle) = self.environment.obstacle() {
+            log::warn!("{obstacle}");
+        }
         Ok(true)
     }
 
@@ -188,7 +195,7 @@ impl Bridge {
     }
 
     fn write_status(&mut self) {
-        let status = match &mut self.active {
+        let mut status = match &mut self.active {
             Some((session, _)) => {
                 self.status.write_refused(&self.member.context, session.refusals());
                 session.status(&self.options, self.factory.caveats())
@@ -198,6 +205,13 @@ impl Bridge {
                 ..Status::new(&self.options, &mut Counters::default(), &mut Counters::default())
             },
         };
+        status.obstacles.extend(self.environment.obstacle());
+        if self.active.is_some() && !status.is_connected() {
+            status.obstacles.extend(self.environment.conditions());
+            if self.known_addresses.is_empty() {
+                status.obstacles.push("this computer has no IPv4 address on a running network interface".into());
+            }
+        }
         self.status.write(&self.member.context, status);
     }
 }

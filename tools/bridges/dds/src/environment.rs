@@ -20,6 +20,8 @@ pub(crate) enum DiscoveryRange {
 pub(crate) struct Environment {
     pub(crate) range: DiscoveryRange,
     pub(crate) static_peers: Vec<String>,
+    is_localhost_only: bool,
+    discovery_server: String,
     pub(crate) enclave: String,
     /// The folder with the enclave's keys and permissions. `None`: security is off.
     pub(crate) security_folder: Option<PathBuf>,
@@ -62,7 +64,45 @@ impl Environment {
                 folder.display()
             )));
         }
-        Ok(Self { range, static_peers, enclave, security_folder, enforces_security })
+        let discovery_server = variable("ROS_DISCOVERY_SERVER");
+        Ok(Self {
+            range,
+            static_peers,
+            is_localhost_only,
+            discovery_server,
+            enclave,
+            security_folder,
+            enforces_security,
+        })
+    }
+
+    /// A sentence on the variable that keeps the other computers of the network out.
+    pub(crate) fn obstacle(&self) -> Option<String> {
+        let peers = if self.static_peers.is_empty() { "" } else { " and ROS_STATIC_PEERS" };
+        let effect = match self.range {
+            _ if self.is_localhost_only => "ROS_LOCALHOST_ONLY=1 limits discovery to this computer".to_owned(),
+            DiscoveryRange::Localhost => {
+                format!("ROS_AUTOMATIC_DISCOVERY_RANGE=LOCALHOST limits discovery to this computer{peers}")
+            }
+            DiscoveryRange::Off => "ROS_AUTOMATIC_DISCOVERY_RANGE=OFF turns discovery off".to_owned(),
+            DiscoveryRange::Subnet | DiscoveryRange::SystemDefault => return None,
+        };
+        Some(format!("{effect}. To reach other computers, start the bridge without it"))
+    }
+
+    /// A sentence for each setting that peers have to fit.
+    pub(crate) fn conditions(&self) -> Vec<String> {
+        let mut conditions = Vec::new();
+        if !self.discovery_server.is_empty() {
+            conditions.push(format!("with ROS_DISCOVERY_SERVER={}, peers need that server", self.discovery_server));
+        }
+        if self.security_folder.is_some() {
+            conditions.push("with ROS_SECURITY_ENABLE=true, peers need keys of the same keystore".to_owned());
+        }
+        if has_interface_list() {
+            conditions.push("an XML profile of Fast DDS limits the bridge to some network interfaces".to_owned());
+        }
+        conditions
     }
 
     /// What a user who has asked for SROS2 gets.

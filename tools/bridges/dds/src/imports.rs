@@ -18,9 +18,9 @@ use shoal_message::idl;
 use shoal_rmw::Kind;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 
-/// The name of a DDS bridge's own node. On DDS the bridge's site follows, in hexadecimal. A leading zero says that the
-/// bridge passes source timestamps on, which earlier releases do not.
-pub(crate) const DDS_NODE: &str = "_shoal_bridge_dds";
+// On DDS the bridge's site follows this name, in hexadecimal. A leading zero says that the bridge passes source
+// timestamps on, which earlier releases do not.
+pub(crate) use shoal_bridge_core::member::DDS_NODE;
 
 /// The node of the endpoints that belong to no ROS node. ROS uses the same name for them.
 const BARE_NODE: &str = "_CREATED_BY_BARE_DDS_APP_";
@@ -138,7 +138,10 @@ impl Imports {
             for node in announcement.iter().flat_map(|it| &it.nodes).filter(|node| has_valid_name(node)) {
                 let twin = *twins.entry((&node.namespace, &node.name)).and_modify(|count| *count += 1).or_insert(0);
                 owners.extend(node.endpoints.iter().map(|guid| (*guid, nodes.len())));
-                nodes.push(admit(*id, &node.namespace, &node.name, twin));
+                nodes.push((
+                    admit(*id, &node.namespace, &node.name, twin),
+                    options.view.shows_bare_node(&node.namespace),
+                ));
             }
         }
         // Endpoints that already cross come first, so that a quota refuses the new ones.
@@ -148,7 +151,7 @@ impl Imports {
             let participant = guid.participant();
             // A participant takes an endpoint out of its announcement before it deletes the endpoint.
             let earlier = || before.endpoints.get(guid).map(|import| Ok(import.node.clone()));
-            let node = match owners.get(guid).map(|index| nodes[*index].clone()).or_else(earlier) {
+            let node = match owners.get(guid).map(|index| nodes[*index].0.clone()).or_else(earlier) {
                 _ if is_own(&participant) => None,
                 Some(node) => Some(node),
                 None if imports.waits_for_announcement(*guid, situation) => {
@@ -164,10 +167,10 @@ impl Imports {
                 imports.ignored.entry(topic).or_default().insert(*guid, why);
             }
         }
-        for node in nodes {
+        for (node, is_shown_bare) in nodes {
             match node {
                 Ok(node) if imports.key(&node, Kind::Node, "").is_some_and(|key| exports.shown.contains(&key)) => {}
-                Ok(node) if options.view.rules.show_bare_nodes() && !node.name.starts_with(DDS_NODE) => {
+                Ok(node) if is_shown_bare && !node.name.starts_with(DDS_NODE) => {
                     imports.add_node(node, situation);
                 }
                 Ok(_) => {}

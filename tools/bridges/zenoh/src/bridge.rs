@@ -367,7 +367,7 @@ impl Bridge {
 
     /// Writes the small files in the domain's directory that `--status` and `shoal top` read.
     fn write_status(&mut self) {
-        let status = Status {
+        let mut status = Status {
             listen: self.options.link.listen.iter().map(ToString::to_string).collect(),
             connect: self.options.link.connect.iter().map(ToString::to_string).collect(),
             not_namespaced: self.exports.not_namespaced.clone(),
@@ -378,6 +378,7 @@ impl Bridge {
             remote_nodes: self.network.nodes.count(),
             ..Status::new(&self.options, &mut self.arrived, &mut self.senders.counters)
         };
+        status.obstacles.extend(self.outbox.links.obstacles());
         let of_peers = self.outbox.links.refusals();
         let refused = self.hidden.iter().chain(self.network.refused.values()).chain(&of_peers);
         self.status.write_refused(&self.member.context, refused);

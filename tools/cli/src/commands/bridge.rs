@@ -24,9 +24,13 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let has = |flag: &str| options.arguments.iter().any(|argument| argument == flag);
     // Both programs print the status of all bridges, and only the one for DDS is in every package.
     let name = if has("--dds") || has("--status") && program(DDS).is_absolute() { DDS } else { ZENOH };
-    // `--domain` and `--dir` before the word `bridge` apply to the bridge, too.
+    // `--domain` and `--dir` before the word `bridge` apply to the bridge, too. Only the user sets SHOAL_DIR, because
+    // it turns off the warning of nodes with another /dev/shm.
     let mut command = Command::new(program(name));
-    command.env("ROS_DOMAIN_ID", place.domain()).env("SHOAL_DIR", place.place()?.root).args(&options.arguments);
+    command
+        .env("ROS_DOMAIN_ID", place.domain())
+        .envs(place.dir().map(|dir| ("SHOAL_DIR", dir)))
+        .args(&options.arguments);
     match command.exec() {
         missing if missing.kind() == std::io::ErrorKind::NotFound => {
             Err(if name == DDS { Problem::NoDdsBridge } else { Problem::NoBridge })

@@ -120,12 +120,11 @@ impl Listing<'_> {
         let columns = [("NODE", Left), ("PID", Right), ("PUB", Right), ("SUB", Right), ("SRV", Right), ("CLI", Right)];
         let mut table = Table::new(&columns, 0);
         let own = self.endpoints_of_nodes();
-        let processes: HashMap<u64, u32> = self.s.contexts.iter().map(|c| (c.view.id, c.view.pid)).collect();
         let mut nodes: Vec<&Detail> = self.s.nodes().collect();
         nodes.sort_by_key(|node| full_name(node));
         for node in nodes {
             let counts = own.get(&node.slot).copied().unwrap_or_default();
-            let pid = processes.get(&node.ctx_id).map(u32::to_string).unwrap_or_default();
+            let pid = self.s.pid(node).map_or_else(|| "remote".to_owned(), |pid| pid.to_string());
             table.row([full_name(node), pid].into_iter().chain(counts.map(|n| n.to_string())).collect());
         }
         lines_of(&table, self.width)
@@ -163,7 +162,8 @@ impl Listing<'_> {
             let mut table = Table::new(&[("", Side::Left), ("", Side::Left), ("", Side::Left)], 1);
             for endpoint in endpoints {
                 let side = if endpoint.kind == Kind::Publisher { "  pub" } else { "  sub" };
-                table.row(vec![side.to_owned(), owner(&names, endpoint), format::qos(&endpoint.qos)]);
+                let qos = format::qos(&endpoint.qos, self.s.knows_history(endpoint));
+                table.row(vec![side.to_owned(), owner(&names, endpoint), qos]);
             }
             out.extend(table.lines(self.width).split_off(1));
             if has_types(topic) || has_mismatch(endpoints) {

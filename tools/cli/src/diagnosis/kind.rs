@@ -105,6 +105,11 @@ impl Cause {
         matches!(self, Cause::NoServer | Cause::Nobody)
     }
 
+    /// Whether the other side is missing, and may be a remote node that no bridge reaches.
+    pub fn may_be_remote(self) -> bool {
+        matches!(self, Cause::Ended | Cause::Name | Cause::Domain | Cause::NoNode | Cause::Link)
+    }
+
     /// One word for what is wrong with a subscription or service, for a table cell or a label.
     pub fn label(self) -> String {
         if self.is_mismatch() {

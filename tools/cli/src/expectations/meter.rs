@@ -7,7 +7,6 @@ use crate::place;
 use crate::problem::Problem;
 use shoal_client::peek::{Lag, Peek};
 use shoal_registry::{Detail, EntityStats, Kind, ObserveError, Observer, SlotId};
-use shoal_rmw::tools::remote_identity;
 use shoal_rmw::Deadline;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
@@ -110,7 +109,7 @@ impl Meter {
             let stamp_age = self.stamp_ages.entry(name.clone()).or_default();
             *stamp_age = view.stamp_age(&publishers).unwrap_or(*stamp_age);
             let age = age.map(|(node, age)| (node, age.saturating_add(*stamp_age)));
-            let may_be_bypassed = publishers.iter().any(|publisher| view.has_only_own_readers(publisher));
+            let may_be_bypassed = publishers.iter().any(|publisher| view.snapshot.has_only_own_readers(publisher));
             reading
                 .topics
                 .insert(name.clone(), TopicReading { flow: stream.read(&senders, now), age, may_be_bypassed });
@@ -123,11 +122,6 @@ impl Meter {
 impl View {
     fn endpoints<'a>(&'a self, kind: Kind, name: &'a str) -> impl Iterator<Item = &'a Detail> {
         self.snapshot.live.iter().filter(move |detail| detail.kind == kind && detail.name == name)
-    }
-
-    fn has_only_own_readers(&self, publisher: &Detail) -> bool {
-        let readers = self.endpoints(Kind::Subscription, &publisher.name).filter(|reader| !reader.is_passive());
-        BTreeSet::from_iter(readers.map(|reader| reader.ctx_id)) == BTreeSet::from([publisher.ctx_id])
     }
 
     fn sender(&self, publisher: &Detail) -> Sender {
@@ -161,5 +155,5 @@ pub fn is_of_robot(snapshot: &Snapshot, end: &Detail) -> bool {
     let Some(node) = snapshot.nodes().find(|node| node.slot == end.node.unwrap_or(end.slot)) else { return false };
     let serves_watcher =
         node.full_name().contains(TF_LISTENER) && snapshot.nodes().any(|it| it.ctx_id == node.ctx_id && is_watcher(it));
-    !is_watcher(node) && !serves_watcher && !end.is_passive() && remote_identity(end).is_none()
+    !is_watcher(node) && !serves_watcher && !end.is_passive() && !snapshot.is_remote(end)
 }

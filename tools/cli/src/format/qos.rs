@@ -3,8 +3,9 @@
 use shoal_registry::{ContextLife, Durability, History, Liveliness, Qos, Reliability};
 
 /// A QoS profile. Deadline, lifespan, lease and liveliness appear only if they differ from the default.
-pub fn qos(q: &Qos) -> String {
-    let mut words = vec![reliability(q).to_owned(), durability(q).to_owned(), history(q)];
+pub fn qos(q: &Qos, knows_history: bool) -> String {
+    let mut words = vec![reliability(q).to_owned(), durability(q).to_owned()];
+    words.extend(knows_history.then(|| history(q)));
     for (name, ns) in [("deadline", q.deadline), ("lifespan", q.lifespan), ("lease", q.lease)] {
         if ns != Qos::INFINITE {
             words.push(format!("{name}({}ms)", ns as f64 / 1e6));
@@ -60,10 +61,10 @@ mod tests {
 
     #[test]
     fn a_profile_names_what_is_unusual() {
-        assert_eq!(qos(&Qos::default()), "reliable volatile keep_last(10)");
+        assert_eq!(qos(&Qos::default(), true), "reliable volatile keep_last(10)");
         let odd = Qos { history: History::KeepAll, deadline: 5_000_000, ..Qos::default() };
-        assert_eq!(qos(&odd), "reliable volatile keep_all deadline(5ms)");
+        assert_eq!(qos(&odd, true), "reliable volatile keep_all deadline(5ms)");
         let fast = Qos { deadline: 500_000, ..Qos::default() };
-        assert_eq!(qos(&fast), "reliable volatile keep_last(10) deadline(0.5ms)");
+        assert_eq!(qos(&fast, false), "reliable volatile deadline(0.5ms)");
     }
 }

@@ -212,7 +212,7 @@ mod tests {
     fn a_message_keeps_its_name_after_the_bridge_that_has_named_it_has_ended() {
         let context = context(domain());
         let nodes =
-            [ZENOH_NODE, "_shoal_bridge_dds"].map(|name| Node::new_remote(&context, name, "/", 1).expect("a node"));
+            [ZENOH_NODE, crate::member::DDS_NODE].map(|name| Node::new_remote(&context, name, "/", 1).expect("a node"));
         let [mut zenoh, mut dds] = [Carrier::Zenoh, Carrier::Dds].map(|own| Handover::new(&context, own));
         let entries = || graph::entries(&context).expect("the graph");
         zenoh.follow(&entries());

@@ -7,9 +7,6 @@ use shoal_rmw::{Ending, Result};
 use std::ops::{Range, RangeInclusive};
 use std::time::{Duration, UNIX_EPOCH};
 
-/// A smaller difference between the two clocks is not taken for a suspend.
-const SHORTEST_SUSPEND: Duration = Duration::from_millis(100);
-
 /// The stream of a publisher. Its messages can be read again as long as the publisher keeps them.
 pub trait Stream {
     /// The sequence number of the publisher's last message.
@@ -95,8 +92,7 @@ impl Stream for Ring<'_> {
         // computer was suspended.
         let by_wall = (UNIX_EPOCH + Duration::from_nanos(found.source_timestamp.unsigned_abs())).elapsed();
         let unexplained = by_wall.unwrap_or_default().saturating_sub(found.age);
-        let slept = if unexplained > SHORTEST_SUSPEND { unexplained.min(slept_since_boot()) } else { Duration::ZERO };
-        Ok(Some(Peeked { age: found.age + slept, ..found }))
+        Ok(Some(Peeked { age: found.age + unexplained.min(slept_since_boot()), ..found }))
     }
 
     fn lost_upstream(&self) -> Range<u64> {

@@ -67,13 +67,14 @@ impl Bridge {
         match (is_alive, domain == own) {
             (true, true) => log::info!("reaches the bridge {name:?}"),
             (true, false) => {
-                return log::warn!(
+                let text = format!(
                     "the bridge {name:?} is in domain {domain} and this one in {own}, so nothing crosses between them; \
                      to join it, give --network-domain {domain}"
-                )
+                );
+                return self.outbox.links.set_obstacle(&key, text);
             }
             (false, true) => {}
-            (false, false) => return,
+            (false, false) => return self.outbox.links.remove_obstacle(&key),
         }
         let sites = &mut self.network.sites;
         sites.note(site, key, is_alive.then_some(name));

@@ -7,7 +7,7 @@ use parking_lot::Mutex;
 use shoal_bridge_core::rejections::Rejections;
 use shoal_bridge_core::rules::Refusal;
 use shoal_bridge_feed::path::LinkState;
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Instant;
@@ -65,6 +65,8 @@ struct State {
     silent: HashSet<ZenohId>,
     lost: Option<Instant>,
     warnings: HashSet<String>,
+    /// Why peers stay out now, by the address or the token that this is about.
+    obstacles: BTreeMap<String, String>,
     refusals: Vec<Weak<Refusals>>,
 }
 
@@ -207,6 +209,20 @@ impl Links {
         } else {
             !silent.remove(&session)
         }
+    }
+
+    /// Logs why peers stay out, and keeps that for the status until it is removed.
+    pub(crate) fn set_obstacle(&self, key: &impl ToString, text: String) {
+        self.warn_once(text.clone());
+        self.state.lock().obstacles.insert(key.to_string(), text);
+    }
+
+    pub(crate) fn remove_obstacle(&self, key: &impl ToString) {
+        self.state.lock().obstacles.remove(&key.to_string());
+    }
+
+    pub(crate) fn obstacles(&self) -> Vec<String> {
+        self.state.lock().obstacles.values().cloned().collect()
     }
 
     /// Logs a warning, unless the same one, or `MAX_WARNINGS` different ones, were logged before.

@@ -218,12 +218,14 @@ impl Shared {
             let reason = match bind(endpoint).await {
                 Ok(Some(listener)) => {
                     log::info!("now listens on {endpoint}");
+                    self.links.remove_obstacle(endpoint);
                     return listener;
                 }
                 Ok(None) => "this computer does not have that address".to_owned(),
                 Err(reason) => explain(&reason),
             };
-            self.links.warn_once(format!("cannot listen on {endpoint}: {reason}. The bridge keeps trying"));
+            self.links
+                .set_obstacle(endpoint, format!("cannot listen on {endpoint}: {reason}. The bridge keeps trying"));
             sleep(MAX_RETRY_PAUSE).await;
         }
     }
@@ -269,6 +271,7 @@ impl Shared {
                     None => return self.links.is_abandoned.store(true, Ordering::Relaxed),
                 },
             };
+            self.links.remove_obstacle(&endpoint);
             match self.carry_dialed(&endpoint, stream, zenoh).await {
                 Ok(()) => pause = MIN_RETRY_PAUSE,
                 Err(reason) => self.cannot_connect(&endpoint, &reason),
@@ -282,8 +285,8 @@ impl Shared {
     fn cannot_connect(&self, endpoint: &Address, reason: &io::Error) {
         let was_closed = matches!(reason.kind(), ErrorKind::UnexpectedEof | ErrorKind::ConnectionReset);
         let hint = if was_closed && !endpoint.is_tls { "; if it uses TLS, write tls/ before the address" } else { "" };
-        self.links
-            .warn_once(format!("cannot connect to {endpoint}: {}{hint}. The bridge keeps trying", explain(reason)));
+        let text = format!("cannot connect to {endpoint}: {}{hint}. The bridge keeps trying", explain(reason));
+        self.links.set_obstacle(endpoint, text);
     }
 
     async fn reach(&self, endpoint: &Address) -> TcpStream {

@@ -54,9 +54,10 @@ fn endpoint_token(view: &View, entity: &Detail) -> EndpointToken {
 
 /// A remote token with the names that it gets in the domain. `Ok(None)`: the domain does not show this entity.
 pub(crate) fn inwards(view: &View, Token { node, endpoint }: &Token) -> Result<Option<Token>, Refusal> {
+    let is_shown_bare = view.shows_bare_node(&node.namespace);
     let node = NodeToken { namespace: view.admit_node(&node.namespace, &node.name)?, ..node.clone() };
     let Some(endpoint) = endpoint else {
-        return Ok(view.rules.show_bare_nodes().then_some(Token { node, endpoint: None }));
+        return Ok(is_shown_bare.then_some(Token { node, endpoint: None }));
     };
     let name = view.admit_endpoint(endpoint.kind, &endpoint.name, &full_name(&node.namespace, &node.name))?;
     Ok(name.map(|name| Token { node, endpoint: Some(EndpointToken { name, ..endpoint.clone() }) }))

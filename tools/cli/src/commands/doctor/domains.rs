@@ -12,7 +12,7 @@ use crate::diagnosis::kind::Cause;
 use crate::diagnosis::observe::{Domain, Host};
 use crate::diagnosis::role::Role;
 use crate::format::{count, distinct, list, whose};
-use shoal_registry::{ContextLife, Deserted, ObserveError};
+use shoal_registry::{ContextLife, Deserted, Kind, ObserveError};
 use shoal_rmw::tools::neighbours::{neighbours, Neighbour, NodeOwner};
 use shoal_rmw::tools::Place;
 
@@ -85,7 +85,10 @@ fn inhabited(host: &Host, domain: &Domain) -> Vec<Finding> {
     findings.extend(older(&domain.snapshot));
     findings.extend(leftovers(domain));
     let nodes = count(domain.snapshot.nodes().count(), "node");
-    let what = format!("domain {}: {nodes} of {}", domain.name, whose(domain.owner));
+    let mut what = format!("domain {}: {nodes} of {}", domain.name, whose(domain.owner));
+    if let remote @ 1.. = domain.all(Kind::Node).filter(|node| node.is_remote()).count() {
+        what += &format!(", {remote} of them remote");
+    }
     findings.push(ok(what).brief(format!("domain {} has {nodes}", domain.name)));
     findings.extend(releases(&domain.name, &domain.snapshot));
     findings
@@ -100,7 +103,7 @@ fn never_published(topic: &Topic<'_>) -> Option<Finding> {
     let nodes = distinct(topic.senders.iter().map(|sender| sender.node()));
     let what = format!("no message of {} was seen on {} yet", list(&nodes), topic.name);
     let mut finding = remark(what).cause(Cause::Silent).on(topic.name).of(nodes);
-    finding.is_unseen = topic.readers.iter().all(|reader| reader.may_be_bypassed() || reader.detail.is_passive());
+    finding.is_unseen = topic.senders.iter().any(|sender| topic.home.snapshot.has_only_own_readers(sender.detail));
     Some(finding)
 }
 

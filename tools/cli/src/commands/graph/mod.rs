@@ -94,8 +94,10 @@ fn remove_unused_services(traffic: &mut Traffic, domain: &Domain) -> usize {
 
 fn facts(traffic: &Traffic) -> Value {
     let nodes = traffic.contexts.iter().flat_map(|process| {
-        let node = |name| json!({"name": name, "context": format!("{:016x}", process.id), "pid": process.pid});
-        process.nodes.iter().map(node)
+        process.nodes.iter().map(|name| {
+            let pid = (!process.remote_nodes.contains(name)).then_some(process.pid);
+            json!({"name": name, "context": format!("{:016x}", process.id), "pid": pid})
+        })
     });
     let mut all = json::traffic(traffic);
     all["nodes"] = nodes.collect();

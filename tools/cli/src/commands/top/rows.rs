@@ -181,15 +181,17 @@ fn nodes(traffic: &Traffic, view: &View, growing: &HashMap<u64, Growth>) -> (cra
         let growth = growing.get(&process.id);
         let memory = bytes(process.memory);
         let load = process.busiest.get(&name);
+        let is_remote = process.remote_nodes.contains(&name);
+        let of_process = |cell: String| if is_remote { String::new() } else { cell };
         let row = vec![
             name,
             per_second(|node| node.sends),
             per_second(|node| node.takes),
             per_second(|node| node.misses),
-            if growth.is_some() { format!("{memory}, grows") } else { memory },
-            process.pid.to_string(),
-            format!("{}/s", rate(process.wake_ups)),
-            process.cpu_percent.map(|cpu| format!("{}%", number(cpu))).unwrap_or_default(),
+            of_process(if growth.is_some() { format!("{memory}, grows") } else { memory }),
+            if is_remote { "remote".to_owned() } else { process.pid.to_string() },
+            of_process(format!("{}/s", rate(process.wake_ups))),
+            of_process(process.cpu_percent.map(|cpu| format!("{}%", number(cpu))).unwrap_or_default()),
             node.and_then(|node| node.age).map(latency).unwrap_or_default(),
             slowest(node.iter().flat_map(|node| node.callbacks.iter().copied())),
             load.map(|load| bounded(format!("{}%", number(load.busy)), load.is_exact)).unwrap_or_default(),

@@ -51,7 +51,7 @@ fn sender(topic: &Topic<'_>, end: Endpoint<'_>) -> Vec<String> {
             format!("{node} calls {} ({ty}): {} so far.", topic.name, count(sent.total as usize, "time"))
         }
     };
-    let mut sentences = vec![first, qos_sentence("It offers", &end.detail.qos), process_sentence(end)];
+    let mut sentences = vec![first, qos_sentence("It offers", end), process_sentence(end)];
     sentences.extend(
         end.jitter().map(|jitter| format!("The time between its messages has a jitter of {}.", latency(jitter))),
     );
@@ -68,7 +68,7 @@ fn reader(topic: &Topic<'_>, end: Endpoint<'_>) -> Vec<String> {
         TopicKind::Service => format!("{node} offers {} ({ty}).", topic.name),
         TopicKind::Topic => format!("{node} subscribes to {} ({ty}).", topic.name),
     };
-    let mut sentences = vec![first, qos_sentence("It asks for", &end.detail.qos), process_sentence(end)];
+    let mut sentences = vec![first, qos_sentence("It asks for", end), process_sentence(end)];
     let (unheard, heard): (Vec<Endpoint<'_>>, Vec<Endpoint<'_>>) =
         topic.senders.iter().copied().partition(|sender| obstacle(*sender, end).is_some());
     if !heard.is_empty() {
@@ -93,7 +93,8 @@ fn copying(topic: &Topic<'_>, end: Endpoint<'_>) -> Vec<String> {
 }
 
 /// A sentence with a QoS profile, in the words that the ROS 2 client libraries use.
-fn qos_sentence(start: &str, q: &Qos) -> String {
+fn qos_sentence(start: &str, end: Endpoint<'_>) -> String {
+    let q = &end.detail.qos;
     let reliability = match q.reliability {
         Reliability::Reliable => "RELIABLE",
         Reliability::BestEffort => "BEST_EFFORT",
@@ -102,7 +103,10 @@ fn qos_sentence(start: &str, q: &Qos) -> String {
         Durability::Volatile => "VOLATILE (no earlier messages)",
         Durability::TransientLocal => "TRANSIENT_LOCAL (earlier messages, too)",
     };
-    let mut text = format!("{start} {reliability}, {durability}, {}", history(q).to_uppercase());
+    let mut text = format!("{start} {reliability}, {durability}");
+    if end.domain.snapshot.knows_history(end.detail) {
+        text += &format!(", {}", history(q).to_uppercase());
+    }
     for (name, ns) in [("deadline", q.deadline), ("lifespan", q.lifespan), ("lease", q.lease)] {
         if ns != Qos::INFINITE {
             text += &format!(", {name} {}", span(ns.unsigned_abs()));
@@ -115,6 +119,7 @@ fn qos_sentence(start: &str, q: &Qos) -> String {
 pub fn process_sentence(end: Endpoint<'_>) -> String {
     let cpu = end.cpu_percent().map(|cpu| format!(", and uses {} % of a core", number(cpu))).unwrap_or_default();
     match (end.process(), end.pid()) {
+        _ if end.is_remote() => "It is remote, so its counts and rates are those of the bridge.".to_owned(),
         (Some(process), _) if process.is_stopped => format!("Its process {} is stopped.", described(process)),
         (Some(process), _) => format!("Its process is {}{cpu}.", described(process)),
         (None, Some(pid)) => format!("Its process is {pid}."),
@@ -142,7 +147,7 @@ pub fn json<'a>(endpoints: impl Iterator<Item = (&'a Topic<'a>, Endpoint<'a>)>) 
     let mut names = None;
     let ends = endpoints.map(|(topic, end)| {
         let names = names.get_or_insert_with(|| topic.home.snapshot.node_names());
-        let mut object = json::endpoint(end.detail, names);
+        let mut object = json::endpoint(end.detail, &topic.home.snapshot, names);
         object["pid"] = json!(end.pid());
         let process = end.process();
         object["stopped"] = json!(process.map(|process| process.is_stopped));

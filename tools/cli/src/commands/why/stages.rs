@@ -45,12 +45,14 @@ fn message_rows(topic: &Topic<'_>, pairing: &Pairing<'_>) -> Vec<(&'static str, 
     let mut published = format!("{total}, {}/s", rate(per_second));
     let silence = topic.senders.iter().filter_map(|sender| sender.silence()).min();
     published.extend(silence.map(|silence| format!(", the last one {} ago", span(silence))));
-    if per_second == 0.0 && reader.may_be_bypassed() {
+    if topic.senders.iter().any(|sender| sender.is_remote()) {
+        published += ", not counting what a bridge has not brought";
+    } else if per_second == 0.0 && reader.may_be_bypassed() {
         published += ", not counting intra-process messages";
     }
     let mut taken = format!("{}, {}/s", stages.total.taken, rate(pairing.taken_per_second()));
     if reader.is_remote() {
-        taken += if stages.is_unconfirmed { ", by the bridge" } else { ", through a bridge" };
+        taken = format!("at most {taken}, through a bridge");
     }
     let counts = stages.total;
     for (number, fate) in [(counts.skipped, "skipped"), (counts.lost, "lost"), (counts.rejected, "filtered out")] {

@@ -57,7 +57,7 @@ impl Answer {
             }
         }
         if findings.is_empty() {
-            findings.extend(from_another_computer(&topic));
+            findings.extend(from_remote(&topic));
         }
         let answer = if findings.is_empty() {
             Answer { verdict: Verdict::Yes, text: all_is_well(&topic), findings }
@@ -172,6 +172,9 @@ impl Answer {
         let bridges = question.home.into_iter().flat_map(|home| obstacles(home, &question.name));
         let Some(at) = self.findings.iter().position(|finding| finding.cause.is_absence()) else {
             self.findings.extend(bridges);
+            if self.first().is_some_and(|first| first.cause.may_be_remote()) {
+                self.findings.extend(network::troubles(host, domain));
+            }
             return self;
         };
         let number = domain.parse().ok().filter(|number| host.other_shm.contains(number));
@@ -183,6 +186,9 @@ impl Answer {
         if at == 0 {
             self.text = self.findings[0].what.clone();
         }
+        let (facts, troubles): (Vec<_>, Vec<_>) =
+            network::other_computers(host, domain).into_iter().partition(|it| it.level == Level::Ok);
+        self.findings.extend(troubles);
         self.findings.extend(apart::hidden_users(host, domain));
         self.findings.extend(apart::other_middleware(host, domain));
         self.findings.extend(question.home.and_then(|home| ended::last_death(host, home, &question.name)));
@@ -193,7 +199,7 @@ impl Answer {
                 self.findings.extend(apart::other_directory(place, host, domain));
             }
         }
-        self.findings.extend(network::other_computers(host, domain));
+        self.findings.extend(facts);
         self
     }
 
@@ -249,12 +255,11 @@ fn unused(topic: &Topic<'_>) -> Finding {
     remark(what).cause(Cause::Unconfirmed).means(Verdict::CannotTell).on(topic.name).of(nodes)
 }
 
-/// The finding for messages that arrive from a computer whose counts are not known here.
-fn from_another_computer(topic: &Topic<'_>) -> Option<Finding> {
+/// The finding for messages that arrive from a publisher whose counts are not known here.
+fn from_remote(topic: &Topic<'_>) -> Option<Finding> {
     let remote = topic.senders.iter().find(|sender| topic.kind == TopicKind::Topic && sender.is_remote())?.node();
-    let what = format!("{}. {remote} is on another computer, and a bridge cannot count every loss", all_is_well(topic));
-    let advice =
-        format!("to be sure that none is lost, compare the rate with that of `shoal why {}` there", topic.name);
+    let what = format!("{}. {remote} is remote, and a bridge cannot count every loss", all_is_well(topic));
+    let advice = "to be sure that none is lost, compare the rate with that at the publisher";
     Some(note(what, advice).cause(Cause::Unconfirmed).on(topic.name).of([remote]))
 }
 

@@ -34,9 +34,11 @@ pub fn of_empty_domain(place: &Place, host: &Host, domain: &str) -> Vec<Finding>
     findings
 }
 
-/// A finding that ROS programs with this domain ID use another middleware.
+/// A finding that ROS programs with this domain ID use another middleware, which no bridge connects.
 pub fn other_middleware(host: &Host, domain: &str) -> Option<Finding> {
-    let foreign: Vec<_> = host.foreign(domain).collect();
+    let bridges = host.shown(domain).map(Domain::bridges).unwrap_or_default();
+    let has_dds_bridge = bridges.iter().any(|status| status.dds.is_some() && status.is_connected());
+    let foreign: Vec<_> = host.foreign(domain).filter(|process| !has_dds_bridge || !process.uses_dds()).collect();
     let first = foreign.first()?;
     let what = format!(
         "domain {domain} has {} on another middleware, such as process {} ({}) on {}",

@@ -61,7 +61,7 @@ fn by_rule(status: &Status, name: &str, nodes: &[String]) -> Option<Finding> {
         let peers = alike.filter_map(|other| Some(other.peer.as_ref()?.escape_debug().to_string()));
         format!("crossing its link with {}", list(&distinct(peers)))
     } else {
-        blocked_way(status, refusal).to_owned()
+        "crossing".to_owned()
     };
     Some(match &refusal.denied_by {
         None => note(
@@ -73,17 +73,6 @@ fn by_rule(status: &Status, name: &str, nodes: &[String]) -> Option<Finding> {
             "if the other end is on another computer, start the bridge without that rule",
         ),
     })
-}
-
-/// The direction that a refusal is about. A rule may block one direction only, which shows if messages cross in the other.
-fn blocked_way(status: &Status, refusal: &Refusal) -> &'static str {
-    let topic = refusal.name.strip_prefix("topic:");
-    let crossing = status.topics.iter().find(|known| topic == Some(known.name.as_str()));
-    match crossing.map(|crossing| crossing.direction.as_str()) {
-        Some("out") => "coming in",
-        Some("in") => "going out",
-        _ => "crossing",
-    }
 }
 
 fn by_namespace(status: &Status, name: &str) -> Option<Finding> {
@@ -102,7 +91,6 @@ fn by_namespace(status: &Status, name: &str) -> Option<Finding> {
 mod tests {
     use super::*;
     use serde_json::json;
-    use shoal_bridge_core::status::TopicStatus;
 
     fn parsed(status: serde_json::Value) -> Status {
         serde_json::from_value(status).expect("a status")
@@ -148,14 +136,12 @@ mod tests {
             {"name": "topic:/map", "denied_by": null, "peer": "desk-1"},
             {"name": "topic:/map", "denied_by": "/map,direction=in"},
         ]);
-        let traffic = shoal_bridge_core::traffic::Traffic::default();
-        let topic = TopicStatus { name: "/map".into(), direction: "out".into(), traffic, per_second: traffic };
-        let status = parsed(json!({"name": "r1", "topics": [topic], "refused": refused}));
+        let status = parsed(json!({"name": "r1", "refused": refused}));
         assert_eq!(
             ["/scan", "/map"].map(|name| by_rule(&status, name, &[]).expect("a finding").what),
             [
                 "the bridge r1 keeps topic:/scan from crossing its link with desk-1 and desk-2, by --deny /scan,peer=desk-*",
-                "the bridge r1 keeps topic:/map from coming in, by --deny /map,direction=in"
+                "the bridge r1 keeps topic:/map from crossing, by --deny /map,direction=in"
             ]
         );
     }

@@ -2,7 +2,7 @@
 
 use super::topic::Topic;
 use super::Cause;
-use crate::diagnosis::finding::{wrong, Finding, Verdict};
+use crate::diagnosis::finding::{remark, wrong, Finding, Verdict};
 use shoal_bridge_core::status::Status;
 use shoal_registry::LossCause;
 
@@ -13,19 +13,36 @@ pub fn bridge_troubles(topic: &Topic<'_>) -> Vec<Finding> {
         let verdict = if has_taken() { finding.verdict.min(Verdict::Partly) } else { finding.verdict };
         finding.means(verdict)
     };
-    topic.home.bridges().iter().filter_map(|status| trouble(status, topic.name)).map(soften).collect()
+    let of_bridge = |status: &Status| trouble(status, topic.name).map(soften).or_else(|| drops(status, topic));
+    topic.home.bridges().iter().filter_map(of_bridge).collect()
 }
 
 fn trouble(status: &Status, name: &str) -> Option<Finding> {
-    let text = status.troubles().get(name)?.replace(char::is_control, "?");
-    let Some(dds) = &status.dds else {
-        let advice = "see `shoal bridge --status`, and \"Limits\" in docs/deploy/zenoh-bridge.md";
-        return Some(wrong(format!("the Zenoh bridge reports for {name}: {text}"), advice).cause(Cause::Lost).on(name));
-    };
-    let advice = "see `shoal bridge --status`, and \"Lost messages\" and \"Limits\" in docs/deploy/dds-bridge.md";
-    let finding = wrong(format!("the DDS bridge reports for {name}: {text}"), advice).cause(Cause::DdsBridge).on(name);
+    let (kind, text) = (status.kind(), status.troubles().get(name)?.replace(char::is_control, "?"));
+    let what = format!("the {kind} bridge reports for {name}: {text}{}", measurements(status, name));
+    let advice =
+        format!("see `shoal bridge --status`, and \"Limits\" in docs/deploy/{}-bridge.md", kind.to_lowercase());
+    let finding = wrong(what, advice).on(name);
+    let Some(dds) = &status.dds else { return Some(finding.cause(Cause::Lost)) };
     let is_over = dds.loss_causes.get(name).is_some_and(|cause| cause == LossCause::Interruption.word());
-    Some(if is_over { finding.means(Verdict::YesBut) } else { finding })
+    Some(finding.cause(Cause::DdsBridge).means(if is_over { Verdict::YesBut } else { Verdict::No }))
+}
+
+/// A remote subscription counts as having taken the messages that the bridge drops, for example because of a limit.
+fn drops(status: &Status, topic: &Topic<'_>) -> Option<Finding> {
+    let name = topic.name;
+    let has_dropped = status.topics.iter().any(|it| it.name == name && it.direction == "out" && it.traffic.dropped > 0);
+    let what = format!("the {} bridge has not passed on all of {name}{}", status.kind(), measurements(status, name));
+    let is_concerned = has_dropped && topic.readers.iter().any(|reader| reader.is_remote());
+    is_concerned.then(|| remark(what).cause(Cause::Unconfirmed).on(name))
+}
+
+/// Further sentences with the traffic of a topic and the round trips. Empty if no message has reached the bridge.
+fn measurements(status: &Status, name: &str) -> String {
+    let Some(topic) = status.topics.iter().filter(|it| it.name == name).max_by_key(|it| it.traffic.dropped) else {
+        return String::new();
+    };
+    format!(". It counts {topic}. It is {}", status.connections().join("; "))
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Explains the state of a client that matches its service.
 
 use super::busy::{blame, starvation};
-use super::process::{halted, how_to_inspect};
+use super::process::{halted, how_to_inspect, ASK_THERE};
 use super::Cause;
 use crate::diagnosis::finding::{note, remark, Finding, Level};
 use crate::diagnosis::observe::Endpoint;
@@ -18,6 +18,9 @@ pub fn finding(client: Endpoint<'_>, services: &[Endpoint<'_>], call: &Call) -> 
     let server = list(&servers);
     let state = call.state();
     let waits = |what: String, cause| {
+        if client.is_remote() {
+            return note(what, ASK_THERE).cause(cause);
+        }
         if let Some(blame) = starvation(client) {
             return note(what + &blame.what, blame.advice).cause(cause);
         }
@@ -54,7 +57,8 @@ pub fn finding(client: Endpoint<'_>, services: &[Endpoint<'_>], call: &Call) -> 
                 span(call.unanswered_for?)
             );
             let advice = format!("unless the service takes this long, its callback hangs. {BLOCKED_EXECUTOR}");
-            note(what, advice + &how_to_inspect(services[0])).cause(Cause::Unanswered).of(servers)
+            let advice = if services[0].is_remote() { ASK_THERE.into() } else { advice + &how_to_inspect(services[0]) };
+            note(what, advice).cause(Cause::Unanswered).of(servers)
         }
         CallState::Stuck => {
             let waited = span(call.response_waited?);

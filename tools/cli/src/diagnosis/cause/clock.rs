@@ -89,9 +89,16 @@ pub fn trouble(sender: Endpoint<'_>) -> Option<Finding> {
             return None;
         }
         let by = difference(behind);
-        let what = format!("the clock of {node} is {by} this computer's, and so is the time of its messages on {name}");
-        let advice = format!("start {node} again without what changes its clock (see LD_PRELOAD and FAKETIME)");
-        wrong(what, advice).cause(Cause::Clock).means(Verdict::YesBut)
+        let finding = if sender.is_remote() {
+            let what = format!("the messages of {node} on {name} arrive with a time that is {by} this computer's");
+            note(what, "compare the clocks of both computers. If they agree, the messages were delayed on their way")
+        } else {
+            wrong(
+                format!("the clock of {node} is {by} this computer's, and so is the time of its messages on {name}"),
+                format!("start {node} again without what changes its clock (see LD_PRELOAD and FAKETIME)"),
+            )
+        };
+        finding.cause(Cause::Clock).means(Verdict::YesBut)
     } else {
         // A header without a frame is not filled in at all.
         let is_unused = |bad: &BadStamp| *bad == BadStamp::Zero && frame_id(sender).is_none();

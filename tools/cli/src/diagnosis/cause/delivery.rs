@@ -2,7 +2,7 @@
 
 use super::busy::{blame, starvation};
 use super::pair::override_for;
-use super::process::{halted, how_to_inspect};
+use super::process::{halted, how_to_inspect, ASK_THERE};
 use super::replay::held_by_run;
 use super::{losses, Cause};
 use crate::diagnosis::finding::{note, remark, wrong, Finding, Level};
@@ -23,6 +23,9 @@ pub fn finding(pairing: &Pairing<'_>, stages: &Stages) -> Option<Finding> {
         ReaderState::Resting => stuck(pairing, stages).level(Level::Note),
         ReaderState::Losing if stages.lacks_memory => short_of_memory(pairing),
         ReaderState::Losing => losses::of(pairing.reader)?.level(Level::Wrong),
+        ReaderState::Slow | ReaderState::TakesNewest if pairing.reader.is_remote() => {
+            note(format!("messages of {name} wait for the remote node {node}"), ASK_THERE).cause(Cause::Late)
+        }
         ReaderState::Slow => slow(pairing, stages),
         ReaderState::TakesNewest => {
             let what = format!("{}, because its depth of 1 keeps only the newest", share(pairing, stages));
@@ -44,9 +47,8 @@ pub fn finding(pairing: &Pairing<'_>, stages: &Stages) -> Option<Finding> {
                 .cause(Cause::Filter)
         }
         ReaderState::Unconfirmed => {
-            let what = format!("{node} is on another computer, and does not confirm best-effort messages of {name}");
-            note(what, "ask on that computer. `shoal bridge --status` shows what leaves this one")
-                .cause(Cause::Unconfirmed)
+            let what = format!("{node} is remote, and does not confirm best-effort messages of {name}");
+            note(what, ASK_THERE).cause(Cause::Unconfirmed)
         }
         ReaderState::NothingYet if stages.published.iter().all(|sender| sender.total == 0) => return None,
         ReaderState::NothingYet => {
@@ -62,9 +64,7 @@ fn with_blame(mut finding: Finding, pairing: &Pairing<'_>, stages: &Stages) -> F
     let reader = pairing.reader;
     let mut advice = "check the load of the computer, and how often the node spins".to_owned();
     finding.nodes = vec![pairing.reader.node()];
-    if pairing.reader.is_remote() {
-        advice = "check the link with `shoal bridge --status`, and ask on the node's computer".into();
-    } else if let Some(blame) = stages.occupation.map(|it| blame(reader, it)).or_else(|| starvation(reader)) {
+    if let Some(blame) = stages.occupation.map(|it| blame(reader, it)).or_else(|| starvation(reader)) {
         finding.what += &blame.what;
         if let Some(other) = blame.node.filter(|node| *node != pairing.reader.node()) {
             finding.brief = finding.brief.map(|brief| format!("{brief}; {other} holds up its thread"));
@@ -117,18 +117,15 @@ fn slow(pairing: &Pairing<'_>, stages: &Stages) -> Finding {
 fn stuck(pairing: &Pairing<'_>, stages: &Stages) -> Finding {
     let (reader, waited) = (pairing.reader, span(stages.waited.unwrap_or(0)));
     let (node, name) = (reader.node(), &reader.detail.name);
-    let what = if reader.is_remote() {
-        format!("{node} takes nothing from {name}, although messages wait. It is behind a bridge")
-    } else {
-        format!("{node} has taken nothing from {name} for {waited}, although messages wait")
-    };
+    if reader.is_remote() {
+        let what = format!("{node} takes nothing from {name}, although messages wait. It is remote");
+        return wrong(what, ASK_THERE).cause(Cause::Stuck);
+    }
+    let what = format!("{node} has taken nothing from {name} for {waited}, although messages wait");
     if let Some(finding) = held_by_run(reader, &what) {
         return finding;
     }
-    let finding = if reader.is_remote()
-        || stages.is_starved
-        || stages.occupation.is_some_and(|occupation| occupation.is_exact)
-    {
+    let finding = if stages.is_starved || stages.occupation.is_some_and(|occupation| occupation.is_exact) {
         with_blame(wrong(what, ""), pairing, stages)
     } else if stages.occupation.is_some() {
         with_blame(note(what, "unless it reads them only on demand"), pairing, stages)

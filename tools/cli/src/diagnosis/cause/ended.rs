@@ -1,5 +1,6 @@
 //! Nodes that have ended, and endpoints that their nodes have closed.
 
+use super::process::ASK_THERE;
 use super::Cause;
 use crate::diagnosis::finding::{guess, note, remark, wrong, Finding, Level};
 use crate::diagnosis::observe::{full_name, Domain, Endpoint, Host, TF_LISTENER};
@@ -30,6 +31,8 @@ pub struct Ended {
     pub runs: bool,
     /// The endpoint is a subscription that has taken a message.
     pub has_taken: bool,
+    /// A bridge has shown it, so the real node may still run. `died` is then about the bridge.
+    is_remote: bool,
 }
 
 impl Ended {
@@ -52,7 +55,8 @@ impl Ended {
             let is_watcher = detail.kind != Kind::Publisher && is_tool;
             if !is_restarted && !is_watcher && !node.contains(TF_LISTENER) {
                 let has_taken = home.departed.iter().any(|left| left.has_taken && left.detail.slot == detail.slot);
-                all.push(Ended { node, ago, died, runs, has_taken });
+                let is_remote = home.snapshot.is_remote(detail);
+                all.push(Ended { node, ago, died, runs: runs && !is_remote, has_taken, is_remote });
             }
         }
         all.sort_by_key(|ended| ended.ago);
@@ -67,7 +71,10 @@ impl Ended {
     /// A finding that the node has ended. Its text begins with `start`.
     pub fn finding(&self, start: &str) -> Finding {
         let what = format!("{start}{} ended {}", self.node, self.when());
-        let finding = if self.died {
+        let finding = if self.is_remote {
+            let what = format!("{start}{} is remote, and left the graph {}", self.node, self.when());
+            note(what + if self.died { ", when its bridge was killed or failed" } else { "" }, ASK_THERE)
+        } else if self.died {
             wrong(
                 format!("{what}, without a shutdown or with a failure (killed, crashed, or exited with an error)"),
                 "start it again. If it should not have ended: check its last output and `dmesg | grep -i kill`",
@@ -100,7 +107,8 @@ pub fn dead_nodes(host: &Host, home: &Domain) -> Vec<Finding> {
 
 /// A guess that the node which has died last should have been on the other side of a name.
 pub fn last_death(host: &Host, home: &Domain, name: &str) -> Option<Finding> {
-    let dead = Ended::all(host, home, |detail| detail.kind == Kind::Node).into_iter().find(|ended| ended.died)?;
+    let dead =
+        Ended::all(host, home, |detail| detail.kind == Kind::Node).into_iter().find(|it| it.died && !it.is_remote)?;
     let fact = format!("the node {} ended {}, without a shutdown or with a failure", dead.node, dead.when());
     Some(guess(&fact, &format!("it should have used {name}"), "").cause(Cause::Ended).on(name).of([dead.node]))
 }
@@ -112,7 +120,7 @@ pub fn restarts(home: &Domain, is_wanted: impl Fn(&str) -> bool) -> Vec<Finding>
     let stayed = home.snapshot.dead.iter().map(|detail| (detail, home.observer().stats(detail).and_then(|it| it.gone)));
     let ends = stayed.chain(home.departed.iter().map(|left| (&left.detail, Some(left.gone))));
     let mut deaths: BTreeMap<String, BTreeSet<u64>> = BTreeMap::new();
-    for (detail, gone) in ends.filter(|(detail, _)| !is_usual(&detail.name)) {
+    for (detail, gone) in ends.filter(|(detail, _)| !is_usual(&detail.name) && !home.snapshot.is_remote(detail)) {
         if gone.is_some_and(|gone| !gone.died || gone.has_succeeded) {
             continue;
         }

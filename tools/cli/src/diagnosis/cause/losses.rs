@@ -20,7 +20,7 @@ fn place(cause: LossCause) -> (&'static str, &'static str) {
         LossCause::Keys => ("at a publisher with too many keys", "use fewer keys"),
         LossCause::Undecodable => ("when it deserialized them", "build both sides with one definition of the type"),
         LossCause::OnTheWay | LossCause::Interruption => {
-            ("on their way from another computer", "see `shoal bridge --status` on both computers")
+            ("on their way through a bridge", "see `shoal bridge --status`, also on the sender's computer")
         }
         LossCause::Ended => ("with senders that had ended", LARGER),
         LossCause::Unfiltered => ("before its filter saw them", "give its process more CPU time"),

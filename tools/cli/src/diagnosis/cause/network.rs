@@ -1,27 +1,62 @@
-//! Findings on other computers, which need a bridge.
+//! Findings on other computers, which need a bridge that is connected.
 
 use super::Cause;
-use crate::diagnosis::finding::{note, Finding};
+use crate::diagnosis::finding::{note, ok, wrong, Finding, Level};
 use crate::diagnosis::observe::{Domain, Host};
+use crate::format::count;
+use shoal_bridge_core::status::Status;
 use shoal_rmw::ignored::{self, HOW_TO_CONNECT};
 
-/// A note on what keeps the nodes of other computers out of a domain. `None`: nothing shows that there are any.
-pub fn other_computers(host: &Host, domain: &str) -> Option<Finding> {
+/// A finding for each bridge of a domain, or one that there is none.
+pub fn other_computers(host: &Host, domain: &str) -> Vec<Finding> {
     let home = host.shown(domain);
-    let bridges = home.map(Domain::bridges).unwrap_or_default();
-    let finding = if bridges.is_empty() {
-        let setting = setting(host, home)?;
-        let what =
-            format!("{setting} is set, but no bridge runs in domain {domain}, so other computers are not connected");
-        note(what, HOW_TO_CONNECT)
-    } else if bridges.iter().all(|bridge| bridge.dds.is_none()) {
-        let what = format!("the bridge of domain {domain} connects other computers, but not their nodes on DDS");
-        note(what, "for nodes on DDS, start `shoal bridge --dds`. `shoal bridge --status` lists the peers")
-    } else {
-        let what = format!("nodes of other computers reach domain {domain} only through its bridge");
-        note(what, "`shoal bridge --status` lists the peers")
+    let mut bridges = home.map(Domain::bridges).unwrap_or_default();
+    if !bridges.is_empty() {
+        bridges.retain(|status| status.dds.as_ref().is_none_or(|dds| !dds.standby));
+        return bridges.iter().map(|status| peers(domain, status)).collect();
+    }
+    let fact = format!("no bridge runs in domain {domain}, so other computers are not connected");
+    let finding = match setting(host, home) {
+        Some(setting) => note(format!("{setting} is set, but {fact}"), HOW_TO_CONNECT),
+        None => ok(fact).brief("no bridge runs".into()),
     };
-    Some(finding.cause(Cause::NoBridge))
+    vec![finding.cause(Cause::NoBridge)]
+}
+
+/// Those of [`other_computers`] that may need attention.
+pub fn troubles(host: &Host, domain: &str) -> Vec<Finding> {
+    other_computers(host, domain).into_iter().filter(|finding| finding.level < Level::Ok).collect()
+}
+
+/// Which peers a bridge has, and what it knows to keep others out.
+fn peers(domain: &str, status: &Status) -> Finding {
+    let bridge = format!("the {} bridge of domain {domain}", status.kind());
+    if let Some(silence) = status.silence() {
+        let what = format!("{bridge} has reported nothing for {silence:.0} s");
+        return note(what, format!("check whether its process {} is stopped", status.worker_pid)).cause(Cause::Link);
+    }
+    if let Some(dds) = status.dds.as_ref().filter(|dds| !dds.humble && dds.humble_participants > 0) {
+        let what = format!("{bridge} can crash {} of ROS 2 Humble", count(dds.humble_participants, "DDS participant"));
+        return wrong(what, "restart it with: shoal bridge --dds --humble").cause(Cause::Bridge);
+    }
+    let mut what = format!("{bridge} is {}", status.connections().join("; "));
+    let mut obstacles = status.obstacles.clone();
+    if status.is_connected() {
+        what += &format!(", and shows {}", count(status.remote_nodes, "remote node"));
+    } else if let Some(last) = status.rejections.last() {
+        obstacles.push(format!("its last refusal was of {}: {}", last.peer, last.reason));
+    }
+    let finding = if !obstacles.is_empty() {
+        note(format!("{what}; {}", obstacles.join("; ")), "")
+    } else if status.is_connected() {
+        return ok(what);
+    } else if let Some(dds) = &status.dds {
+        let id = dds.domain;
+        note(what, format!("a peer needs ROS_DOMAIN_ID={id}, and a network and firewalls that pass UDP multicast"))
+    } else {
+        note(what, "a peer needs `shoal bridge --connect`, and firewalls that pass the port. DDS needs --dds instead")
+    };
+    finding.cause(Cause::NoBridge)
 }
 
 /// A variable with which this shell or a node of the domain asks another middleware for the network.
@@ -34,4 +69,19 @@ fn setting(host: &Host, home: Option<&Domain>) -> Option<&'static str> {
             setting
         })
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shoal_bridge_core::status::DdsStatus;
+
+    #[test]
+    fn a_humble_peer_is_a_problem_without_the_option() {
+        let level = |humble| {
+            let dds = Some(DdsStatus { humble, participants: 1, humble_participants: 1, ..DdsStatus::default() });
+            peers("0", &Status { dds, time: f64::MAX, ..Status::default() }).level
+        };
+        assert_eq!([false, true].map(level), [Level::Wrong, Level::Ok]);
+    }
 }

@@ -5,6 +5,9 @@ use crate::diagnosis::finding::{wrong, Finding};
 use crate::diagnosis::observe::{Endpoint, Process};
 use crate::diagnosis::stages::Halt;
 
+/// The advice if a remote node, its link or a bridge may be the cause.
+pub const ASK_THERE: &str = "see `shoal bridge --status` for the link, and check the node on its computer";
+
 /// The PID and name of a process: `4711 (python3)`.
 pub fn described(process: &Process) -> String {
     format!("{} ({})", process.pid, process.name)
@@ -17,20 +20,22 @@ pub fn how_to_continue(process: &Process) -> String {
 /// A sentence, with a blank before it, on how to find out where the process of an endpoint hangs. Empty if that
 /// process is not known.
 pub fn how_to_inspect(end: Endpoint<'_>) -> String {
-    let process = end.process().filter(|_| !end.is_remote());
-    process.map(|it| format!(" See what it does: py-spy dump --pid {0}, or gdb -p {0}", it.pid)).unwrap_or_default()
+    end.process()
+        .map(|it| format!(" See what it does: py-spy dump --pid {0}, or gdb -p {0}", it.pid))
+        .unwrap_or_default()
 }
 
 /// The finding for a node or endpoint that can do nothing. `what` says what it does not do.
 pub fn halted(end: Endpoint<'_>, halt: Halt, what: &str) -> Option<Finding> {
     Some(match halt {
         Halt::Stopped => {
-            let process = end.process()?;
-            let what = format!("{what}: its process {} is stopped", described(process));
+            let process = end.domain.process_of(end.detail.ctx_id)?;
+            let whose = if end.is_remote() { "it is remote, and the bridge's" } else { "its" };
+            let what = format!("{what}: {whose} process {} is stopped", described(process));
             wrong(what, how_to_continue(process)).cause(Cause::Stopped)
         }
         Halt::CutOff => {
-            let what = format!("{what}: it is on another computer, and the bridge has lost its link");
+            let what = format!("{what}: it is remote, and the bridge has lost its link");
             wrong(what, "check the network, and the bridge of that computer").cause(Cause::Link)
         }
     })

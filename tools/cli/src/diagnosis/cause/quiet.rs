@@ -1,7 +1,7 @@
 //! Explains the state of a publisher that sends nothing: never, or not any more.
 
 use super::busy::blame;
-use super::process::{halted, how_to_inspect};
+use super::process::{halted, how_to_inspect, ASK_THERE};
 use super::topic::Topic;
 use super::{lifecycle, replay, Cause};
 use crate::diagnosis::finding::{remark, wrong, Finding};
@@ -19,7 +19,8 @@ pub fn finding(topic: &Topic<'_>, sender: Endpoint<'_>, published: &Published) -
         SenderState::SensorOff if is_alone(topic, sender) => SenderState::Quiet,
         state => state,
     };
-    let is_unseen = may_bypass(topic, sender) && !lifecycle::is_inactive(topic.home, &node);
+    let is_unseen =
+        topic.home.snapshot.has_only_own_readers(sender.detail) && !lifecycle::is_inactive(topic.home, &node);
     let nothing = if is_unseen { "sent nothing through the middleware" } else { "published nothing" };
     let silence = || {
         let rhythm = sender.rhythm()?;
@@ -41,6 +42,10 @@ pub fn finding(topic: &Topic<'_>, sender: Endpoint<'_>, published: &Published) -
             let blame = blame(sender, work);
             wrong(silence()? + &blame.what, blame.advice).cause(Cause::Overdue)
         }
+        (SenderState::Overdue, None) if sender.is_remote() => {
+            wrong(silence()? + ", and misses its deadline" + circumstance(topic, sender), ASK_THERE)
+                .cause(Cause::Overdue)
+        }
         (SenderState::Overdue, None) => {
             let advice = format!("check whether {node} has lost its device or its input.{}", how_to_inspect(sender));
             wrong(silence()? + ", and misses its deadline", advice).cause(Cause::Overdue)
@@ -60,17 +65,13 @@ fn is_alone(topic: &Topic<'_>, sender: Endpoint<'_>) -> bool {
     readers.all(|reader| reader.detail.ctx_id == sender.detail.ctx_id || reader.detail.is_passive())
 }
 
-fn may_bypass(topic: &Topic<'_>, sender: Endpoint<'_>) -> bool {
-    is_alone(topic, sender) && topic.home.endpoints(Kind::Subscription, topic.name).any(Endpoint::may_be_bypassed)
-}
-
 /// A further sentence on a publisher that sends nothing, or an empty text.
 fn circumstance(topic: &Topic<'_>, sender: Endpoint<'_>) -> &'static str {
     if sender.is_remote() {
-        ". It is on another computer, and only the messages that the bridge has brought are counted"
+        ". It is remote, and only the messages that the bridge has brought are counted"
     } else if lifecycle::is_inactive(topic.home, &sender.node()) {
         ". It is a lifecycle node that was never activated"
-    } else if may_bypass(topic, sender) {
+    } else if topic.home.snapshot.has_only_own_readers(sender.detail) {
         ". All its subscriptions are in its own process. If the nodes use rclcpp's intra-process communication, its \
          messages show only while another process subscribes, such as `ros2 topic hz`"
     } else {

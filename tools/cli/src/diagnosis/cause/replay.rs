@@ -8,7 +8,6 @@ use crate::diagnosis::role::Role;
 use crate::format::{distinct, list};
 use shoal_bags::PlayerState;
 use shoal_registry::Kind;
-use shoal_rmw::tools::remote_identity;
 
 /// The finding for a reader that has taken nothing, if a lock-step run is the reason. `what` says what was observed.
 pub fn held_by_run(reader: Endpoint<'_>, what: &str) -> Option<Finding> {
@@ -93,9 +92,8 @@ pub fn missing_clock(domain: &Domain, is_asked_for: impl Fn(&str) -> bool) -> Op
     if domain.endpoints(Kind::Publisher, CLOCK).next().is_some() {
         return None;
     }
-    let local = domain
-        .endpoints(Kind::Subscription, CLOCK)
-        .filter(|end| remote_identity(end.detail).is_none() && Role::of(*end) != Role::Tool);
+    let local =
+        domain.endpoints(Kind::Subscription, CLOCK).filter(|end| !end.is_remote() && Role::of(*end) != Role::Tool);
     let nodes = distinct(local.map(Endpoint::node).filter(|node| !node.contains("/_") && is_asked_for(node)));
     let (waits, its) = match nodes.len() {
         0 => return None,

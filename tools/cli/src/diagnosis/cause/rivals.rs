@@ -6,13 +6,12 @@ use crate::diagnosis::finding::{note, wrong, Finding, Verdict};
 use crate::diagnosis::observe::{full_name, Domain, CLOCK};
 use crate::format::{distinct, list};
 use shoal_registry::Kind;
-use shoal_rmw::tools::remote_identity;
 use std::collections::BTreeMap;
 
 /// A finding for each name that `is_wanted` accepts, and that nodes of several processes have.
 pub fn namesakes(domain: &Domain, is_wanted: impl Fn(&str) -> bool) -> Vec<Finding> {
     let mut processes: BTreeMap<String, BTreeMap<u64, String>> = BTreeMap::new();
-    for node in domain.all(Kind::Node).filter(|node| remote_identity(node.detail).is_none()) {
+    for node in domain.all(Kind::Node).filter(|node| !node.is_remote()) {
         let name = full_name(node.detail);
         if is_wanted(&name) {
             let pid = node.process().map(|process| process.pid).or(node.pid()).unwrap_or_default();

@@ -80,7 +80,7 @@ pub struct Domain {
 impl Domain {
     pub(super) fn measure(
         open: OpenDomain,
-        snapshot: Snapshot,
+        mut snapshot: Snapshot,
         all: &[Process],
         watch: Option<Watch>,
     ) -> (Domain, Watch) {
@@ -109,6 +109,7 @@ impl Domain {
         let watch =
             Watch { counters: now.clone(), observer: observer.clone(), peek: peek.clone(), threads, transforms };
         let (departed, node_names) = (observer.departed(), snapshot.node_names());
+        snapshot.note_bridges(departed.iter().map(|left| &left.detail));
         let views: Vec<_> = snapshot.contexts.iter().map(|context| context.view.clone()).collect();
         let run = observer.lock_step(&views);
         let domain = Domain {
@@ -264,13 +265,13 @@ impl<'a> Endpoint<'a> {
         self.node()
     }
 
-    /// The endpoint's process. `None` if `/proc` does not show that process to this user.
+    /// The endpoint's process. `None` for a remote endpoint, or if `/proc` does not show that process to this user.
     pub fn process(self) -> Option<&'a Process> {
-        self.domain.process_of(self.detail.ctx_id)
+        self.domain.process_of(self.detail.ctx_id).filter(|_| !self.is_remote())
     }
 
-    /// Whether the endpoint is on another computer, and its Zenoh bridge has lost all links. The bridge keeps such
-    /// endpoints for a while, because the link may come back.
+    /// Whether the endpoint is remote, and its Zenoh bridge has lost all links. The bridge keeps such endpoints
+    /// for a while, because the link may come back.
     pub fn is_cut_off(self) -> bool {
         let unlinked = self.domain.unlinked.get_or_init(|| {
             let bridges = self.domain.bridges_by_context();
@@ -279,14 +280,14 @@ impl<'a> Endpoint<'a> {
         unlinked.contains(&self.detail.ctx_id)
     }
 
-    /// Whether a signal or a debugger has stopped the endpoint's process.
+    /// Whether a signal or a debugger has stopped the endpoint's process, or the bridge of a remote endpoint.
     pub fn is_stopped(self) -> bool {
-        self.process().is_some_and(|process| process.is_stopped)
+        self.domain.process_of(self.detail.ctx_id).is_some_and(|process| process.is_stopped)
     }
 
-    /// Whether the endpoint is on another computer.
+    /// Whether the endpoint is behind a bridge: on another computer, or on another middleware.
     pub fn is_remote(self) -> bool {
-        remote_identity(self.detail).is_some()
+        self.domain.snapshot.is_remote(self.detail)
     }
 
     /// The number by which a timeline names the endpoint.
@@ -344,10 +345,9 @@ impl<'a> Endpoint<'a> {
         self.domain.endpoints(Kind::Publisher, "/rosout").any(|end| end.detail.ctx_id == self.detail.ctx_id)
     }
 
-    /// The PID of the endpoint's process, in the PID namespace of that process.
+    /// See [`Snapshot::pid`].
     pub fn pid(self) -> Option<u32> {
-        let contexts = &self.domain.snapshot.contexts;
-        contexts.iter().find(|c| c.view.id == self.detail.ctx_id).map(|c| c.view.pid)
+        self.domain.snapshot.pid(self.detail)
     }
 
     /// The ROS 2 distribution of the endpoint's process. `None` for tools, bridges and nodes of older releases.
@@ -358,7 +358,7 @@ impl<'a> Endpoint<'a> {
 
     /// The CPU time that the endpoint's process uses, in percent of one core.
     pub fn cpu_percent(self) -> Option<f64> {
-        self.domain.activity(self.detail.ctx_id).cpu_percent
+        self.domain.activity(self.detail.ctx_id).cpu_percent.filter(|_| !self.is_remote())
     }
 
     /// What this publisher or client has sent.

@@ -1,7 +1,9 @@
 //! The state of a domain at one moment.
 
 use crate::machine::process::{FileId, Process};
+use shoal_bridge_core::member::{DDS_NODE, ZENOH_NODE};
 use shoal_registry::{ContextLife, ContextView, Detail, Kind, Observer, SlotId, SlotState, Usage};
+use shoal_rmw::tools::remote_identity;
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
@@ -46,6 +48,8 @@ pub struct Snapshot {
     pub dead: Vec<Detail>,
     /// Endpoints that their process has destroyed before it ended. They stay until their last messages are read.
     pub destroyed: Vec<Detail>,
+    /// The name of each bridge's own node, by the bridge's context.
+    bridges: HashMap<u64, String>,
     pub usage: Usage,
     pub generation: u64,
     /// The size of all files of the domain in bytes.
@@ -87,7 +91,7 @@ impl Snapshot {
         let has_died = |d: &Detail| observer.stats(d).and_then(|stats| stats.gone).is_some_and(|gone| gone.died);
         let (destroyed, dead) = ended.cloned().partition(|d| d.state == SlotState::Closed && !has_died(d));
         let registry = FileId::of(observer.registry_file());
-        Snapshot {
+        let mut snapshot = Snapshot {
             domain: domain.to_owned(),
             path,
             registry,
@@ -95,10 +99,19 @@ impl Snapshot {
             live,
             dead,
             destroyed,
+            bridges: HashMap::new(),
             usage,
             generation,
             memory,
-        }
+        };
+        snapshot.note_bridges(slots.iter());
+        snapshot
+    }
+
+    /// Records the contexts of the bridges' own nodes among these.
+    pub(super) fn note_bridges<'a>(&mut self, details: impl Iterator<Item = &'a Detail>) {
+        let nodes = details.filter(|d| d.kind == Kind::Node && [DDS_NODE, ZENOH_NODE].contains(&&*d.name));
+        self.bridges.extend(nodes.map(|node| (node.ctx_id, node.name.clone())));
     }
 
     /// Removes the nodes and endpoints that `keep` rejects, and the contexts that have none left.
@@ -108,6 +121,34 @@ impl Snapshot {
         self.destroyed.retain(&keep);
         let used: HashSet<u64> = self.live.iter().map(|detail| detail.ctx_id).collect();
         self.contexts.retain(|context| used.contains(&context.view.id));
+    }
+
+    /// Whether a node or endpoint is behind a bridge. Its context and process are then those of the bridge.
+    pub fn is_remote(&self, detail: &Detail) -> bool {
+        match self.bridges.get(&detail.ctx_id) {
+            Some(own_node) => detail.name != *own_node,
+            None => remote_identity(detail).is_some(),
+        }
+    }
+
+    /// The PID of the process of a node or endpoint, in the PID namespace of that process. `None` for a remote one.
+    pub fn pid(&self, detail: &Detail) -> Option<u32> {
+        let context = self.contexts.iter().find(|context| context.view.id == detail.ctx_id)?;
+        (!self.is_remote(detail)).then_some(context.view.pid)
+    }
+
+    /// Whether the history policy and the depth are those of the real endpoint. DDS does not announce them.
+    pub fn knows_history(&self, endpoint: &Detail) -> bool {
+        self.bridges.get(&endpoint.ctx_id).is_none_or(|own_node| own_node != DDS_NODE)
+    }
+
+    /// Whether a publisher has subscriptions, and all of them are in its own process. rclcpp's intra-process
+    /// communication then sends nothing through the middleware.
+    pub fn has_only_own_readers(&self, publisher: &Detail) -> bool {
+        let readers = self.live.iter().filter(|d| d.kind == Kind::Subscription && d.name == publisher.name);
+        let contexts: HashSet<u64> =
+            readers.filter(|reader| !reader.is_passive()).map(|reader| reader.ctx_id).collect();
+        contexts == HashSet::from([publisher.ctx_id]) && !self.is_remote(publisher)
     }
 
     /// The nodes of running processes.

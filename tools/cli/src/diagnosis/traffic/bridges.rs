@@ -1,13 +1,12 @@
 //! Formats the status that the bridges of a domain report.
 
-use crate::format::{bytes, count, rate};
+use crate::format::{bytes, rate};
 use shoal_bridge_core::status::{Neighbour, Status};
 
 /// One line with the byte rates of a bridge, and its links.
 pub fn summary(status: &Status) -> String {
     let peers = match &status.dds {
-        Some(dds) if dds.standby => format!("DDS domain {}: on standby", dds.domain),
-        Some(dds) => format!("DDS domain {}: {}", dds.domain, count(dds.participants, "participant")),
+        Some(dds) => dds.to_string(),
         None if status.links.is_empty() => return "bridge: not connected".into(),
         None => status.links.iter().map(link).collect::<Vec<_>>().join(", "),
     };
@@ -57,6 +56,6 @@ mod tests {
         assert_eq!(summary(&Status::default()), "bridge: not connected");
         let dds =
             Status { dds: Some(DdsStatus { domain: 4, participants: 2, ..DdsStatus::default() }), ..Status::default() };
-        assert_eq!(summary(&dds), "bridge: 0B/s out, 0B/s in, DDS domain 4: 2 participants");
+        assert_eq!(summary(&dds), "bridge: 0B/s out, 0B/s in, connected with DDS domain 4: 2 participants");
     }
 }

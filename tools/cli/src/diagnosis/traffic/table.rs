@@ -88,6 +88,8 @@ pub struct ContextTraffic {
     pub pid: u32,
     /// The full names of the context's nodes.
     pub nodes: Vec<String>,
+    /// Those of the `nodes` that do not run in this process, which is their bridge.
+    pub remote_nodes: BTreeSet<String>,
     /// The bytes of shared memory.
     pub memory: u64,
     /// The bytes that were added between the two measurements.
@@ -233,10 +235,12 @@ fn contexts(domain: &Domain, selected: &Selected) -> Vec<ContextTraffic> {
         let (view, activity) = (&context.view, domain.activity(context.view.id));
         let mut nodes = nodes.remove(&view.id).unwrap_or_default();
         nodes.sort();
+        let remote = domain.all(Kind::Node).filter(|node| node.detail.ctx_id == view.id && node.is_remote());
         ContextTraffic {
             id: view.id,
             pid: view.pid,
             nodes,
+            remote_nodes: remote.map(|node| full_name(node.detail)).collect(),
             memory: context.memory,
             grown: activity.grown,
             wake_ups: activity.wake_ups,
