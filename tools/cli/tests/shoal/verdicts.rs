@@ -221,7 +221,7 @@ fn each_command_that_finds_nothing_names_the_domain_with_the_nodes() {
 }
 
 #[test]
-fn a_missing_publisher_leads_to_the_advice_of_a_bridge_only_with_a_sign_of_another_computer() {
+fn a_missing_publisher_leads_to_the_bridge_only_with_a_sign_of_another_computer() {
     let root = Root::new();
     let _peer = Peer::start(&root, "base; sub /cmd_vel");
     for arguments in [&["why", "/cmd_vel", "-v"][..], &["doctor", "-v"]] {

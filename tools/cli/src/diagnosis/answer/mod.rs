@@ -186,9 +186,10 @@ impl Answer {
         if at == 0 {
             self.text = self.findings[0].what.clone();
         }
-        let (facts, troubles): (Vec<_>, Vec<_>) =
-            network::other_computers(host, domain).into_iter().partition(|it| it.level == Level::Ok);
-        self.findings.extend(troubles);
+        // Most users without a bridge have no other computer.
+        let mut network = network::other_computers(host, domain);
+        network.retain(|finding| finding.level < Level::Ok || finding.cause != Cause::NoBridge);
+        self.findings.extend(network);
         self.findings.extend(apart::hidden_users(host, domain));
         self.findings.extend(apart::other_middleware(host, domain));
         self.findings.extend(question.home.and_then(|home| ended::last_death(host, home, &question.name)));
@@ -199,7 +200,6 @@ impl Answer {
                 self.findings.extend(apart::other_directory(place, host, domain));
             }
         }
-        self.findings.extend(facts);
         self
     }
 

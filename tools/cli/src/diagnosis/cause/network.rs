@@ -18,7 +18,7 @@ pub fn other_computers(host: &Host, domain: &str) -> Vec<Finding> {
     let fact = format!("no bridge runs in domain {domain}, so other computers are not connected");
     let finding = match setting(host, home) {
         Some(setting) => note(format!("{setting} is set, but {fact}"), HOW_TO_CONNECT),
-        None => ok(fact).brief("no bridge runs".into()),
+        None => ok(fact),
     };
     vec![finding.cause(Cause::NoBridge)]
 }
