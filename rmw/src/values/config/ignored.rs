@@ -20,7 +20,8 @@ const QOS_FROM_XML: &str = "RMW_FASTRTPS_USE_QOS_FROM_XML";
 
 /// The advice for everybody who misses another computer.
 pub const HOW_TO_CONNECT: &str = "to connect a computer on DDS, start `shoal bridge --dds`; for one on rmw_shoal or \
-                                  rmw_zenoh_cpp, start `shoal bridge`";
+                                  rmw_zenoh_cpp, start `shoal bridge --connect HOST:7447`, and there \
+                                  `shoal bridge --listen 0.0.0.0:7447` or rmw_zenohd";
 
 /// The warning for a process that runs although its user has asked for SROS2.
 pub const UNSECURED: &str = "ROS 2 security is enabled, but this process runs without it: rmw_shoal does not encrypt, \
