@@ -8,6 +8,7 @@ from support.process import Process
 from support.timing import PATIENCE
 
 from .dds import DOMAIN, Agent, running_link
+from .ended_publishers import stalled_bridge
 from .network import Host
 from .stage import PORT, Stage
 
@@ -140,6 +141,36 @@ def container(stage: Stage) -> None:
     inside = stage.start(robot, "container", line, default)
     inside.finish()
     stage.check("have another /dev/shm" in inside.errors(), f"the container logs only: {inside.errors()}")
+
+
+@case("dds-full-buffer")
+def full_buffer(stage: Stage) -> None:
+    """`why` names the bridge's receive buffer if that has lost the messages, and not if the link has."""
+    robot, laptop = computers(stage, is_on_dds=True)
+    link = running_link(stage, robot, laptop)
+    start(stage, robot, "--dds")
+    camera, user = Agent(stage, laptop, "camera"), Agent(stage, robot, "user")
+    user.do("watch", "/image", {"reliable": False})
+
+    def send_until(words: str) -> str:
+        def missing() -> str:
+            camera.do("publish_bytes", "/image", 100)
+            said = ask(stage, robot, "why", "/image", "-v")
+            return "" if words in said else f"`shoal why` says {said}"
+        stage.wait(missing)
+        return ask(stage, robot, "why", "/image", "-v")
+
+    send_until("the last one")
+    link.cut()
+    camera.do("publish_bytes", "/image", 100)
+    link.mend()
+    said = send_until("lost messages")
+    stage.check("kernel" not in said, f"the link has lost a message, but `shoal why` says {said}")
+    with stalled_bridge(stage, robot):
+        for _ in range(20):
+            camera.do("publish_bytes", "/image", 500_000)
+    said = send_until("The kernel has dropped")
+    stage.check(("rmem_max" in said or stage.options.tuned) and "loses packets" not in said, f"`shoal why` says {said}")
 
 
 def check_descriptions(stage: Stage, robot: Host, depth: int | None) -> None:

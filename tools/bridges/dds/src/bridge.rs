@@ -5,6 +5,7 @@ use crate::error::Result;
 use crate::fast_dds::{addresses, set_writer_defaults, ParticipantFactory, Plugin};
 use crate::imports::DDS_NODE;
 use crate::ledger::Ledger;
+use crate::overflows;
 use crate::session::Session;
 use nix::fcntl::{Flock, FlockArg};
 use shoal_bridge_core::files;
@@ -205,6 +206,7 @@ impl Bridge {
                 ..Status::new(&self.options, &mut Counters::default(), &mut Counters::default())
             },
         };
+        overflows::add_to_troubles(&mut status);
         status.obstacles.extend(self.environment.obstacle());
         if self.active.is_some() && !status.is_connected() {
             status.obstacles.extend(self.environment.conditions());

@@ -3,6 +3,7 @@
 //! Each local node and endpoint gets a *mirror* on DDS, and each node and endpoint on DDS gets a *proxy* in the
 //! domain. A module imports only from the modules that come earlier in this list.
 //! - `entity`, `payload`, `announcement`, `environment`, `ledger`, `deviations`: plain data
+//! - `overflows`: the datagrams that the kernel has dropped
 //! - `send_queue`: the order in which datagrams leave
 //! - `acknowledgements`, `deliveries`: what the bridge learns from datagrams
 //! - `writer`, `fast_dds`: what the bridge needs from DDS, and the installed `rmw_fastrtps_cpp`
@@ -55,6 +56,7 @@ mod keys;
         mod mirrors;
         mod nodes;
         mod outward;
+        mod overflows;
         mod owed;
         mod participants;
         mod payload;

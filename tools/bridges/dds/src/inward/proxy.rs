@@ -29,7 +29,7 @@ use std::time::Duration;
 
 const UNPUBLISHED: &str = "they exceeded a quota, or found no room in shared memory or in a KEEP_ALL subscription";
 
-const UNDELIVERED: &str = "DDS has not delivered them. The link loses packets, or is too slow for the topic";
+const UNDELIVERED: &str = "DDS has not delivered them";
 
 const INTERRUPTED: &str = "they were published while no bridge ran, or during a long outage";
 

@@ -42,7 +42,7 @@ fn measurements(status: &Status, name: &str) -> String {
     let Some(topic) = status.topics.iter().filter(|it| it.name == name).max_by_key(|it| it.traffic.dropped) else {
         return String::new();
     };
-    format!(". It counts {topic}. It is {}", status.connections().join("; "))
+    format!(". The bridge's status has: {topic}; {}", status.connections().join("; "))
 }
 
 #[cfg(test)]
