@@ -83,6 +83,7 @@ def judge(stage: Stage, host: Host, side: Side, answers: bool) -> None:
         named = {cause for cause in CAUSES if cause in said}
         state = {words for words in ("connected with", "not connected") if words in said}
         is_right = named == {side.cause} - {""} and state == {"connected with" if answers else "not connected"}
+        is_right = is_right and "another middleware" not in said
         stage.check(is_right, f"`shoal {command}` on the {host.name} with {side}: {said}")
 
 

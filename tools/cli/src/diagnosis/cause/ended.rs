@@ -55,8 +55,7 @@ impl Ended {
             let is_watcher = detail.kind != Kind::Publisher && is_tool;
             if !is_restarted && !is_watcher && !node.contains(TF_LISTENER) {
                 let has_taken = home.departed.iter().any(|left| left.has_taken && left.detail.slot == detail.slot);
-                let is_remote = home.snapshot.is_remote(detail);
-                all.push(Ended { node, ago, died, runs: runs && !is_remote, has_taken, is_remote });
+                all.push(Ended { node, ago, died, runs, has_taken, is_remote: home.snapshot.is_remote(detail) });
             }
         }
         all.sort_by_key(|ended| ended.ago);
@@ -73,7 +72,11 @@ impl Ended {
         let what = format!("{start}{} ended {}", self.node, self.when());
         let finding = if self.is_remote {
             let what = format!("{start}{} is remote, and left the graph {}", self.node, self.when());
-            note(what + if self.died { ", when its bridge was killed or failed" } else { "" }, ASK_THERE)
+            if self.died {
+                note(what + ", when its bridge was killed or failed", "check the log of the bridge")
+            } else {
+                note(what, ASK_THERE).level(Level::Remark)
+            }
         } else if self.died {
             wrong(
                 format!("{what}, without a shutdown or with a failure (killed, crashed, or exited with an error)"),
