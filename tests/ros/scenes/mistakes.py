@@ -18,7 +18,7 @@ DEPTH = 7
 class Side(NamedTuple):
     """The bridge of a computer. In `flags`, ROBOT is the robot's address. The reports have to name `cause`."""
     flags: str
-    variables: dict[str, str] = {}
+    variables: dict[str, str] | None = None
     cause: str = ""
 
 
