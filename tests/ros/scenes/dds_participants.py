@@ -1,13 +1,15 @@
 """`shoal bridge --dds` spreads many nodes over several participants, and replaces participants while it runs."""
 from pathlib import Path
 
-from support.case import case
+from support.case import Skip, case
 
 from .dds import LATCHED, Agent, connect, repeat_until_received, robot_and_laptop, running_link, send, start_bridge
 from .stage import Stage
 
 #: With the agent, these are enough nodes for three participants.
 CROWD = 40
+
+SERVER_PORT = 11811
 
 #: Fast DDS resolves these names only when it creates a participant.
 INTERFACES = """<profiles xmlns="http://www.eprosima.com/XMLSchemas/fastRTPS_Profiles">
@@ -70,3 +72,28 @@ def several_and_replaced(stage: Stage) -> None:
 def own_participants(remote: Agent) -> int:
     """Each participant of the bridge has a hidden node."""
     return sum(name.startswith("_shoal_bridge_dds") for name in remote.do("hidden_nodes"))
+
+
+@case("dds-server")
+def discovery_server(stage: Stage) -> None:
+    """A discovery server is killed and started again, twice. Old and new nodes meet each time, in both directions."""
+    robot, laptop, link = robot_and_laptop(stage)
+    program = Path(stage.options.dds_rmw).parents[1] / "bin/fast-discovery-server"
+    if not program.exists():
+        raise Skip(f"{program} is missing")
+    address = link.address(laptop)
+    variables = {"ROS_DISCOVERY_SERVER": f"{address}:{SERVER_PORT}"}
+    line = ["sh", "-c", 'exec "$@" >&2', "sh", str(program), "-i", "0", "-l", address, "-p", str(SERVER_PORT)]
+    bridge = start_bridge(stage, robot, variables=variables)
+    old = Agent(stage, robot, "old")
+    for run in range(3):
+        server = stage.start(laptop, "server", line)
+        stage.wait(lambda: (count := bridge.errors().count("discovery server")) != run and f"{count} warnings")
+        new, remote = Agent(stage, robot, f"new{run}"), Agent(stage, laptop, f"remote{run}", variables)
+        for local in (old, new):
+            for publisher, subscriber in ((local, remote), (remote, local)):
+                topic = f"/{publisher.name}/{subscriber.name}"
+                connect(publisher, subscriber, topic, {})
+                repeat_until_received(publisher, subscriber, topic, run)
+        server.kill()
+    stage.note("old and new nodes meet after two restarts of the server")

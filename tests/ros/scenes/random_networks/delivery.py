@@ -1,4 +1,6 @@
 """Compares what a bridge has delivered with what plain Fast DDS has delivered on an equal network."""
+import itertools
+from statistics import mean
 from typing import NamedTuple
 
 from .record import Reader, Record
@@ -14,7 +16,9 @@ FRESH_COMMAND = 1.0
 
 
 class Viewer(NamedTuple):
-    images: int
+    #: Its host, and whether it is reliable.
+    kind: tuple[str, bool]
+    images: float
     #: How old the image on its screen is, on average over time.
     age: float
 
@@ -28,7 +32,21 @@ class Viewer(NamedTuple):
             area += (arrived - since) * ((arrived + since) / 2 - shown)
             shown = max(shown, sent)
             since = arrived
-        return Viewer(len({sent for sent, _ in reader.arrivals if begin <= sent < end}), area / (end - begin))
+        images = len({sent for sent, _ in reader.arrivals if begin <= sent < end})
+        return Viewer((reader.host, reader.is_reliable), images, area / (end - begin))
+
+    @staticmethod
+    def worst_off(viewers: list["Viewer"]) -> list["Viewer"]:
+        """For each kind, the averages of the viewer with the fewest images, of the two with the fewest, and so on.
+
+        Chance decides which viewer a full queue hits. And an equal share is no worse than all images for one viewer."""
+        averages = []
+        for kind, equals in itertools.groupby(sorted(viewers), lambda viewer: viewer.kind):
+            group = []
+            for viewer in equals:
+                group.append(viewer)
+                averages.append(Viewer(kind, mean(it.images for it in group), mean(it.age for it in group)))
+        return averages
 
 
 class Delivery(NamedTuple):
@@ -37,7 +55,6 @@ class Delivery(NamedTuple):
     oldest_command: float
     viewers: list[Viewer]
     sent_bytes: int
-    remote_images: int
 
     @staticmethod
     def of(record: Record) -> "Delivery":
@@ -50,16 +67,15 @@ class Delivery(NamedTuple):
             times = [begin, *sorted(arrived for _, arrived in arrivals), end]
             gap = max(gap, *(later - earlier for earlier, later in zip(times, times[1:])))
             oldest = max([oldest, *(arrived - sent for sent, arrived in arrivals)])
+        viewers = sorted(Viewer.of(it, begin, end) for it in record.readers_of("image") if not it.was_killed)
+        return Delivery(gap, oldest, viewers, record.sent_bytes)
 
-        def viewers(host: str) -> list[Viewer]:
-            """Viewers of one kind are compared by rank, because chance decides which one a full queue hits."""
-            readers = [reader for reader in record.readers_of("image", host) if not reader.was_killed]
-            return [viewer for _, viewer in sorted((it.is_reliable, Viewer.of(it, begin, end)) for it in readers)]
-        remote = viewers("laptop")
-        return Delivery(gap, oldest, remote + viewers("robot"), record.sent_bytes, sum(it.images for it in remote))
+    @property
+    def remote_images(self) -> float:
+        return sum(viewer.images for viewer in self.viewers if viewer.kind[0] != "robot")
 
     def misses(self, control: "Delivery") -> list[str]:
-        pairs = list(zip(self.viewers, control.viewers, strict=True))
+        pairs = list(zip(Viewer.worst_off(self.viewers), Viewer.worst_off(control.viewers), strict=True))
         goals = {
             "gap": self.gap <= control.gap + EXTRA_GAP,
             "stale": self.oldest_command <= max(control.oldest_command + EXTRA_GAP, FRESH_COMMAND),

@@ -25,7 +25,6 @@ struct Loss {
 #[derive(Default)]
 pub struct Losses {
     total: u64,
-    unknown: u64,
     logged: Option<Time>,
 }
 
@@ -36,15 +35,12 @@ impl Losses {
             return;
         }
         self.total = self.total.saturating_add(count);
-        self.show(now, topic, format!("lost messages ({} so far): {reason}", self.total));
+        self.show(now, topic, format!("lost messages (at least {} so far): {reason}", self.total));
     }
 
-    /// Works like [`report`](Self::report) for messages that may have arrived.
-    pub fn report_unknown(&mut self, now: Time, topic: &str, count: u64, reason: &str) {
-        if count > 0 {
-            self.unknown = self.unknown.saturating_add(count);
-            self.show(now, topic, format!("possibly lost messages ({} so far): {reason}", self.unknown));
-        }
+    /// Works like [`report`](Self::report) for messages that may have arrived. `most` includes the earlier ones.
+    pub fn report_bound(&mut self, now: Time, topic: &str, most: u64, reason: impl std::fmt::Display) {
+        self.show(now, topic, format!("possibly lost messages (at most {most} so far): {reason}"));
     }
 
     fn show(&mut self, now: Time, topic: &str, text: String) {
@@ -97,7 +93,7 @@ mod tests {
             losses.logged
         });
         assert_eq!(logged, [None, Some(at(1000)), Some(at(1000)), Some(at(80_000))]);
-        assert_eq!(recent(at(90_000))["/lossy"], "lost messages (8 so far): a reason");
+        assert_eq!(recent(at(90_000))["/lossy"], "lost messages (at least 8 so far): a reason");
         assert!(!recent(at(80_000) + RECENT).contains_key("/lossy"));
     }
 }

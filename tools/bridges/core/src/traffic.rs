@@ -16,7 +16,8 @@ pub struct Traffic {
     pub bytes: u64,
     /// The number of messages that were published but did not cross.
     pub dropped: u64,
-    /// How many of the `messages` may not have arrived: their reader was silent until newer ones had replaced them.
+    /// How many of the `messages` one reliable reader may have lost, at most: newer ones have replaced them before it
+    /// acknowledged them.
     #[serde(default)]
     pub unknown: u64,
 }
@@ -47,11 +48,11 @@ impl Traffic {
 impl std::fmt::Display for Traffic {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let noun = if self.messages == 1 { "message" } else { "messages" };
-        write!(f, "{} {noun}, {} bytes, {} dropped", self.messages, self.bytes, self.dropped)?;
+        write!(f, "{} {noun}, {} bytes, {}", self.messages, self.bytes, self.dropped)?;
         if self.unknown > 0 {
-            write!(f, ", {} unacknowledged", self.unknown)?;
+            write!(f, " to {}", self.dropped.saturating_add(self.unknown))?;
         }
-        Ok(())
+        write!(f, " dropped")
     }
 }
 

@@ -38,7 +38,7 @@ pub(crate) struct Acknowledgements {
     passed: HashMap<Guid, (u64, Time)>,
     /// For each peer and each participant of the bridge: since when the peer knows writers of that participant.
     known: HashMap<(ParticipantId, ParticipantId), Time>,
-    rediscovering: HashSet<ParticipantId>,
+    rediscovering: HashSet<(ParticipantId, ParticipantId)>,
     /// By a writer of the bridge and a remote reader.
     reports: HashMap<(Guid, Guid), Report>,
     /// From where the datagrams of each peer have come, and when the last one has.
@@ -81,7 +81,7 @@ impl Acknowledgements {
             self.known.entry(pair).or_insert(now);
         } else if self.known.get(&pair).is_some_and(|since| now - *since > REORDERING) {
             self.known.remove(&pair);
-            self.rediscovering.insert(pair.0);
+            self.rediscovering.insert(pair);
         }
     }
 
@@ -103,8 +103,9 @@ impl Acknowledgements {
         self.passed.remove(writer).map(|(last, _)| last)
     }
 
-    /// The peers that have begun to discover the bridge again, usually because its lease had ended there.
-    pub(crate) fn take_rediscovering(&mut self) -> HashSet<ParticipantId> {
+    /// Each peer that has begun to discover a participant of the bridge again, and that participant. Its lease had ended
+    /// there, or the peer has restarted with the same GUID.
+    pub(crate) fn take_rediscovering(&mut self) -> HashSet<(ParticipantId, ParticipantId)> {
         std::mem::take(&mut self.rediscovering)
     }
 
@@ -113,7 +114,8 @@ impl Acknowledgements {
         self.passed.retain(|_, (_, since)| now - *since < LONGEST_EARLY);
         self.reports.retain(|_, report| now - report.arrived < LONGEST_EARLY);
         self.addresses.retain(|peer, (_, since)| peers.contains(peer) || now - *since < LONGEST_EARLY);
-        self.known.retain(|(peer, _), since| peers.contains(peer) || now - *since < LONGEST_EARLY);
+        let is_present = |peer: &ParticipantId| peers.contains(peer) || peer.is_discovery_server();
+        self.known.retain(|(peer, _), since| is_present(peer) || now - *since < LONGEST_EARLY);
     }
 }
 

@@ -157,7 +157,8 @@ impl Bridge {
                 self.sync_due = Some(now());
             }
             session.tick();
-            if session.replace_blind_participant()? || session.has_client_without_mirror() {
+            let has_replaced = session.review_rediscoveries()? || session.replace_blind_participant()?;
+            if has_replaced || session.has_client_without_mirror() {
                 self.sync_due = Some(now());
             }
         }

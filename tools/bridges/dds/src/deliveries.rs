@@ -1,22 +1,22 @@
 //! Follows how far the reliable readers of one writer have acknowledged its messages.
 //!
-//! A reader also acknowledges a message that the writer no longer has. So a message counts as lost if it is replaced
-//! while a reader asks for it, although its last retransmission may have arrived. If it is replaced while a reader is
-//! silent, its fate is unknown.
+//! A reader also acknowledges a message that the writer no longer has. So a message is *in doubt* if it was replaced
+//! before its acknowledgement came, and the number of those is an upper bound of the reader's losses. With a small depth,
+//! that is nearly every message even on a good link. So the bound is reported only once the reader has asked for a
+//! replaced message, or has been silent.
 //!
 //! The acknowledgements also show how good a reader's link is. A reader is *quick* if no queue delays a large message,
 //! and *lossless* if it is quick and has not asked for a retransmission lately. On a *fast* link such a request does
 //! not count, because the reader's socket is the bottleneck there.
 //!
 //! DDS has no congestion control. Behind a router that is too slow, each large message loses fragments, and their
-//! retransmissions displace each other. So a reader that loses every message is *throttled* for a while: a new message is
-//! *held* back from it until it has acknowledged the last one that it was sent. The next message replaces the held one.
+//! retransmissions displace each other. So a reader that loses every message is *throttled* for a while: its host counts as
+//! busy until the reader has acknowledged the last message.
 
 use crate::acknowledgements::Report;
 use crate::entity::Guid;
 use shoal_bridge_core::time::Time;
-use shoal_bridge_core::traffic::Traffic;
-use std::collections::{BTreeSet, HashMap};
+use std::collections::HashMap;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -26,9 +26,6 @@ const SILENCE: Duration = Duration::from_millis(400);
 /// A reader that loses so many messages in a row is throttled for this time.
 const LOST_IN_A_ROW: u64 = 5;
 const THROTTLE: Duration = Duration::from_secs(5);
-
-/// A held message is sent after all if no other has followed for this long.
-const LONGEST_HOLD: Duration = Duration::from_secs(1);
 
 /// A quick reader reports on a large message within this time, which includes the wait for a periodic heartbeat.
 const QUICK: Duration = Duration::from_millis(100);
@@ -94,13 +91,15 @@ impl Link {
 #[derive(Default)]
 struct Reader {
     link: Link,
-    /// The last message before the reader has joined, or that was held back from it.
+    /// The last message before the reader has joined.
     joined_after: u64,
-    /// The last message that was sent to the reader while it was throttled.
-    last_sent: u64,
+    /// The last message that is known to be acknowledged in time or in doubt.
+    judged: u64,
+    /// How many messages are in doubt, and how many of those the bridge has skipped and counted as lost.
+    in_doubt: u64,
+    skipped: u64,
+    has_shown_loss: bool,
     throttled_until: Time,
-    /// Since when the message `joined_after` is held back.
-    held_since: Option<Time>,
     /// The last messages in a row that were replaced while the reader asked for them.
     last_losses: Range<u64>,
     /// The last message up to which the reader expects none. `None`: it has not reported that yet.
@@ -132,15 +131,18 @@ impl Reader {
         }
     }
 
-    /// The messages after `counted` that the reader lacks or may lack, and that are among those up to `replaced`.
-    fn losses(&mut self, now: Time, counted: u64, replaced: u64) -> Vec<u64> {
-        let first = counted.max(self.passed()) + 1;
-        if self.is_silent(now) {
-            return (first.max(self.joined_after + 1)..=replaced).collect();
-        }
-        let was_sent = |number: &u64| *number > self.joined_after || *number == self.last_sent;
-        let is_new = |number: &u64| (self.last_losses.end..=replaced).contains(number);
-        let mut lost: Vec<_> = self.requested.iter().copied().filter(was_sent).filter(is_new).collect();
+    /// Returns whether more messages are in doubt.
+    fn judge(&mut self, replaced: u64) -> bool {
+        let more = replaced.saturating_sub(self.judged.max(self.passed()));
+        self.judged = self.judged.max(replaced);
+        self.in_doubt += more;
+        more > 0
+    }
+
+    /// Whether the reader asks for a message up to `replaced` that it has not been seen asking for.
+    fn asks_in_vain(&mut self, now: Time, replaced: u64) -> bool {
+        let first = self.last_losses.end.max(self.joined_after + 1);
+        let mut lost: Vec<_> = self.requested.iter().copied().filter(|it| (first..=replaced).contains(it)).collect();
         lost.sort_unstable();
         for &number in &lost {
             let start = if number == self.last_losses.end { self.last_losses.start } else { number };
@@ -149,44 +151,59 @@ impl Reader {
                 self.throttled_until = now + THROTTLE;
             }
         }
-        lost.retain(|number| *number >= first);
-        lost
+        !lost.is_empty()
+    }
+
+    fn most_losses(&self) -> u64 {
+        self.in_doubt.saturating_sub(self.skipped)
     }
 }
 
-/// What a new message means for the throttled readers.
-#[derive(Debug, Default, PartialEq)]
-pub(crate) struct Throttled {
-    /// These never get the message that was held back from them.
-    pub(crate) replaced: Vec<Guid>,
-    /// The new message is held back from these.
-    pub(crate) held: Vec<Guid>,
+/// A reader that has just shown that it may lose messages.
+#[derive(Debug, PartialEq)]
+pub(crate) struct Doubt {
+    pub(crate) reader: Guid,
+    /// How many messages it has lost at most, besides those that the bridge has skipped.
+    pub(crate) most_losses: u64,
+    /// The reader does not answer. Otherwise it has asked for a replaced message.
+    pub(crate) is_silent: bool,
+}
+
+#[derive(Default)]
+pub(crate) struct Review {
+    pub(crate) doubts: Vec<Doubt>,
+    /// By how much the highest bound of any reader has grown.
+    pub(crate) unknown: u64,
 }
 
 pub(crate) struct Deliveries {
     /// How many messages the writer keeps.
-    depth: u64,
+    pub(crate) depth: u64,
     /// How many messages were written, which is the number that the last one has on DDS.
     pub(crate) written: u64,
+    /// The last message that a reader may have been told to do without, although the writer still has it.
+    pub(crate) given_up: u64,
     readers: HashMap<Guid, Reader>,
-    /// The last message that was counted as lost or unknown.
-    counted: u64,
+    highest_bound: u64,
 }
 
 impl Deliveries {
     pub(crate) fn new(depth: u64) -> Self {
-        Self { depth, written: 0, readers: HashMap::new(), counted: 0 }
+        Self { depth, written: 0, given_up: 0, readers: HashMap::new(), highest_bound: 0 }
     }
 
-    /// Follows these readers from now on, each with its report. Returns how many more messages are lost, or may be.
-    /// `is_sending`: the heartbeats wait behind a message in the send queues.
-    pub(crate) fn review(&mut self, now: Time, reports: Vec<(Guid, Option<Report>)>, is_sending: bool) -> Traffic {
+    /// Follows these readers from now on, each with its report. `is_sending`: the heartbeats wait behind a message in the
+    /// send queues.
+    pub(crate) fn review(&mut self, now: Time, reports: Vec<(Guid, Option<Report>)>, is_sending: bool) -> Review {
         self.readers.retain(|known, _| reports.iter().any(|(guid, _)| guid == known));
-        let mut lost = BTreeSet::new();
-        let mut unknown = BTreeSet::new();
+        let replaced = self.written.saturating_sub(self.depth).max(self.given_up);
+        let bound_before = self.highest_bound;
+        let mut doubts = Vec::new();
         for (guid, report) in reports {
-            let new = Reader { joined_after: self.written, heard: now, ..Reader::default() };
+            let new = Reader { joined_after: self.written, judged: self.written, heard: now, ..Reader::default() };
             let reader = self.readers.entry(guid).or_insert(new);
+            // The report may be newer than the replacement.
+            let has_new_doubt = reader.judge(replaced);
             if is_sending || reader.passed() >= self.written {
                 reader.heard = now;
             }
@@ -198,11 +215,25 @@ impl Deliveries {
             {
                 *sent = now;
             }
-            let fate = if reader.is_silent(now) { &mut unknown } else { &mut lost };
-            fate.extend(reader.losses(now, self.counted, self.written.saturating_sub(self.depth)));
+            let is_silent = reader.is_silent(now);
+            let shows_loss =
+                reader.asks_in_vain(now, replaced) || is_silent && (has_new_doubt || !reader.has_shown_loss);
+            if shows_loss && reader.most_losses() > 0 {
+                reader.has_shown_loss = true;
+                doubts.push(Doubt { reader: guid, most_losses: reader.most_losses(), is_silent });
+            }
+            if reader.has_shown_loss {
+                self.highest_bound = self.highest_bound.max(reader.most_losses());
+            }
         }
-        self.counted = lost.last().max(unknown.last()).copied().unwrap_or(self.counted);
-        Traffic { unknown: unknown.difference(&lost).count() as u64, ..Traffic::dropped(lost.len() as u64) }
+        Review { doubts, unknown: self.highest_bound - bound_before }
+    }
+
+    /// Records that the bridge has counted so many more messages as lost for a reader.
+    pub(crate) fn note_skipped(&mut self, reader: &Guid, count: u64) {
+        if let Some(reader) = self.readers.get_mut(reader) {
+            reader.skipped += count;
+        }
     }
 
     /// Call this after a large message was written.
@@ -224,34 +255,10 @@ impl Deliveries {
         self.readers.get(reader).is_some_and(|reader| reader.link.is_lossless(now))
     }
 
-    /// Call this before a large message is written.
-    pub(crate) fn throttle(&mut self, now: Time) -> Throttled {
-        let mut throttled = Throttled::default();
-        for (guid, reader) in &mut self.readers {
-            if reader.held_since.take().is_some() && reader.passed() < reader.joined_after {
-                throttled.replaced.push(*guid);
-            }
-            if now < reader.throttled_until && reader.passed() < reader.last_sent {
-                reader.joined_after = self.written + 1;
-                reader.held_since = Some(now);
-                throttled.held.push(*guid);
-            } else if now < reader.throttled_until {
-                reader.last_sent = self.written + 1;
-            }
-        }
-        throttled
-    }
-
-    /// The readers that get their held messages now.
-    pub(crate) fn release(&mut self, now: Time) -> Vec<Guid> {
-        let mut released = Vec::new();
-        for (guid, reader) in &mut self.readers {
-            if reader.held_since.take_if(|since| now - *since > LONGEST_HOLD).is_some() {
-                reader.last_sent = reader.joined_after;
-                released.push(*guid);
-            }
-        }
-        released
+    /// The throttled readers that answer, but have not acknowledged the last message.
+    pub(crate) fn busy_readers(&self, now: Time) -> impl Iterator<Item = &Guid> {
+        let is_busy = move |it: &Reader| now < it.throttled_until && it.passed() < self.written && !it.is_silent(now);
+        self.readers.iter().filter(move |(_, reader)| is_busy(reader)).map(|(guid, _)| guid)
     }
 
     /// How many of the last messages a reader has not acknowledged. `None`: the reader is not followed.
@@ -269,11 +276,10 @@ mod tests {
     const READER: Guid = Guid([3; 16]);
 
     /// Writes one message to a writer of depth 2, and then hears an acknowledgement.
-    fn write_and_hear(deliveries: &mut Deliveries, millis: u64, report: Option<(u64, &[u64])>) -> Traffic {
-        let mut fates = deliveries.review(at(millis), vec![(READER, None)], false);
+    fn write_and_hear(deliveries: &mut Deliveries, millis: u64, report: Option<(u64, &[u64])>) -> Review {
+        deliveries.review(at(millis), vec![(READER, None)], false);
         deliveries.written += 1;
-        fates += deliveries.review(at(millis), vec![(READER, report.map(|it| report_at(millis, it)))], false);
-        fates
+        deliveries.review(at(millis), vec![(READER, report.map(|it| report_at(millis, it)))], false)
     }
 
     fn report_at(millis: u64, (expected, requested): (u64, &[u64])) -> Report {
@@ -281,9 +287,9 @@ mod tests {
         Report { newest, arrived: at(millis), has_requested: !requested.is_empty() }
     }
 
-    /// Works like [`write_and_hear`], and returns the lost messages.
-    fn step(deliveries: &mut Deliveries, millis: u64, report: Option<(u64, &[u64])>) -> u64 {
-        write_and_hear(deliveries, millis, report).dropped
+    /// Works like [`write_and_hear`], and returns the reported bound.
+    fn step(deliveries: &mut Deliveries, millis: u64, report: Option<(u64, &[u64])>) -> Option<u64> {
+        write_and_hear(deliveries, millis, report).doubts.first().map(|doubt| doubt.most_losses)
     }
 
     #[test]
@@ -327,30 +333,43 @@ mod tests {
     }
 
     #[test]
-    fn a_message_is_lost_only_if_it_is_replaced_while_a_reader_asks_for_it() {
+    fn the_bound_has_each_late_acknowledgement_but_is_reported_only_when_the_reader_asks_in_vain() {
         let mut deliveries = Deliveries::new(2);
         let reports: [Option<(u64, &[u64])>; 7] =
             [None, None, None, Some((4, &[4])), Some((5, &[5])), Some((5, &[5])), Some((5, &[5, 7]))];
-        assert_eq!(reports.map(|report| step(&mut deliveries, 0, report)), [0, 0, 0, 0, 0, 0, 1]);
+        let bounds = reports.map(|report| step(&mut deliveries, 0, report));
+        assert_eq!(bounds, [None, None, None, None, None, None, Some(3)]);
         assert_eq!(deliveries.unacknowledged(&READER), Some(3));
-        assert_eq!(step(&mut deliveries, 0, Some((9, &[]))), 0);
-        assert_eq!(step(&mut deliveries, 0, Some((7, &[7]))), 0, "a second path has delayed this acknowledgement");
+        let review = write_and_hear(&mut deliveries, 0, Some((9, &[])));
+        assert_eq!((review.doubts, review.unknown), (vec![], 1), "the status stays a bound");
+        assert_eq!(step(&mut deliveries, 0, Some((7, &[7]))), None, "a second path has delayed this acknowledgement");
         assert_eq!(deliveries.unacknowledged(&READER), Some(1));
     }
 
     #[test]
-    fn a_reader_that_loses_every_message_gets_one_at_a_time_for_a_while() {
+    fn the_bound_has_what_a_reader_was_told_to_do_without_but_not_what_is_counted_as_lost() {
+        let mut deliveries = Deliveries::new(10);
+        for _ in 0..5 {
+            step(&mut deliveries, 0, None);
+        }
+        deliveries.given_up = 5;
+        deliveries.note_skipped(&READER, 3);
+        assert_eq!(step(&mut deliveries, 0, Some((1, &[1]))), Some(2));
+    }
+
+    #[test]
+    fn a_reader_that_loses_every_message_is_busy_for_a_while_until_it_acknowledges_or_is_silent() {
         let mut deliveries = Deliveries::new(2);
-        let mut write = |millis, expected, requested: &[u64]| {
-            let Throttled { replaced, held } = deliveries.throttle(at(millis));
-            step(&mut deliveries, millis, Some((expected, requested)));
-            (replaced.len(), held.len())
+        let mut is_busy_after = |millis, report: Option<(u64, &[u64])>| {
+            step(&mut deliveries, millis, report);
+            deliveries.busy_readers(at(millis)).count() == 1
         };
-        assert_eq!([1, 1, 1, 2, 3, 4, 5].map(|oldest| write(0, oldest, &[oldest])), [(0, 0); 7]);
-        assert_eq!([write(0, 8, &[8]), write(0, 8, &[8, 9]), write(0, 9, &[9, 10])], [(0, 0), (0, 1), (1, 1)]);
-        assert_eq!([write(1000, 11, &[11]), write(1000, 11, &[11, 12])], [(1, 0), (0, 1)]);
-        assert_eq!([1500, 2500].map(|millis| deliveries.release(at(millis))), [vec![], vec![READER]]);
-        assert_eq!(deliveries.throttle(at(9000)), Throttled::default());
+        let busy = [1, 1, 1, 2, 3, 4, 5].map(|oldest| is_busy_after(0, Some((oldest, &[oldest]))));
+        assert_eq!(busy, [false, false, false, false, false, false, true]);
+        assert!(!is_busy_after(100, Some((9, &[]))));
+        assert!(is_busy_after(200, Some((9, &[9]))));
+        assert!(!is_busy_after(1000, None));
+        assert!(!is_busy_after(9000, Some((11, &[11]))));
     }
 
     #[test]
@@ -364,8 +383,7 @@ mod tests {
     fn a_silent_reader_may_lack_all_that_is_replaced_but_a_pause_of_the_writer_is_no_silence() {
         let mut deliveries = Deliveries::new(2);
         step(&mut deliveries, 0, Some((2, &[])));
-        let fates =
-            [60_000, 60_100, 60_200, 60_300, 60_500].map(|millis| write_and_hear(&mut deliveries, millis, None));
-        assert_eq!(fates.map(|it| (it.dropped, it.unknown)), [(0, 0), (0, 0), (0, 0), (0, 0), (0, 3)]);
+        let bounds = [60_000, 60_100, 60_200, 60_300, 60_500].map(|millis| step(&mut deliveries, millis, None));
+        assert_eq!(bounds, [None, None, None, None, Some(3)]);
     }
 }

@@ -41,6 +41,11 @@ impl ParticipantId {
         self.0[..2] == [0x01, 0x10]
     }
 
+    /// Whether this is the GUID that a discovery server of Fast DDS 2 has in each of its runs. Its number is in between.
+    pub(crate) fn is_discovery_server(&self) -> bool {
+        self.0.starts_with(b"DS") && self.0.ends_with(b"_EPROSIMA")
+    }
+
     /// Whether two participants of Fast DDS run on one computer.
     pub(crate) fn shares_host_with(&self, other: Self) -> bool {
         self.0[..4] == other.0[..4]

@@ -132,6 +132,10 @@ impl Participants {
         self.places.iter().try_for_each(|place| own_participant(&place.own_node).map(drop))
     }
 
+    pub(crate) fn place_of(&self, id: ParticipantId) -> Option<usize> {
+        self.places.iter().position(|place| place.id == id)
+    }
+
     pub(crate) fn count(&self) -> usize {
         self.places.len()
     }

@@ -3,7 +3,7 @@
 use crate::callers::new_caller;
 use crate::calls::Calls;
 use crate::discovery::Graph;
-use crate::entity::{peer_name, ANNOUNCEMENT_DELAY};
+use crate::entity::{peer_name, ParticipantId, ANNOUNCEMENT_DELAY};
 use crate::environment::has_interface_list;
 use crate::error::Result;
 use crate::events::{Event, Inbox};
@@ -260,7 +260,6 @@ impl Session {
         requests.continue_interrupted(now(), |client, service| {
             self.proxies.imports.bridges.contains_key(&client.participant()) || calls.service(service).is_some()
         });
-        self.resume_after_rediscovery();
         self.announce_reachable();
         self.humble_peers.review(now(), &self.graph, &self.mirrors.participants);
     }
@@ -270,11 +269,27 @@ impl Session {
         self.proxies.handover.announce(keys);
     }
 
-    /// Handles the interruptions that the graph does not show, because a lease has ended only at the peer.
-    fn resume_after_rediscovery(&mut self) {
+    /// Handles the interruptions that the graph does not show. Returns whether a [`sync`](Self::sync) has to follow.
+    pub(crate) fn review_rediscoveries(&mut self) -> Result<bool> {
         let present = self.graph.participants();
         ACKNOWLEDGEMENTS.lock().expire(now(), &present);
-        let peers = ACKNOWLEDGEMENTS.lock().take_rediscovering();
+        let pairs = ACKNOWLEDGEMENTS.lock().take_rediscovering();
+        self.resume_calls(&pairs.iter().map(|(peer, _)| *peer).collect());
+        // Fast DDS takes the first messages of the server's new run for repetitions, and never learns what they say.
+        let mut has_replaced = false;
+        for (_, own) in pairs.into_iter().filter(|(peer, _)| peer.is_discovery_server()) {
+            let Some(place) = self.mirrors.participants.place_of(own) else { continue };
+            log::warn!(
+                "a discovery server has forgotten the bridge, as after a restart. A DDS participant is replaced"
+            );
+            self.replace_participant(place)?;
+            has_replaced = true;
+        }
+        Ok(has_replaced)
+    }
+
+    /// The lease of the bridge has ended only at these peers.
+    fn resume_calls(&mut self, peers: &HashSet<ParticipantId>) {
         let imports = self.proxies.imports.endpoints.iter();
         for (_, Import { endpoint, .. }) in imports.filter(|(guid, _)| peers.contains(&guid.participant())) {
             let Some(loss) = loss_of(endpoint, self.mirrors.exports()) else { continue };

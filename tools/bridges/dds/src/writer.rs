@@ -1,12 +1,13 @@
 //! What the bridge needs from the writers and services of DDS. Unit tests implement these traits without DDS.
 
+use crate::deliveries::Review;
 use crate::entity::{Guid, RequestId};
 use crate::error::Result;
 use crate::payload::Payload;
 use crate::send_queue::Audience;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::time::Time;
-use shoal_bridge_core::traffic::Traffic;
+use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::sync::Arc;
 
@@ -22,19 +23,25 @@ pub(crate) enum Route {
     SharedMemory,
 }
 
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub(crate) enum Congestion {
+    /// Earlier messages wait in the send queues.
+    Backlog,
+    /// A [throttled](crate::deliveries) reader has not acknowledged the last message.
+    Throttle,
+}
+
 pub(crate) trait Writer: Send {
     /// `timestamp` is the source timestamp, or zero for the current time. `readers` are the DDS readers that the bridge
     /// knows. A reliable KEEP_ALL writer whose history is full blocks for up to 100 ms, and then fails.
     fn write(&mut self, message: &Payload, timestamp: i64, readers: &[Guid]) -> Result<()>;
     fn route(&self, reader: &Guid) -> Route;
-    /// An address of the reader, if the last message was sent to none of them, because their links are far behind.
-    fn skipped_host(&self, reader: &Guid) -> Option<IpAddr>;
-    /// Reads the acknowledgements of these readers, and returns how many more messages are [lost](crate::deliveries), or
-    /// may be.
-    fn review_deliveries(&mut self, now: Time, reliable_readers: &[Guid]) -> Traffic;
-    /// Holds the next message back from the [throttled](crate::deliveries) ones among all `readers`. Returns whether one
-    /// of them loses an earlier message.
-    fn throttle(&mut self, now: Time, readers: Vec<Guid>) -> bool;
+    /// An address from which datagrams of the reader have come.
+    fn host(&self, reader: &Guid) -> Option<IpAddr>;
+    /// The hosts that miss messages because the last one has found their links behind, each with the number of those.
+    fn skipped(&self) -> BTreeMap<IpAddr, u64>;
+    /// Reads the acknowledgements of these readers.
+    fn review_deliveries(&mut self, now: Time, reliable_readers: &[Guid]) -> Review;
     /// How many of the last messages a reader has not acknowledged. `None`: the bridge sees no acknowledgements of it.
     fn unacknowledged(&self, reader: &Guid) -> Option<u64>;
     /// Keeps the next message from these readers.
@@ -48,8 +55,8 @@ pub(crate) trait Writer: Send {
     /// When a reader has last matched or left, after the writer was created.
     fn last_match(&self) -> Option<Time>;
     fn assert_liveliness(&self) -> Result<()>;
-    /// Whether the next message should wait, because all links of the last message are still busy with earlier ones.
-    fn is_congested(&self) -> bool;
+    /// Why the next message should wait. `None`: a link of the last message is free.
+    fn congestion(&self, now: Time) -> Option<Congestion>;
     /// Whether datagrams of this writer wait for a link.
     fn is_sending(&self) -> bool;
     /// Whether all reliable readers have acknowledged all messages.

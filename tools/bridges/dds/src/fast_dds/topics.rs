@@ -8,18 +8,18 @@ use super::native::use_short_fragments;
 use super::participant::DdsNode;
 use super::plugin::{c_string, Handle};
 use super::{is_own, qos, sys};
-use crate::deliveries::{Deliveries, Throttled};
+use crate::deliveries::{Deliveries, Review};
 use crate::entity::{Guid, SampleInfo};
 use crate::error::Result;
 use crate::keys;
 use crate::payload::Payload;
-use crate::send_queue::{Audience, GoodLinks, Receipt, PIECE};
-use crate::writer::{Route, Writer};
+use crate::send_queue::{Audience, Depth, GoodLinks, Receipt, PIECE};
+use crate::writer::{Congestion, Route, Writer};
 use parking_lot::Mutex;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::time::{now, Time};
-use shoal_bridge_core::traffic::Traffic;
 use shoal_rmw::{Durability, History, KeyFields};
+use std::collections::{BTreeMap, HashSet};
 use std::ffi::c_void;
 use std::net::IpAddr;
 use std::ptr::{from_mut, from_ref, null_mut};
@@ -40,7 +40,10 @@ pub(crate) struct DdsWriter {
     node: Arc<DdsNode>,
     handle: Handle<sys::rmw_publisher_t>,
     keys: Option<Arc<KeyFields>>,
+    is_latched: bool,
     last_message: Receipt,
+    was_large: bool,
+    skipped: BTreeMap<IpAddr, u64>,
     pub(crate) guid: Guid,
     deliveries: Deliveries,
     on_matches: Option<Box<Callback>>,
@@ -78,7 +81,10 @@ impl DdsWriter {
             node: node.clone(),
             handle,
             keys,
+            is_latched: endpoint.qos.durability == Durability::TransientLocal,
             last_message: Receipt::default(),
+            was_large: false,
+            skipped: BTreeMap::new(),
             guid: Guid(gid.data),
             deliveries: Deliveries::new(depth),
             on_matches: None,
@@ -123,6 +129,26 @@ impl DdsWriter {
         good.quick_readers.extend(readers.iter().filter(|it| may_overflow(it) && self.deliveries.is_quick(now, it)));
         good
     }
+
+    /// On an overloaded link, only the newest of large messages is worth its time. A latched history stays whole.
+    fn depth(&self, is_large: bool) -> Option<Depth> {
+        let of_writer = self.deliveries.depth;
+        let in_overload = if is_large && !self.is_latched { 1 } else { of_writer };
+        (of_writer != u64::MAX && !self.node.setup.is_secured).then_some(Depth { of_writer, in_overload })
+    }
+
+    fn note_skipped(&mut self, readers: &[Guid]) {
+        self.skipped.clear();
+        let is_final = self.last_message.has_replaced();
+        for reader in readers {
+            let skipped = self.last_message.skipped(ACKNOWLEDGEMENTS.lock().addresses(reader.participant()));
+            // Otherwise a reader that acknowledges gets the message when it asks.
+            if let Some((host, count)) = skipped.filter(|_| is_final || self.unacknowledged(reader).is_none()) {
+                self.deliveries.note_skipped(reader, count);
+                self.skipped.insert(host, count);
+            }
+        }
+    }
 }
 
 impl Writer for DdsWriter {
@@ -131,14 +157,20 @@ impl Writer for DdsWriter {
         let is_large = message.0.len() > PIECE;
         let begun = now();
         let good_links = if is_large { self.good_links(begun, message.0.len(), readers) } else { GoodLinks::default() };
-        let receipt = Receipt::for_topic(self.deliveries.written + 1, good_links);
+        let depth = self.depth(is_large);
+        let receipt = Receipt::for_topic(self.deliveries.written + 1, depth, good_links);
         // SAFETY: the publisher is valid, and the messages of its type support are `Payload`s.
         let publish = || unsafe { plugin.0.rmw_publish(self.handle.get(), from_ref(message).cast(), null_mut()) };
         let publish = || with_timestamp(timestamp, publish);
         let (code, receipt) = sockets::with_receipt(receipt, || type_support::with_keys(&self.keys, publish));
         plugin.check(code)?;
         self.last_message = receipt;
+        self.was_large = is_large;
         self.deliveries.written += 1;
+        if let Some(depth) = depth.filter(|_| self.last_message.has_replaced()) {
+            self.deliveries.given_up = self.deliveries.written.saturating_sub(depth.in_overload);
+        }
+        self.note_skipped(readers);
         if is_large {
             self.deliveries.time_last_message(begun, now(), message.0.len());
         }
@@ -156,31 +188,18 @@ impl Writer for DdsWriter {
         }
     }
 
-    fn skipped_host(&self, reader: &Guid) -> Option<IpAddr> {
-        self.last_message.skipped_host(ACKNOWLEDGEMENTS.lock().addresses(reader.participant()))
+    fn host(&self, reader: &Guid) -> Option<IpAddr> {
+        ACKNOWLEDGEMENTS.lock().addresses(reader.participant())?.iter().min().copied()
     }
 
-    fn review_deliveries(&mut self, now: Time, reliable_readers: &[Guid]) -> Traffic {
+    fn skipped(&self) -> BTreeMap<IpAddr, u64> {
+        self.skipped.clone()
+    }
+
+    fn review_deliveries(&mut self, now: Time, reliable_readers: &[Guid]) -> Review {
         let visible = reliable_readers.iter().filter(|reader| self.route(reader) == Route::Visible);
         let reports = visible.map(|reader| (*reader, ACKNOWLEDGEMENTS.lock().take_report(self.guid, *reader)));
-        let fates = self.deliveries.review(now, reports.collect(), self.is_sending());
-        for reader in self.deliveries.release(now) {
-            self.add_to_reservations(reader, true);
-        }
-        fates
-    }
-
-    fn throttle(&mut self, now: Time, mut readers: Vec<Guid>) -> bool {
-        let Throttled { replaced, held } = self.deliveries.throttle(now);
-        for reader in &replaced {
-            self.add_to_reservations(*reader, false);
-        }
-        if !held.is_empty() {
-            // A reader that is in neither list keeps asking for the message.
-            readers.retain(|reader| !held.contains(reader));
-            self.reserve_next(Audience { included: readers, excluded: Vec::new() });
-        }
-        !replaced.is_empty()
+        self.deliveries.review(now, reports.collect(), self.is_sending())
     }
 
     fn unacknowledged(&self, reader: &Guid) -> Option<u64> {
@@ -207,8 +226,13 @@ impl Writer for DdsWriter {
         *self.last_match.lock()
     }
 
-    fn is_congested(&self) -> bool {
-        sockets::is_congested(&self.last_message)
+    fn congestion(&self, now: Time) -> Option<Congestion> {
+        let mut busy_hosts = HashSet::new();
+        for reader in self.deliveries.busy_readers(now).filter(|_| self.was_large && !self.is_latched) {
+            busy_hosts.extend(ACKNOWLEDGEMENTS.lock().addresses(reader.participant()).into_iter().flatten());
+        }
+        let reason = if busy_hosts.is_empty() { Congestion::Backlog } else { Congestion::Throttle };
+        sockets::is_congested(&self.last_message, &busy_hosts).then_some(reason)
     }
 
     fn is_sending(&self) -> bool {

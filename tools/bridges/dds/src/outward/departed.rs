@@ -68,7 +68,7 @@ impl Entry {
         if writer.is_sending() {
             self.last_sending = now;
         }
-        shared.count_undelivered(now, &mut self.losses, writer.review_deliveries(now, &self.awaited));
+        shared.review_deliveries(now, &mut **writer, &self.awaited, &mut self.losses);
         self.awaited.retain(|reader| writer.unacknowledged(reader) != Some(0));
         is_acknowledged
     }

@@ -10,6 +10,7 @@
 //! - `publication`: sends the messages of one publisher
 //! - `shared`: what the publishers of a topic share
 //! - `backlog`: which readers get a message that has waited
+//! - `overload`: when only the newest message goes next
 //! - `departed`: the writers of publishers that have left
 //! - `topic`: the relays and publishers of one topic
 //! - `threads`: which thread serves a topic
@@ -17,6 +18,7 @@
 mod backlog;
 mod departed;
 mod mirror;
+mod overload;
 mod publication;
 mod reader_id;
 mod shared;

@@ -3,13 +3,14 @@
 use super::backlog::Backlog;
 use super::departed::Departed;
 use super::mirror::Mirror;
+use super::overload::Overload;
 use super::reader_id::ReaderId;
 use super::shared::Shared;
 use crate::deviations::{Deviation, Deviations};
 use crate::entity::{Guid, WRITER_DISCOVERY};
 use crate::error::Result;
 use crate::ledger::{Ledger, Section};
-use crate::send_queue::PIECE;
+use crate::send_queue::STALE;
 use crate::writer::{Route, Writer};
 use shoal_bridge_core::local::cursor::{Cursor, Limits};
 use shoal_bridge_core::local::leases::Heartbeat;
@@ -22,6 +23,8 @@ use shoal_bridge_core::time::{least, span, wall, Time};
 use shoal_bridge_core::traffic::{Counter, Traffic};
 use shoal_rmw::tools::{is_lossless, kept, Peeked, Relay};
 use shoal_rmw::{Durability, Liveliness, Qos, Reliability};
+use std::collections::BTreeMap;
+use std::net::IpAddr;
 use std::sync::atomic::Ordering;
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,11 +32,8 @@ use std::time::Duration;
 /// At most this many messages of one publisher are sent before the other publishers of the topic get their turn.
 const BATCH: usize = 64;
 
-/// The bridge sends a burst completely, even beyond the publisher's depth. But a message that has waited for this long is
-/// skipped if newer messages have replaced it in the publisher's history.
-const STALE: Duration = Duration::from_millis(500);
-
-/// The same for a new writer, whose first messages have waited for it. Otherwise they would arrive late and all at once.
+/// Like [`STALE`] for a new writer, whose first messages have waited for it. Otherwise they would arrive late and all at
+/// once.
 const STALE_AT_START: Duration = Duration::from_millis(50);
 
 /// The pause after a lossless writer has refused a message because its history is full.
@@ -47,11 +47,6 @@ const ACKNOWLEDGEMENT_POLL: Duration = Duration::from_millis(50);
 
 /// Two clocks count as the same if they differ by less.
 const CLOCK_TOLERANCE: Duration = Duration::from_millis(100);
-
-const THROTTLED: &str =
-    "a reliable DDS reader has lost several in a row, and is now sent only one at a time. Its link \
-                         is too slow for the topic, or lost packets have filled its computer's table of IP fragments. \
-                         Against that, run `sysctl net.ipv4.ipfrag_time=3 net.ipv4.ipfrag_high_thresh=134217728` there";
 
 pub(super) struct Publication {
     pub(super) publisher: LocalPublisher<ReaderId>,
@@ -70,7 +65,10 @@ pub(super) struct Publication {
     /// The time from which on the messages before the first relay cross: see [`go_back`](Self::go_back).
     since: Option<Time>,
     backlog: Backlog,
+    overload: Overload,
     losses: Losses,
+    /// The messages that only one host misses.
+    host_losses: BTreeMap<IpAddr, Losses>,
     pub(super) deviations: Deviations,
 }
 
@@ -86,7 +84,9 @@ impl Sending<ReaderId> for Publication {
             recorded: None,
             since: None,
             backlog: Backlog::default(),
+            overload: Overload::default(),
             losses: Losses::default(),
+            host_losses: BTreeMap::new(),
             deviations: Deviations::default(),
             publisher,
         }
@@ -192,10 +192,10 @@ impl Publication {
         self.readers_with(relays, |qos| qos.durability == Durability::Volatile)
     }
 
-    /// Counts the messages that the reliable readers will not get.
+    /// Reports the messages that the reliable readers may have lost.
     fn review_deliveries(&mut self, now: Time, writer: &mut dyn Writer, relays: &Relays<ReaderId>, shared: &Shared) {
         let readers = self.readers_with(relays, |qos| qos.reliability == Reliability::Reliable);
-        shared.count_undelivered(now, &mut self.losses, writer.review_deliveries(now, &readers));
+        shared.review_deliveries(now, writer, &readers, &mut self.losses);
     }
 
     /// Tells the publisher that each reader has taken what it has acknowledged. Returns when to do so again.
@@ -267,7 +267,7 @@ impl Publication {
         let dropped = self.count_dropped(&shared.counter);
         let policy = shared.budget.policy;
         if !policy.is_limited() && policy.max_age.is_none() {
-            let reason = "they were replaced or had expired before the network could carry them to DDS";
+            let reason = self.overload.reason();
             self.losses.report(now, &shared.topic, dropped, reason);
         }
         if self.heartbeat.as_mut().is_some_and(|heartbeat| heartbeat.has_asserted(now, &ring)) {
@@ -337,6 +337,9 @@ impl Publication {
         if is_lossless(writer_qos) {
             return limits;
         }
+        if self.overload.wants_only_newest() && history(&self.publisher.qos) == 0 {
+            return Limits { newest: Some(1), ..limits };
+        }
         let stale = if now - mirror.created < STALE && !self.has_written { STALE_AT_START } else { STALE };
         Limits { newest: Some(depth(writer_qos)), burst: Some(stale), ..limits }
     }
@@ -352,18 +355,22 @@ impl Publication {
     ) -> Result<Option<Time>> {
         let mut writer = mirror.writer.lock();
         let readers: Vec<Guid> = self.dds_readers().copied().collect();
-        let has_readers = !readers.is_empty();
         // Without readers, a latched message only goes into the writer's history.
-        let uses_network = has_readers || history(&self.publisher.qos) == 0;
+        let uses_network = !readers.is_empty() || history(&self.publisher.qos) == 0;
         if let Some(free) = shared.budget.spent_until(now).filter(|_| uses_network) {
             return Ok(Some(free));
         }
-        if writer.is_congested() && self.dds_readers().all(|reader| writer.route(reader) != Route::SharedMemory) {
+        let can_wait = || readers.iter().all(|reader| writer.route(reader) != Route::SharedMemory);
+        if let Some(congestion) = writer.congestion(now).filter(|_| can_wait()) {
+            self.overload.note_wait(congestion);
             return Ok(Some(now + CONGESTION_POLL));
         }
         shared.buffer.0.clear();
         let limits = self.limits(now, mirror, &shared.budget);
-        let Some(message) = self.cursor.message(ring, &limits, &mut shared.buffer.0)? else { return Ok(None) };
+        let Some(message) = self.cursor.message(ring, &limits, &mut shared.buffer.0)? else {
+            self.overload.note_skip();
+            return Ok(None);
+        };
         if self.since.is_some() && message.sequence <= mirror.last_written.load(Ordering::Relaxed) {
             // An earlier relay has read this message, and DDS has sent it to all readers.
             return Ok(None);
@@ -376,29 +383,24 @@ impl Publication {
         if !volatile_readers.is_empty() {
             writer.withhold_next(volatile_readers);
         }
-        let may_throttle = length > PIECE && history(&self.publisher.qos) == 0;
-        if may_throttle && writer.throttle(now, readers.clone()) {
-            shared.counter.add(Traffic::dropped(1));
-            self.losses.report(now, topic, 1, THROTTLED);
-        }
         if !message.is_history && message.sequence > self.cursor.bound {
             self.backlog.reserve(now, &mut **writer, &message, &self.publisher.join_points, relays);
         }
         match writer.write(&shared.buffer, timestamp_on_dds(&message, &mirror.endpoint.qos), &readers) {
             Ok(()) => {
-                // A reader that acknowledges asks for a skipped message.
-                let unconfirmed = self.dds_readers().filter(|reader| writer.unacknowledged(reader).is_none());
-                let skipped_host = unconfirmed.filter_map(|reader| writer.skipped_host(reader)).min();
+                self.overload.note_write(length);
                 self.has_written = true;
                 mirror.last_written.store(message.sequence, Ordering::Relaxed);
+                let skipped = writer.skipped();
                 if uses_network {
                     shared.budget.spend(now, length);
+                    let dropped = skipped.values().copied().max().unwrap_or(0);
+                    shared.counter.add(Traffic { dropped, ..Traffic::message(length) });
                 }
-                if has_readers {
-                    shared.counter.add(Traffic { dropped: skipped_host.is_some().into(), ..Traffic::message(length) });
-                }
-                if let Some(host) = skipped_host {
-                    self.losses.report(now, topic, 1, format_args!("the link to {host} is too slow for them"));
+                for (host, count) in skipped {
+                    let reason =
+                        format_args!("the bridge has not sent them to {host}, because earlier ones still waited");
+                    self.host_losses.entry(host).or_default().report(now, topic, count, reason);
                 }
                 self.review_deliveries(now, &mut **writer, relays, shared);
             }

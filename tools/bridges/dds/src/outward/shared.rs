@@ -1,19 +1,14 @@
 //! The state that all publishers of a topic share.
 
+use crate::deliveries::Doubt;
+use crate::entity::{peer_name, Guid};
 use crate::ledger::Ledger;
 use crate::payload::Payload;
+use crate::writer::Writer;
 use shoal_bridge_core::losses::Losses;
 use shoal_bridge_core::policy::Budget;
 use shoal_bridge_core::time::Time;
 use shoal_bridge_core::traffic::{Counter, Traffic};
-
-const REQUESTED: &str =
-    "newer ones have replaced them while a reliable DDS reader was still asking for them. Its link \
-                         loses packets, or is too slow";
-
-const UNANSWERED: &str =
-    "newer ones have replaced them before a reliable DDS reader acknowledged them. It is stopped, \
-                          or its link is down";
 
 pub(super) struct Shared {
     /// The name in the domain.
@@ -25,10 +20,18 @@ pub(super) struct Shared {
 }
 
 impl Shared {
-    /// Counts and reports the result of [`review_deliveries`](crate::writer::Writer::review_deliveries).
-    pub(super) fn count_undelivered(&self, now: Time, losses: &mut Losses, fates: Traffic) {
-        self.counter.add(fates);
-        losses.report_unknown(now, &self.topic, fates.unknown, UNANSWERED);
-        losses.report(now, &self.topic, fates.dropped, REQUESTED);
+    /// Reads the acknowledgements of these reliable readers, and reports the messages that they may have lost.
+    pub(super) fn review_deliveries(&self, now: Time, writer: &mut dyn Writer, readers: &[Guid], losses: &mut Losses) {
+        let review = writer.review_deliveries(now, readers);
+        self.counter.add(Traffic { unknown: review.unknown, ..Traffic::default() });
+        for Doubt { reader, most_losses, is_silent } in review.doubts {
+            let place = writer.host(&reader).map_or_else(|| peer_name(reader.participant()), |host| host.to_string());
+            let sign = if is_silent { "does not answer" } else { "has asked for some of them again" };
+            let reason = format_args!(
+                "newer ones have replaced them before a reliable DDS reader at {place} acknowledged them. The reader \
+                 {sign}. Its event for lost messages has the exact count"
+            );
+            losses.report_bound(now, &self.topic, most_losses, reason);
+        }
     }
 }

@@ -1,23 +1,26 @@
 //! Local publishers in a real domain, and writers that only record what they get.
 
 use super::*;
+use crate::deliveries::Review;
 use crate::deviations::Deviation;
 use crate::entity::{ParticipantId, WRITER_DISCOVERY};
 use crate::payload::Payload;
-use crate::send_queue::Audience;
+use crate::send_queue::{Audience, PIECE, STALE};
 use crate::testing::{at, endpoint, ledger, nodes, payload};
-use crate::writer::{Route, Writer};
+use crate::writer::{Congestion, Route, Writer};
 use parking_lot::Mutex;
 use shoal_bridge_core::local::outbound::NOTABLE_WAIT;
 use shoal_bridge_core::losses;
 use shoal_bridge_core::policy::Budget;
 use shoal_bridge_core::time::now;
-use shoal_bridge_core::traffic::{Counter, Traffic};
+use shoal_bridge_core::traffic::Counter;
 use shoal_rmw::tools::Relayed;
 use shoal_rmw::{Kind, Publisher, Reliability};
 use shoal_test_fixtures::callbacks::until;
 use shoal_test_fixtures::{bytes_type, depth, latched, publisher, send};
+use std::collections::BTreeMap;
 use std::net::IpAddr;
+use std::time::Duration;
 
 const READER: Guid = Guid([3; 16]);
 
@@ -57,16 +60,16 @@ impl Writer for Recorder {
         self.lock().route
     }
 
-    fn skipped_host(&self, _: &Guid) -> Option<IpAddr> {
+    fn host(&self, _: &Guid) -> Option<IpAddr> {
         None
     }
 
-    fn review_deliveries(&mut self, _: Time, _: &[Guid]) -> Traffic {
-        Traffic::default()
+    fn skipped(&self) -> BTreeMap<IpAddr, u64> {
+        BTreeMap::new()
     }
 
-    fn throttle(&mut self, _: Time, _: Vec<Guid>) -> bool {
-        false
+    fn review_deliveries(&mut self, _: Time, _: &[Guid]) -> Review {
+        Review::default()
     }
 
     fn unacknowledged(&self, _: &Guid) -> Option<u64> {
@@ -101,8 +104,8 @@ impl Writer for Recorder {
         Ok(())
     }
 
-    fn is_congested(&self) -> bool {
-        self.lock().is_congested
+    fn congestion(&self, _: Time) -> Option<Congestion> {
+        self.lock().is_congested.then_some(Congestion::Backlog)
     }
 
     fn is_sending(&self) -> bool {
@@ -345,6 +348,28 @@ fn messages_wait_in_the_publisher_while_the_links_are_busy() {
     assert!(stepped.step(0, &[1, 2]).is_empty());
     stepped.network.lock().is_congested = false;
     assert_eq!(stepped.step(1, &[]), [1, 2]);
+}
+
+#[test]
+fn after_a_loss_on_busy_links_only_the_newest_large_message_goes_until_none_has_to_wait() {
+    let mut stepped = Stepped::new(READER, depth(3));
+    let mut write = |bodies: &[u8], has_to_wait: bool, wait: Duration| {
+        stepped.network.lock().is_congested = has_to_wait;
+        for body in bodies {
+            send(&stepped.publisher, vec![*body; 2 * PIECE]);
+        }
+        let sent = now();
+        stepped.step(1000, &[]);
+        shoal_test_support::until("the messages have aged", || now() - sent >= wait);
+        stepped.network.lock().is_congested = false;
+        stepped.step(1000, &[]);
+        std::mem::take(&mut stepped.network.lock().written)
+    };
+    assert_eq!(write(&[1, 2, 3], true, STALE), [1, 2, 3], "the depth keeps these");
+    assert_eq!(write(&[4, 5, 6, 7], true, STALE), [7]);
+    assert_eq!(write(&[8, 9], true, Duration::ZERO), [9]);
+    assert_eq!(write(&[10], false, Duration::ZERO), [10]);
+    assert_eq!(write(&[11, 12], true, Duration::ZERO), [11, 12]);
 }
 
 #[test]

@@ -8,6 +8,7 @@ use super::rtps;
 use crate::entity::Guid;
 use shoal_bridge_core::time::Time;
 use std::collections::HashMap;
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
 /// The counts of Fast DDS would need more than a year to reach this.
@@ -20,11 +21,20 @@ const REPAIRS_PER_MESSAGE: u8 = 3;
 const REPAIR_PAUSE: Duration = Duration::from_millis(1);
 
 /// A writer for which heartbeats are added.
+#[derive(Default)]
 struct Writer {
-    count: u32,
+    /// How many heartbeats have got their counts here.
+    counted: u32,
     readers: Vec<Guid>,
     last_message: u64,
     repairs_left: u8,
+}
+
+impl Writer {
+    fn next_count(&mut self) -> u32 {
+        self.counted = self.counted.wrapping_add(1);
+        self.counted.wrapping_add(FIRST_COUNT)
+    }
 }
 
 /// A writer, and the port of a host.
@@ -40,16 +50,22 @@ pub(crate) struct Heartbeats {
 impl Heartbeats {
     /// Records a new message, and the readers that get heartbeats for it.
     pub(super) fn note_message(&mut self, writer: Guid, readers: Vec<Guid>, sequence: u64) {
-        let count = self.writers.get(&writer).map_or(FIRST_COUNT, |known| known.count);
-        self.writers
-            .insert(writer, Writer { count, readers, last_message: sequence, repairs_left: REPAIRS_PER_MESSAGE });
+        let known = self.writers.entry(writer).or_default();
+        *known = Writer { counted: known.counted, readers, last_message: sequence, repairs_left: REPAIRS_PER_MESSAGE };
     }
 
     /// A datagram that makes those readers report what they lack.
     pub(super) fn next(&mut self, writer: &Guid) -> Option<Vec<u8>> {
-        let Writer { count, readers, last_message, .. } = self.writers.get_mut(writer)?;
-        *count = count.wrapping_add(1);
-        Some(rtps::heartbeats(writer, readers, *last_message, *count))
+        let known = self.writers.get_mut(writer)?;
+        let count = known.next_count();
+        Some(rtps::heartbeats(writer, &known.readers, &(1..=known.last_message), count))
+    }
+
+    /// A datagram that makes all readers at a port stop waiting for the messages before these. A GAP could do that too,
+    /// but Fast DDS can hang on a GAP for a message of which another link has brought a part.
+    pub(super) fn offer_only(&mut self, writer: &Guid, messages: &RangeInclusive<u64>) -> Vec<u8> {
+        let count = self.writers.entry(*writer).or_default().next_count();
+        rtps::heartbeats(writer, &[Guid([0; 16])], messages, count)
     }
 
     /// Call this with each datagram that is not the first transmission of a message.
@@ -79,11 +95,8 @@ impl Heartbeats {
 
     /// The datagram to send in place of one from Fast DDS. `None`: it needs no change.
     pub(super) fn renumber(&mut self, writer: &Guid, datagram: &[u8]) -> Option<Vec<u8>> {
-        let count = &mut self.writers.get_mut(writer)?.count;
-        rtps::with_heartbeat_counts(datagram, || {
-            *count = count.wrapping_add(1);
-            *count
-        })
+        let known = self.writers.get_mut(writer)?;
+        rtps::with_heartbeat_counts(datagram, || known.next_count())
     }
 
     pub(crate) fn remove(&mut self, writer: &Guid) {

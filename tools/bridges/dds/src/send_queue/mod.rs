@@ -10,8 +10,9 @@
 //! - `pause`: the announcements that a peer of ROS 2 Humble must not get
 //! - `receipt`: how one message may be sent, and where it has gone
 //! - `joined`, `heartbeats`: what only good links get
-//! - `path_key`, `path`: the queue for one host
+//! - `path_key`, `path`, `flow`: the queue for one host, and for one writer in it
 
+mod flow;
 mod heartbeats;
 mod joined;
 mod path;
@@ -24,13 +25,15 @@ mod rtps;
 mod tests;
 mod withheld;
 
+pub(crate) use flow::STALE;
 pub(crate) use path::{Load, Socket, PIECE};
 pub(crate) use path_key::Via;
 pub(crate) use pause::suspects;
-pub(crate) use receipt::{GoodLinks, Receipt};
+pub(crate) use receipt::{Depth, GoodLinks, Receipt};
 pub(crate) use reserved::Audience;
 pub(crate) use rtps::{acknowledgements, sender, Acknowledgement};
 
+use flow::Queued;
 use heartbeats::{Heartbeats, Target};
 use joined::Joined;
 use path::{Backlog, Path};
@@ -39,16 +42,13 @@ use pause::Pause;
 use receipt::Destination;
 use reserved::Reserved;
 use shoal_bridge_core::time::Time;
-use std::collections::HashMap;
-use std::net::SocketAddr;
+use std::collections::{HashMap, HashSet};
+use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 use withheld::{Verdict, Withheld};
 
 /// A writer pauses while it has more than this many bytes queued for each of its hosts.
 const MAX_BACKLOG: usize = 16 << 10;
-
-/// A host for which a writer's datagrams have waited this long misses the writer's next messages.
-const MAX_DELAY: Duration = Duration::from_secs(1);
 
 /// A path that has not been used for this long is closed.
 const IDLE_PATH: Duration = Duration::from_secs(30);
@@ -117,16 +117,23 @@ impl<S: Socket> SendQueues<S> {
             }
         }
         let mut joined = None;
-        if let Some(Receipt { destinations, sequence, good_links }) = receipt {
+        if let Some(Receipt { destinations, sequence, depth, good_links }) = receipt {
             // The first datagram decides for the whole message.
             let index = destinations.iter().position(|it| it.path == key && it.port == port).unwrap_or_else(|| {
-                let is_skipped = sequence.is_some() && path.backlog(&writer, now).age > MAX_DELAY;
+                let other_port = destinations.iter().find(|it| it.path == key).map(|it| it.skipped.clone());
+                let skipped = other_port.or_else(|| Some(path.make_room(&writer, (*sequence)?, *depth, now)));
                 let is_lossless = key.local_port.is_some() || good_links.lossless_hosts.contains(&key.host);
                 let joined = (is_lossless && !path.is_slow(now) && !self.has_size_limit).then(Joined::default);
-                destinations.push(Destination { path: key, port, writer, is_skipped, joined });
+                destinations.push(Destination {
+                    path: key,
+                    port,
+                    writer,
+                    skipped: skipped.unwrap_or_default(),
+                    joined,
+                });
                 destinations.len() - 1
             });
-            if destinations[index].is_skipped {
+            if sequence.is_some_and(|sequence| destinations[index].skipped.contains(&sequence)) {
                 return true;
             }
             joined = destinations[index].joined.as_mut();
@@ -160,12 +167,19 @@ impl<S: Socket> SendQueues<S> {
         if let (Some(sequence), Some(first)) = (sequence, receipt.destinations.first()) {
             self.heartbeats.note_message(first.writer, readers, sequence);
         }
-        for destination in receipt.destinations.iter_mut().filter(|it| !it.is_skipped) {
+        for destination in &mut receipt.destinations {
             let Destination { path: key, port, writer, .. } = *destination;
-            if let (Some(mut joined), Some(path)) = (destination.joined.take(), self.paths.get_mut(&key)) {
+            let Some(path) = self.paths.get_mut(&key) else { continue };
+            if let Some(mut joined) = destination.joined.take() {
                 joined.flush(|long| path.send_uncut(writer, port, long, now));
             }
-            if sequence.is_some() {
+            let overloaded = path.flows.get_mut(&writer).filter(|flow| flow.is_overloaded);
+            if let (Some(flow), Some(message), Some(depth)) = (overloaded, receipt.sequence, receipt.depth) {
+                // Until this heartbeat arrives, the message before can be repaired. It is skipped with its message.
+                let first = message.saturating_sub(depth.in_overload) + 1;
+                let datagram = self.heartbeats.offer_only(&writer, &(first..=message));
+                flow.push(Queued { port, datagram, since: now, message });
+            } else if sequence.is_some() && destination.skipped.is_empty() {
                 self.send_heartbeat((writer, key, port), now);
             }
         }
@@ -196,20 +210,22 @@ impl<S: Socket> SendQueues<S> {
         self.paths.values().filter(|path| path.is_socket_full).map(|path| &path.socket)
     }
 
-    /// Whether the writer of this message should pause. One slow host does not make the other hosts wait.
-    pub(crate) fn is_congested(&self, receipt: &Receipt, now: Time) -> bool {
-        let is_long = |backlog: Backlog| backlog.bytes > MAX_BACKLOG || backlog.age > MAX_DELAY / 2;
-        !receipt.destinations.is_empty() && self.backlogs(receipt, now).all(is_long)
+    /// Whether the writer of this message should pause, because each of its hosts has a backlog or is among `busy_hosts`.
+    /// One slow host does not make the other hosts wait.
+    pub(crate) fn is_congested(&self, receipt: &Receipt, busy_hosts: &HashSet<IpAddr>, now: Time) -> bool {
+        let is_busy = |destination: &Destination| {
+            let backlog = self.backlog(destination, now);
+            backlog.bytes > MAX_BACKLOG || backlog.age > STALE || busy_hosts.contains(&destination.path.host)
+        };
+        !receipt.destinations.is_empty() && receipt.destinations.iter().all(is_busy)
     }
 
     /// Whether datagrams of the writer of this message are still queued.
     pub(crate) fn is_queued(&self, receipt: &Receipt, now: Time) -> bool {
-        self.backlogs(receipt, now).any(|backlog| backlog.bytes > 0)
+        receipt.destinations.iter().any(|destination| self.backlog(destination, now).bytes > 0)
     }
 
-    fn backlogs<'a>(&'a self, receipt: &'a Receipt, now: Time) -> impl Iterator<Item = Backlog> + 'a {
-        receipt.destinations.iter().map(move |Destination { path, writer, .. }| {
-            self.paths.get(path).map(|path| path.backlog(writer, now)).unwrap_or_default()
-        })
+    fn backlog(&self, Destination { path, writer, .. }: &Destination, now: Time) -> Backlog {
+        self.paths.get(path).map(|path| path.backlog(writer, now)).unwrap_or_default()
     }
 }

@@ -5,11 +5,13 @@
 //! bytes, so the few bytes of a command come before the next datagram of a camera. And a long datagram is cut into
 //! [pieces](PIECE), unless the link is known to be good.
 
+use super::flow::{Flow, Queued, STALE};
 use super::joined::MAX_DATAGRAM;
-use super::rtps::{self, Part};
+use super::receipt::Depth;
+use super::rtps;
 use crate::entity::Guid;
 use shoal_bridge_core::time::Time;
-use std::collections::{BTreeMap, HashMap, HashSet, VecDeque};
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 const WINDOW_TIME: Duration = Duration::from_millis(10);
@@ -27,7 +29,7 @@ const STALL: Duration = Duration::from_secs(1);
 /// A link counts as slow for this long after it has carried less than the longest datagram in [`WINDOW_TIME`].
 const SLOW_TIME: Duration = Duration::from_secs(30);
 
-/// A path drops what exceeds this, as a network would.
+/// A flow drops what exceeds this, as a network would.
 const MAX_QUEUED_BYTES: usize = 1 << 30;
 
 /// A UDP socket that sends to one host.
@@ -46,39 +48,19 @@ pub(crate) struct Load {
     pub(crate) capacity: Option<usize>,
 }
 
-struct Queued {
-    writer: Guid,
-    port: u16,
-    datagram: Vec<u8>,
-}
-
-/// The queued datagrams of one writer.
-#[derive(Default)]
-struct Flow {
-    /// The turn of the newest datagram.
-    last_turn: u64,
-    bytes: usize,
-    /// When each datagram was queued, oldest first.
-    times: VecDeque<Time>,
-    /// With the port to which each is sent.
-    parts: HashSet<(u16, Part)>,
-}
-
 /// What waits for one writer.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Backlog {
     pub(super) bytes: usize,
-    /// How long the oldest datagram has waited.
+    /// How long the next datagram has waited.
     pub(super) age: Duration,
 }
 
 pub(super) struct Path<S> {
     pub(super) socket: S,
-    /// By turn and writer. A datagram's turn is that of its writer's previous datagram, plus its own length.
-    queue: BTreeMap<(u64, Guid), Queued>,
-    flows: HashMap<Guid, Flow>,
-    queued_bytes: usize,
-    /// The turn of the last datagram that has left the queue.
+    /// By their writers. A flow ends with its last datagram.
+    pub(super) flows: BTreeMap<Guid, Flow>,
+    /// The turn of the flow that has sent last.
     turn: u64,
     /// How many bytes the link has recently carried in [`WINDOW_TIME`].
     window: usize,
@@ -95,9 +77,7 @@ impl<S: Socket> Path<S> {
     pub(super) fn new(socket: S, now: Time) -> Self {
         Self {
             socket,
-            queue: BTreeMap::new(),
-            flows: HashMap::new(),
-            queued_bytes: 0,
+            flows: BTreeMap::new(),
             turn: 0,
             window: 0,
             filled: (now, 0),
@@ -109,7 +89,7 @@ impl<S: Socket> Path<S> {
     }
 
     pub(super) fn is_idle(&self) -> bool {
-        self.queue.is_empty()
+        self.flows.is_empty()
     }
 
     /// Whether a long datagram would delay the other writers.
@@ -124,7 +104,18 @@ impl<S: Socket> Path<S> {
 
     pub(super) fn backlog(&self, writer: &Guid, now: Time) -> Backlog {
         let Some(flow) = self.flows.get(writer) else { return Backlog::default() };
-        Backlog { bytes: flow.bytes, age: flow.times.front().map_or(Duration::ZERO, |oldest| now - *oldest) }
+        Backlog { bytes: flow.bytes, age: flow.next().map_or(Duration::ZERO, |next| now - next.since) }
+    }
+
+    /// Call this before the first datagram of a topic's message. Returns the messages that the host misses because its
+    /// link is behind. Without a depth, that is the new message itself, and a reliable reader gets it when it asks.
+    pub(super) fn make_room(&mut self, writer: &Guid, message: u64, depth: Option<Depth>, now: Time) -> Vec<u64> {
+        let is_far_behind = self.backlog(writer, now).age > 2 * STALE;
+        match (self.flows.get_mut(writer), depth) {
+            (Some(flow), Some(depth)) => flow.make_room(message, depth, now),
+            (Some(_), None) if is_far_behind => vec![message],
+            _ => Vec::new(),
+        }
     }
 
     /// Sends a datagram, or queues it.
@@ -147,24 +138,11 @@ impl<S: Socket> Path<S> {
             self.filled = (now, load.waiting);
             self.last_progress = now;
         }
-        if self.queued_bytes + datagram.len() > MAX_QUEUED_BYTES {
-            return;
+        let message = rtps::messages(datagram).into_iter().map(|(sequence, _)| sequence).max().unwrap_or(0);
+        let flow = self.flows.entry(writer).or_insert_with(|| Flow::new(self.turn));
+        if flow.bytes < MAX_QUEUED_BYTES {
+            flow.push(Queued { port, datagram: datagram.to_vec(), since: now, message });
         }
-        let flow = self.flows.entry(writer).or_default();
-        // A heartbeat makes a reader ask for all that it lacks, which includes what is still queued here.
-        let parts: Vec<_> = rtps::parts(datagram).into_iter().map(|part| (port, part)).collect();
-        let is_queued = |&(port, part): &(u16, Part)| {
-            flow.parts.contains(&(port, part)) || flow.parts.contains(&(port, part.for_all_participants()))
-        };
-        if !parts.is_empty() && parts.iter().all(is_queued) {
-            return;
-        }
-        flow.parts.extend(parts);
-        flow.last_turn = flow.last_turn.max(self.turn) + datagram.len() as u64;
-        flow.bytes += datagram.len();
-        flow.times.push_back(now);
-        self.queued_bytes += datagram.len();
-        self.queue.insert((flow.last_turn, writer), Queued { writer, port, datagram: datagram.to_vec() });
     }
 
     /// Moves datagrams from the queue into the socket. Call this each millisecond while the path is not idle.
@@ -174,14 +152,17 @@ impl<S: Socket> Path<S> {
         let is_stalled = now - self.last_progress > STALL;
         self.is_socket_full = false;
         while is_stalled || self.has_room(load) {
-            let Some(next) = self.queue.first_entry() else { break };
-            if !self.socket.send(next.get().port, &next.get().datagram) {
+            let next_turn = |flow: &Flow| flow.turn + flow.next().map_or(0, |next| next.datagram.len() as u64);
+            let Some((&writer, flow)) = self.flows.iter_mut().min_by_key(|(_, flow)| next_turn(flow)) else { break };
+            if flow.next().is_some_and(|next| !self.socket.send(next.port, &next.datagram)) {
                 self.is_socket_full = true;
                 break;
             }
-            self.turn = next.key().0;
-            let sent = next.remove();
-            self.forget(&sent);
+            flow.pop();
+            self.turn = flow.turn;
+            if flow.next().is_none() {
+                self.flows.remove(&writer);
+            }
             load = self.socket.load();
         }
         self.filled = (now, load.waiting);
@@ -201,19 +182,6 @@ impl<S: Socket> Path<S> {
             self.slow_until = now;
         } else if unsent > 0 && load.capacity.is_none() {
             self.slow_until = now + SLOW_TIME;
-        }
-    }
-
-    fn forget(&mut self, sent: &Queued) {
-        self.queued_bytes -= sent.datagram.len();
-        let Some(flow) = self.flows.get_mut(&sent.writer) else { return };
-        flow.bytes -= sent.datagram.len();
-        flow.times.pop_front();
-        for part in rtps::parts(&sent.datagram) {
-            flow.parts.remove(&(sent.port, part));
-        }
-        if flow.times.is_empty() {
-            self.flows.remove(&sent.writer);
         }
     }
 }

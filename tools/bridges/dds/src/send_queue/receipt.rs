@@ -15,11 +15,21 @@ pub(crate) struct GoodLinks {
     pub(crate) quick_readers: Vec<Guid>,
 }
 
+/// How many of a writer's newest messages are still wanted.
+#[derive(Clone, Copy)]
+pub(crate) struct Depth {
+    pub(crate) of_writer: u64,
+    /// The same for a host whose [flow](super::flow) is overloaded.
+    pub(crate) in_overload: u64,
+}
+
 #[derive(Default)]
 pub(crate) struct Receipt {
     pub(super) destinations: Vec<Destination>,
     /// The number of a topic's message. A host may miss such a message if its link is far behind.
     pub(super) sequence: Option<u64>,
+    /// `None`: no message replaces another, or the send queues cannot tell which one.
+    pub(super) depth: Option<Depth>,
     pub(super) good_links: GoodLinks,
 }
 
@@ -27,25 +37,30 @@ pub(super) struct Destination {
     pub(super) path: PathKey,
     pub(super) port: u16,
     pub(super) writer: Guid,
-    pub(super) is_skipped: bool,
+    /// The messages that the host misses because of this one, or this one itself.
+    pub(super) skipped: Vec<u64>,
     /// `None`: this destination gets short datagrams.
     pub(super) joined: Option<Joined>,
 }
 
 impl Receipt {
-    pub(crate) fn for_topic(sequence: u64, good_links: GoodLinks) -> Self {
-        Self { destinations: Vec::new(), sequence: Some(sequence), good_links }
+    pub(crate) fn for_topic(sequence: u64, depth: Option<Depth>, good_links: GoodLinks) -> Self {
+        Self { destinations: Vec::new(), sequence: Some(sequence), depth, good_links }
     }
 
-    /// One of the addresses of a peer, if the message was sent to none of them, because their links are far behind. If
-    /// the addresses are not known, any host that was skipped.
-    pub(crate) fn skipped_host(&self, addresses: Option<&HashSet<IpAddr>>) -> Option<IpAddr> {
-        let hosts =
-            |is_skipped| self.destinations.iter().filter(move |it| it.is_skipped == is_skipped).map(|it| it.path.host);
-        let Some(addresses) = addresses else { return hosts(true).next() };
-        if hosts(false).any(|host| addresses.contains(&host)) {
-            return None;
-        }
-        hosts(true).find(|host| addresses.contains(host))
+    /// Whether a host has been told to stop waiting for earlier messages.
+    pub(crate) fn has_replaced(&self) -> bool {
+        self.depth.is_some() && self.destinations.iter().any(|it| !it.skipped.is_empty())
+    }
+
+    /// One of the addresses of a peer, and how many messages this one has taken from all of them. If the addresses are not
+    /// known, any host that misses messages.
+    pub(crate) fn skipped(&self, addresses: Option<&HashSet<IpAddr>>) -> Option<(IpAddr, u64)> {
+        let is_of_peer =
+            |it: &&Destination| addresses.map_or(!it.skipped.is_empty(), |all| all.contains(&it.path.host));
+        let paths: Vec<_> = self.destinations.iter().filter(is_of_peer).collect();
+        let first = paths.first()?;
+        let count = first.skipped.iter().filter(|number| paths.iter().all(|it| it.skipped.contains(number))).count();
+        (count > 0).then_some((first.path.host, count as u64))
     }
 }

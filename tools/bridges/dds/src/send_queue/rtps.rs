@@ -257,9 +257,8 @@ pub(super) fn gaps(model: &[u8], writer: &Guid, readers: &[Guid], messages: &Ran
     datagram
 }
 
-/// A datagram in which a writer of Fast DDS tells readers that it has written the messages up to `last`. The readers learn
-/// from other heartbeats which of them the writer no longer has.
-pub(super) fn heartbeats(writer: &Guid, readers: &[Guid], last: u64, count: u32) -> Vec<u8> {
+/// A datagram in which a writer of Fast DDS tells readers that it has these messages.
+pub(super) fn heartbeats(writer: &Guid, readers: &[Guid], messages: &RangeInclusive<u64>, count: u32) -> Vec<u8> {
     let mut datagram = [&b"RTPS\x02\x02\x01\x0f"[..], &writer.participant().0].concat();
     for reader in readers {
         datagram.extend([INFO_DST, 0, 0, 12]);
@@ -267,8 +266,8 @@ pub(super) fn heartbeats(writer: &Guid, readers: &[Guid], last: u64, count: u32)
         datagram.extend([HEARTBEAT, 0, 0, 28]);
         datagram.extend(&reader.0[12..]);
         datagram.extend(&writer.0[12..]);
-        datagram.extend(1_u64.to_be_bytes());
-        datagram.extend(last.to_be_bytes());
+        datagram.extend(messages.start().to_be_bytes());
+        datagram.extend(messages.end().to_be_bytes());
         datagram.extend(count.to_be_bytes());
     }
     datagram

@@ -6,7 +6,6 @@ use crate::entity::Guid;
 use crate::entity::ParticipantId;
 use std::cell::RefCell;
 use std::collections::VecDeque;
-use std::net::IpAddr;
 use std::rc::Rc;
 
 const CAMERA: u8 = 1;
@@ -56,12 +55,15 @@ struct Network {
     queues: SendQueues<Rc<RefCell<Link>>>,
     links: Vec<Rc<RefCell<Link>>>,
     now: Time,
+    /// That of the camera.
+    depth: Option<Depth>,
 }
 
 impl Network {
     fn new(megabits: &[usize]) -> Self {
         let link = |megabits: &usize| Rc::new(RefCell::new(Link { bytes_per_step: megabits * 125, ..Link::default() }));
-        Self { queues: SendQueues::default(), links: megabits.iter().map(link).collect(), now: Time::default() }
+        let links = megabits.iter().map(link).collect();
+        Self { queues: SendQueues::default(), links, now: Time::default(), depth: None }
     }
 
     fn send(&mut self, host: usize, bytes: &[u8], receipt: Option<&mut Receipt>) {
@@ -74,18 +76,19 @@ impl Network {
     }
 
     fn write_image(&mut self, hosts: &[usize], sequence: u8, fragments: u8) -> Receipt {
-        let mut receipt = Receipt::for_topic(sequence.into(), GoodLinks::default());
+        let mut receipt = Receipt::for_topic(sequence.into(), self.depth, GoodLinks::default());
         for number in 1..=fragments {
             for host in hosts {
                 self.send(*host, &fragment(CAMERA, sequence, number, 64_000), Some(&mut receipt));
             }
         }
+        self.queues.finish(&mut receipt, self.now);
         receipt
     }
 
     /// Writes 32 fragments of 8 kB, each in its own datagram.
     fn write_fragments(&mut self, hosts: &[usize], sequence: u8, good_links: GoodLinks) {
-        let mut receipt = Receipt::for_topic(sequence.into(), good_links);
+        let mut receipt = Receipt::for_topic(sequence.into(), None, good_links);
         for datagram in [1, 9, 17, 25].iter().flat_map(|first| rtps::cut(&full_datagram(CAMERA, sequence, *first), 0)) {
             for host in hosts {
                 self.send(*host, &datagram, Some(&mut receipt));
@@ -178,29 +181,93 @@ fn a_heartbeat_stays_behind_its_data_and_a_queued_fragment_is_not_queued_again()
 fn a_writer_pauses_until_its_only_link_has_caught_up() {
     let mut network = Network::new(&[5]);
     let receipt = network.write_image(&[0], 1, 10);
-    assert!(network.queues.is_congested(&receipt, network.now));
-    network.steps_until(|network| !network.queues.is_congested(&receipt, network.now));
+    assert!(network.queues.is_congested(&receipt, &HashSet::new(), network.now));
+    network.steps_until(|network| !network.queues.is_congested(&receipt, &HashSet::new(), network.now));
     assert!(!network.queues.is_queued(&receipt, network.now));
-    assert_eq!(network.write_image(&[0], 2, 10).skipped_host(None), None);
+    assert_eq!(network.write_image(&[0], 2, 10).skipped(None), None);
 }
 
 #[test]
-fn a_slow_host_misses_whole_messages_and_a_fast_host_gets_all() {
+fn without_a_depth_a_slow_host_misses_whole_messages_and_a_fast_host_gets_all() {
     let mut network = Network::new(&[1, 1000]);
     let [slow, fast] = [0, 1].map(|host| IpAddr::from([10, 0, 0, host]));
     let mut skipped = 0;
     for sequence in 1..=50 {
         let receipt = network.write_image(&[0, 1], sequence, 4);
-        skipped += usize::from(receipt.skipped_host(Some(&[slow].into())) == Some(slow));
-        assert_eq!(receipt.skipped_host(Some(&[slow, fast].into())), None, "a peer with both links has the message");
+        skipped += usize::from(receipt.skipped(Some(&[slow].into())) == Some((slow, 1)));
+        assert_eq!(receipt.skipped(Some(&[slow, fast].into())), None, "a peer with both links has the message");
         for _ in 0..100 {
             network.step();
         }
-        assert!(!network.queues.is_congested(&receipt, network.now));
+        assert!(!network.queues.is_congested(&receipt, &HashSet::new(), network.now));
     }
     network.steps_until(|network| network.queues.is_idle() && network.links[0].load().waiting == 0);
     assert!(skipped > 25);
     assert_eq!([network.arrived(0), network.arrived(1)], [4 * (50 - skipped), 4 * 50]);
+}
+
+/// The message of each datagram. A heartbeat has none.
+fn numbers(datagrams: &[Vec<u8>]) -> Vec<u64> {
+    datagrams.iter().flat_map(|datagram| rtps::messages(datagram)).map(|(sequence, _)| sequence).collect()
+}
+
+#[test]
+fn an_overloaded_host_gets_whole_and_fresh_messages_and_the_last_one_and_the_others_are_counted() {
+    for (megabits, of_writer, fragments) in [(5, 1, 2), (5, 10, 2), (1, 5, 1), (20, 10, 8), (8, 3, 2)] {
+        let mut network = Network::new(&[megabits, 1000]);
+        network.depth = Some(Depth { of_writer, in_overload: 1 });
+        let slow = IpAddr::from([10, 0, 0, 0]);
+        let mut skipped = 0;
+        for sequence in 1..=100 {
+            let receipt = network.write_image(&[0, 1], sequence, fragments);
+            skipped += receipt.skipped(Some(&[slow].into())).map_or(0, |(_, count)| count as usize);
+            for _ in 0..100 {
+                network.step();
+            }
+        }
+        let steps_per_image = usize::from(fragments) * 512 / megabits;
+        let last = fragment(CAMERA, 100, fragments, 64_000);
+        let steps = network.steps_until(|network| network.links[0].borrow().arrived.contains(&last));
+        assert!(steps <= 3 * steps_per_image, "the last image takes {steps} more steps at {megabits} Mbit/s");
+        let arrived = numbers(&network.drain(0));
+        assert!(arrived.chunk_by(u64::eq).all(|image| image.len() == usize::from(fragments)), "{arrived:?}");
+        assert_eq!(arrived.len(), (100 - skipped) * usize::from(fragments));
+        assert!(100 - skipped >= 10_000 / steps_per_image, "the link was idle");
+        assert_eq!(numbers(&network.drain(1)).len(), 100 * usize::from(fragments));
+    }
+}
+
+#[test]
+fn a_burst_beyond_the_depth_and_a_backlog_within_it_arrive_completely() {
+    for (of_writer, pause) in [(1, 0), (20, 100)] {
+        let mut network = Network::new(&[1]);
+        network.depth = Some(Depth { of_writer, in_overload: 1 });
+        for sequence in 1..=20 {
+            network.write_image(&[0], sequence, 1);
+            for _ in 0..pause {
+                network.step();
+            }
+        }
+        assert_eq!(numbers(&network.drain(0)), Vec::from_iter(1..=20));
+    }
+}
+
+#[test]
+fn an_overloaded_host_gets_repairs_first_but_no_skipped_message_and_is_told_to_stop_waiting() {
+    let mut network = Network::new(&[1]);
+    network.depth = Some(Depth { of_writer: 2, in_overload: 1 });
+    for sequence in 1..=3 {
+        network.write_image(&[0], sequence, 3);
+    }
+    network.steps_until(|network| network.arrived(0) == 1);
+    network.write_image(&[0], 4, 3);
+    network.send(0, &fragment(CAMERA, 3, 1, 64_000), None);
+    network.send(0, &fragment(CAMERA, 1, 1, 64_000), None);
+    let arrived = network.drain(0);
+    assert_eq!(numbers(&arrived), [1, 1, 1, 1, 4, 4, 4]);
+    let heartbeat = arrived.last().expect("a datagram");
+    let count = u32::from_be_bytes(*heartbeat.last_chunk().expect("a heartbeat"));
+    assert_eq!(*heartbeat, rtps::heartbeats(&rtps::writer(heartbeat), &[Guid([0; 16])], &(4..=4), count));
 }
 
 #[test]
@@ -212,7 +279,7 @@ fn a_withheld_history_leaves_only_when_a_latched_reader_asks_for_it() {
         [(Guid([1; 16]), true, false), (addressed, false, false), (Guid([1; 16]), false, true)]
     {
         network.queues.withheld.add(writer, 1, vec![volatile]);
-        network.send(0, &history, is_first.then(|| Receipt::for_topic(1, GoodLinks::default())).as_mut());
+        network.send(0, &history, is_first.then(|| Receipt::for_topic(1, None, GoodLinks::default())).as_mut());
         network.send(0, &live, None);
         network.steps_until(|network| network.links[0].borrow().arrived.contains(&live));
         let arrived = std::mem::take(&mut network.links[0].borrow_mut().arrived);
@@ -289,7 +356,7 @@ fn a_quick_reader_gets_a_heartbeat_after_the_message_and_its_first_repairs_and_t
     network.write_fragments(&[0], 1, GoodLinks { quick_readers: vec![reader], ..GoodLinks::default() });
     let arrived = network.drain(0);
     let first = count(&arrived[32]);
-    assert_eq!(arrived[32..], [rtps::heartbeats(&writer, &[reader], 1, first)]);
+    assert_eq!(arrived[32..], [rtps::heartbeats(&writer, &[reader], &(1..=1), first)]);
     network.send(0, &heartbeat(CAMERA), None);
     assert_eq!(count(&network.drain(0)[0]), first + 1);
     let added = [(); 5].map(|()| {

@@ -290,8 +290,8 @@ pub(crate) fn forget_writer(writer: &Guid) {
 }
 
 /// Whether the writer of this message should pause.
-pub(crate) fn is_congested(receipt: &Receipt) -> bool {
-    SOCKETS.lock().queues.is_congested(receipt, now())
+pub(crate) fn is_congested(receipt: &Receipt, busy_hosts: &HashSet<IpAddr>) -> bool {
+    SOCKETS.lock().queues.is_congested(receipt, busy_hosts, now())
 }
 
 /// Whether datagrams of the writer of this message are still queued.

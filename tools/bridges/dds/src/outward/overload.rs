@@ -1,0 +1,51 @@
+//! Notices that a publisher sends more than all its links carry. Some messages are then lost in any case, so the newest
+//! large message goes next, and not the oldest one within the depth.
+
+use crate::send_queue::PIECE;
+use crate::writer::Congestion;
+
+#[derive(Default)]
+pub(super) struct Overload {
+    /// Why the next message has had to wait.
+    wait: Option<Congestion>,
+    /// Why a message was lost. `None`: a message has not had to wait since.
+    cause: Option<Congestion>,
+    was_large: bool,
+}
+
+impl Overload {
+    pub(super) fn note_wait(&mut self, congestion: Congestion) {
+        self.wait = Some(congestion);
+        // A throttled reader has lost messages already.
+        if congestion == Congestion::Throttle {
+            self.cause = self.wait;
+        }
+    }
+
+    /// Call this when messages were left out.
+    pub(super) fn note_skip(&mut self) {
+        self.cause = self.cause.or(self.wait);
+    }
+
+    pub(super) fn note_write(&mut self, length: usize) {
+        self.was_large = length > PIECE;
+        if self.wait.take().is_none() {
+            self.cause = None;
+        }
+    }
+
+    pub(super) fn wants_only_newest(&self) -> bool {
+        self.cause.is_some() && self.was_large
+    }
+
+    /// Why messages were left out.
+    pub(super) fn reason(&self) -> &'static str {
+        match self.cause {
+            None => "they were replaced or had expired before the bridge could write them to DDS",
+            Some(Congestion::Backlog) => "newer ones have replaced them while earlier ones waited for the network",
+            Some(Congestion::Throttle) => {
+                "a reliable DDS reader has asked in vain for several in a row, so the bridge sends one at a time"
+            }
+        }
+    }
+}
