@@ -35,8 +35,9 @@ def behind_a_router(stage: Stage) -> None:
     stage.note("commands beside a logger, a map, a viewer that gets nothing, a camera that is too fast, caveats")
 
 
-def dropped(stage: Stage, host: Host, topic: str) -> int:
-    return sum(it["dropped"] for status in stage.status(host) for it in status["topics"] if it["name"] == topic)
+def most_losses(stage: Stage, host: Host, topic: str) -> int:
+    counts = [it for status in stage.status(host) for it in status["topics"] if it["name"] == topic]
+    return sum(it["dropped"] + it["unknown"] for it in counts)
 
 
 def check_best_effort_viewer(local: Agent, remote: Agent) -> None:
@@ -99,7 +100,7 @@ def check_blind_viewer(local: Agent, remote: Agent, link: Link) -> None:
     stage.check(not local.do("is_flushed", "/state"), "a message counts as acknowledged while the link is cut")
     link.mend()
     local.expect(True, "is_flushed", "/state")
-    stage.equal(dropped(stage, local.host, "/state"), 0, "the lost messages of a topic that is complete")
+    stage.equal(most_losses(stage, local.host, "/state"), 0, "the lost messages of a topic that is complete")
 
     remote.do("watch", "/depth", CAMERA)
     wait_for_images(local, remote, "/depth", 100, 1)
@@ -113,7 +114,7 @@ def check_blind_viewer(local: Agent, remote: Agent, link: Link) -> None:
     for _ in range(10):
         local.do("publish_bytes", "/depth", 20_000)
     stage.wait(missing)
-    stage.wait(lambda: not dropped(stage, local.host, "/depth") and "the status counts no lost image")
+    stage.wait(lambda: not most_losses(stage, local.host, "/depth") and "the status counts no lost image")
     remote.do("unsubscribe_oldest", "/depth")
 
 
