@@ -29,7 +29,7 @@ impl Shared {
             let sign = if is_silent { "does not answer" } else { "has asked for some of them again" };
             let reason = format_args!(
                 "newer ones have replaced them before a reliable DDS reader at {place} acknowledged them. The reader \
-                 {sign}. Its event for lost messages has the exact count"
+                 {sign}"
             );
             losses.report_bound(now, &self.topic, most_losses, reason);
         }
