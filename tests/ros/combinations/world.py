@@ -133,13 +133,13 @@ class World:
         return lambda: self._start_bridge(host, line)
 
     def dropped_by_bridges(self, name: str) -> int:
-        """What the status of the bridges shows for a topic."""
+        """The upper bound that the status of the bridges shows for a topic."""
         dropped = 0
         for host in {host for host, _ in self.bridges.values()}:
             line = host.inside(self.options.dds_bridge, "--status", "--json")
             done = subprocess.run(line, env=os.environ | self._variables(host), stdout=subprocess.PIPE, check=False)
             for status in json.loads(done.stdout or "[]"):
-                dropped += sum(topic["dropped"] for topic in status["topics"] if topic["name"] == name)
+                dropped += sum(it["dropped"] + it["unknown"] for it in status["topics"] if it["name"] == name)
         return dropped
 
     def is_logged(self, name: str, words: str, host: Host | None = None) -> bool:
