@@ -84,10 +84,14 @@ impl Process {
             .is_ok_and(|own| own.to_string() == id)
     }
 
-    /// Whether the process has the network namespace of this process. True if that cannot be read.
+    /// Whether the process has the network namespace of this process. True if that cannot be read, unless the process
+    /// has ended meanwhile.
     pub fn is_on_our_network(&self) -> bool {
         let theirs = std::fs::read_link(self.folder.join("ns/net"));
-        theirs.ok().zip(std::fs::read_link("/proc/self/ns/net").ok()).is_none_or(|(theirs, ours)| theirs == ours)
+        match (theirs, std::fs::read_link("/proc/self/ns/net")) {
+            (Ok(theirs), Ok(ours)) => theirs == ours,
+            _ => std::fs::read(self.folder.join("maps")).is_ok_and(|maps| !maps.is_empty()),
+        }
     }
 
     /// The ID that `shoal` sees of the thread with this ID in the process's PID namespace. `None`: the thread has ended.
@@ -219,6 +223,16 @@ mod tests {
         let registry = FileId { device: nix::sys::stat::makedev(0, 0x1c), inode: 99 };
         assert!(process.is(7, registry) && !process.is(8, registry) && !process.is_foreign());
         assert_eq!(process.domains().collect::<Vec<_>>(), [Path::new("/dev/shm/my dir/shoal-0/5/registry")]);
+    }
+
+    #[test]
+    fn a_process_that_has_ended_is_on_no_network() {
+        let folder = shoal_test_support::TempDir::on_disk();
+        let process = Process { folder: folder.path().into(), ..Process::default() };
+        for (maps, runs) in [("7f30-7f40 rw-p 00000000 00:00 0", true), ("", false)] {
+            std::fs::write(folder.join("maps"), maps).expect("written");
+            assert_eq!(process.is_on_our_network(), runs);
+        }
     }
 
     #[test]
