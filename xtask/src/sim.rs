@@ -33,12 +33,15 @@ const LONG: Choice = Choice { only: String::new(), runs: 100, busy_loops: 2, see
 const SHORT: Choice = Choice { only: String::new(), runs: 3, busy_loops: 0, seeds: 30, faults: false };
 
 /// The cases of the gate.
-const SAMPLE: [&str; 15] = [
+const SAMPLE: [&str; 18] = [
     "the_status_is_that_of_the_command",
     "a_race_between_programs_of_one_name",
     "a_race_between_two_free_mutexes",
     "a_race_between_lines_of_python",
     "failures_are_grouped_by_cause",
+    "exactly_the_seeds_that_hang",
+    "a_failure_that_does_not_repeat_alone",
+    "a_kept_switch_never_passes",
     "batches_of_datagrams_arrive",
     "a_signal_names_its_sender",
     "a_deadlocked_node_is_named",

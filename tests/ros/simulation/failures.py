@@ -1,5 +1,6 @@
 """A failure explains itself: shrunk races, delays, deadlocks, the trace and the timeline."""
 import json
+import re
 import shlex
 from pathlib import Path
 
@@ -17,7 +18,7 @@ def is_explained(t: Trial, symptom: str, cause: str, *roles: str) -> None:
     t.check(again.status == 1 and symptom in again.messages, f"the seed: {again}")
     t.equal(again.schedule, search.schedule, "the schedule of the repeated failure")
 
-    t.check(cause in search.messages, f"no {cause!r} in: {search}")
+    t.check(re.search(cause, search.messages), f"no {cause!r} in: {search}")
     words = shlex.split(search.find(r"test: shoal sim (.*)"))
     delays = [word for word in words if word.startswith("--delay")]
     t.check(len(delays) in (1, 2) and not any("--seed" in word or ":at:" in word for word in words), f"{words}")
@@ -31,23 +32,32 @@ def is_explained(t: Trial, symptom: str, cause: str, *roles: str) -> None:
 
 @case(limit=1200)
 def seeds_find_a_message_that_is_published_too_early(t: Trial) -> None:
-    cause = "when /needs_the_command had no subscription for it yet"
+    cause = "publishes message 1 on /command at .*, before /needs_the_command subscribes to /command"
     is_explained(t, "the command was lost", cause, "publishes_once", "needs_the_command")
 
 
 @case(limit=1200)
 def seeds_find_a_scan_before_the_map(t: Trial) -> None:
-    is_explained(t, "a scan came before the map", "before any /map", "serves_the_map", "needs_the_map_first")
+    cause = "handles message 1 of /scan at .*, before /needs_the_map_first handles message 1 of /map"
+    is_explained(t, "a scan came before the map", cause, "serves_the_map", "needs_the_map_first")
 
 
 @case(limit=1200)
 def seeds_find_a_timeout_that_is_too_short(t: Trial) -> None:
-    is_explained(t, "the call has timed out", "/calls_impatiently called /ping at", "calls_impatiently")
+    is_explained(t, "the call has timed out", "fails if /calls_impatiently .* /ping after a delay", "calls_impatiently")
 
 
 @case(limit=1200)
 def seeds_find_a_thread_that_starts_too_early(t: Trial) -> None:
-    is_explained(t, "the worker ran before", "Another thread of the process overtook it", "starts_its_thread_early")
+    cause = "wakes from sleep 1 at .*, before /starts_its_thread_early creates its publisher of /result"
+    is_explained(t, "the worker ran before", cause, "starts_its_thread_early")
+
+
+@case(limit=1200)
+def a_report_names_the_request_that_has_overtaken_a_message(t: Trial) -> None:
+    search = sim(t, "--seeds=300", "--fail-fast", "--shrink", "--max-stall=20ms", *script("plans_after_a_change"))
+    order = "/scene handles request 2 of /plan at .*, before /scene handles message 1 of /change"
+    t.check(re.search(order, search.messages) and "timeout" not in search.messages, f"{search}")
 
 
 @case()
@@ -122,9 +132,9 @@ def a_deadlocked_node_is_named_and_fails_the_run(t: Trial) -> None:
     run = sim(t, "sh", "-c", f"{compiled(t, MUTEXES, '-pthread')} & sleep 1000")
     t.check(run.status == 124 and 31 <= run.seconds <= 32, f"beside one long sleep: {run}")
     run = sim(t, "--seeds=2", "--duration=1min", *script("counts_scans", then=ENDING))
-    t.check(run.status == 0 and "2 stood still until --duration" in run.messages, f"{run}")
+    t.check(run.status == 0 and "the command runs until --duration" in run.messages, f"{run}")
     run = sim(t, "--seeds=2", *script("ticks", "calls_in_a_callback", then=ENDING))
-    t.check("2 of 2 seeds failed" in run.messages and "seed 2: deadlock: /calls_in" in run.messages, f"{run}")
+    t.check("2 of 2 seeds failed" in run.messages and ": deadlock: /calls_in" in run.messages, f"{run}")
 
 
 @case()

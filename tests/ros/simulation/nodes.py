@@ -1,5 +1,6 @@
 """Small nodes with the habits of real ones: `nodes.py ROLE`. A race ends with status 1 if it goes wrong."""
 import contextlib
+import os
 import sys
 import threading
 import time
@@ -172,6 +173,28 @@ def starts_its_thread_early(node: Node) -> None:
     parts["publisher"] = node.create_publisher(String, "result", 1)
     worker.join()
     sys.exit(0 if found[0] else "the worker ran before the constructor had finished")
+
+
+def plans_after_a_change(node: Node) -> None:
+    """Trusts that the scene handles a change before a request that is sent 2 ms later."""
+    scene = rclpy.create_node("scene")
+    handled: list[str] = []
+
+    def plan(_: Empty.Request, response: Empty.Response) -> Empty.Response:
+        handled.append("plan")
+        return response
+    scene.create_service(Empty, "plan", plan, callback_group=ReentrantCallbackGroup())
+    scene.create_subscription(String, "change", lambda _: handled.append("change"), 1)
+    executor = MultiThreadedExecutor(2)
+    executor.add_node(scene)
+    threading.Thread(target=spin_quietly, args=[executor.spin], daemon=True).start()
+    changes, client = node.create_publisher(String, "change", 1), node.create_client(Empty, "plan")
+    rclpy.spin_until_future_complete(node, client.call_async(Empty.Request()))
+    changes.publish(String())
+    time.sleep(0.002)
+    rclpy.spin_until_future_complete(node, client.call_async(Empty.Request()))
+    print(handled)
+    os._exit(handled != ["plan", "change", "plan"])
 
 
 def calls_in_a_callback(node: Node) -> None:

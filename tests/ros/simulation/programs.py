@@ -149,7 +149,7 @@ def check_names_the_first_difference(t: Trial) -> None:
         return sim(t, "--check", "sh", "-c", f"echo >> runs; {script}")
     run = checked("sleep $(wc -l < runs)")
     t.check(run.status == 1 and "the schedules differ at call" in run.messages and "(sleep)" in run.messages, f"{run}")
-    t.check("the second run has found ./runs" in run.messages, f"the likely cause: {run}")
+    t.check("the runs have changed ./runs" in run.messages, f"the changed file: {run}")
     run = checked("echo same; wc -l < runs")
     t.check(run.status == 1 and "the output differs at line 2" in run.messages, f"{run}")
     run = checked("echo $$ $TMPDIR $SHOAL_DIR; exit 7")

@@ -147,13 +147,6 @@ def failures_are_grouped_by_cause_and_each_is_shrunk_to_itself(t: Trial) -> None
 
 
 @case()
-def a_search_names_the_files_that_its_seeds_share(t: Trial) -> None:
-    warning = "./order changed during the search"
-    t.check(warning in sim(t, "--seeds=2", "sh", "-c", "echo >> order; false").messages, "no warning")
-    t.check("changed during" not in sim(t, "--seeds=2", "sh", "-c", "echo > $TMPDIR/a; false").messages, "a warning")
-
-
-@case()
 def a_test_that_always_fails_does_not_hide_a_race(t: Trial) -> None:
     source = SUITE.replace("  pthread_t thread;", '  puts("FAILED test_style");\n  pthread_t thread;')
     search, test = shrunk(t, "--seeds=30", compiled(t, source.replace("return count", "return 1 || count"), "-pthread"))
@@ -235,13 +228,12 @@ never.wait()
 
 
 @case()
-def a_hang_shows_each_thread_that_answers_and_counts_the_others(t: Trial) -> None:
+def a_hang_shows_each_thread_that_answers_and_names_the_others(t: Trial) -> None:
     report = sim(t, "--shrink", "--seed=0", "python3", source_file(t, "waits.py", MANY_WAITS))
     t.equal(report.status, 124, "the status of the hang")
     threads = ", ".join(str(number) for number in range(2, 42))
     t.check(f"threads {threads} of waits.py wait in:" in report.messages, f"{report}")
-    t.check("that asks for their stack: 1\n" in report.messages, f"{report}")
-    t.check("further threads" not in report.messages, f"{report}")
+    t.check("no stack was shown by these threads of waits.py: 42\n" in report.messages, f"{report}")
 
 
 IDLE_POOL = """
@@ -249,20 +241,19 @@ import concurrent.futures, threading
 pool = concurrent.futures.ThreadPoolExecutor()
 pool.submit(print).result()
 never = threading.Event()
-for _ in range(THREADS):
+for _ in range(105):
     threading.Thread(target=lambda: never.wait()).start()
 never.wait()
 """
 
 
 @case()
-def a_hang_counts_the_threads_that_do_not_fit_but_no_idle_worker(t: Trial) -> None:
-    for threads, expected in [(1, []), (105, ["further threads, which do not fit into this report: 7"])]:
-        program = source_file(t, "pool.py", IDLE_POOL.replace("THREADS", str(threads)))
-        report = sim(t, "--shrink", "--seed=0", "python3", program)
-        t.equal(report.status, 124, "the status of the hang")
-        counts = re.findall(r"(?:further threads|threads that did not answer).*", report.messages)
-        t.equal(counts, expected, f"the counts of threads in {report}")
+def a_hang_shows_all_threads_but_no_idle_worker(t: Trial) -> None:
+    report = sim(t, "--shrink", "--seed=0", "python3", source_file(t, "pool.py", IDLE_POOL))
+    t.equal(report.status, 124, "the status of the hang")
+    threads = re.findall(r"in the end, threads? (.*) of pool.py", report.messages)
+    t.equal(threads, ["1", ", ".join(str(number) for number in range(3, 108))], f"the threads in {report}")
+    t.check("no stack" not in report.messages, f"{report}")
 
 
 @case()

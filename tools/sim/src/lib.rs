@@ -8,12 +8,12 @@
 //!
 //! From the bottom up: `protocol` is shared with the preloaded library; `scheduler` decides who runs, and `strategy`
 //! where a seed holds a thread, both without system calls; `linux` has the system calls; `supervisor` connects them; `run`
-//! starts a supervisor with a `plan`; `check`, `seeds` and `shrink` start several, and tell failures apart by their
+//! starts a supervisor with a `plan`; `repeat`, `seeds` and `shrink` start several, and tell failures apart by their
 //! `symptom`.
 #![deny(unsafe_code)]
 
 mod changed_files;
-mod check;
+mod deadline;
 mod error;
 mod folders;
 #[allow(unsafe_code)]
@@ -24,6 +24,7 @@ mod outcome;
 mod plan;
 mod point;
 mod protocol;
+mod repeat;
 mod run;
 mod scheduler;
 mod seeds;
@@ -34,6 +35,7 @@ mod supervisor;
 mod symptom;
 mod terminal;
 mod times;
+mod trial;
 
 pub use options::{Host, Node, Options};
 
@@ -46,8 +48,8 @@ use std::process::ExitCode;
 pub fn run(options: &Options, host: &Host) -> ExitCode {
     let status = Runner::new(options, host).and_then(|runner| match options.seeds {
         Some(count) => seeds::run(&runner, count),
-        None if options.shrink => shrink::run(&runner, options.seed.unwrap_or(0)),
-        None if options.check => check::run(&runner),
+        None if options.shrink => shrink::run(&runner),
+        None if options.check => repeat::check(&runner),
         None => once(&runner),
     });
     ExitCode::from(status.unwrap_or_else(|error| {
@@ -57,9 +59,15 @@ pub fn run(options: &Options, host: &Host) -> ExitCode {
 }
 
 fn once(runner: &Runner) -> Result<u8, Error> {
-    let mut run = runner.start(Plan::of_options(runner.options, Purpose::Single))?;
-    let outcome = runner.wait(&mut run)?;
-    run.folders.keep_results();
-    terminal::say(&outcome);
-    Ok(outcome.status)
+    let options = runner.options;
+    let mut trial = runner.run(Plan::of_options(options, Purpose::Single))?;
+    trial.folders.keep_results();
+    if trial.outcome.status == 0 && (trial.plan.random_seed != 0 || options.delays().next().is_some()) {
+        terminal::say(
+            "a seed, a switch or a delay can miss its race after any change of the code or of rmw_shoal. If this \
+             command has failed before, check the fix with --seeds",
+        );
+    }
+    terminal::say(&trial.outcome);
+    Ok(trial.outcome.status)
 }

@@ -1,13 +1,15 @@
 //! The command line.
 
+use crate::error::Error;
 use crate::point::{Hold, Point};
 use crate::protocol::{Action, SECOND};
 use crate::times::{exact, time};
+use clap::Parser;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
 /// The options of `shoal sim`. Times are in nanoseconds.
-#[derive(clap::Args)]
+#[derive(clap::Parser)]
 pub struct Options {
     /// Decides the random numbers, and where threads are switched and delayed. Seed 0, the default, delays nothing. With
     /// --seeds, this is the first seed (default: 1)
@@ -44,6 +46,12 @@ pub struct Options {
     /// Send SIGINT to all processes after so much virtual time, such as 90s
     #[arg(long, value_name = "TIME", value_parser = time)]
     pub(crate) duration: Option<u64>,
+    /// Fail with status 124 after so much virtual time (default with --seeds and --shrink: by an undisturbed run)
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    pub(crate) timeout: Option<u64>,
+    /// Like --timeout, for the CPU time of the command
+    #[arg(long, value_name = "TIME", value_parser = time)]
+    pub(crate) cpu_timeout: Option<u64>,
     /// Let each callback of a topic or service take so much virtual time, such as /scan=30ms. Can be repeated
     #[arg(long, value_name = "NAME=TIME", value_parser = cost)]
     pub(crate) cost: Vec<Cost>,
@@ -149,12 +157,8 @@ impl Options {
     }
 
     /// The command line of a single run: `words`, and then those of these options that shape each run.
-    pub(crate) fn command_line(&self, mut words: Vec<String>, has_own_network: bool) -> String {
+    pub(crate) fn command_line(&self, mut words: Vec<String>) -> String {
         words.extend(self.delays().map(Delay::to_string));
-        if has_own_network {
-            words.push("--network=own".into());
-        }
-        words.extend(self.duration.map(|time| format!("--duration={}", exact(time))));
         words.extend(self.cost.iter().map(|cost| format!("--cost={}={}", cost.name, exact(cost.time))));
         words.extend(self.kill.iter().map(|kill| format!("--kill={}@{}", kill.name, exact(kill.time))));
         if self.spin_limit != 10 * SECOND {
@@ -163,6 +167,13 @@ impl Options {
         words.push("--".into());
         words.extend(self.command.iter().map(|word| word.to_string_lossy().into_owned()));
         format!("shoal sim {}", words.iter().map(|word| quoted(word)).collect::<Vec<_>>().join(" "))
+    }
+
+    /// Reads a [`command_line`](Self::command_line) as a shell and `shoal` would.
+    pub(crate) fn parse_own(&self, line: &str) -> Result<Self, Error> {
+        let parsed = Self::try_parse_from(shlex::split(line).into_iter().flatten().skip(1));
+        let parsed = parsed.map_err(|error| Error::Target { option: line.into(), problem: error.to_string() })?;
+        Ok(Self { quiet: self.quiet, ..parsed })
     }
 }
 
@@ -210,13 +221,6 @@ fn target(text: &str) -> Result<Target, String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use clap::Parser;
-
-    #[derive(Parser)]
-    struct Cli {
-        #[command(flatten)]
-        options: Options,
-    }
 
     #[test]
     fn times_have_units() {
@@ -230,16 +234,14 @@ mod tests {
 
     #[test]
     fn the_printed_command_has_the_same_options() {
-        let line = "sim --seeds 9 --cost /a=33ms --kill b@0.1 --duration 1h --max-stall 7us \
+        let line = "sim --seeds 9 --cost /a=33ms --kill b@0.1 --max-stall 7us \
                     --switch 'c:at:<string>:3#1' --delay 'c:take:/a#2=1ms' -- sh -c 'echo \"$X\"' ''";
-        let first = Cli::parse_from(shlex::split(line).unwrap()).options;
-        let printed = first.command_line(first.of_seed(4), true);
-        let second = Cli::parse_from(&shlex::split(&printed).unwrap()[1..]).options;
-        assert!(second.network == Some(NetworkChoice::Own) && first.delays().eq(second.delays()));
-        assert_eq!((second.seed, second.seeds), (Some(4), None));
+        let first = Options::parse_from(shlex::split(line).unwrap());
+        let second = first.parse_own(&first.command_line(first.of_seed(4))).unwrap();
+        assert!(first.delays().eq(second.delays()));
+        assert_eq!((second.seed, second.seeds, second.max_stall), (Some(4), None, first.max_stall));
         assert_eq!((first.cost, first.kill, first.command), (second.cost, second.kill, second.command));
-        assert_eq!((first.duration, first.max_stall), (second.duration, second.max_stall));
-        let plain = Cli::parse_from(["sim", "true"]).options;
-        assert_eq!(plain.command_line(plain.of_seed(0), false), "shoal sim --seed=0 -- true");
+        let plain = Options::parse_from(["sim", "true"]);
+        assert_eq!(plain.command_line(plain.of_seed(0)), "shoal sim --seed=0 -- true");
     }
 }

@@ -3,8 +3,8 @@
 use crate::protocol::{SECOND, START};
 use std::fmt;
 
-/// The exit status if a node or all threads have waited for ever.
-pub const DEADLOCKED: u8 = 124;
+/// The exit status if a node or all threads have waited for ever, or if the run has timed out.
+pub const HUNG: u8 = 124;
 /// The exit status if `shoal sim` could not do what it was asked to.
 pub const FAILED: u8 = 125;
 
@@ -25,14 +25,14 @@ pub enum Reason {
     Deadlock,
     /// An option has named something that does not exist.
     Mistake,
-    /// A run of `--shrink` has taken far longer than the failure.
-    Overdue,
+    /// The run has used up so many nanoseconds of virtual time.
+    Timeout(u64),
+    CpuTimeout(u64),
 }
 
 #[derive(serde::Serialize, serde::Deserialize)]
 pub struct Outcome {
     pub seed: u64,
-    pub strategy: String,
     pub status: u8,
     pub reason: Reason,
     /// The virtual time at the end.
@@ -41,14 +41,10 @@ pub struct Outcome {
     pub schedule: u64,
     /// What the supervisor could not control. If there is anything, the run is not repeatable.
     pub uncontrolled: Vec<String>,
-    /// The reports of proven deadlocks.
+    /// The reports of proven and likely deadlocks.
     pub deadlocks: Vec<String>,
-    /// What was different from a run outside, and may explain a failure.
-    pub hints: Vec<String>,
     /// Whether every thread has come to wait without a timeout.
     pub has_stood_still: bool,
-    /// Whether address randomization could not be switched off.
-    pub has_random_addresses: bool,
     pub has_own_network: bool,
     /// The longest time for which the seed has held a thread.
     pub longest_delay: u64,
@@ -60,13 +56,18 @@ pub struct Outcome {
 }
 
 impl Outcome {
+    pub fn is_overdue(&self) -> bool {
+        matches!(self.reason, Reason::Timeout(_) | Reason::CpuTimeout(_))
+    }
+
     /// The status, and what has ended the run.
     pub fn ending(&self) -> String {
         let reason = match self.reason {
             Reason::CommandEnded | Reason::Mistake => "",
             Reason::Duration => " (ended by --duration)",
             Reason::Interrupt => " (interrupted)",
-            Reason::Overdue => " (given up)",
+            Reason::Timeout(_) => " (--timeout)",
+            Reason::CpuTimeout(_) => " (--cpu-timeout)",
             Reason::Deadlock => " (deadlock)",
         };
         format!("status {}{reason} after {}", self.status, Elapsed(self.end))

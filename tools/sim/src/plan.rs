@@ -1,14 +1,15 @@
 //! What distinguishes the runs of one `shoal sim`.
 
+use crate::deadline::Deadline;
 use crate::options::{Delay, Options};
 use crate::point::{Hold, Point};
-use crate::protocol::NEVER;
 use std::collections::HashMap;
 
 // The files that a run may leave in its folder.
 pub const OUTPUT_FILE: &str = "output.txt";
 pub const TRACE_FILE: &str = "schedule.txt";
 pub const EVENTS_FILE: &str = "events.json";
+pub const ACTIONS_FILE: &str = "actions.json";
 pub const STACKS_FILE: &str = "stacks.json";
 
 #[derive(Clone, Copy, PartialEq)]
@@ -19,6 +20,8 @@ pub enum Purpose {
     Check { is_shown: bool },
     /// It leaves its output, with the supervisor's messages.
     Search,
+    /// Like `Search`, and it shows its own progress.
+    Alone,
     /// Like `Search`, and it leaves its events. It ends with the command, so that its output ends with the failure.
     Shrink,
     /// Like `Shrink`, and it leaves the stacks of the threads that are held, and of those that run meanwhile.
@@ -38,8 +41,8 @@ pub struct Plan {
     pub replay: HashMap<Point, Hold>,
     /// Limits the replay to one thread.
     pub replayed_thread: Option<u32>,
-    /// The virtual time at which the run is given up.
-    pub deadline: u64,
+    pub deadline: Deadline,
+    pub ignores_duration: bool,
 }
 
 impl Purpose {
@@ -57,7 +60,8 @@ impl Plan {
             delays: Vec::new(),
             replay: HashMap::new(),
             replayed_thread: None,
-            deadline: NEVER,
+            deadline: Deadline::NONE,
+            ignores_duration: false,
         }
     }
 

@@ -70,7 +70,7 @@ pub struct Point {
     pub who: String,
     pub action: Action,
     /// A topic, a service, the period of a timer, the number of a thread in its process, or a place. In a pattern, empty
-    /// means any.
+    /// means any. A line of Python is `FILE:LINE@CHECKSUM`, and a pattern may leave out the checksum.
     pub what: String,
     /// Counts the points that are otherwise equal, from 1. In a pattern, `None` means each.
     pub number: Option<u32>,
@@ -114,7 +114,7 @@ impl Point {
             return None;
         }
         match self.what.rsplit_once(':') {
-            Some((file, line)) => Some(places::of_line(file.as_bytes(), line.parse().ok()?)),
+            Some((file, line)) => Some(places::of_line(file.as_bytes(), line.split('@').next()?.parse().ok()?)),
             None => u32::from_str_radix(self.what.strip_prefix("0x")?, 16).ok(),
         }
     }
@@ -130,9 +130,10 @@ impl Point {
 
     /// Whether this pattern includes a point. A name without a leading slash stands for a node or for a program.
     pub fn includes(&self, point: &Self) -> bool {
+        let rest = point.what.strip_prefix(&self.what);
         self.action == point.action
             && (self.who == point.who || point.who.strip_prefix('/') == Some(&self.who))
-            && (self.what.is_empty() || self.what == point.what)
+            && (self.what.is_empty() || rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('@')))
             && (self.number.is_none() || self.number == point.number)
     }
 
@@ -259,6 +260,9 @@ mod tests {
         let taken = point("/a:take:/scan#3");
         assert!(["a:take", "/a:take:scan", "a:take:/scan#3"].iter().all(|text| point(text).includes(&taken)));
         assert!(!["a", "b:take", "a:take:/map", "a:take:/scan#2"].iter().any(|text| point(text).includes(&taken)));
+        let line = point("a:at:b.py:7@0c1f#2");
+        assert!(["a:at:b.py:7", "a:at:b.py:7@0c1f"].iter().all(|text| point(text).includes(&line)));
+        assert!(!["a:at:b.py:7@0c1e", "a:at:b.py:7@0c"].iter().any(|text| point(text).includes(&line)));
         assert!(point("a").includes(&point("a#1")) && !point("/a").includes(&point("a#1")));
     }
 }

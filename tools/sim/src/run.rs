@@ -12,19 +12,21 @@ use crate::outcome::Outcome;
 use crate::plan::Plan;
 use crate::supervisor::{self, Setting};
 use crate::terminal::say;
+use crate::trial::Trial;
 use nix::errno::Errno;
 use nix::sys::signal::{kill, Signal};
 use nix::sys::wait::{waitpid, WaitPidFlag, WaitStatus};
 use nix::unistd::Pid;
 use std::cell::RefCell;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 const OUTCOME_FILE: &str = "outcome.json";
 
 pub struct Runner<'a> {
     pub options: &'a Options,
-    host: &'a Host,
-    network: RefCell<Network>,
+    pub host: &'a Host,
+    /// That of the next runs.
+    pub network: RefCell<Network>,
     /// The children that belong to no run: supervisors, and those that this process has had from the start.
     own_children: RefCell<Vec<Pid>>,
 }
@@ -41,9 +43,8 @@ enum Report {
 pub struct Run {
     pub plan: Plan,
     pub folders: Folders,
-    pub started: Instant,
     supervisor: Pid,
-    /// How many interrupts the supervisor has been sent.
+    /// How many interrupts the supervisor knows of.
     interrupts: u32,
 }
 
@@ -57,7 +58,8 @@ impl<'a> Runner<'a> {
 
     pub fn start(&self, plan: Plan) -> Result<Run, Error> {
         let folders = Folders::create(&self.host.domains, (plan.random_seed, &self.options.command))?;
-        let parent = Pid::this();
+        // The supervisor inherits the count of the interrupts so far.
+        let (parent, interrupts) = (Pid::this(), interrupts::count());
         let supervisor = family::fork(|| {
             let result = interrupts::follow(parent).to("watch the parent process");
             let network = &self.network.borrow();
@@ -76,7 +78,7 @@ impl<'a> Runner<'a> {
         });
         let supervisor = supervisor.to("start a supervisor")?;
         self.own_children.borrow_mut().push(supervisor);
-        Ok(Run { plan, folders, started: Instant::now(), supervisor, interrupts: 0 })
+        Ok(Run { plan, folders, supervisor, interrupts })
     }
 
     /// Passes interrupts on to the run, and returns its outcome if it has ended.
@@ -122,10 +124,12 @@ impl<'a> Runner<'a> {
         interrupts::sleep(Duration::from_millis(100));
     }
 
-    pub fn wait(&self, run: &mut Run) -> Result<Outcome, Error> {
+    /// Makes one run, and waits for its end.
+    pub fn run(&self, plan: Plan) -> Result<Trial, Error> {
+        let mut run = self.start(plan)?;
         loop {
-            if let Some(result) = self.poll(run) {
-                return result;
+            if let Some(result) = self.poll(&mut run) {
+                return Ok(Trial { plan: run.plan, folders: run.folders, outcome: result? });
             }
             self.pause();
         }

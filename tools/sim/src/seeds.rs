@@ -1,219 +1,259 @@
 //! `--seeds`: runs many seeds in parallel.
+//!
+//! An undisturbed run comes first. It shows how long the command takes, whether it ends by itself, what it usually
+//! prints, and whether it needs the host's network. A seed that fails is reported only after its command has run alone.
 
-use crate::changed_files;
+use crate::deadline::Deadline;
 use crate::error::Error;
-use crate::linux::interrupts;
+use crate::linux::{interrupts, procfs};
+use crate::network::Network;
 use crate::outcome::{Outcome, Reason};
-use crate::plan::{Plan, Purpose, OUTPUT_FILE};
+use crate::plan::{Plan, Purpose};
 use crate::run::{Run, Runner};
-use crate::shrink;
-use crate::symptom::{Digest, Symptom};
+use crate::symptom::{Baseline, Digest, Symptom};
 use crate::terminal::{say, Progress};
 use crate::times::rounded;
-use std::collections::{BTreeSet, HashSet};
+use crate::trial::Trial;
+use crate::{repeat, shrink};
+use std::collections::HashSet;
 use std::num::NonZeroUsize;
 use std::time::SystemTime;
 
 /// The files of later failures are removed, so that a thousand failures do not fill the disk.
 const MAX_KEPT_FAILURES: usize = 20;
-/// The output of so many passing seeds shows which lines are usual.
-const MAX_USUAL_RUNS: u64 = 20;
-const MAX_LISTED_CAUSES: usize = 10;
-/// Few tests have a time limit below this, in nanoseconds.
-const LONG_DELAY: u64 = 5_000_000;
 
 const NOT_VARIED: &str =
     "seeds do not vary how long discovery and computing take, and lose no message in transport. In \
     compiled code, they switch threads only at locks, clocks, system calls and ROS calls";
 
+/// A failure that its command line has repeated.
 struct Failure {
     outcome: Outcome,
     output: Digest,
+    command_line: String,
 }
 
-/// The failures with one symptom. The one with the least delay comes first.
-struct Group<'a> {
-    symptom: Symptom,
-    outcomes: Vec<&'a Outcome>,
-}
-
-#[derive(Default)]
-struct Tally {
-    /// When the first seed has started, by the clock of the files.
+struct Search<'a> {
+    runner: &'a Runner<'a>,
+    baseline: Baseline,
+    /// When the search has started, by the clock of the files.
     start: Option<SystemTime>,
     done: u64,
     failures: Vec<Failure>,
-    /// The patterns of lines that passing seeds print.
-    usual: BTreeSet<String>,
-    /// The seeds that have passed, although they have only waited for `--duration`.
-    stood_still: u64,
+    /// The seeds that have failed, but not in the same way when they ran alone.
+    unrepeated: u64,
     unrepeatable: u64,
-    /// Why seeds were not repeatable.
-    uncontrolled: HashSet<String>,
-    command_cpu_seconds: f64,
-    supervisor_cpu_seconds: f64,
+    /// Each warning is printed only for its first seed.
+    warnings: HashSet<String>,
 }
 
-impl Tally {
-    fn add(&mut self, runner: &Runner, mut run: Run, outcome: Outcome) {
-        if outcome.reason == Reason::Interrupt {
-            return;
+/// Returns 0 if all seeds have run and passed, and otherwise 1.
+pub fn run(runner: &Runner, mut count: u64) -> Result<u8, Error> {
+    let plain = run_undisturbed(runner)?;
+    let mut search = Search {
+        runner,
+        baseline: Baseline::of(&plain.digest()),
+        start: plain.folders.created,
+        done: 0,
+        failures: Vec::new(),
+        unrepeated: 0,
+        unrepeatable: 0,
+        warnings: HashSet::new(),
+    };
+    if plain.outcome.reason == Reason::Duration {
+        say("even without a seed, the command runs until --duration. If it should end by itself, use --timeout");
+    }
+    if !plain.outcome.is_overdue() {
+        let mut running = Vec::new();
+        let result = search.run_all(count, &plain.outcome, &mut running);
+        for run in running {
+            runner.abandon(run);
         }
-        self.start = self.start.or(run.folders.created);
+        result?;
+    }
+    if plain.outcome.status != 0 && search.failed() == 0 && interrupts::count() == 0 {
+        count += 1;
+        search.add_failure(plain)?;
+    }
+    search.conclude(count)
+}
+
+/// Leaves the runner on the host's network if the command needs that.
+fn run_undisturbed(runner: &Runner) -> Result<Trial, Error> {
+    let plan = Plan { deadline: Deadline::of_options(runner.options), ..Plan::of_seed(0, Purpose::Alone) };
+    let own = runner.run(plan.clone())?;
+    let may_leave = matches!(*runner.network.borrow(), Network::Own { may_leave: true });
+    if own.outcome.status == 0 || !may_leave || interrupts::count() > 0 {
+        return Ok(own);
+    }
+    let own_network = runner.network.replace(Network::of_host(runner.options)?);
+    let host = runner.run(plan.clone())?;
+    let host_network = runner.network.replace(own_network);
+    let on_host = Baseline::of(&host.digest());
+    let is_worse = |own: &Trial| {
+        own.outcome.status != 0 && (host.outcome.status == 0 || on_host.lacks_a_failed_test(&own.digest()))
+    };
+    // The first run may have failed only because it was the first.
+    if !is_worse(&own) || !is_worse(&runner.run(plan)?) {
+        return Ok(own);
+    }
+    say("the command fails on a network of its own, and not on the host's. So the seeds run as with --network=host");
+    runner.network.replace(host_network);
+    Ok(host)
+}
+
+impl Search<'_> {
+    fn failed(&self) -> u64 {
+        self.failures.len() as u64 + self.unrepeated
+    }
+
+    fn run_all(&mut self, count: u64, plain: &Outcome, running: &mut Vec<Run>) -> Result<(), Error> {
+        let Self { runner, .. } = *self;
+        let options = runner.options;
+        let jobs = options.jobs.or(std::thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get);
+        let deadline = Deadline::after_undisturbed(plain, options);
+        let mut seeds = (0..count).map(|index| options.seed.unwrap_or(1).wrapping_add(index));
+        let mut progress = Progress::new(!options.quiet);
+        let mut failing = Vec::new();
+        loop {
+            if running.is_empty() {
+                failing.sort_by_key(|trial: &Trial| trial.plan.seed);
+                failing.drain(..).try_for_each(|trial| self.add_failure(trial))?;
+            }
+            let is_stopping = interrupts::count() > 0 || (options.fail_fast && self.failed() > 0);
+            while running.len() < jobs && failing.is_empty() && !is_stopping {
+                let Some(seed) = seeds.next() else { break };
+                running.push(runner.start(Plan { deadline, ..Plan::of_seed(seed, Purpose::Search) })?);
+            }
+            if running.is_empty() {
+                return Ok(());
+            }
+            progress.update(|| format!("{} of {count} seeds done, {} failed", self.done, self.failed()));
+            let ended = running.iter_mut().enumerate().find_map(|(index, run)| Some((index, runner.poll(run)?)));
+            let Some((index, result)) = ended else {
+                runner.pause();
+                continue;
+            };
+            let Run { plan, folders, .. } = running.remove(index);
+            let trial = Trial { plan, folders, outcome: result? };
+            match trial.outcome {
+                Outcome { reason: Reason::Interrupt, .. } => {}
+                Outcome { status: 1.., .. } => failing.push(trial),
+                _ if may_hang(&trial.outcome, plain) => {
+                    running.push(runner.start(Plan { ignores_duration: true, ..trial.plan })?);
+                }
+                _ => {
+                    self.baseline.add_usual(&trial.digest());
+                    self.count(&trial.outcome);
+                }
+            }
+        }
+    }
+
+    fn count(&mut self, outcome: &Outcome) {
         self.done += 1;
-        self.command_cpu_seconds += outcome.command_cpu_seconds;
-        self.supervisor_cpu_seconds += outcome.supervisor_cpu_seconds;
         self.unrepeatable += u64::from(!outcome.uncontrolled.is_empty());
-        for cause in outcome.uncontrolled.iter().filter(|cause| self.uncontrolled.insert(cause.to_string())) {
-            say(format_args!("seed {} is not repeatable: {cause}", outcome.seed));
+        let uncontrolled = outcome.uncontrolled.iter().map(|cause| format!("not repeatable: {cause}"));
+        for warning in uncontrolled.chain(outcome.deadlocks.iter().cloned()) {
+            if self.warnings.insert(warning.clone()) {
+                say(format_args!("seed {}: {warning}", outcome.seed));
+            }
         }
-        let output_file = run.folders.disk.join(OUTPUT_FILE);
-        if outcome.status == 0 {
-            if self.done - self.failures.len() as u64 <= MAX_USUAL_RUNS {
-                self.usual.extend(Digest::read(&output_file).patterns());
+    }
+
+    /// Runs the command line of a seed that has failed, and reports the result.
+    fn add_failure(&mut self, mut first: Trial) -> Result<(), Error> {
+        let seed = first.plan.seed;
+        let command_line = first.command_line(self.runner.options, &[]);
+        let mut again = match repeat::alone(self.runner, &command_line, &mut first, &self.baseline, self.start)? {
+            Ok(again) => again,
+            Err(mismatch) => {
+                self.count(&first.outcome);
+                self.unrepeated += 1;
+                say(format_args!("seed {seed} {mismatch}"));
+                return Ok(());
             }
-            self.stood_still += u64::from(outcome.has_stood_still);
-            if outcome.has_stood_still && self.stood_still == 1 {
-                say(format_args!(
-                    "seed {} has passed, but only --duration has ended it: every thread was waiting without a timeout. \
-                     If the command should end by itself, that is a hang. Without --duration, it fails",
-                    outcome.seed
-                ));
-            }
-            if !outcome.deadlocks.is_empty() {
-                say(format_args!("seed {} has passed despite its deadlock", outcome.seed));
-            }
-            return;
-        }
-        let Outcome { seed, schedule, strategy, .. } = &outcome;
-        let mut text =
-            format!("seed {seed} FAILED: {}, schedule {schedule:016x}\n  strategy: {strategy}", outcome.ending());
+        };
+        self.count(&again.outcome);
+        let mut text = format!("{}, schedule {:016x}", again.outcome.ending(), again.outcome.schedule);
         if self.failures.len() < MAX_KEPT_FAILURES {
-            run.folders.keep();
-            text += &format!("\n  output: {}", output_file.display());
+            again.folders.keep();
+            text += &format!("\n  output: {}", again.output_file().display());
         }
-        let repeat = runner.options.command_line(runner.options.of_seed(*seed), outcome.has_own_network);
-        say(format_args!("{text}\n  repeat: {repeat}"));
-        self.failures.push(Failure { outcome, output: Digest::read(&output_file) });
+        say(format_args!("seed {seed} FAILED: {text}\n  repeat: {command_line}"));
+        self.failures.push(Failure { output: again.digest(), outcome: again.outcome, command_line });
+        Ok(())
     }
 
-    /// The patterns of the lines that each seed prints, if none has passed. A test may fail whatever the seed is.
-    fn common_lines(&self) -> BTreeSet<String> {
-        if self.failures.len() as u64 != self.done {
-            return BTreeSet::new();
-        }
-        let patterns = self.failures.iter().map(|failure| BTreeSet::from_iter(failure.output.patterns()));
-        patterns.reduce(|common, other| &common & &other).unwrap_or_default()
-    }
-
-    /// Those that need the least delay come first. They are the most likely to happen outside. What each seed has comes
-    /// last.
-    fn groups(&self) -> Vec<Group<'_>> {
-        let common = self.common_lines();
-        let is_common = |output: &Digest| !common.is_empty() && !output.has_other_verdict(&common);
+    /// The failures by symptom. Those that need the least delay come first, because they are the most likely to happen
+    /// outside. The failure of the undisturbed run comes last.
+    fn groups(&self) -> Vec<(Symptom, Vec<&Failure>)> {
         let mut failures = Vec::from_iter(&self.failures);
-        failures
-            .sort_by_cached_key(|Failure { outcome, output }| (is_common(output), outcome.longest_delay, outcome.seed));
-        let mut groups: Vec<Group> = Vec::new();
-        for Failure { outcome, output } in failures {
-            let usual = if common.is_empty() || is_common(output) { &self.usual } else { &common };
-            let symptom = Symptom::of(outcome.status, output, usual);
-            match groups.iter_mut().find(|group| group.symptom == symptom) {
-                Some(group) => group.outcomes.push(outcome),
-                None => groups.push(Group { symptom, outcomes: vec![outcome] }),
+        failures.sort_by_cached_key(|Failure { outcome, output, .. }| {
+            (self.baseline.is_like(output), outcome.longest_delay, outcome.seed)
+        });
+        let mut groups: Vec<(Symptom, Vec<&Failure>)> = Vec::new();
+        for failure in failures {
+            let symptom = self.baseline.symptom_of(&failure.output);
+            match groups.iter_mut().find(|(known, _)| *known == symptom) {
+                Some((_, group)) => group.push(failure),
+                None => groups.push((symptom, vec![failure])),
             }
         }
         groups
     }
+
+    fn summarize(&self, groups: &[(Symptom, Vec<&Failure>)]) -> String {
+        let mut text = String::from("the failures by cause, those that need the least delay first:");
+        for (symptom, failures) in groups {
+            let Failure { outcome, output, .. } = failures[0];
+            let delay = match outcome.longest_delay {
+                0 => "without any delay".into(),
+                longest => format!("with delays of up to {}", rounded(longest)),
+            };
+            text += &format!("\n  seed {} {delay}", outcome.seed);
+            if failures.len() > 1 {
+                text += &format!(", and {} more", failures.len() - 1);
+            }
+            if self.baseline.is_like(output) {
+                text += ", as without a seed";
+            }
+            text += &format!(": {symptom}");
+        }
+        if groups.iter().any(|(_, failures)| failures[0].outcome.longest_delay > 0) {
+            text += "\n  --max-stall and --max-start-delay set the longest delays";
+        }
+        text
+    }
+
+    fn conclude(&self, count: u64) -> Result<u8, Error> {
+        let groups = self.groups();
+        if let Some((_, failures)) = groups.first() {
+            say(self.summarize(&groups));
+            if !self.runner.options.shrink {
+                say("add --shrink to a command that repeats a failure, to get its cause");
+            } else if interrupts::count() == 0 {
+                let options = self.runner.options.parse_own(&failures[0].command_line)?;
+                shrink::run(&Runner::new(&options, self.runner.host)?).map_or_else(say, drop);
+            }
+        }
+        say(NOT_VARIED);
+        let mut text = format!("{} of {} seeds failed", self.failed(), self.done);
+        let remarks = [
+            (self.unrepeated, "of them were not repeated"),
+            (self.unrepeatable, "were NOT REPEATABLE"),
+            (count - self.done, "were left out"),
+        ];
+        for (count, remark) in remarks.into_iter().filter(|(count, _)| *count > 0) {
+            text += &format!(", {count} {remark}");
+        }
+        say(format_args!("{text}; CPU {:.2} s", procfs::family_cpu_time(Vec::new()).as_secs_f64()));
+        Ok(u8::from(self.failed() > 0 || self.done < count))
+    }
 }
 
-fn summarize(groups: &[Group], done: u64) -> String {
-    let mut text = String::from("the failures by cause, those that need the least delay first:");
-    for Group { symptom, outcomes } in groups.iter().take(MAX_LISTED_CAUSES) {
-        let Outcome { seed, longest_delay, .. } = outcomes[0];
-        let more = if outcomes.len() > 1 { format!(", and {} more", outcomes.len() - 1) } else { String::new() };
-        let delay = match longest_delay {
-            0 => "without any delay".into(),
-            longest => format!("with delays of up to {}", rounded(*longest)),
-        };
-        text += &format!("\n  seed {seed} {delay}{more}: {symptom}");
-    }
-    if groups.len() > MAX_LISTED_CAUSES {
-        text += &format!("\n  and {} other causes", groups.len() - MAX_LISTED_CAUSES);
-    }
-    if groups.iter().any(|group| group.outcomes[0].longest_delay >= LONG_DELAY) {
-        text +=
-            "\n  A long delay may only have exceeded a time limit of the test. --max-stall and --max-start-delay set \
-                 the longest ones";
-    }
-    // A difference from the outside is the same for each seed.
-    let all_failed = done > 1 && groups.iter().map(|group| group.outcomes.len() as u64).sum::<u64>() == done;
-    let hints: BTreeSet<&String> =
-        groups.iter().flat_map(|group| &group.outcomes[0].hints).filter(|_| all_failed).collect();
-    text.extend(hints.iter().map(|hint| format!("\n  If the command fails only here, note that {hint}")));
-    text
-}
-
-/// Returns 0 if all seeds have run and passed, and otherwise 1.
-pub fn run(runner: &Runner, count: u64) -> Result<u8, Error> {
-    let mut running = Vec::new();
-    let result = run_all(runner, count, &mut running);
-    for run in running {
-        runner.abandon(run);
-    }
-    let tally = result?;
-    let Tally { done, stood_still, unrepeatable, command_cpu_seconds, supervisor_cpu_seconds, .. } = tally;
-    let failed = tally.failures.len();
-    let groups = tally.groups();
-    if let Some(first) = groups.first() {
-        say(summarize(&groups, done));
-        if let Some(changed) = changed_files::since(tally.start) {
-            say(format_args!(
-                "{changed} changed during the search. If the command reads such files, as ctest -j and pytest do, a seed \
-                 may not repeat. Let the command remove them first, or write them to $TMPDIR"
-            ));
-        }
-        if !runner.options.shrink {
-            say("add --shrink to a command that repeats a failure, to get its cause");
-        } else if interrupts::count() == 0 {
-            shrink::run(runner, first.outcomes[0].seed).map_or_else(say, drop);
-        }
-    }
-    say(NOT_VARIED);
-    let mut text = format!("{failed} of {done} seeds failed");
-    if stood_still > 0 {
-        text += &format!(", {stood_still} stood still until --duration");
-    }
-    if unrepeatable > 0 {
-        text += &format!(", {unrepeatable} were NOT REPEATABLE");
-    }
-    if done < count {
-        text += &format!(", {} were left out", count - done);
-    }
-    say(format_args!("{text}; CPU {command_cpu_seconds:.2} s + {supervisor_cpu_seconds:.2} s"));
-    Ok(u8::from(failed > 0 || done < count))
-}
-
-fn run_all(runner: &Runner, count: u64, running: &mut Vec<Run>) -> Result<Tally, Error> {
-    let jobs = runner.options.jobs.or(std::thread::available_parallelism().ok()).map_or(1, NonZeroUsize::get);
-    let mut seeds = (0..count).map(|index| runner.options.seed.unwrap_or(1).wrapping_add(index));
-    let mut tally = Tally::default();
-    let mut progress = Progress::new(!runner.options.quiet);
-    loop {
-        let is_stopping = interrupts::count() > 0 || (runner.options.fail_fast && !tally.failures.is_empty());
-        while running.len() < jobs && !is_stopping {
-            let Some(seed) = seeds.next() else { break };
-            running.push(runner.start(Plan::of_seed(seed, Purpose::Search))?);
-        }
-        let Some(oldest) = running.first() else { return Ok(tally) };
-        progress.update(|| {
-            let (done, failed) = (tally.done, tally.failures.len());
-            let seconds = oldest.started.elapsed().as_secs();
-            format!("{done} of {count} seeds done, {failed} failed; seed {} has run for {seconds} s", oldest.plan.seed)
-        });
-        match running.iter_mut().enumerate().find_map(|(index, run)| Some((index, runner.poll(run)?))) {
-            Some((index, result)) => tally.add(runner, running.remove(index), result?),
-            None => runner.pause(),
-        }
-    }
+/// Whether a seed has waited for `--duration`, unlike the undisturbed run. A run without that option has to decide.
+fn may_hang(seed: &Outcome, plain: &Outcome) -> bool {
+    let is_unusual = plain.reason == Reason::CommandEnded || (seed.has_stood_still && !plain.has_stood_still);
+    seed.reason == Reason::Duration && plain.status == 0 && is_unusual
 }

@@ -23,12 +23,8 @@ pub enum Occasion {
     Held(Event),
     /// It runs while another one is held.
     Meanwhile,
-    /// It waits at the end of a run that hangs.
+    /// It waits at the end of a run that hangs. Without frames, the thread has not answered the signal.
     Hang,
-    /// Like `Hang`, but the thread has not answered the signal. The stack is empty.
-    HangWithoutAnswer,
-    /// Like `Hang`, but the run has too many threads to ask them all. The stack is empty.
-    HangBeyondLimit,
 }
 
 #[derive(Serialize, Deserialize)]

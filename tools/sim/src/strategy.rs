@@ -13,7 +13,6 @@ use crate::protocol::places::{mix, CERTAIN};
 use crate::scheduler::{Rival, Rivals, ThreadId};
 use fastrand::Rng;
 use std::collections::{HashMap, HashSet};
-use std::fmt;
 
 /// A stall counts against the limit for so many times its length. A real node passes thousands of places in a second,
 /// so independent stalls would add up to a standstill that no timeout survives.
@@ -200,22 +199,6 @@ impl Strategy {
 
 fn pick<T: Copy, const N: usize>(random: &mut Rng, choices: [T; N]) -> T {
     choices[random.u32(..N as u32) as usize]
-}
-
-impl fmt::Display for Strategy {
-    fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
-        if self.has_priorities {
-            f.write_str("random priorities, ")?;
-        }
-        write!(f, "a switch at 1 of {} places", self.switch_rarity)?;
-        if self.limits.stall > 0 {
-            write!(f, ", stalls of up to {}", crate::times::rounded(self.longest_stall))?;
-        }
-        if self.limits.start_delay > 0 {
-            f.write_str(", late starts")?;
-        }
-        Ok(())
-    }
 }
 
 #[cfg(test)]

@@ -28,7 +28,7 @@ enum Alarm {
 }
 
 fn is_of_hang(line: &str) -> bool {
-    line.starts_with("shoal sim: deadlock") || line.starts_with("shoal sim: nothing happens")
+    ["shoal sim: deadlock", "shoal sim: nothing happens", "shoal sim: hang"].iter().any(|start| line.starts_with(start))
 }
 
 fn alarm_of(line: &str) -> Option<Alarm> {
@@ -60,18 +60,25 @@ fn alarm_of(line: &str) -> Option<Alarm> {
 }
 
 /// The text without the escape sequences of a terminal.
-pub fn without_colors(bytes: &[u8]) -> String {
+fn without_colors(bytes: &[u8]) -> String {
     let text = String::from_utf8_lossy(bytes);
     let mut pieces = text.split("\x1b[");
     let first = pieces.next().unwrap_or_default().to_owned();
     pieces.fold(first, |text, piece| text + piece.split_once(char::is_alphabetic).map_or("", |(_, rest)| rest))
 }
 
-/// A line without the number that `ctest -V` puts before it, and without the message that pytest cuts off anywhere.
+/// A line without the number that `ctest -V` puts before it, without the process that `launch` puts there, and without
+/// the message that pytest cuts off anywhere.
 fn essence(line: &str) -> &str {
-    let numbered = line.split_once(": ").filter(|(number, _)| number.parse::<u32>().is_ok());
+    let numbered = line.split_once(": ").filter(|(number, _)| is_number(number));
     let line = numbered.map_or(line, |(_, rest)| rest);
+    let is_process = |name: &str| name.starts_with('[') && name.rsplit_once('-').is_some_and(|(_, it)| is_number(it));
+    let line = line.split_once("] ").filter(|(name, _)| is_process(name)).map_or(line, |(_, rest)| rest);
     line.split_once(" - ").filter(|_| line.starts_with("FAILED ")).map_or(line, |(test, _)| test)
+}
+
+fn is_number(text: &str) -> bool {
+    text.parse::<u32>().is_ok()
 }
 
 /// Splits a line such as `test_dock.py:8: AssertionError`.
@@ -90,7 +97,7 @@ fn python_frame(line: &str) -> Option<String> {
 
 /// A line without what differs from run to run: times, counts, PIDs, addresses and random names. The numbers in `test_2`,
 /// `test[2]` and `test.cpp:42` stay.
-pub fn pattern_of(line: &str) -> String {
+fn pattern_of(line: &str) -> String {
     const MAX_DIGITS_OF_A_NAME: usize = 2;
     let is_of_word = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_';
     let mut pattern = Vec::new();
@@ -107,22 +114,36 @@ pub fn pattern_of(line: &str) -> String {
     String::from_utf8_lossy(&pattern).into_owned()
 }
 
-/// The lines of an output that can tell of a failure.
+/// What identifies the error in a line. If the line names a place in the source, the rest only has the values of one
+/// run. So has a line of pytest that begins with `E`, whose place follows in another line.
+fn identity_of(line: &str) -> String {
+    const SOURCES: [&str; 7] = [".py", ".c", ".cc", ".cpp", ".h", ".hpp", ".rs"];
+    let pieces = Vec::from_iter(line.split([':', ' ', ')', ']']));
+    let is_place = |pair: &&[&str]| SOURCES.iter().any(|ending| pair[0].ends_with(ending)) && is_number(pair[1]);
+    match pieces.windows(2).rfind(is_place) {
+        Some(place) => pattern_of(&format!("{} {}", pieces[0], place.join(":"))),
+        None if line.starts_with("E   ") => "E".into(),
+        None => pattern_of(line),
+    }
+}
+
+/// The status of a run, and the lines of its output that can tell of a failure.
 #[derive(Default)]
 pub struct Digest {
+    status: u8,
     alarms: Vec<(Alarm, String)>,
     last_lines: VecDeque<String>,
 }
 
 impl Digest {
-    pub fn read(path: &Path) -> Self {
-        let Ok(file) = std::fs::File::open(path) else { return Self::default() };
-        let lines = BufReader::new(file).split(b'\n').map_while(Result::ok);
-        Self::of(lines.map(|line| without_colors(&line).chars().take(MAX_LINE_LENGTH).collect()))
+    pub fn read(path: &Path, status: u8) -> Self {
+        let file = std::fs::File::open(path).into_iter();
+        let lines = file.flat_map(|file| BufReader::new(file).split(b'\n').map_while(Result::ok));
+        Self::of(status, lines.map(|line| without_colors(&line).chars().take(MAX_LINE_LENGTH).collect()))
     }
 
-    fn of(lines: impl Iterator<Item = String>) -> Self {
-        let mut digest = Self::default();
+    fn of(status: u8, lines: impl Iterator<Item = String>) -> Self {
+        let mut digest = Self { status, ..Self::default() };
         let mut known = BTreeSet::new();
         let mut frame = None;
         // After a crash or a hang, only this tells which test of googletest it was.
@@ -157,29 +178,60 @@ impl Digest {
         digest
     }
 
-    /// Whether it names a failed test that is not among these patterns.
-    pub fn has_other_verdict(&self, patterns: &BTreeSet<String>) -> bool {
-        self.alarms.iter().any(|(alarm, line)| {
-            matches!(alarm, Alarm::Program | Alarm::Verdict) && !patterns.contains(&pattern_of(line))
-        })
-    }
-
-    pub fn patterns(&self) -> impl Iterator<Item = String> + '_ {
+    fn patterns(&self) -> impl Iterator<Item = String> + '_ {
         self.alarms.iter().map(|(_, line)| line).chain(&self.last_lines).map(|line| pattern_of(line))
     }
 }
 
+/// What the command prints without a seed. It may fail then, too.
+#[derive(Default)]
+pub struct Baseline {
+    usual: BTreeSet<String>,
+    symptom: Symptom,
+}
+
+impl Baseline {
+    pub fn of(undisturbed: &Digest) -> Self {
+        Self { usual: undisturbed.patterns().collect(), symptom: Symptom::of(undisturbed, &BTreeSet::new()) }
+    }
+
+    /// Adds the lines of a run that has passed. The failure of the undisturbed run stays what it is.
+    pub fn add_usual(&mut self, passing: &Digest) {
+        self.usual.extend(passing.patterns());
+    }
+
+    pub fn lacks_a_failed_test(&self, output: &Digest) -> bool {
+        let is_failed_test = |alarm: &Alarm| matches!(alarm, Alarm::Program | Alarm::Verdict);
+        output.alarms.iter().any(|(alarm, line)| is_failed_test(alarm) && !self.usual.contains(&pattern_of(line)))
+    }
+
+    /// Whether a run has ended like the undisturbed one.
+    pub fn is_like(&self, output: &Digest) -> bool {
+        Symptom::of(output, &BTreeSet::new()) == self.symptom && !self.lacks_a_failed_test(output)
+    }
+
+    /// A suite may have a test that always fails, also before the one that a seed has made fail.
+    pub fn symptom_of(&self, output: &Digest) -> Symptom {
+        if self.is_like(output) {
+            return Symptom::of(output, &BTreeSet::new());
+        }
+        Symptom::of(output, &self.usual)
+    }
+}
+
 /// Two failures are the same if their symptoms are equal.
+#[derive(Default)]
 pub struct Symptom {
     status: u8,
     /// The status then does not count, because a later test may have decided it.
     names_a_test: bool,
-    pub lines: Vec<String>,
+    lines: Vec<String>,
 }
 
 impl Symptom {
     /// `usual` has the patterns of runs without this failure.
-    pub fn of(status: u8, output: &Digest, usual: &BTreeSet<String>) -> Self {
+    fn of(output: &Digest, usual: &BTreeSet<String>) -> Self {
+        let status = output.status;
         let is_new = |line: &&String| status != 0 && !usual.contains(&pattern_of(line));
         // unittest repeats the errors of a failed test below its name. Earlier ones may be those of any thread.
         let is_of_unittest =
@@ -209,8 +261,8 @@ impl Symptom {
 
 impl PartialEq for Symptom {
     fn eq(&self, other: &Self) -> bool {
-        let patterns = |symptom: &Self| Vec::from_iter(symptom.lines.iter().map(|line| pattern_of(line)));
-        (self.status == other.status || self.names_a_test) && patterns(self) == patterns(other)
+        let identities = |symptom: &Self| Vec::from_iter(symptom.lines.iter().map(|line| identity_of(line)));
+        (self.status == other.status || self.names_a_test) && identities(self) == identities(other)
     }
 }
 
@@ -229,8 +281,8 @@ mod tests {
     const USUAL: &str = "[ERROR] [1800000000.1] [a]: no map yet\n2 passed in 0.31s";
 
     fn symptom(status: u8, output: &str) -> Symptom {
-        let digest = |text: &str| Digest::of(text.lines().map(String::from));
-        Symptom::of(status, &digest(output), &digest(USUAL).patterns().collect())
+        let digest = |status, text: &str| Digest::of(status, text.lines().map(String::from));
+        Baseline::of(&digest(0, USUAL)).symptom_of(&digest(status, output))
     }
 
     #[test]
@@ -268,6 +320,25 @@ mod tests {
             ["the goal was lost", "the result was lost"],
         ] {
             assert!(symptom(1, one) != symptom(1, other), "{one}");
+        }
+    }
+
+    #[test]
+    fn one_assertion_is_one_failure_whatever_it_prints() {
+        for output in [
+            "  File \"t.py\", line LINE, in f\n    assert a == b, a\nAssertionError: VALUE",
+            "  File \"t.py\", line LINE, in f\n    raise Late(a)\nLate: VALUE",
+            "[node-1]   File \"t.py\", line LINE, in f\n[node-1]     assert a == b, a\n[node-1] AssertionError: VALUE",
+            "FAIL: test_a (t.T)\n  File \"t.py\", line LINE, in test_a\nAssertionError: Lists differ: VALUE",
+            "E   AssertionError: assert VALUE\nt.py:LINE: AssertionError\nFAILED t.py::a - assert VALUE",
+            "t.py:LINE: in a\n    assert x\nE   assert VALUE\nFAILED t.py::a - assert VALUE",
+            "/src/t.py:LINE: AssertionError: assert VALUE\nFAILED t.py::a",
+            "3: t.cpp:LINE: Failure\n3:   Which is: VALUE\n3: [  FAILED  ] A.b",
+            "F0115 08:00:00.1 77 t.cc:LINE] Check failed: a == b (VALUE)",
+        ] {
+            let failure = |line, value| symptom(1, &output.replace("LINE", line).replace("VALUE", value));
+            assert!(failure("8", "['imu', 'odom']") == failure("8", "['odom', 'imu']"), "{output}");
+            assert!(failure("8", "['imu', 'odom']") != failure("9", "['imu', 'odom']"), "{output}");
         }
     }
 

@@ -51,7 +51,7 @@ pub fn are_counted() -> bool {
     page().places.is_active.load(Relaxed) && page().fuel.load(Relaxed) != 0 && !stack::IS_SHOWING.load(Relaxed)
 }
 
-/// Counts a pass, which has `weight` times the usual chance. In Python, `source` is the address of the file's name, and
+/// Counts a pass, which has `weight` times the usual chance. In Python, `source` is the address of the file's path, and
 /// the line.
 fn reach(place: u32, weight: u32, source: [usize; 2]) -> Option<Order> {
     let places = &page().places;
@@ -102,7 +102,7 @@ unsafe extern "C" fn on_python_event(_: usize, frame: python::Frame, event: c_in
     let path = frame.path();
     let name = path.rsplit('/').next().unwrap_or(path);
     let line = frame.line();
-    if let Some(order) = reach(places::of_line(name.as_bytes(), line), 1, [name.as_ptr() as usize, line as usize]) {
+    if let Some(order) = reach(places::of_line(name.as_bytes(), line), 1, [path.as_ptr() as usize, line as usize]) {
         let order = Order { frame: Some(frame), ..order };
         // SAFETY: this is the profiler.
         order.obey_with(|| unsafe { python::unlock() }, |state| unsafe { python::lock(state) });

@@ -33,7 +33,6 @@ pub fn catch() -> nix::Result<()> {
 /// For a supervisor: takes signals only from its parent, not from the terminal, and watches that parent.
 pub fn follow(parent: Pid) -> nix::Result<()> {
     nix::unistd::setsid()?;
-    COUNT.store(0, Relaxed);
     nix::sys::prctl::set_pdeathsig(ORPHANED)?;
     IS_ORPHAN.fetch_or(Pid::parent() != parent, Relaxed);
     Ok(())

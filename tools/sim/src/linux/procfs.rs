@@ -20,18 +20,18 @@ pub enum Activity {
     Dead,
 }
 
-/// The fields of `/proc/TID/stat` from the state on.
-fn stat(tid: Pid) -> Option<Vec<String>> {
-    let text = read(format!("/proc/{tid}/task/{tid}/stat")).ok()?;
+/// The fields of a file `stat` from the state on. The last four are CPU times.
+fn stat(path: String) -> Option<Vec<String>> {
+    let text = read(path).ok()?;
     let text = String::from_utf8_lossy(&text);
-    Some(text.rsplit_once(") ")?.1.split(' ').take(13).map(String::from).collect())
-        .filter(|all: &Vec<_>| all.len() == 13)
+    Some(text.rsplit_once(") ")?.1.split(' ').take(15).map(String::from).collect())
+        .filter(|all: &Vec<_>| all.len() == 15)
 }
 
 /// What a thread does. `Dead` means that its files are closed, and that its parent is being told.
 pub fn activity(tid: Pid, is_leader: bool) -> Activity {
     const EXITING_OR_SIGNALED: u64 = 0x604;
-    let Some(fields) = stat(tid) else { return Activity::Dead };
+    let Some(fields) = stat(format!("/proc/{tid}/task/{tid}/stat")) else { return Activity::Dead };
     match fields[0].as_str() {
         "Z" if is_leader => Activity::Dead,
         "T" => Activity::Stopped,
@@ -67,8 +67,17 @@ pub fn threads(pid: Pid) -> Vec<Pid> {
 
 /// The CPU time of a thread.
 pub fn cpu_time(tid: Pid) -> Duration {
-    let ticks = stat(tid).map_or(0, |fields| fields[11..].iter().filter_map(|ticks| ticks.parse::<u64>().ok()).sum());
-    Duration::from_millis(ticks * 10)
+    stat(format!("/proc/{tid}/task/{tid}/stat")).map_or(Duration::ZERO, |fields| total_time(&fields[11..13]))
+}
+
+/// The CPU time of these processes, and of the children that they or this process have waited for.
+pub fn family_cpu_time(pids: Vec<Pid>) -> Duration {
+    let of_others = pids.iter().filter_map(|pid| Some(total_time(&stat(format!("/proc/{pid}/stat"))?[11..])));
+    of_others.chain(stat("/proc/self/stat".into()).map(|fields| total_time(&fields[13..]))).sum()
+}
+
+fn total_time(ticks: &[String]) -> Duration {
+    Duration::from_millis(10 * ticks.iter().filter_map(|ticks| ticks.parse::<u64>().ok()).sum::<u64>())
 }
 
 /// The contents of `/proc/TID/status`. Empty if the thread is gone.

@@ -87,7 +87,8 @@ pub mod request {
     /// The thread has read the real clock through the vDSO.
     pub const REAL_CLOCK: i32 = -7013;
     /// The thread has reached a [place](super::places) (upper half of the first argument) for the Nth time (lower
-    /// half), and has a ticket (second argument). In Python, the address of the file's name and the line follow. Returns an [`order`](super::order), or 0.
+    /// half), and has a ticket (second argument). In Python, the address of the file's path and the line follow.
+    /// Returns an [`order`](super::order), or 0.
     pub const PLACE: i32 = -7014;
     /// The thread stays where it is until a time (the argument). With 0, it only lets the other threads run first.
     pub const HOLD: i32 = -7015;

@@ -1,12 +1,13 @@
 //! Removes holds from a seed's list while its failure remains.
 
 use super::reduce;
-use super::trials::{Trial, Trials};
+use super::trials::Trials;
 use crate::error::Error;
 use crate::options::Delay;
 use crate::plan::Plan;
 use crate::point::{Hold, Point};
 use crate::protocol::Action;
+use crate::trial::Trial;
 use std::collections::{HashMap, HashSet};
 
 /// After so many runs, the holds that remain are reported as they are.

@@ -1,12 +1,13 @@
 //! Turns a few holds into options that are easy to read, and that survive a change of the code.
 
-use super::trials::{Trial, Trials};
-use super::{explain, reduce};
+use super::reduce;
+use super::trials::Trials;
 use crate::error::Error;
 use crate::options::Delay;
 use crate::plan::Plan;
 use crate::point::{Event, Hold, Point};
 use crate::protocol::Action;
+use crate::trial::Trial;
 
 const MAX_OPTIONS: usize = 8;
 /// A thread of Python keeps the interpreter's lock at an action. Another one has to wait 5 ms before it can ask for it.
@@ -19,7 +20,7 @@ struct Simplifier<'a, 'b> {
 }
 
 /// Returns a run whose plan has the options. `None` if the replay has too many holds, or if those do not fail as options.
-pub fn as_options(trials: &mut Trials, replay: &Trial, plain: &Trial) -> Result<Option<Trial>, Error> {
+pub fn as_options(trials: &mut Trials, replay: &Trial) -> Result<Option<Trial>, Error> {
     let events = replay.events()?;
     let mut delays = replay.holds()?;
     if delays.len() > MAX_OPTIONS {
@@ -29,22 +30,20 @@ pub fn as_options(trials: &mut Trials, replay: &Trial, plain: &Trial) -> Result<
         delay.pattern = pattern_of(&delay.pattern, &events);
     }
     let Some(last) = trials.fails_with(&delays)? else { return Ok(None) };
-    let usual = plain.events()?;
     let mut simplifier = Simplifier { trials, last };
     for index in 0..simplifier.delays().len() {
-        simplifier.prefer_switch_or_action(index, &usual)?;
-        simplifier.prefer_start(index)?;
+        simplifier.prefer_switch_or_action(index)?;
         simplifier.round(index)?;
     }
     simplifier.drop_needless()?;
     // A command without the seed's random numbers is simpler, too.
     let Simplifier { trials, last } = simplifier;
-    Ok(Some(trials.fails(Plan { random_seed: 0, ..last.run.plan.clone() })?.unwrap_or(last)))
+    Ok(Some(trials.fails(Plan { random_seed: 0, ..last.plan.clone() })?.unwrap_or(last)))
 }
 
 impl Simplifier<'_, '_> {
     fn delays(&self) -> Vec<Delay> {
-        self.last.run.plan.delays.clone()
+        self.last.plan.delays.clone()
     }
 
     /// Goes on with another option if that fails too, and returns whether it does.
@@ -67,8 +66,7 @@ impl Simplifier<'_, '_> {
     }
 
     /// A stall at a place may need no time at all. If it does, it often works at the thread's next or previous action.
-    /// The failure may keep the thread from the action that comes next in the `usual` run.
-    fn prefer_switch_or_action(&mut self, index: usize, usual: &[Event]) -> Result<(), Error> {
+    fn prefer_switch_or_action(&mut self, index: usize) -> Result<(), Error> {
         let Delay { pattern, hold } = self.delays().swap_remove(index);
         if pattern.action != Action::At || hold == Hold::Switch || self.replace(index, pattern.clone(), Hold::Switch)? {
             return Ok(());
@@ -76,29 +74,13 @@ impl Simplifier<'_, '_> {
         let events = self.last.events()?;
         let Some(position) = events.iter().position(|event| pattern.includes(&event.point)) else { return Ok(()) };
         let is_action = |event: &&Event| event.thread == events[position].thread && event.point.action != Action::At;
-        let previous = events[..position].iter().rfind(is_action);
-        let usual_next = previous.and_then(|previous| {
-            let mut later = usual.iter().skip_while(|event| event.point != previous.point);
-            let thread = later.next()?.thread;
-            later.find(|event| event.thread == thread)
-        });
-        let neighbours = [events[position..].iter().find(is_action), previous, usual_next];
+        let neighbours = [events[position..].iter().find(is_action), events[..position].iter().rfind(is_action)];
         let limit = self.trials.runner.options.max_stall;
         let hold = Hold::Stall((hold.length() + TIME_FOR_INTERPRETER).min(limit));
         for neighbour in neighbours.into_iter().flatten() {
-            if self.replace(index, pattern_of(&neighbour.point, usual), hold)? {
+            if self.replace(index, pattern_of(&neighbour.point, &events), hold)? {
                 break;
             }
-        }
-        Ok(())
-    }
-
-    /// A delay in what each node does when it is created, such as declaring parameters, is better named as a late start.
-    fn prefer_start(&mut self, index: usize) -> Result<(), Error> {
-        let Delay { pattern: Point { who, action, what, .. }, hold } = self.delays().swap_remove(index);
-        let is_of_every_node = explain::NOISE.contains(&&*what) || (action == Action::Serve && what.starts_with(&who));
-        if is_of_every_node && hold != Hold::Switch {
-            self.replace(index, Point { who, action: Action::Start, what: String::new(), number: None }, hold)?;
         }
         Ok(())
     }

@@ -1,97 +1,78 @@
 //! Runs the command again and again, and tells whether a run has failed like the seed.
 
-use crate::error::{Context, Error};
+use crate::deadline::Deadline;
+use crate::error::Error;
+use crate::linux::interrupts;
 use crate::options::Delay;
-use crate::outcome::{Outcome, Reason};
-use crate::plan::{Plan, Purpose, EVENTS_FILE, OUTPUT_FILE};
-use crate::point::Event;
-use crate::protocol::{SECOND, START};
-use crate::run::{Run, Runner};
-use crate::symptom::{without_colors, Digest, Symptom};
+use crate::plan::{Plan, Purpose};
+use crate::run::Runner;
+use crate::symptom::{Baseline, Symptom};
 use crate::terminal::Progress;
-use serde::de::DeserializeOwned;
-use std::collections::BTreeSet;
-use std::io::BufReader;
-use std::path::PathBuf;
-
-/// A run is given up after twice the time of the failure, and this much more. With fewer holds, it may hang.
-const EXTRA_TIME: u64 = 120 * SECOND;
+use crate::trial::Trial;
+use std::collections::VecDeque;
 
 /// So many seeds are tried, to find one that passes.
 const MAX_SEEDS: u64 = 12;
-
-/// A run that has ended.
-pub struct Trial {
-    pub run: Run,
-    pub outcome: Outcome,
-}
-
-impl Trial {
-    /// The entries of one of its files.
-    pub fn read<T: DeserializeOwned>(&self, name: &str) -> Result<Vec<T>, Error> {
-        let path = self.run.folders.disk.join(name);
-        let what = || format!("read {}", path.display());
-        let file = BufReader::new(std::fs::File::open(&path).to(what())?);
-        serde_json::Deserializer::from_reader(file).into_iter().collect::<Result<_, _>>().to(what())
-    }
-
-    /// In the order in which the threads have reached them.
-    pub fn events(&self) -> Result<Vec<Event>, Error> {
-        self.read(EVENTS_FILE)
-    }
-
-    /// The holds of the seed or the replay, each with its event.
-    pub fn holds(&self) -> Result<Vec<Delay>, Error> {
-        let delay = |event: Event| Some(Delay { hold: event.hold?, pattern: event.point });
-        Ok(self.events()?.into_iter().filter_map(delay).collect())
-    }
-
-    pub fn output_file(&self) -> PathBuf {
-        self.run.folders.disk.join(OUTPUT_FILE)
-    }
-
-    pub fn output(&self) -> String {
-        without_colors(&std::fs::read(self.output_file()).unwrap_or_default())
-    }
-
-    fn digest(&self) -> Digest {
-        Digest::read(&self.output_file())
-    }
-}
+const MAX_NEAR_MISSES: usize = 4;
+/// With more holds, the seed is the better command.
+const MAX_PRINTED_HOLDS: usize = 200;
 
 pub struct Trials<'a> {
     pub runner: &'a Runner<'a>,
-    seed: u64,
     /// An undisturbed run.
     pub base: Plan,
-    /// The patterns of the lines that such a run prints.
-    usual: BTreeSet<String>,
+    pub baseline: Baseline,
     wanted: Option<Symptom>,
+    /// The latest runs that have ended like the undisturbed one. They differ little from the failure.
+    pub near_misses: VecDeque<Trial>,
+    /// The fewest holds that have failed so far, and their command line.
+    best: Option<(usize, String)>,
     pub count: u32,
     progress: Progress,
 }
 
 impl<'a> Trials<'a> {
-    pub fn new(runner: &'a Runner<'a>, seed: u64) -> Self {
-        let base = Plan::of_seed(0, Purpose::Shrink);
-        let progress = Progress::new(!runner.options.quiet);
-        Self { runner, seed, base, usual: BTreeSet::new(), wanted: None, count: 0, progress }
+    pub fn new(runner: &'a Runner<'a>) -> Self {
+        Self {
+            runner,
+            base: Plan { deadline: Deadline::of_options(runner.options), ..Plan::of_seed(0, Purpose::Shrink) },
+            baseline: Baseline::default(),
+            wanted: None,
+            near_misses: VecDeque::new(),
+            best: None,
+            count: 0,
+            progress: Progress::new(!runner.options.quiet),
+        }
     }
 
     pub fn run(&mut self, plan: Plan) -> Result<Trial, Error> {
+        self.progress.update(|| format!("shrinking: run {}", self.count + 1));
+        let trial = self.runner.run(plan)?;
+        self.check_interrupts()?;
         self.count += 1;
-        self.progress.update(|| format!("shrinking seed {}: run {}", self.seed, self.count));
-        let mut run = self.runner.start(plan)?;
-        let outcome = self.runner.wait(&mut run)?;
-        if outcome.reason == Reason::Interrupt {
-            return Err(Error::Target { option: "--shrink".into(), problem: "interrupted".into() });
+        Ok(trial)
+    }
+
+    /// After an interrupt, the error has the best result so far.
+    pub fn check_interrupts(&self) -> Result<(), Error> {
+        if interrupts::count() == 0 {
+            return Ok(());
         }
-        Ok(Trial { run, outcome })
+        let mut problem = format!("interrupted after {} runs", self.count);
+        if let Some((holds, command_line)) = &self.best {
+            problem += &format!(". The best result has {holds} switches and delays, and was not run alone");
+            problem += &format!("\n  test: {command_line}");
+        }
+        Err(Error::Target { option: "--shrink".into(), problem })
+    }
+
+    pub fn run_seed(&mut self, seed: u64) -> Result<Trial, Error> {
+        self.run(Plan { deadline: self.base.deadline, ..Plan::of_seed(seed, Purpose::Shrink) })
     }
 
     pub fn find_passing_seed(&mut self) -> Result<Option<Trial>, Error> {
         for seed in 1..=MAX_SEEDS {
-            let trial = self.run(Plan { deadline: self.base.deadline, ..Plan::of_seed(seed, Purpose::Shrink) })?;
+            let trial = self.run_seed(seed)?;
             if trial.outcome.status == 0 {
                 return Ok(Some(trial));
             }
@@ -99,32 +80,55 @@ impl<'a> Trials<'a> {
         Ok(None)
     }
 
-    /// Makes this the failure that the later runs have to repeat. Returns an undisturbed run.
-    pub fn aim_at(&mut self, failure: &Trial) -> Result<Trial, Error> {
-        self.base.random_seed = failure.outcome.seed;
-        self.base.deadline = failure.outcome.end + (failure.outcome.end - START) + EXTRA_TIME;
+    /// Runs with only the random numbers of a seed. Later runs are compared with this one.
+    pub fn run_undisturbed(&mut self, random_seed: u64) -> Result<Trial, Error> {
+        self.base.random_seed = random_seed;
         let plain = self.run(self.base.clone())?;
-        self.wanted = Some(self.symptom_of(failure));
-        let usual = plain.digest().patterns().collect();
-        // A suite may have another test that always fails, also before the one that the seed has made fail.
-        if !self.is_wanted(&plain) || failure.digest().has_other_verdict(&usual) {
-            self.usual = usual;
-            self.wanted = Some(self.symptom_of(failure));
-        }
+        self.baseline = Baseline::of(&plain.digest());
+        self.base.deadline = Deadline::after_undisturbed(&plain.outcome, self.runner.options);
         Ok(plain)
     }
 
+    /// Makes this the result that the later runs have to repeat.
+    pub fn aim_at(&mut self, trial: &Trial) -> Result<(), Error> {
+        if !trial.outcome.is_overdue() {
+            self.base.deadline = Deadline::like(&trial.outcome);
+        }
+        self.wanted = Some(self.symptom_of(trial));
+        self.note(trial)
+    }
+
+    fn note(&mut self, trial: &Trial) -> Result<(), Error> {
+        let holds = trial.holds()?;
+        let count = holds.len() + trial.plan.delays.len();
+        let replayed = if trial.plan.seed == 0 { &holds[..] } else { &[] };
+        let is_better = self.best.as_ref().is_none_or(|(best, _)| count <= *best);
+        if trial.outcome.status != 0 && is_better && replayed.len() <= MAX_PRINTED_HOLDS {
+            self.best = Some((count, trial.command_line(self.runner.options, replayed)));
+        }
+        Ok(())
+    }
+
     pub fn symptom_of(&self, trial: &Trial) -> Symptom {
-        Symptom::of(trial.outcome.status, &trial.digest(), &self.usual)
+        self.baseline.symptom_of(&trial.digest())
     }
 
     pub fn is_wanted(&self, trial: &Trial) -> bool {
-        trial.outcome.reason != Reason::Overdue && self.wanted == Some(self.symptom_of(trial))
+        self.wanted == Some(self.symptom_of(trial))
     }
 
     /// Returns the trial if it fails like the seed.
     pub fn fails(&mut self, plan: Plan) -> Result<Option<Trial>, Error> {
-        Ok(Some(self.run(plan)?).filter(|trial| self.is_wanted(trial)))
+        let trial = self.run(plan)?;
+        if self.is_wanted(&trial) {
+            self.note(&trial)?;
+            return Ok(Some(trial));
+        }
+        if self.baseline.is_like(&trial.digest()) {
+            self.near_misses.push_front(trial);
+            self.near_misses.truncate(MAX_NEAR_MISSES);
+        }
+        Ok(None)
     }
 
     /// Replays holds of the seed.

@@ -13,9 +13,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// The real time in which a member of a multicast group outside the run would show itself. Gazebo sends a heartbeat
-/// each second.
-const MULTICAST_PATIENCE: Duration = Duration::from_millis(1200);
+/// The real time in which a peer outside the run would show itself. Gazebo sends a heartbeat each second.
+const PATIENCE: Duration = Duration::from_millis(1200);
 /// The ports of the `ros2` daemons of all domains. A daemon outside never sees the nodes of a run.
 const DAEMON_PORTS: std::ops::RangeInclusive<u16> = 11511..=11511 + 232;
 
@@ -25,21 +24,18 @@ pub struct Contacts<'a> {
     ports: HashSet<u16>,
     /// The names of its Unix sockets. A datagram does not show its process.
     unix_names: HashSet<String>,
-    /// The multicast groups to which the run has sent.
-    groups: HashSet<SocketAddr>,
+    /// The ports that the run has chosen itself, so that a peer outside can know them.
+    fixed_ports: HashSet<u16>,
+    /// The multicast groups to which the run has sent, and the fixed ports that it has served.
+    awaited: HashSet<SocketAddr>,
     /// The pseudo terminals whose master is in the run: the device, and when it was created.
     terminals: HashSet<(u64, i64, i64)>,
 }
 
 impl<'a> Contacts<'a> {
     pub fn new(network: &'a Network) -> Self {
-        Self {
-            network,
-            ports: HashSet::new(),
-            unix_names: HashSet::new(),
-            groups: HashSet::new(),
-            terminals: HashSet::new(),
-        }
+        let (ports, unix_names, fixed_ports, awaited, terminals) = Default::default();
+        Self { network, ports, unix_names, fixed_ports, awaited, terminals }
     }
 
     /// Acts before a socket gets an address. The arguments are those of
@@ -51,6 +47,9 @@ impl<'a> Contacts<'a> {
             return;
         }
         let address = internet_address(&raw);
+        if is_own != 0 && !matches!(self.network, Network::Own { .. }) {
+            self.fixed_ports.extend(address.map(|address| address.port()));
+        }
         match self.network {
             Network::Own { may_leave: true } => {
                 let outside = match address {
@@ -93,13 +92,19 @@ impl<'a> Contacts<'a> {
     /// Checks the peer of a socket. The arguments are those of [`request::SOCKET`](crate::protocol::request::SOCKET).
     pub fn check_socket(&mut self, world: &mut World, id: ThreadId, [own, peer, peer_pid, is_outgoing]: [u64; 4]) {
         let [own, peer] = [own, peer].map(|address| world.members.memory(id).read(address).unwrap_or([0; 128]));
-        self.ports.extend(internet_address(&own).map(|own| own.port()));
+        if let Some(own) = internet_address(&own) {
+            self.ports.insert(own.port());
+            let is_new = self.fixed_ports.contains(&own.port()) && !self.awaited.contains(&own);
+            if is_new && family(&peer) == libc::AF_UNSPEC && procfs::is_served(Pid::this(), own.port()) {
+                self.await_peers(world, own);
+            }
+        }
         if family(&own) == libc::AF_UNIX && family(&peer) == libc::AF_UNSPEC {
             self.unix_names.extend(unix_name(&own));
         }
         let outside = match (family(&peer), internet_address(&peer)) {
             (_, Some(_)) if matches!(self.network, Network::Own { .. }) => return,
-            (_, Some(group)) if group.ip().is_multicast() => return self.await_members(world, group),
+            (_, Some(group)) if group.ip().is_multicast() => return self.await_peers(world, group),
             (_, Some(peer)) if !is_local(peer.ip()) => peer.to_string(),
             (_, Some(peer)) if self.ports.contains(&peer.port()) => return,
             // A client may try before its server has started.
@@ -118,13 +123,14 @@ impl<'a> Contacts<'a> {
         world.connect(id, format_args!("talks to {outside}, which is outside the run{advice}"));
     }
 
-    /// Sending to a group makes no run depend on the outside. An answer does, so one has to be able to come in time.
-    fn await_members(&mut self, world: &mut World, group: SocketAddr) {
-        if !self.groups.insert(group) {
+    /// Sending to a group or serving a port makes no run depend on the outside. A packet from there does, so one has to
+    /// be able to come before the clock jumps.
+    fn await_peers(&mut self, world: &mut World, address: SocketAddr) {
+        if !self.awaited.insert(address) {
             return;
         }
         let start = Instant::now();
-        while start.elapsed() < MULTICAST_PATIENCE && !world.is_connected() && interrupts::count() == 0 {
+        while start.elapsed() < PATIENCE && !world.is_connected() && interrupts::count() == 0 {
             interrupts::sleep(Duration::from_millis(50));
         }
     }

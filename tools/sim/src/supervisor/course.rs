@@ -8,6 +8,7 @@ use super::staging::Staging;
 use super::watch::{self, Restarts};
 use super::world::World;
 use super::{futex, waits};
+use crate::deadline::Watchdog;
 use crate::linux::interrupts;
 use crate::linux::procfs::{self, Activity};
 use crate::outcome::{Elapsed, Reason};
@@ -25,8 +26,7 @@ pub struct Course<'a> {
     pub staging: Staging<'a>,
     /// The virtual time at which `--duration` ends the run.
     pub limit: u64,
-    /// The virtual time at which the run is given up.
-    pub deadline: u64,
+    pub watchdog: Watchdog,
     pub ending: Option<Ending>,
     /// Whether the processes that outlive the command are killed at once.
     pub skips_shutdown: bool,
@@ -39,7 +39,7 @@ impl Course<'_> {
     pub fn run(&mut self) {
         watch::await_command(&mut self.world);
         while !self.world.is_aborted() && !self.world.members.threads.is_empty() && self.do_what_is_due() {
-            self.world.show_progress(|_| String::new());
+            self.world.show_progress();
             if self.server.signals.deliver(&mut self.world) {
                 continue;
             }
@@ -74,12 +74,10 @@ impl Course<'_> {
             }
         }
         self.server.timers.fire(&self.world, &mut self.server.signals);
+        let held = self.server.actions.holds.total;
         if self.ending.is_none() {
             if self.world.command_status.is_some() {
                 self.end(Reason::CommandEnded);
-                if self.skips_shutdown {
-                    return false;
-                }
             } else if interrupts::count() > 0 {
                 self.end(Reason::Interrupt);
             } else if let Err(mistake) = self.staging.perform(&mut self.world, &mut self.server.signals) {
@@ -87,17 +85,26 @@ impl Course<'_> {
                 self.end(Reason::Mistake);
             } else if self.world.now() >= self.limit {
                 self.end(Reason::Duration);
-            } else if self.world.now() >= self.deadline {
-                self.end(Reason::Overdue);
+            } else if let Some(reason) =
+                self.watchdog.check(self.world.now(), held, || procfs::family_cpu_time(self.world.members.pids()))
+            {
+                self.end(reason);
+                self.world.journal.say("hang: the command has not ended in time");
+                self.server.actions.stacks.iter_mut().for_each(|stacks| stacks.note_hang(&self.world));
                 return false;
             }
+        }
+        let reason = self.ending.as_ref().map(|ending| ending.reason);
+        if self.skips_shutdown && matches!(reason, Some(Reason::CommandEnded | Reason::Interrupt)) {
+            return false;
         }
         self.ending.as_mut().is_none_or(|ending| ending.escalate(&mut self.world, &mut self.server.signals))
     }
 
     /// No thread can run before `until`.
     fn pass_time(&mut self, until: u64) {
-        let staged = self.ending.as_ref().map_or(self.limit.min(self.staging.next_kill()), |ending| ending.next_time);
+        let end = self.limit.min(self.watchdog.end(self.server.actions.holds.total));
+        let staged = self.ending.as_ref().map_or(end.min(self.staging.next_kill()), |ending| ending.next_time);
         let until = until.min(self.server.timers.next_expiry()).min(staged);
         let threads = self.world.members.threads.iter();
         let loose: Vec<ThreadId> =

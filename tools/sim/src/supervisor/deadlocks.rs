@@ -7,7 +7,7 @@
 
 use super::actors::OpenCall;
 use super::members::{Members, Thread};
-use super::waits::{has_worker, is_at_rest, is_blocked, is_wholly_blocked, joined_thread, owner_of_awaited_mutex};
+use super::waits::{has_worker, is_blocked, is_wholly_blocked, joined_thread, owner_of_awaited_mutex};
 use super::world::World;
 use crate::outcome::Elapsed;
 use crate::point::{Event, Point};
@@ -54,7 +54,7 @@ pub struct Deadlocks {
     /// Whether every thread of the run has come to wait without a timeout.
     pub is_at_a_standstill: bool,
     /// The reports, each with the time at which it was made.
-    pub proven: BTreeMap<String, u64>,
+    proven: BTreeMap<String, u64>,
     likely: BTreeSet<String>,
 }
 
@@ -132,7 +132,7 @@ impl Deadlocks {
                 Finding::Proven(text) => {
                     let text = format!("deadlock: {text}");
                     if !self.proven.contains_key(&text) {
-                        world.journal.warn(&text);
+                        world.journal.say(&text);
                     }
                     let since = *self.proven.entry(text).or_insert(world.now());
                     oldest = Some(oldest.map_or(since, |oldest: u64| oldest.min(since)));
@@ -140,7 +140,7 @@ impl Deadlocks {
                 Finding::Likely(text) if self.proven.contains_key(&format!("deadlock: {text}")) => {}
                 Finding::Likely(text) => {
                     if self.likely.insert(text.clone()) {
-                        world.journal.warn(&format!("likely deadlock: {text}"));
+                        world.journal.say(format_args!("likely deadlock: {text}"));
                     }
                 }
             }
@@ -148,23 +148,21 @@ impl Deadlocks {
         oldest
     }
 
+    pub fn reports(&self) -> Vec<String> {
+        self.proven.keys().cloned().chain(self.likely.iter().map(|text| format!("likely deadlock: {text}"))).collect()
+    }
+
     fn find(&self, world: &World, proven_age: u64, likely_age: u64) -> Vec<Finding> {
         let age = |time: u64| world.now().saturating_sub(time);
         let of_thread = |(id, thread): (&ThreadId, &Thread)| {
             let call = thread.endeavor.call.as_ref().filter(|call| age(call.time) >= proven_age);
-            if let Some((call, stuck)) = call.and_then(|call| Some((call, self.stuck(world, thread.pid, call)?))) {
-                if self.is_proven(world, *id, call, &stuck) {
-                    return Some(Finding::Proven(stuck.text));
-                }
-                let blocks_itself = call.callback.is_some() && stuck.taker == thread.pid;
-                let is_likely = (is_blocked(world, *id) && is_at_rest(world, stuck.taker))
-                    || (blocks_itself && age(call.time) >= SUSPICIOUS_AGE);
-                if is_likely && call.had_server && age(call.time) >= likely_age {
-                    return Some(Finding::Likely(stuck.text));
-                }
-            }
+            let proven = call.and_then(|call| {
+                self.stuck(world, thread.pid, call).filter(|stuck| self.is_proven(world, *id, call, stuck))
+            });
             let callback = thread.endeavor.callback.as_ref().filter(|callback| age(callback.time) >= likely_age);
-            waits_in_a_circle(world, *id)
+            proven
+                .map(|stuck| stuck.text)
+                .or_else(|| waits_in_a_circle(world, *id))
                 .map(Finding::Proven)
                 .or_else(|| stuck_callback(world, thread, callback?).map(Finding::Likely))
         };

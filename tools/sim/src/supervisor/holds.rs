@@ -10,14 +10,20 @@ use crate::protocol::{order, Action};
 use crate::scheduler::{Rivals, ThreadId};
 use crate::strategy::{Limits, Strategy};
 use std::collections::{BTreeSet, HashMap};
+use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 
 pub struct Holds<'a> {
     options: &'a Options,
     plan: &'a Plan,
-    pub strategy: Option<Strategy>,
+    strategy: Option<Strategy>,
     /// The longest time for which the seed has held a thread.
     pub longest: u64,
+    /// The time during which at least one thread is delayed, and when the last of those delays ends.
+    pub total: u64,
+    held_until: u64,
+    /// The names of the lines of Python, by their paths and numbers.
+    lines: HashMap<(String, u64), String>,
     /// How often each action has been reached. The keys have no number.
     counts: HashMap<Point, u32>,
     /// The index of each delay that has been applied, with the process.
@@ -41,7 +47,8 @@ impl<'a> Holds<'a> {
             places.is_drawn_by_place.store(strategy.is_drawn_by_place, Relaxed);
             places.early_passes.store(strategy.early_passes, Relaxed);
         }
-        Self { options, plan, strategy, longest: 0, counts: HashMap::new(), applied: BTreeSet::new() }
+        let (lines, counts, applied) = Default::default();
+        Self { options, plan, strategy, longest: 0, total: 0, held_until: 0, lines, counts, applied }
     }
 
     /// Tells the library which passes of a thread are drawn. Call this before the thread runs.
@@ -87,7 +94,10 @@ impl<'a> Holds<'a> {
             self.strategy.as_mut().filter(|_| is_drawn).and_then(|it| it.hold(id, &rivals(world), ticket, world.now()));
         let what = match file {
             0 => format!("{place:#x}"),
-            _ => format!("{}:{line}", world.members.memory(id).string(file)?),
+            _ => {
+                let entry = self.lines.entry((world.members.memory(id).string(file)?, line));
+                entry.or_insert_with_key(|(path, line)| name_of_line(path, *line as usize)).clone()
+            }
         };
         let who = world.members.name_of(world.members.threads[&id].pid).to_owned();
         let point = Point { who, action: Action::At, what, number: Some(pass) };
@@ -117,6 +127,8 @@ impl<'a> Holds<'a> {
         }
         event.delay = total.map_or(0, Hold::length);
         event.time = world.now() + event.delay;
+        self.total += event.time.saturating_sub(self.held_until.max(world.now()));
+        self.held_until = self.held_until.max(event.time);
         if total.is_none_or(|hold| hold == Hold::Stall(0)) {
             return false;
         }
@@ -143,8 +155,9 @@ impl<'a> Holds<'a> {
     fn why_missed(&self, pattern: &Point) -> String {
         if pattern.action == Action::At {
             return format!(
-                "no thread of {} has passed that place so often. A line of Python is a place if it calls a function, \
-                 but not a built-in type, once its program has started a thread. The places of compiled code change with each build, and with LD_PRELOAD",
+                "no thread of {} has passed that place so often. If a line of Python has moved, correct its number. If it \
+                 or the line above has changed, remove the checksum after the @. A line is a place if it calls a function, \
+                 once its program has started a thread. The places of compiled code change with each build",
                 pattern.who
             );
         }
@@ -155,9 +168,19 @@ impl<'a> Holds<'a> {
     }
 }
 
+/// `FILE:LINE@CHECKSUM`. The checksum covers the line and the one above it, so that an option does not name another line
+/// after the code has moved. Code without a file has none.
+fn name_of_line(path: &str, line: usize) -> String {
+    let name = format!("{}:{line}", path.rsplit('/').next().unwrap_or(path));
+    let Some(Ok(text)) = Path::new(path).is_file().then(|| std::fs::read(path)) else { return name };
+    let lines = text.split(|byte| *byte == b'\n').take(line).skip(line.saturating_sub(2));
+    let code = Vec::from_iter(lines.map(<[u8]>::trim_ascii)).join(&b'\n');
+    format!("{name}@{:04x}", places::mix(0, places::hash_of(&code)) as u16)
+}
+
 /// A place belongs to no single node, so a pattern may name each node of the process, or its program.
 fn is_of_same_process(world: &World, id: ThreadId, pattern: &Point, point: &Point) -> bool {
-    if pattern.action != Action::At || pattern.what != point.what {
+    if pattern.action != Action::At {
         return false;
     }
     let process = &world.members.processes[&world.members.threads[&id].pid];

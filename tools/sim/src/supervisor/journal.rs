@@ -24,12 +24,12 @@ pub struct Journal {
     hash: DefaultHasher,
     pub trace: Option<Sheet>,
     pub timeline: Option<Timeline>,
-    /// Gets each event as a line of JSON.
+    /// Gets each event as a line of JSON, when a thread reaches it.
     pub events: Option<Sheet>,
+    /// Gets each action when it happens, which is later after a hold.
+    pub actions: Option<Sheet>,
     /// Where messages go instead of the terminal.
     pub log: Option<File>,
-    /// Set if the output goes to a file. Warnings then also go to the terminal at once, with this seed.
-    pub unwatched_seed: Option<u64>,
     pub uncontrolled: Vec<String>,
     /// What may explain a failure.
     pub hints: BTreeSet<String>,
@@ -66,6 +66,9 @@ impl Journal {
         if let Some(timeline) = &mut self.timeline {
             timeline.add_event(event);
         }
+        if let Some(actions) = &mut self.actions {
+            actions.line(serde_json::json!(event));
+        }
     }
 
     /// Notes an action when it is reached, because the run may end before its delay does.
@@ -101,7 +104,8 @@ impl Journal {
 
     /// Returns the hash of the schedule.
     pub fn close(&mut self) -> Result<u64, Error> {
-        let sheets = [self.trace.take(), self.events.take(), self.timeline.take().map(Timeline::finish)];
+        let sheets =
+            [self.trace.take(), self.events.take(), self.actions.take(), self.timeline.take().map(Timeline::finish)];
         sheets.into_iter().flatten().try_for_each(Sheet::close)?;
         Ok(self.hash.finish())
     }
@@ -112,14 +116,6 @@ impl Journal {
                 let _ = log.write_all(format!("shoal sim: {text}\n").as_bytes());
             }
             None => terminal::say(text),
-        }
-    }
-
-    /// Like [`say`](Self::say), for something after which the run may never end.
-    pub fn warn(&mut self, text: &str) {
-        self.say(text);
-        if let Some(seed) = self.unwatched_seed {
-            terminal::say(format_args!("seed {seed}: {text}"));
         }
     }
 

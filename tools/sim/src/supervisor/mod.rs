@@ -32,6 +32,7 @@ mod world;
 
 pub use setting::Setting;
 
+use crate::deadline::Watchdog;
 use crate::error::{Context, Error};
 use crate::folders::Folders;
 use crate::linux::launch::{launch, Launched};
@@ -39,7 +40,7 @@ use crate::linux::page::{self, Library};
 use crate::linux::{family, interrupts, namespace};
 use crate::network::Network;
 use crate::options::Options;
-use crate::outcome::{Outcome, Reason, DEADLOCKED, FAILED};
+use crate::outcome::{Outcome, Reason, FAILED, HUNG};
 use crate::plan::Purpose;
 use crate::protocol::{NEVER, START};
 use crate::scheduler::Scheduler;
@@ -115,7 +116,7 @@ pub fn supervise(setting: Setting) -> Result<Outcome, Error> {
         command: pid,
         command_status: None,
         failure: None,
-        progress: Progress::new(!options.quiet && matches!(plan.purpose, Purpose::Single | Purpose::Check { .. })),
+        progress: Progress::new(!options.quiet && plan.purpose != Purpose::Search && !plan.purpose.is_of_shrinking()),
         started: Instant::now(),
     };
     if has_random_addresses && plan.purpose != (Purpose::Check { is_shown: false }) {
@@ -128,8 +129,8 @@ pub fn supervise(setting: Setting) -> Result<Outcome, Error> {
         server: Server::new(setting, page_file, &world)?,
         world,
         staging: Staging::new(options, host, folders.domains()),
-        limit: options.duration.map_or(NEVER, |duration| START + duration),
-        deadline: plan.deadline,
+        limit: options.duration.filter(|_| !plan.ignores_duration).map_or(NEVER, |duration| START + duration),
+        watchdog: Watchdog::new(options, plan.deadline),
         ending: None,
         skips_shutdown: plan.purpose.is_of_shrinking(),
         has_deadlocked_node: false,
@@ -144,7 +145,7 @@ pub fn supervise(setting: Setting) -> Result<Outcome, Error> {
         }
         terminal::erase_progress();
     }
-    conclude(course, setting, has_random_addresses)
+    conclude(course, setting)
 }
 
 fn command(options: &Options, folders: &Folders, library: &Library) -> Command {
@@ -167,7 +168,7 @@ fn command(options: &Options, folders: &Folders, library: &Library) -> Command {
     command
 }
 
-fn conclude(course: Course, setting: Setting, has_random_addresses: bool) -> Result<Outcome, Error> {
+fn conclude(course: Course, setting: Setting) -> Result<Outcome, Error> {
     let Course { mut world, mut server, staging, ending, has_deadlocked_node, .. } = course;
     if let Some(failure) = world.failure.take() {
         return Err(failure);
@@ -186,32 +187,26 @@ fn conclude(course: Course, setting: Setting, has_random_addresses: bool) -> Res
         world.journal.say(mistake);
     }
     let status = match (reason, command_status) {
-        (Reason::Deadlock, _) => DEADLOCKED,
+        (Reason::Deadlock | Reason::Timeout(_) | Reason::CpuTimeout(_), _) => HUNG,
         (Reason::Mistake, _) => FAILED,
         (_, 0) if !mistakes.is_empty() => FAILED,
         (_, status) => status,
     };
-    let hints = Vec::from_iter(std::mem::take(&mut world.journal.hints));
-    if status != 0
-        && matches!(reason, Reason::CommandEnded | Reason::Deadlock)
-        && !setting.plan.purpose.is_of_shrinking()
+    if status != 0 && !matches!(reason, Reason::Interrupt | Reason::Duration) && !setting.plan.purpose.is_of_shrinking()
     {
-        for hint in &hints {
+        for hint in std::mem::take(&mut world.journal.hints) {
             world.journal.say(format_args!("if the command fails only here, note that {hint}"));
         }
     }
     Ok(Outcome {
         seed: setting.plan.seed,
-        strategy: server.actions.holds.strategy.as_ref().map_or("none".into(), ToString::to_string),
         status,
         reason,
         end: world.now(),
         schedule: world.journal.close()?,
         uncontrolled: world.journal.uncontrolled,
-        deadlocks: server.actions.deadlocks.proven.keys().cloned().collect(),
-        hints,
+        deadlocks: server.actions.deadlocks.reports(),
         has_stood_still: server.actions.deadlocks.is_at_a_standstill,
-        has_random_addresses,
         has_own_network: matches!(setting.network, Network::Own { .. }),
         longest_delay: server.actions.holds.longest,
         thread_ids: world.members.history,

@@ -8,7 +8,7 @@ use crate::error::{Context, Error};
 use crate::folders::Folders;
 use crate::network::Network;
 use crate::options::{Host, Options};
-use crate::plan::{Plan, Purpose, EVENTS_FILE, OUTPUT_FILE, STACKS_FILE, TRACE_FILE};
+use crate::plan::{Plan, Purpose, ACTIONS_FILE, EVENTS_FILE, OUTPUT_FILE, STACKS_FILE, TRACE_FILE};
 use std::fs::File;
 
 #[derive(Clone, Copy)]
@@ -47,13 +47,11 @@ impl Setting<'_> {
             }
             // The log is compared, so it gets only the command's output.
             Purpose::Check { .. } => journal.trace = own(TRACE_FILE)?,
-            Purpose::Search => {
-                journal.log = self.log()?;
-                journal.unwatched_seed = Some(self.plan.seed);
-            }
+            Purpose::Search | Purpose::Alone => journal.log = self.log()?,
             Purpose::Shrink | Purpose::Explain => {
                 journal.log = self.log()?;
                 journal.events = own(EVENTS_FILE)?;
+                journal.actions = own(ACTIONS_FILE)?;
             }
         }
         Ok(journal)

@@ -6,7 +6,6 @@ use super::watch::{self, Restarts};
 use super::world::World;
 use crate::linux::family;
 use crate::linux::procfs::{self, Activity, Status};
-use crate::protocol::SECOND;
 use crate::scheduler::ThreadId;
 use nix::errno::Errno;
 use nix::unistd::{getpgid, Pid};
@@ -33,8 +32,6 @@ impl Signal {
 #[derive(Default)]
 pub struct Signals {
     queue: Vec<Signal>,
-    /// Since when no signal of the queue could be sent.
-    waiting_since: Option<u64>,
     /// The processes that have got SIGINT from the end of the run. Without a terminal,
     /// `ros2 launch` passes its own SIGINT on to the nodes, and a second one would cut their shutdown short.
     pub interrupted: HashSet<Pid>,
@@ -62,11 +59,7 @@ impl Signals {
             (number == libc::SIGKILL || (is_first && !members.would_break(pid, number)))
                 && !members.would_break_parent(pid)
         };
-        let Some(index) = (0..self.queue.len()).find(can_send) else {
-            self.note_waiting(world);
-            return false;
-        };
-        self.waiting_since = None;
+        let Some(index) = (0..self.queue.len()).find(can_send) else { return false };
         let Signal { pid, tid, number, timer_value, sender } = self.queue.remove(index);
         prepare_for_handlers(world);
         match timer_value {
@@ -76,17 +69,6 @@ impl Signals {
         watch::settle(world, pid, if number == libc::SIGCONT { Restarts::Harmless } else { Restarts::ByHandlers });
         futex::recheck(world, pid);
         true
-    }
-
-    fn note_waiting(&mut self, world: &mut World) {
-        const NOTABLE_WAIT: u64 = SECOND / 10;
-        let Some(id) = self.queue.first().and_then(|signal| world.members.threads_of(signal.pid).next()) else {
-            self.waiting_since = None;
-            return;
-        };
-        if world.now() - *self.waiting_since.get_or_insert(world.now()) > NOTABLE_WAIT {
-            world.hint(id, "has got a signal late, because one of its threads was held in a call that must not fail");
-        }
     }
 
     /// `kill`. It reaches only processes of the run.

@@ -18,7 +18,6 @@ use std::time::{Duration, Instant};
 const MAX_PASSES: u32 = 5000;
 /// A thread that blocks the signal, or cannot get the lock of its interpreter, shows no stack.
 const PATIENCE: Duration = Duration::from_millis(500);
-const MAX_WAITING_THREADS: usize = 100;
 const MAX_TEXT_LENGTH: u64 = 1 << 16;
 
 pub struct Stacks {
@@ -67,14 +66,10 @@ impl Stacks {
     pub fn note_hang(&mut self, world: &World) {
         self.maps.clear();
         let threads = world.members.threads.iter().filter(|(id, _)| !world.scheduler.is_background(**id));
-        for (index, (id, thread)) in threads.enumerate() {
-            if index >= MAX_WAITING_THREADS {
-                self.write(world, *id, Occasion::HangBeyondLimit, Vec::new());
-                continue;
-            }
+        for (id, thread) in threads {
             family::send_signal(thread.pid, Some(thread.tid), STACK_SIGNAL, Pid::this());
             let Some(notification) = run_until(world, thread.tid, request::STACK) else {
-                self.write(world, *id, Occasion::HangWithoutAnswer, Vec::new());
+                self.write(world, *id, Occasion::Hang, Vec::new());
                 continue;
             };
             self.occasion = Occasion::Hang;

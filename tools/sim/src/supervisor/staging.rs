@@ -13,12 +13,6 @@ use nix::unistd::Pid;
 use std::path::PathBuf;
 use std::time::Duration;
 
-#[derive(Clone, Copy)]
-enum Act {
-    Kill,
-    Debug,
-}
-
 pub struct Staging<'a> {
     /// The latest comes first.
     kills: Vec<&'a Target>,
@@ -27,11 +21,7 @@ pub struct Staging<'a> {
     domains: PathBuf,
 }
 
-fn mistake(act: Act, target: &Target, problem: String) -> Error {
-    let option = match act {
-        Act::Kill => "--kill",
-        Act::Debug => "--debug",
-    };
+fn mistake(option: &str, target: &Target, problem: String) -> Error {
     Error::Target { option: format!("{option} {}@{}", target.name, exact(target.time)), problem }
 }
 
@@ -50,12 +40,12 @@ impl<'a> Staging<'a> {
     /// Does what is due.
     pub fn perform(&mut self, world: &mut World, signals: &mut Signals) -> Result<(), Error> {
         if let Some(target) = self.debug.take_if(|target| START + target.time <= world.now()) {
-            let pid = self.find(world, Act::Debug, target)?;
+            let pid = self.find(world, "--debug", target)?;
             await_debugger(world, target, pid);
         }
         while self.next_kill() <= world.now() {
             let Some(target) = self.kills.pop() else { break };
-            let pid = self.find(world, Act::Kill, target)?;
+            let pid = self.find(world, "--kill", target)?;
             world.journal.say(format_args!("killing {} at {}", target.name, Elapsed(world.now())));
             signals.queue(Signal::new(pid, libc::SIGKILL));
         }
@@ -65,12 +55,12 @@ impl<'a> Staging<'a> {
     /// An error for each act whose time has not come.
     pub fn missed(&self) -> Vec<Error> {
         let acts =
-            self.kills.iter().map(|target| (Act::Kill, *target)).chain(self.debug.map(|target| (Act::Debug, target)));
-        acts.map(|(act, target)| mistake(act, target, "the run has ended before that time".into())).collect()
+            self.kills.iter().map(|target| ("--kill", *target)).chain(self.debug.map(|target| ("--debug", target)));
+        acts.map(|(option, target)| mistake(option, target, "the run has ended before that time".into())).collect()
     }
 
     /// The process of the node with this name, or else of the program.
-    fn find(&self, world: &World, act: Act, target: &Target) -> Result<Pid, Error> {
+    fn find(&self, world: &World, option: &str, target: &Target) -> Result<Pid, Error> {
         let nodes = (self.host.find_nodes)(&self.domains);
         let nodes: Vec<_> = nodes.into_iter().map(|node| (node.name, Pid::from_raw(node.pid as i32))).collect();
         let program = |pid| (world.members.processes[&pid].program.clone(), pid);
@@ -89,7 +79,7 @@ impl<'a> Staging<'a> {
             [] => format!("nothing of that name runs. Nodes: [{}]. Programs: [{}]", list(&nodes), list(&programs)),
             _ => format!("{} processes have that name. Name a node that only one of them has", found.len()),
         };
-        Err(mistake(act, target, problem))
+        Err(mistake(option, target, problem))
     }
 }
 

@@ -18,8 +18,6 @@ const MAX_PAUSE: Duration = Duration::from_millis(10);
 const MAX_SLEEPING_CHECKS: u32 = 15;
 /// A file system gets this long, before it is suspected of waiting for a thread of the run.
 const FILE_SYSTEM_PATIENCE: Duration = Duration::from_secs(20);
-/// A run that fails names a thread that has used so much CPU time in one piece.
-const NOTABLE_COMPUTATION: Duration = Duration::from_secs(3);
 /// After Ctrl-C, a thread that computes is given this much time to reach its next call.
 const SPIN_LIMIT_AFTER_INTERRUPT: Duration = Duration::from_secs(1);
 
@@ -85,7 +83,7 @@ fn await_birth(world: &mut World) {
             }
             break;
         }
-        world.show_progress(|_| "; a new process has not started yet".into());
+        world.show_progress();
     }
     world.birth = Birth::None;
 }
@@ -176,14 +174,7 @@ pub fn await_rest(world: &mut World, id: ThreadId) {
             }
             _ => sleeping_checks = 0,
         }
-        world.show_progress(|members| {
-            let program = members.program(id);
-            match activity {
-                Activity::Traced => format!("; a debugger has stopped {program}"),
-                Activity::Sleeping(number) => format!("; {program} waits in {}", name_of(number)),
-                _ => format!("; {program} computes"),
-            }
-        });
+        world.show_progress();
     }
 }
 
@@ -193,9 +184,6 @@ fn is_spinning(world: &mut World, id: ThreadId, (since, cpu_time): (Instant, Dur
     }
     let limit = world.spin_limit;
     let used = procfs::cpu_time(world.members.threads[&id].tid).saturating_sub(cpu_time);
-    if used > NOTABLE_COMPUTATION {
-        world.hint(id, "has computed for seconds without a system call, while no other thread ran and no time passed");
-    }
     if used < limit {
         return false;
     }

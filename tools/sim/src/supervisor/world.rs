@@ -75,12 +75,12 @@ impl World {
         self.failure.is_some() || interrupts::count() > 1 || interrupts::is_orphan()
     }
 
-    /// Shows the virtual time and the speed, and what the run is waiting for.
-    pub fn show_progress(&mut self, remark: impl FnOnce(&Members) -> String) {
+    /// Shows the virtual time and the speed.
+    pub fn show_progress(&mut self) {
         let now = self.now();
         self.progress.update(|| {
             let speed = (now - START) as f64 / SECOND as f64 / self.started.elapsed().as_secs_f64();
-            format!("{:.1} of virtual time, {speed:.2} times real time{}", Elapsed(now), remark(&self.members))
+            format!("{:.1} of virtual time, {speed:.2} times real time", Elapsed(now))
         });
     }
 

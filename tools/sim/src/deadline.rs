@@ -1,0 +1,72 @@
+//! How long a run may take before it counts as a hang. Real time never counts.
+
+use crate::options::Options;
+use crate::outcome::{Outcome, Reason};
+use crate::protocol::{NEVER, SECOND, START};
+use std::time::{Duration, Instant};
+
+/// How often the CPU time is read.
+const PERIOD: Duration = Duration::from_millis(200);
+
+/// Both times are in nanoseconds. `--timeout` and `--cpu-timeout` replace them.
+#[derive(Clone, Copy)]
+pub struct Deadline {
+    /// Virtual time. The time during which a delay holds a thread does not count.
+    time: u64,
+    cpu_time: u64,
+}
+
+impl Deadline {
+    pub const NONE: Self = Self { time: NEVER, cpu_time: NEVER };
+
+    /// For a search, while the usual length of the command is not known.
+    pub fn of_options(options: &Options) -> Self {
+        options.duration.map_or(Self { time: 24 * 3600 * SECOND, cpu_time: 600 * SECOND }, |_| Self::NONE)
+    }
+
+    /// For runs that are variants of this one. They may wait for a timeout of the test, and switches are expensive.
+    pub fn like(run: &Outcome) -> Self {
+        let cpu_seconds = (20.0 * run.command_cpu_seconds).ceil() as u64 + 20;
+        Self { time: 5 * (run.end - START) + 120 * SECOND, cpu_time: cpu_seconds * SECOND }
+    }
+
+    /// For the seeds. A run that has failed may have ended early, so it does not show the usual length.
+    pub fn after_undisturbed(run: &Outcome, options: &Options) -> Self {
+        match run.status {
+            0 => Self::like(run),
+            _ => Self::of_options(options),
+        }
+    }
+}
+
+/// Applies a deadline to one run.
+pub struct Watchdog {
+    timeout: Option<u64>,
+    deadline: Deadline,
+    last_reading: Instant,
+}
+
+impl Watchdog {
+    pub fn new(options: &Options, deadline: Deadline) -> Self {
+        let deadline = Deadline { cpu_time: options.cpu_timeout.unwrap_or(deadline.cpu_time), ..deadline };
+        Self { timeout: options.timeout, deadline, last_reading: Instant::now() }
+    }
+
+    /// The virtual time at which the run ends, if delays have held threads for `held` so far.
+    pub fn end(&self, held: u64) -> u64 {
+        let extended = self.deadline.time.saturating_add(held).checked_next_multiple_of(SECOND);
+        self.timeout.or(extended).map_or(NEVER, |length| START + length)
+    }
+
+    /// Returns the limit that the run has reached.
+    pub fn check(&mut self, now: u64, held: u64, cpu_time: impl FnOnce() -> Duration) -> Option<Reason> {
+        if now >= self.end(held) {
+            return Some(Reason::Timeout(self.end(held) - START));
+        }
+        if self.deadline.cpu_time == NEVER || self.last_reading.elapsed() < PERIOD {
+            return None;
+        }
+        self.last_reading = Instant::now();
+        (cpu_time().as_nanos() >= self.deadline.cpu_time.into()).then_some(Reason::CpuTimeout(self.deadline.cpu_time))
+    }
+}

@@ -1,0 +1,145 @@
+//! Runs a command again, and says what has differed: for `--check`, and before a failure is reported.
+
+use crate::changed_files;
+use crate::error::{Context, Error};
+use crate::outcome::Reason;
+use crate::plan::{Plan, Purpose, OUTPUT_FILE, TRACE_FILE};
+use crate::run::Runner;
+use crate::symptom::Baseline;
+use crate::terminal::say;
+use crate::trial::Trial;
+use std::io::{BufRead, BufReader};
+use std::time::SystemTime;
+
+/// `--check`. Returns the command's status if the runs are equal, and 1 if they are not.
+pub fn check(runner: &Runner) -> Result<u8, Error> {
+    let run = |is_shown| {
+        runner.run(Plan::of_options(runner.options, Purpose::Check { is_shown })).inspect(|trial| say(&trial.outcome))
+    };
+    let mut first = run(true)?;
+    if first.outcome.reason == Reason::Interrupt {
+        return Ok(first.outcome.status.max(1));
+    }
+    let changed = changed_files::since(first.folders.created);
+    let mut second = run(false)?;
+    let differences = differences(&first, &second)?;
+    if !differences.is_empty() {
+        say(report(&differences, [&mut first, &mut second], changed));
+        return Ok(1);
+    }
+    if let Some(cause) = first.outcome.uncontrolled.iter().chain(&second.outcome.uncontrolled).next() {
+        say(format_args!("the two runs were equal, but the next one may differ: {cause}"));
+        return Ok(1);
+    }
+    first.folders.keep_results();
+    say("the two runs have the same schedule, output and status");
+    Ok(first.outcome.status)
+}
+
+/// Runs the command line of a failure while no other run is under way. Returns that run if it fails in the same way,
+/// and otherwise what has differed. Runs have changed files from `start` on.
+pub fn alone(
+    runner: &Runner,
+    command_line: &str,
+    first: &mut Trial,
+    baseline: &Baseline,
+    start: Option<SystemTime>,
+) -> Result<Result<Trial, String>, Error> {
+    let options = runner.options.parse_own(command_line)?;
+    let purpose = if first.plan.purpose == Purpose::Shrink { Purpose::Shrink } else { Purpose::Alone };
+    let plan = Plan { deadline: first.plan.deadline, ..Plan::of_options(&options, purpose) };
+    let mut second = Runner::new(&options, runner.host)?.run(plan)?;
+    if second.outcome.reason == Reason::Interrupt {
+        return Ok(Err(format!("has failed, and its repetition was interrupted: {command_line}")));
+    }
+    let [one, other] = [&*first, &second].map(|trial| (trial.outcome.schedule, trial.outcome.status));
+    if one == other || baseline.symptom_of(&first.digest()) == baseline.symptom_of(&second.digest()) {
+        return Ok(Ok(second));
+    }
+    let report = report(&differences(first, &second)?, [first, &mut second], changed_files::since(start));
+    Ok(Err(format!("has failed, but DID NOT REPEAT alone as: {command_line}\n  {report}")))
+}
+
+/// Keeps the files of both runs, and adds what is known to be outside of their control.
+fn report(differences: &[String], [first, second]: [&mut Trial; 2], changed: Option<String>) -> String {
+    first.folders.keep();
+    second.folders.keep();
+    let mut text = differences.join("\n  ");
+    if let Some(cause) = first.outcome.uncontrolled.iter().chain(&second.outcome.uncontrolled).next() {
+        text += &format!("\n  not repeatable: {cause}");
+    }
+    if let Some(changed) = changed {
+        text += &format!("\n  the runs have changed {changed}. If the command reads that, let it write to $TMPDIR");
+    }
+    let [one, other] = [&first.folders.disk, &second.folders.disk].map(|folder| folder.display());
+    format!("{text}\n  the files of the runs are in {one} and {other}")
+}
+
+fn lines<'a>(trial: &'a Trial, file: &str) -> Result<impl Iterator<Item = String> + 'a, Error> {
+    let path = trial.folders.disk.join(file);
+    let lines = BufReader::new(std::fs::File::open(&path).to(format_args!("read {}", path.display()))?).split(b'\n');
+    Ok(lines.map_while(Result::ok).map(|line| trial.folders.anonymize(&String::from_utf8_lossy(&line))))
+}
+
+fn differences(first: &Trial, second: &Trial) -> Result<Vec<String>, Error> {
+    let mut found = Vec::new();
+    if matches!(first.plan.purpose, Purpose::Check { .. }) {
+        let calls = first_difference(lines(first, TRACE_FILE)?, lines(second, TRACE_FILE)?, |a, b| a == b);
+        found.extend(calls.map(|calls| format!("the schedules differ at call {calls}")));
+    } else if first.outcome.schedule != second.outcome.schedule {
+        found.push("the schedules differ".into());
+    }
+    let ids: Vec<_> = first.outcome.thread_ids.iter().copied().zip(second.outcome.thread_ids.iter().copied()).collect();
+    let is_same = |a: &str, b: &str| a == b || differ_only_in_ids(a, b, &ids);
+    if let Some(lines) = first_difference(lines(first, OUTPUT_FILE)?, lines(second, OUTPUT_FILE)?, is_same) {
+        found.push(format!("the output differs at line {lines}"));
+    }
+    if first.outcome.status != second.outcome.status {
+        found.push(format!("the statuses differ: {} and {}", first.outcome.status, second.outcome.status));
+    }
+    Ok(found)
+}
+
+/// The number of the first line that differs, and both versions.
+fn first_difference(
+    mut first: impl Iterator<Item = String>,
+    mut second: impl Iterator<Item = String>,
+    is_same: impl Fn(&str, &str) -> bool,
+) -> Option<String> {
+    for number in 1_u64.. {
+        match (first.next(), second.next()) {
+            (None, None) => break,
+            (Some(one), Some(other)) if is_same(&one, &other) => {}
+            (one, other) => {
+                let [one, other] = [one, other].map(|line| line.unwrap_or("(the end)".into()));
+                return Some(format!("{number}:\n    first run:  {one}\n    second run: {other}"));
+            }
+        }
+    }
+    None
+}
+
+/// Whether two lines are equal, except that each has the PIDs of its own run. `ids` pairs those.
+fn differ_only_in_ids(one: &str, other: &str, ids: &[(i32, i32)]) -> bool {
+    fn pieces(line: &str) -> Vec<&[u8]> {
+        line.as_bytes().chunk_by(|a, b| a.is_ascii_digit() == b.is_ascii_digit()).collect()
+    }
+    let number = |piece| std::str::from_utf8(piece).ok()?.parse::<i32>().ok();
+    let [one, other] = [one, other].map(pieces);
+    let is_pair = |a, b| number(a).zip(number(b)).is_some_and(|pair| ids.contains(&pair));
+    one.len() == other.len() && one.into_iter().zip(other).all(|(a, b)| a == b || is_pair(a, b))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_the_pids_of_the_same_process_count_as_equal() {
+        let ids = [(99, 100), (101, 102)];
+        assert!(differ_only_in_ids("pid [99] of 3", "pid [100] of 3", &ids));
+        assert!(!differ_only_in_ids("pid [99] of 3", "pid [102] of 3", &ids));
+        assert!(!differ_only_in_ids("pid [99] of 3", "pid [100] of 4", &ids));
+        assert!(!differ_only_in_ids("pid 99", "pid 100!", &ids));
+    }
+}
