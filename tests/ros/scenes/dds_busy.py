@@ -40,8 +40,9 @@ def busy_viewer(stage: Stage) -> None:
 def count_images(stage: Stage, robot: Host, laptop: Host) -> int:
     camera = Node(stage, robot, "camera", [CAMERA], [])
     viewer = Node(stage, laptop, "viewer", [], [CAMERA])
-    camera.begin()
-    viewer.begin()
+    for node in (camera, viewer):
+        node.boot()
+        node.launch()
     viewer.process.ask("wait")
     begin = time.monotonic()
     interrupt_often(viewer.process, begin + SECONDS)

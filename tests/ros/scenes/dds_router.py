@@ -3,7 +3,7 @@ from typing import Any
 
 from support.case import case
 
-from .dds import DOMAIN, LATCHED, Agent, connect, send, start_bridge, why
+from .dds import DOMAIN, LATCHED, Agent, connect, running_link, send, start_bridge, why
 from .network import Host, Link
 from .router import Conditions
 from .stage import Stage
@@ -24,6 +24,8 @@ def behind_a_router(stage: Stage) -> None:
     stage.domain = DOMAIN
     robot, laptop = stage.host("robot"), stage.host("laptop", foreign=True)
     link = stage.link(robot, laptop, Conditions())
+    # Fast DDS also sends to this address of the laptop, as to that of a Docker network.
+    running_link(stage, laptop, stage.host("container"))
     start_bridge(stage, robot)
     local, remote = Agent(stage, robot, "robot"), Agent(stage, laptop, "laptop")
     check_logger(local, remote, link)

@@ -47,11 +47,13 @@ class Teleop:
 
 
 def run(name: str, sent: list[dict[str, Any]], received: list[dict[str, Any]]) -> None:
-    """Creates the node when the scene says "begin". Then answers "wait" when all received streams flow, "stop" when it
-    sends no more, and "record" with all that it has sent and received."""
+    """Creates the node when the scene says "boot", and its endpoints at "launch". Then answers "wait" when all received
+    streams flow, "stop" when it sends no more, and "record" with all that it has sent and received."""
     hear()
     tell(True)
     teleop = Teleop(name)
+    hear()
+    tell(True)
     for stream in sent:
         teleop.send(**stream)
     for stream in received:

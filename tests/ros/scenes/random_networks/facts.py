@@ -40,7 +40,8 @@ def remote_readers(record: Record, topic: str) -> list[Reader]:
 def possible_losses(network: Network, record: Record, reader: Reader) -> set[float]:
     """All that the reader has not got since it has matched. Nobody knows when that was after a reboot."""
     has_start = reader.arrivals and network.event != REBOOT
-    return record.missed(reader, reader.arrivals[0][0] if has_start else 0, math.inf)
+    end = reader.arrivals[-1][1] + REPORT_DELAY if reader.was_killed and reader.arrivals else math.inf
+    return record.missed(reader, reader.arrivals[0][0] if has_start else 0, end)
 
 
 def lost_on_the_way(record: Record, reader: Reader, after: float, before: float) -> int:
@@ -120,10 +121,14 @@ def check_causes(network: Network, reports: Reports) -> Iterator[str]:
     conditions = network.conditions
     is_full = network.load > 0.9 or network.has_download
     was_down = network.event in (SHORT_DROPOUT, LONG_DROPOUT, PULLED_CABLE, REBOOT)
+    is_impaired = conditions.loss > 0 or is_full or was_down
     overflows = network.camera.size * len(network.viewers) > conditions.queue_bytes or network.has_second_path
     causes = {
         r"too slow|is slow|congested": is_full,
-        r"loses packets|lost packets": conditions.loss > 0 or is_full or was_down or overflows,
+        r"loses packets|lost packets": is_impaired or overflows,
+        r"waited for the network|earlier ones still waited": network.has_own_radio and is_impaired,
+        r"asked in vain": is_impaired or overflows,
+        r"reader does not answer": is_impaired or network.event == KILLED_VIEWER,
         r"link is down|link was down": was_down,
         r"another transfer|other traffic|download": network.has_download,
         r"callback (is|takes|faster)|faster callback": False,

@@ -22,7 +22,7 @@ DOWNLOAD_SECONDS = 30
 
 
 class Node:
-    """The scene's side of a node from nodes/teleop.py. The node is created at `begin`."""
+    """The scene's side of a node from nodes/teleop.py. It is created at `boot`, and gets its endpoints at `launch`."""
 
     def __init__(self, stage: Stage, host: Host, name: str, sent: Sequence[Stream], received: Sequence[Stream],
                  is_foreign: bool = False) -> None:
@@ -34,8 +34,11 @@ class Node:
         streams = [[stream._asdict() for stream in streams] for streams in (sent, received)]
         self.process = stage.node(host.with_foreign_nodes() if is_foreign else host, "teleop.run", name, *streams)
 
-    def begin(self) -> None:
-        self.process.ask("begin")
+    def boot(self) -> None:
+        self.process.ask("boot")
+
+    def launch(self) -> None:
+        self.process.ask("launch")
         self.is_running = True
 
     def read_record(self) -> None:
@@ -82,7 +85,9 @@ class Setup:
 
     def begin(self) -> None:
         for node in self.running_nodes():
-            node.begin()
+            node.boot()
+        for node in self.running_nodes():
+            node.launch()
 
     def running_nodes(self) -> list[Node]:
         return [node for node in self.robot_nodes + self.viewers if not node.was_killed]
@@ -160,11 +165,14 @@ class Setup:
         self.set_conditions(self.network.conditions)
         self.boot_time = time.monotonic()
         self.start_robot_bridge()
+        # Plain Fast DDS gets as much time as a bridge to find its peers.
+        for node in self.spare_nodes:
+            node.boot()
 
     def launch(self) -> None:
         self.robot_nodes += self.spare_nodes
         for node in self.spare_nodes:
-            node.begin()
+            node.launch()
 
     def hosts_with_bridges(self) -> list[Host]:
         return [host for host in (self.robot, self.laptop) if host.name in self.bridges]

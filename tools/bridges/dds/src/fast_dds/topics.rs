@@ -36,6 +36,12 @@ unsafe extern "C" fn call_back(callback: *const c_void, _count: usize) {
     unsafe { (*callback.cast::<Callback>())() };
 }
 
+/// The addresses from which datagrams of these readers have come.
+fn hosts_of<'a>(readers: impl IntoIterator<Item = &'a Guid>) -> HashSet<IpAddr> {
+    let peers = ACKNOWLEDGEMENTS.lock();
+    readers.into_iter().filter_map(|reader| peers.addresses(reader.participant())).flatten().copied().collect()
+}
+
 pub(crate) struct DdsWriter {
     node: Arc<DdsNode>,
     handle: Handle<sys::rmw_publisher_t>,
@@ -43,6 +49,9 @@ pub(crate) struct DdsWriter {
     is_latched: bool,
     last_message: Receipt,
     was_large: bool,
+    /// Those of the last write, and those of the last review.
+    readers: Vec<Guid>,
+    reliable_readers: Vec<Guid>,
     skipped: BTreeMap<IpAddr, u64>,
     pub(crate) guid: Guid,
     deliveries: Deliveries,
@@ -84,6 +93,8 @@ impl DdsWriter {
             is_latched: endpoint.qos.durability == Durability::TransientLocal,
             last_message: Receipt::default(),
             was_large: false,
+            readers: Vec::new(),
+            reliable_readers: Vec::new(),
             skipped: BTreeMap::new(),
             guid: Guid(gid.data),
             deliveries: Deliveries::new(depth),
@@ -116,12 +127,7 @@ impl DdsWriter {
     fn good_links(&self, now: Time, length: usize, readers: &[Guid]) -> GoodLinks {
         let mut good = GoodLinks::default();
         let (lossless, others): (Vec<_>, Vec<_>) = readers.iter().partition(|it| self.deliveries.is_lossless(now, it));
-        let peers = ACKNOWLEDGEMENTS.lock();
-        let hosts = |reader: &Guid| peers.addresses(reader.participant()).into_iter().flatten();
-        good.lossless_hosts.extend(lossless.iter().flat_map(hosts));
-        for host in others.iter().flat_map(hosts) {
-            good.lossless_hosts.remove(host);
-        }
+        good.lossless_hosts = &hosts_of(&lossless) - &hosts_of(&others);
         let may_overflow = |reader: &Guid| {
             let messages = self.deliveries.unacknowledged(reader).unwrap_or(0) + 1;
             messages.saturating_mul(length as u64) > MAX_BYTES_WITHOUT_HEARTBEAT
@@ -137,13 +143,12 @@ impl DdsWriter {
         (of_writer != u64::MAX && !self.node.setup.is_secured).then_some(Depth { of_writer, in_overload })
     }
 
-    fn note_skipped(&mut self, readers: &[Guid]) {
+    /// `is_final`: a reliable reader does not get a skipped message when it asks.
+    fn note_skipped(&mut self, is_final: bool) {
         self.skipped.clear();
-        let is_final = self.last_message.has_replaced();
-        for reader in readers {
+        for reader in self.readers.iter().filter(|reader| is_final || !self.reliable_readers.contains(reader)) {
             let skipped = self.last_message.skipped(ACKNOWLEDGEMENTS.lock().addresses(reader.participant()));
-            // Otherwise a reader that acknowledges gets the message when it asks.
-            if let Some((host, count)) = skipped.filter(|_| is_final || self.unacknowledged(reader).is_none()) {
+            if let Some((host, count)) = skipped {
                 self.deliveries.note_skipped(reader, count);
                 self.skipped.insert(host, count);
             }
@@ -167,10 +172,9 @@ impl Writer for DdsWriter {
         self.last_message = receipt;
         self.was_large = is_large;
         self.deliveries.written += 1;
-        if let Some(depth) = depth.filter(|_| self.last_message.has_replaced()) {
-            self.deliveries.given_up = self.deliveries.written.saturating_sub(depth.in_overload);
-        }
-        self.note_skipped(readers);
+        self.deliveries.given_up = self.deliveries.given_up.max(self.last_message.given_up);
+        readers.clone_into(&mut self.readers);
+        self.note_skipped(depth.is_some());
         if is_large {
             self.deliveries.time_last_message(begun, now(), message.0.len());
         }
@@ -197,6 +201,7 @@ impl Writer for DdsWriter {
     }
 
     fn review_deliveries(&mut self, now: Time, reliable_readers: &[Guid]) -> Review {
+        reliable_readers.clone_into(&mut self.reliable_readers);
         let visible = reliable_readers.iter().filter(|reader| self.route(reader) == Route::Visible);
         let reports = visible.map(|reader| (*reader, ACKNOWLEDGEMENTS.lock().take_report(self.guid, *reader)));
         self.deliveries.review(now, reports.collect(), self.is_sending())
@@ -227,12 +232,13 @@ impl Writer for DdsWriter {
     }
 
     fn congestion(&self, now: Time) -> Option<Congestion> {
-        let mut busy_hosts = HashSet::new();
-        for reader in self.deliveries.busy_readers(now).filter(|_| self.was_large && !self.is_latched) {
-            busy_hosts.extend(ACKNOWLEDGEMENTS.lock().addresses(reader.participant()).into_iter().flatten());
+        let is_throttled = self.was_large && !self.is_latched && self.deliveries.busy_readers(now).next().is_some();
+        if !is_throttled {
+            return sockets::is_congested(&self.last_message, |_| true).then_some(Congestion::Backlog);
         }
-        let reason = if busy_hosts.is_empty() { Congestion::Backlog } else { Congestion::Throttle };
-        sockets::is_congested(&self.last_message, &busy_hosts).then_some(reason)
+        // Fast DDS also sends to those addresses of a reader that lead nowhere, such as that of its Docker network.
+        let free_hosts = &hosts_of(&self.readers) - &hosts_of(self.deliveries.busy_readers(now));
+        sockets::is_congested(&self.last_message, |host| free_hosts.contains(&host)).then_some(Congestion::Throttle)
     }
 
     fn is_sending(&self) -> bool {

@@ -10,7 +10,8 @@ pub(super) struct Overload {
     wait: Option<Congestion>,
     /// Why a message was lost. `None`: a message has not had to wait since.
     cause: Option<Congestion>,
-    was_large: bool,
+    /// How many large messages were written since the last small one. `None`: none was small.
+    large_since_small: Option<u64>,
 }
 
 impl Overload {
@@ -28,14 +29,19 @@ impl Overload {
     }
 
     pub(super) fn note_write(&mut self, length: usize) {
-        self.was_large = length > PIECE;
+        if length <= PIECE {
+            self.large_since_small = Some(0);
+        } else if let Some(count) = &mut self.large_since_small {
+            *count += 1;
+        }
         if self.wait.take().is_none() {
             self.cause = None;
         }
     }
 
-    pub(super) fn wants_only_newest(&self) -> bool {
-        self.cause.is_some() && self.was_large
+    /// A publisher that mixes sizes keeps its depth, because the sizes of its waiting messages are not known.
+    pub(super) fn wants_only_newest(&self, depth: u64) -> bool {
+        self.cause.is_some() && self.large_since_small.is_none_or(|count| count >= depth)
     }
 
     /// Why messages were left out.

@@ -337,7 +337,7 @@ impl Publication {
         if is_lossless(writer_qos) {
             return limits;
         }
-        if self.overload.wants_only_newest() && history(&self.publisher.qos) == 0 {
+        if self.overload.wants_only_newest(depth(writer_qos)) && history(&self.publisher.qos) == 0 {
             return Limits { newest: Some(1), ..limits };
         }
         let stale = if now - mirror.created < STALE && !self.has_written { STALE_AT_START } else { STALE };

@@ -356,7 +356,7 @@ fn after_a_loss_on_busy_links_only_the_newest_large_message_goes_until_none_has_
     let mut write = |bodies: &[u8], has_to_wait: bool, wait: Duration| {
         stepped.network.lock().is_congested = has_to_wait;
         for body in bodies {
-            send(&stepped.publisher, vec![*body; 2 * PIECE]);
+            send(&stepped.publisher, vec![*body; 1 + usize::from(*body) * PIECE]);
         }
         let sent = now();
         stepped.step(1000, &[]);
@@ -370,6 +370,8 @@ fn after_a_loss_on_busy_links_only_the_newest_large_message_goes_until_none_has_
     assert_eq!(write(&[8, 9], true, Duration::ZERO), [9]);
     assert_eq!(write(&[10], false, Duration::ZERO), [10]);
     assert_eq!(write(&[11, 12], true, Duration::ZERO), [11, 12]);
+    assert_eq!(write(&[0], false, Duration::ZERO), [0]);
+    assert_eq!(write(&[13, 14, 15, 16], true, STALE), [14, 15, 16], "one of these might be small too");
 }
 
 #[test]

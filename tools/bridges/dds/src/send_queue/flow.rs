@@ -27,6 +27,13 @@ impl Queued {
     }
 }
 
+/// A message of which no datagram has left.
+struct Waiting {
+    message: u64,
+    since: Time,
+    depth: Depth,
+}
+
 #[derive(Default)]
 pub(super) struct Flow {
     /// How many bytes the flow has had of the link, on the scale that all flows of a path share.
@@ -34,9 +41,8 @@ pub(super) struct Flow {
     pub(super) bytes: usize,
     queue: VecDeque<Queued>,
     parts: HashSet<(u16, Part)>,
-    /// The messages of which no datagram has left, oldest first, and when each was written.
-    waiting: VecDeque<(u64, Time)>,
-    pub(super) is_overloaded: bool,
+    waiting: VecDeque<Waiting>,
+    is_overloaded: bool,
     /// The messages within the writer's depth that the host does not get. A reliable reader asks for them.
     skipped: BTreeSet<u64>,
 }
@@ -52,12 +58,13 @@ impl Flow {
 
     /// Call this before the first datagram of a new message. Returns the messages that the host now misses.
     pub(super) fn make_room(&mut self, message: u64, depth: Depth, now: Time) -> Vec<u64> {
-        let is_stale = |(oldest, written): &(u64, Time)| message - oldest >= depth.of_writer && now - *written > STALE;
+        let is_stale = |oldest: &Waiting| message - oldest.message >= depth.of_writer && now - oldest.since > STALE;
         self.is_overloaded |= self.waiting.front().is_some_and(is_stale);
         let mut skipped = Vec::new();
         if self.is_overloaded {
-            let count = self.waiting.partition_point(|(number, _)| message - number >= depth.in_overload);
-            skipped.extend(self.waiting.drain(..count).map(|(number, _)| number));
+            let is_replaced = |it: &&Waiting| message - it.message >= depth.in_overload.max(it.depth.in_overload);
+            let count = self.waiting.iter().take_while(is_replaced).count();
+            skipped.extend(self.waiting.drain(..count).map(|it| it.message));
             self.skipped.retain(|number| message - number <= depth.of_writer);
             self.skipped.extend(&skipped);
             for queued in std::mem::take(&mut self.queue) {
@@ -68,8 +75,14 @@ impl Flow {
                 }
             }
         }
-        self.waiting.push_back((message, now));
+        self.waiting.push_back(Waiting { message, since: now, depth });
         skipped
+    }
+
+    /// The first message for which the readers should still wait when this one has arrived. `None`: no overload.
+    pub(super) fn first_wanted(&self, message: u64, depth: Depth) -> Option<u64> {
+        let oldest_waiting = self.waiting.front().map_or(message, |oldest| oldest.message);
+        self.is_overloaded.then_some(oldest_waiting.min(message.saturating_sub(depth.in_overload) + 1))
     }
 
     pub(super) fn push(&mut self, queued: Queued) {
@@ -81,7 +94,7 @@ impl Flow {
         if !parts.is_empty() && (parts.iter().all(is_queued) || self.skipped.contains(&queued.message)) {
             return;
         }
-        let is_repair = !parts.is_empty() && self.waiting.front().is_some_and(|(oldest, _)| queued.message < *oldest);
+        let is_repair = !parts.is_empty() && self.waiting.front().is_some_and(|oldest| queued.message < oldest.message);
         self.parts.extend(parts);
         self.bytes += queued.datagram.len();
         if is_repair && self.is_overloaded {
@@ -95,7 +108,7 @@ impl Flow {
         let Some(sent) = self.queue.pop_front() else { return };
         self.forget(&sent);
         self.turn += sent.datagram.len() as u64;
-        while self.waiting.front().is_some_and(|(oldest, _)| *oldest <= sent.message) {
+        while self.waiting.front().is_some_and(|oldest| oldest.message <= sent.message) {
             self.waiting.pop_front();
         }
     }

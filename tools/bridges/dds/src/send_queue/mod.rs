@@ -42,7 +42,7 @@ use pause::Pause;
 use receipt::Destination;
 use reserved::Reserved;
 use shoal_bridge_core::time::Time;
-use std::collections::{HashMap, HashSet};
+use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::time::Duration;
 use withheld::{Verdict, Withheld};
@@ -117,7 +117,7 @@ impl<S: Socket> SendQueues<S> {
             }
         }
         let mut joined = None;
-        if let Some(Receipt { destinations, sequence, depth, good_links }) = receipt {
+        if let Some(Receipt { destinations, sequence, depth, good_links, .. }) = receipt {
             // The first datagram decides for the whole message.
             let index = destinations.iter().position(|it| it.path == key && it.port == port).unwrap_or_else(|| {
                 let other_port = destinations.iter().find(|it| it.path == key).map(|it| it.skipped.clone());
@@ -173,12 +173,13 @@ impl<S: Socket> SendQueues<S> {
             if let Some(mut joined) = destination.joined.take() {
                 joined.flush(|long| path.send_uncut(writer, port, long, now));
             }
-            let overloaded = path.flows.get_mut(&writer).filter(|flow| flow.is_overloaded);
-            if let (Some(flow), Some(message), Some(depth)) = (overloaded, receipt.sequence, receipt.depth) {
+            let flow = path.flows.get_mut(&writer);
+            let wanted = || Some(flow.as_ref()?.first_wanted(receipt.sequence?, receipt.depth?)?..=receipt.sequence?);
+            if let (Some(wanted), Some(flow)) = (wanted(), flow) {
                 // Until this heartbeat arrives, the message before can be repaired. It is skipped with its message.
-                let first = message.saturating_sub(depth.in_overload) + 1;
-                let datagram = self.heartbeats.offer_only(&writer, &(first..=message));
-                flow.push(Queued { port, datagram, since: now, message });
+                let datagram = self.heartbeats.offer_only(&writer, &wanted);
+                flow.push(Queued { port, datagram, since: now, message: *wanted.end() });
+                receipt.given_up = receipt.given_up.max(wanted.start() - 1);
             } else if sequence.is_some() && destination.skipped.is_empty() {
                 self.send_heartbeat((writer, key, port), now);
             }
@@ -210,12 +211,12 @@ impl<S: Socket> SendQueues<S> {
         self.paths.values().filter(|path| path.is_socket_full).map(|path| &path.socket)
     }
 
-    /// Whether the writer of this message should pause, because each of its hosts has a backlog or is among `busy_hosts`.
-    /// One slow host does not make the other hosts wait.
-    pub(crate) fn is_congested(&self, receipt: &Receipt, busy_hosts: &HashSet<IpAddr>, now: Time) -> bool {
+    /// Whether the writer of this message should pause, because each host that `can_take` another one has a backlog. One
+    /// slow host does not make the other hosts wait.
+    pub(crate) fn is_congested(&self, receipt: &Receipt, can_take: impl Fn(IpAddr) -> bool, now: Time) -> bool {
         let is_busy = |destination: &Destination| {
             let backlog = self.backlog(destination, now);
-            backlog.bytes > MAX_BACKLOG || backlog.age > STALE || busy_hosts.contains(&destination.path.host)
+            backlog.bytes > MAX_BACKLOG || backlog.age > STALE || !can_take(destination.path.host)
         };
         !receipt.destinations.is_empty() && receipt.destinations.iter().all(is_busy)
     }

@@ -31,6 +31,8 @@ pub(crate) struct Receipt {
     /// `None`: no message replaces another, or the send queues cannot tell which one.
     pub(super) depth: Option<Depth>,
     pub(super) good_links: GoodLinks,
+    /// The last message that a host was told to do without.
+    pub(crate) given_up: u64,
 }
 
 pub(super) struct Destination {
@@ -45,20 +47,20 @@ pub(super) struct Destination {
 
 impl Receipt {
     pub(crate) fn for_topic(sequence: u64, depth: Option<Depth>, good_links: GoodLinks) -> Self {
-        Self { destinations: Vec::new(), sequence: Some(sequence), depth, good_links }
+        Self { destinations: Vec::new(), sequence: Some(sequence), depth, good_links, given_up: 0 }
     }
 
-    /// Whether a host has been told to stop waiting for earlier messages.
-    pub(crate) fn has_replaced(&self) -> bool {
-        self.depth.is_some() && self.destinations.iter().any(|it| !it.skipped.is_empty())
-    }
-
-    /// One of the addresses of a peer, and how many messages this one has taken from all of them. If the addresses are not
-    /// known, any host that misses messages.
+    /// One of the addresses of a peer, and how many messages this one has taken from all of them. A peer that gets its
+    /// datagrams by multicast or on this computer may be behind any such path.
     pub(crate) fn skipped(&self, addresses: Option<&HashSet<IpAddr>>) -> Option<(IpAddr, u64)> {
-        let is_of_peer =
-            |it: &&Destination| addresses.map_or(!it.skipped.is_empty(), |all| all.contains(&it.path.host));
-        let paths: Vec<_> = self.destinations.iter().filter(is_of_peer).collect();
+        let is_of_peer = |it: &&Destination| addresses.is_none_or(|addresses| addresses.contains(&it.path.host));
+        let mut paths: Vec<_> = self.destinations.iter().filter(is_of_peer).collect();
+        if paths.is_empty() {
+            paths.extend(self.destinations.iter().filter(|it| it.path.host.is_multicast()));
+        }
+        if addresses.is_none() || paths.iter().all(|it| it.path.host.is_multicast() || it.path.local_port.is_some()) {
+            paths = Vec::from_iter(paths.into_iter().max_by_key(|it| it.skipped.len()));
+        }
         let first = paths.first()?;
         let count = first.skipped.iter().filter(|number| paths.iter().all(|it| it.skipped.contains(number))).count();
         (count > 0).then_some((first.path.host, count as u64))

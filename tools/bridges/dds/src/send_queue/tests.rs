@@ -181,8 +181,8 @@ fn a_heartbeat_stays_behind_its_data_and_a_queued_fragment_is_not_queued_again()
 fn a_writer_pauses_until_its_only_link_has_caught_up() {
     let mut network = Network::new(&[5]);
     let receipt = network.write_image(&[0], 1, 10);
-    assert!(network.queues.is_congested(&receipt, &HashSet::new(), network.now));
-    network.steps_until(|network| !network.queues.is_congested(&receipt, &HashSet::new(), network.now));
+    assert!(network.queues.is_congested(&receipt, |_| true, network.now));
+    network.steps_until(|network| !network.queues.is_congested(&receipt, |_| true, network.now));
     assert!(!network.queues.is_queued(&receipt, network.now));
     assert_eq!(network.write_image(&[0], 2, 10).skipped(None), None);
 }
@@ -199,7 +199,7 @@ fn without_a_depth_a_slow_host_misses_whole_messages_and_a_fast_host_gets_all() 
         for _ in 0..100 {
             network.step();
         }
-        assert!(!network.queues.is_congested(&receipt, &HashSet::new(), network.now));
+        assert!(!network.queues.is_congested(&receipt, |_| true, network.now));
     }
     network.steps_until(|network| network.queues.is_idle() && network.links[0].load().waiting == 0);
     assert!(skipped > 25);
@@ -234,6 +234,35 @@ fn an_overloaded_host_gets_whole_and_fresh_messages_and_the_last_one_and_the_oth
         assert_eq!(arrived.len(), (100 - skipped) * usize::from(fragments));
         assert!(100 - skipped >= 10_000 / steps_per_image, "the link was idle");
         assert_eq!(numbers(&network.drain(1)).len(), 100 * usize::from(fragments));
+    }
+}
+
+#[test]
+fn a_large_message_replaces_no_small_one_within_the_depth_and_the_receipt_has_what_was_given_up() {
+    let mut network = Network::new(&[1]);
+    let mut write = |sequence, in_overload, pause| {
+        network.depth = Some(Depth { of_writer: 4, in_overload });
+        let receipt = network.write_image(&[0], sequence, 10);
+        for _ in 0..pause {
+            network.step();
+        }
+        (receipt.skipped(None).map_or(0, |(_, count)| count), receipt.given_up)
+    };
+    assert_eq!([1, 2, 3, 4, 5].map(|sequence| write(sequence, 1, 200)), [(0, 0); 5]);
+    assert_eq!([write(6, 1, 0), write(7, 4, 0), write(8, 1, 0), write(9, 1, 0)], [(4, 5), (0, 3), (1, 6), (0, 6)]);
+}
+
+#[test]
+fn a_skip_on_a_multicast_path_or_for_one_local_port_is_counted() {
+    for (host, peer) in [([239, 255, 0, 1], [10, 0, 0, 9]), ([127, 0, 0, 1], [127, 0, 0, 1])] {
+        let host = IpAddr::from(host);
+        let destination = |(port, skipped)| {
+            let path = PathKey { via: Via::Address(host), host, local_port: host.is_loopback().then_some(port) };
+            Destination { path, port, writer: Guid([1; 16]), skipped, joined: None }
+        };
+        let destinations = [(7400, vec![]), (7402, vec![3, 4])].map(destination).into();
+        let receipt = Receipt { destinations, ..Receipt::default() };
+        assert_eq!(receipt.skipped(Some(&[peer.into()].into())), Some((host, 2)));
     }
 }
 

@@ -290,8 +290,8 @@ pub(crate) fn forget_writer(writer: &Guid) {
 }
 
 /// Whether the writer of this message should pause.
-pub(crate) fn is_congested(receipt: &Receipt, busy_hosts: &HashSet<IpAddr>) -> bool {
-    SOCKETS.lock().queues.is_congested(receipt, busy_hosts, now())
+pub(crate) fn is_congested(receipt: &Receipt, can_take: impl Fn(IpAddr) -> bool) -> bool {
+    SOCKETS.lock().queues.is_congested(receipt, can_take, now())
 }
 
 /// Whether datagrams of the writer of this message are still queued.
