@@ -49,6 +49,8 @@ pub(crate) struct Calls {
     open: RecordedCalls<RemoteService>,
     /// The services that the network no longer announces. They may return when their link is up again.
     absent: HashSet<Gid>,
+    /// When each service appeared whose key had a service already, as after a reboot. It gets no earlier request.
+    newcomers: HashMap<Gid, Time>,
     /// The keys of the services with requests that are not taken yet.
     asked: HashSet<String>,
     attempts: Attempts,
@@ -75,6 +77,7 @@ impl Calls {
         Self {
             open: RecordedCalls::new(context, "calls".into(), query::name_of, patience),
             absent: HashSet::new(),
+            newcomers: HashMap::new(),
             asked: HashSet::new(),
             attempts: Attempts::default(),
             answering: HashMap::new(),
@@ -106,7 +109,11 @@ impl Calls {
     ) -> Result<()> {
         let (key, id) = (entity.topic.clone(), RemoteService::of(entity));
         let on_request = inbox.callback(move || Event::Asked(key.clone()));
+        let has_others = self.open.services.forwarder(&entity.topic).is_some();
         self.open.add(now, &entity.topic, id, node, endpoint, on_request)?;
+        if has_others {
+            self.newcomers.insert(entity.gid, now);
+        }
         self.send_soon(now);
         Ok(())
     }
@@ -114,6 +121,7 @@ impl Calls {
     /// Removes the proxy of a remote service.
     pub(crate) fn remove(&mut self, now: Time, entity: &Entity, cause: RemovalCause) {
         self.absent.remove(&entity.gid);
+        self.newcomers.remove(&entity.gid);
         for call in self.open.remove(now, &entity.topic, &RemoteService::of(entity)) {
             if cause == RemovalCause::Replaced && call.first_sent.is_none() {
                 self.open.reopen(now, call);
@@ -219,7 +227,12 @@ impl Calls {
                     return give_up(call, "its service cannot be reached");
                 }
             }
-            let is_present = services.members(&call.group).any(|service| !self.absent.contains(&service.gid));
+            let present = || services.members(&call.group).filter(|service| !self.absent.contains(&service.gid));
+            let is_present = present().next().is_some();
+            let mut appearances = present().filter_map(|service| self.newcomers.get(&service.gid));
+            if appearances.any(|appeared| *appeared > call.taken) && !call.may_repeat() {
+                return give_up(call, "it would reach a service that is newer than the request");
+            }
             let Some(service) = services.forwarder(&call.group).filter(|_| is_present && has_room) else {
                 return Attempt::Later;
             };

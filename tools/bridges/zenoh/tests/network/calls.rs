@@ -176,6 +176,31 @@ fn a_call_whose_service_has_left_during_an_outage_is_given_up_with_a_warning() {
 }
 
 #[test]
+fn a_service_that_has_started_during_an_outage_gets_no_earlier_request() {
+    for has_rebooted in [false, true] {
+        let mut pair = pair(&PATIENT, &PATIENT);
+        let (server, caller) = call_ends(&pair, "/dock");
+        pair.cable.swallow();
+        ask(&caller, 1);
+        until_saved(&pair.laptop);
+        pair.cable.pull();
+        until_cut_off(&pair.laptop);
+        ask(&caller, 2);
+        drop(server);
+        if has_rebooted {
+            pair.robot.reboot();
+        }
+        let successor = service(&pair.robot.node, "/dock");
+
+        pair.cable.plug_in();
+        pair.laptop.bridge.as_ref().expect("it runs").until_said("is newer than the request");
+        ask(&caller, 3);
+        answer(&successor, until_asked(&successor, 3));
+        assert_eq!(until_answered(&caller, 1), [3]);
+    }
+}
+
+#[test]
 fn a_response_beyond_the_quota_ends_its_call_with_a_warning() {
     let pair = pair(&[], &["--quota", "message=100K"]);
     for name in ["/map", RESULT] {

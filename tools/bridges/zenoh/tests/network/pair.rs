@@ -30,6 +30,14 @@ impl Computer {
         self.bridge = Some(Process::start(self.domain, &self.arguments));
     }
 
+    /// Kills the bridge, and starts it in a new domain.
+    pub fn reboot(&mut self) {
+        self.bridge = None;
+        self.domain = domain();
+        self.node = node(&context(self.domain), "rebooted");
+        self.start_bridge();
+    }
+
     /// Calls `change` while the bridge is stopped, so that it sees all of the change at once.
     pub fn while_stopped(&self, change: impl FnOnce()) {
         let worker = Pid::from_raw(self.status().worker_pid.cast_signed());
