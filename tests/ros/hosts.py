@@ -11,7 +11,7 @@ SIZES = [
     ("--outages", 20, 1, "link-down, crowded, robots: how often the link is cut"),
     ("--down", 15, 15, "link-down, crowded, robots: for how many seconds"),
     ("--kills", 50, 3, "killed: how often a bridge is killed"),
-    ("--turns", 6, 1, "two-bridges: how often each of them is killed; ring: how often a link is cut"),
+    ("--turns", 6, 1, "two-bridges: how often each of them is killed; ring, standby: how often a link is cut"),
     ("--rate", 100, 50, "the load: messages a second on each topic"),
     ("--depth", 10_000, 10_000, "the load: the history depth of its reliable publishers"),
     ("--goals", 200, 30, "goals, dds-goals: how many are sent; a fault follows after every ten"),

@@ -82,6 +82,28 @@ def two_bridges(stage: Stage) -> None:
     load.finish()
 
 
+@case("standby")
+def standby(stage: Stage) -> None:
+    """Two links join two hosts, and the one in use is cut. The other has to take over without the link timeout."""
+    a, b = stage.host("a"), stage.host("b")
+    links = [stage.link(a, b) for _ in range(2)]
+    stage.bridge(a, listen=links[0], flags=["--link-timeout=3600", f"--listen={stage.address(links[1], a)}"])
+    stage.bridge(b, connect=links[0], flags=["--link-timeout=3600", f"--connect={stage.address(links[1], a)}"])
+    load, waits = Load(stage, [a, b]), []
+    for turn in range(stage.options.turns):
+        load.go_on(stage.options.rate)
+        stage.wait_for_links(b, [1])
+        address = stage.status(b)[0]["links"][0]["address"]
+        used = next(link for link in links if address.endswith(stage.address(link, a)))
+        stage.say(f"cut {turn + 1}: {address}")
+        used.cut()
+        waits.append(load.catch_up())
+        stage.wait(lambda: any(link["address"] == address for link in stage.status(b)[0]["links"]) and "an old status")
+        used.mend()
+    stage.note(f"{len(waits)} cuts, the other link took over within {max(waits):.1f} s")
+    load.finish()
+
+
 @case("ring")
 def ring(stage: Stage) -> None:
     """Three hosts. While one link is cut, its messages have to go through the third host."""

@@ -59,7 +59,7 @@ pub struct Neighbour {
     pub round_trip_seconds: Option<f64>,
     /// How far the peer's clock is ahead of this computer's clock. `None`: the peer is not a bridge.
     pub clock_ahead_seconds: Option<f64>,
-    /// What has recently held large messages back on this link, and what helps.
+    /// The measured rate and round trip of the link, while messages wait for it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<String>,
 }

@@ -31,6 +31,12 @@ pub const READERS: usize = 16;
 /// Identifies an endpoint on the network.
 pub type Id = u64;
 
+/// To learn whether a site answers, a bridge sends an [`Ask`](FrameBody::Ask) for one of these feeds, which do not exist.
+/// The answer is [`Closed`](FrameBody::Closed). With this ID, both frames go over TCP.
+pub const BY_STREAM: Id = 0;
+/// With this ID, both frames go as datagrams.
+pub const BY_DATAGRAM: Id = 1;
+
 /// The ID of an endpoint: the first half of its GID on the network, which is a hash.
 pub fn id(gid: &Gid) -> Id {
     u128::from_le_bytes(gid.0) as u64

@@ -32,10 +32,6 @@ pub struct LinkState {
     pub round_trip: Duration,
     /// Short best-effort frames go as datagrams.
     pub has_datagrams: bool,
-    /// The stream is stalled, and all short frames go as datagrams. So they do not wait in a queue.
-    pub has_detour: bool,
-    /// What has recently held large messages back, and what helps.
-    pub limit: Option<&'static str>,
 }
 
 /// The measurements of the way to one remote computer.
@@ -77,7 +73,7 @@ impl Path {
     }
 
     /// The round trip of the idle link.
-    pub(crate) fn round_trip(&self) -> Duration {
+    pub fn round_trip(&self) -> Duration {
         least(self.round_trips).unwrap_or_default()
     }
 

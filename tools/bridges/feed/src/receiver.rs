@@ -32,6 +32,9 @@ const ASK_SOON: Duration = Duration::from_millis(100);
 const FIRST_RETRY: Duration = Duration::from_millis(50);
 const LONGEST_RETRY: Duration = Duration::from_secs(1);
 
+/// Entries of so many earlier rounds are ignored. They have waited in TCP while datagrams have overtaken them.
+const OVERTAKEN_ROUNDS: u32 = 1000;
+
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum State {
     /// No subscription matches, or the sender has no feed.
@@ -70,7 +73,8 @@ pub struct FeedReceiver<S: Sink> {
     /// The sender reports the liveliness of the publisher.
     gets_heartbeats: bool,
     was_late: bool,
-    receipt_lane: Lane,
+    /// Answers go as datagrams if the sender's last frame came that way.
+    pub answer_lane: Lane,
     confirmed: Option<Receipt>,
     unconfirmed: u64,
     pause: Duration,
@@ -98,7 +102,7 @@ impl<S: Sink> FeedReceiver<S> {
             transit: Transit::default(),
             gets_heartbeats: false,
             was_late: false,
-            receipt_lane: Lane::Urgent,
+            answer_lane: Lane::Urgent,
             confirmed: None,
             unconfirmed: 0,
             pause: GATHER,
@@ -123,6 +127,7 @@ impl<S: Sink> FeedReceiver<S> {
             // None of the earlier subscriptions is left. Drop the proxy's latched messages, which become outdated:
             // the bridge gets no newer ones while the topic has no local subscription.
             self.renew(Purpose::default());
+            self.answer_lane = Lane::Urgent;
         }
         let is_newcomer =
             |reader: &LocalSubscription| history(&reader.qos) == 0 && before.iter().all(|known| known.id != reader.id);
@@ -176,7 +181,7 @@ impl<S: Sink> FeedReceiver<S> {
         }
         if is_repeated && self.state != State::Open {
             // The sender may have got an earlier answer, which is outdated, so ask for a new round.
-            return Some(self.transmit(now, FrameBody::Ask, Lane::Urgent));
+            return Some(self.transmit(now, FrameBody::Ask));
         }
         let lease = offer.lease.filter(|_| wishes(&self.readers).any(|(_, wish)| *wish == Demand::Work));
         let purpose = Purpose { origin: offer.origin, lease };
@@ -194,7 +199,7 @@ impl<S: Sink> FeedReceiver<S> {
         let readers = self.readers.iter().map(|reader| reader.id).take(READERS).collect();
         let wishes = wishes(&self.readers).map(|(reader, wish)| (reader, wish.clone())).collect();
         let accept = Accept { receipt: self.confirmed.clone(), readers, wishes, held: self.held.sequences() };
-        Some(self.transmit(now, FrameBody::Accept(accept), Lane::Urgent))
+        Some(self.transmit(now, FrameBody::Accept(accept)))
     }
 
     /// Publishes the entries if they are next in order and were not delayed by an outage. Returns the counts of
@@ -224,6 +229,9 @@ impl<S: Sink> FeedReceiver<S> {
         payload: &S::Payload,
     ) -> Traffic {
         let (mut traffic, mut end, mut ages) = (Traffic::default(), 0usize, timing.into_iter().flat_map(|it| &it.ages));
+        if self.state == State::Open && (1..=OVERTAKEN_ROUNDS).contains(&self.round.wrapping_sub(round)) {
+            return traffic;
+        }
         let is_current = self.state == State::Open && round == self.round;
         let is_late = timing.is_some_and(|it| it.longest_delay.is_some_and(|longest| now - it.sent > longest));
         if !is_current || is_late {
@@ -240,7 +248,6 @@ impl<S: Sink> FeedReceiver<S> {
         }
         let may_skip = timing.is_some_and(|timing| timing.may_skip);
         self.was_late = false;
-        self.receipt_lane = if may_skip { Lane::Datagram } else { Lane::Urgent };
         let max_age = least([span(self.qos.lifespan), self.limits.max_age, timing.and_then(|timing| timing.max_age)]);
         let is_lossless = is_lossless(&self.qos) && self.readers.iter().any(|reader| is_lossless(&reader.qos));
         let is_reliable = self.readers.iter().any(|reader| reader.qos.reliability == Reliability::Reliable);
@@ -370,10 +377,10 @@ impl<S: Sink> FeedReceiver<S> {
         self.delivery.receipt(self.sink.as_ref(), &self.readers)
     }
 
-    fn transmit(&self, now: Time, says: FrameBody, lane: Lane) -> Transmit {
+    fn transmit(&self, now: Time, says: FrameBody) -> Transmit {
         let ReceiveLimits { longest, max_age } = self.limits;
         let extension = Some(Extension::Receiver(Terms { now, longest, max_age, was_late: self.was_late }));
-        Transmit { extension, lane, ..Transmit::urgent(self.round, says) }
+        Transmit { extension, lane: self.answer_lane, ..Transmit::urgent(self.round, says) }
     }
 
     /// Returns the frame that has to be sent now, if there is one.
@@ -382,7 +389,7 @@ impl<S: Sink> FeedReceiver<S> {
         if self.state == State::Asking {
             self.asked = Some(now);
             self.due = Some(now + ASK);
-            return Some(self.transmit(now, FrameBody::Ask, Lane::Urgent));
+            return Some(self.transmit(now, FrameBody::Ask));
         }
         let receipt = self.receipt().filter(|_| self.state == State::Open)?;
         let is_new = self.confirmed.as_ref() != Some(&receipt);
@@ -392,6 +399,6 @@ impl<S: Sink> FeedReceiver<S> {
         }
         self.confirmed = Some(receipt.clone());
         self.unconfirmed = 0;
-        is_new.then(|| self.transmit(now, FrameBody::Receipt(receipt), self.receipt_lane))
+        is_new.then(|| self.transmit(now, FrameBody::Receipt(receipt)))
     }
 }

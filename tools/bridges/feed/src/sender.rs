@@ -24,15 +24,31 @@ use std::time::Duration;
 const PAUSE: Duration = Duration::from_millis(250);
 const LONGEST_PAUSE: Duration = Duration::from_secs(4);
 
-/// The pause during a dropout in which the questions are datagrams. The first one that arrives resumes the feed.
-const DETOUR_PAUSE: Duration = Duration::from_millis(80);
-
-/// During a detour, no message is added to a frame with so many bytes. A frame that is too long for a datagram would
-/// wait in TCP, and be overtaken.
+/// During a detour, no message is added to a frame with so many bytes. A frame is lost with any of its datagrams.
 const DETOUR_BATCH: usize = 400;
+
+/// A feed with a longer message takes no detour, because its datagrams would overflow the buffers of the sockets.
+const LONGEST_ON_DETOUR: usize = 256 << 10;
+
+/// Which feeds send all their frames as datagrams, because those arrive while TCP's do not.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Detour {
+    /// No feed does.
+    None,
+    /// The feeds that have only short messages.
+    Short,
+    /// Also feeds with long messages. They give up the frames that TCP has not delivered.
+    Long,
+}
+
+/// An entry and its age take about this many bytes of a frame.
+const ENTRY_BYTES: usize = 32;
 
 /// A replaced message of this age is outdated, and not merely part of a burst.
 const STALE: Duration = Duration::from_millis(500);
+
+/// A long best-effort message counts as replaced, whatever the depth, by one that is this much newer.
+const NEWER: Duration = Duration::from_millis(100);
 
 /// At most this many messages of one publisher are read before the other publishers get their turn.
 const MAX_MESSAGES_PER_TURN: usize = 256;
@@ -97,7 +113,11 @@ pub struct FeedSender {
     /// The number of the last entry.
     number: u64,
     window: Window,
-    lane: Lane,
+    /// The bytes of the longest message so far.
+    longest: usize,
+    has_detour: bool,
+    /// The publisher's last message, and when the sender first saw it.
+    head: (u64, Time),
     /// The position that the receiver has confirmed. `None` before the first round.
     arrived: Option<Position>,
     /// The last message that each lagging subscription has taken. See [`Receipt::behind`].
@@ -136,7 +156,9 @@ impl FeedSender {
             has_doubt: false,
             number: 0,
             window: Window::new(),
-            lane: Lane::Short,
+            longest: 0,
+            has_detour: false,
+            head: Default::default(),
             arrived: None,
             behind: HashMap::new(),
             upstream: Upstream::default(),
@@ -229,9 +251,44 @@ impl FeedSender {
         (self.arrived.is_none() && wait < LONGEST_START).then_some(wait)
     }
 
-    /// Whether the sender waits for an answer to its offer, or for the receipt of a frame.
-    pub fn is_unanswered(&self) -> bool {
-        !self.is_open || !self.window.is_empty()
+    /// Since when the sender waits for an answer to its offer, or for the receipt of a frame.
+    pub fn unanswered_since(&self) -> Option<Time> {
+        if self.is_open {
+            self.window.oldest()
+        } else {
+            Some(self.offered.unwrap_or_default())
+        }
+    }
+
+    /// Records that the site answers again after a silence, and by which way. The feed then ends its pause.
+    pub fn hurry(&mut self, detour: Detour) {
+        let had_detour = self.has_detour;
+        self.has_detour = match detour {
+            Detour::None => false,
+            Detour::Short => self.longest <= SHORT,
+            Detour::Long => self.longest <= LONGEST_ON_DETOUR,
+        };
+        if self.has_detour && !had_detour {
+            self.window.start_slowly();
+            if self.is_open && (!self.window.may_skip() || self.window.has_long_frames()) {
+                self.offer_again();
+            }
+        }
+        if self.has_detour || detour == Detour::None {
+            self.reminder = self.reminder.and(Some(Time::default()));
+            self.pause = PAUSE;
+        }
+    }
+
+    /// After one long message the feed keeps the priority for long messages, so no frame overtakes an earlier one.
+    fn lane(&self) -> Lane {
+        if self.has_detour {
+            Lane::Datagram
+        } else if self.longest > SHORT {
+            Lane::Long
+        } else {
+            Lane::Short
+        }
     }
 
     /// Whether the publisher has left, and the receiver has everything.
@@ -389,10 +446,7 @@ impl FeedSender {
             self.offer_again();
         }
         let reminds = self.reminder.take_if(|at| *at <= step.now).is_some();
-        if step.path.link.has_detour && self.lane == Lane::Short {
-            self.pause = DETOUR_PAUSE;
-            self.reminder = self.reminder.map(|at| at.min(step.now + DETOUR_PAUSE));
-        } else if reminds {
+        if reminds {
             self.pause = LONGEST_PAUSE.min(2 * self.pause);
         }
         if !self.is_open {
@@ -409,6 +463,7 @@ impl FeedSender {
             *burst += start.wait;
         }
         self.sieve.read(step.stream, step.join_points, step.limits.newest)?;
+        self.prefer_fresh(&mut step);
         self.window.age(step.now);
         let mut batch = Batch::default();
         let filled = self.fill(&mut batch, &step, budget);
@@ -425,6 +480,23 @@ impl FeedSender {
         let beat = self.beat(&step, out);
         self.reminder = self.awaits_a_receipt().then(|| self.reminder.unwrap_or(step.now + self.pause));
         Ok(least([filled?, self.reminder, beat, clock_due.filter(|_| self.window.is_empty())]))
+    }
+
+    /// A backlog of long messages would keep a best-effort subscription behind. So only the last burst crosses.
+    fn prefer_fresh(&mut self, step: &mut Step<'_, impl Stream>) {
+        if self.head.0 != step.stream.head() {
+            self.head = (step.stream.head(), step.now);
+        }
+        if self.is_lossy(&step.limits) && self.longest > SHORT && step.limits.newest > Some(1) {
+            step.limits.newest = Some(1);
+            step.limits.burst = Some(step.now - self.head.1 + NEWER);
+        }
+    }
+
+    /// Frames may be lost only if the feed is neither filtered nor latched. A remote late joiner gets the history from
+    /// its own bridge, so the newest latched message has to arrive there.
+    fn is_lossy(&self, limits: &Limits) -> bool {
+        limits.is_best_effort && limits.newest.is_some() && !self.sieve.is_used() && history(&self.qos) == 0
     }
 
     fn beat(&mut self, step: &Step<'_, impl Stream>, out: &mut Vec<Transmit>) -> Option<Time> {
@@ -449,7 +521,7 @@ impl FeedSender {
     fn offer(&mut self, now: Time) -> Transmit {
         self.offered.get_or_insert(now);
         let offer = Transmit::urgent(self.round, FrameBody::Offer(self.offer.clone()));
-        Transmit { extension: Some(Extension::Offer), lane: self.lane, ..offer }
+        Transmit { extension: Some(Extension::Offer), lane: self.lane(), ..offer }
     }
 
     fn awaits_a_receipt(&self) -> bool {
@@ -465,7 +537,7 @@ impl FeedSender {
         if let Some(work) = self.work.as_mut().filter(|work| work.consumers > 0) {
             self.cursor.sequence = work.queue.floor(stream.head());
         }
-        let enough = if step.path.link.has_detour { DETOUR_BATCH } else { BATCH / 2 };
+        let enough = if self.has_detour { DETOUR_BATCH } else { BATCH / 2 };
         for _ in 0..MAX_MESSAGES_PER_TURN {
             if let Some(end) = self.cursor.end(stream) {
                 batch.is_firm = true;
@@ -518,11 +590,8 @@ impl FeedSender {
             batch.traffic += Traffic::dropped(1);
             return false;
         }
-        if length > SHORT {
-            // After one long message the feed keeps the priority for long messages, so no frame overtakes an earlier
-            // one.
-            self.lane = Lane::Long;
-        }
+        self.longest = self.longest.max(length);
+        self.has_detour &= length <= LONGEST_ON_DETOUR;
         batch.traffic += Traffic::message(length);
         self.work.is_some() || !self.held.contains(&sequence)
     }
@@ -542,12 +611,9 @@ impl FeedSender {
     fn transmit(&mut self, batch: Batch, step: &Step<'_, impl Stream>) -> Transmit {
         let Batch { entries, payload, ages, traffic, is_firm } = batch;
         let (clock, limits) = (self.terms.and(step.path.clock(step.now)), step.limits);
-        // Frames may be lost only if the feed is neither filtered nor latched. A remote late joiner gets the history
-        // from its own bridge, so the newest latched message has to arrive there.
-        let is_plain = !self.sieve.is_used() && history(&self.qos) == 0;
-        let is_lossy = clock.is_some() && limits.is_best_effort && limits.newest.is_some() && is_plain;
+        let is_lossy = clock.is_some() && self.is_lossy(&limits);
         let (may_skip, may_be_lost) = (is_lossy && self.window.may_skip(), is_lossy && !is_firm);
-        let is_long = self.lane == Lane::Long || payload.len() > SHORT;
+        let is_long = self.longest > SHORT || payload.len() + (entries.len() - 1) * ENTRY_BYTES > SHORT;
         let is_datagram = may_skip && may_be_lost && !is_long && !self.window.has_long_frames();
         let longest_delay =
             limits.newest.filter(|_| !ages.is_empty()).map(|_| self.window.longest_delay(payload.len()));
@@ -555,7 +621,7 @@ impl FeedSender {
         let max_age = limits.max_age;
         let timing = clock.map(|sent| Timing { sent, longest_delay, max_age, ages, may_skip, lost_upstream });
         self.window.add(step.now, Sent { number: self.number, traffic, bytes: payload.len(), may_be_lost, is_long });
-        let (says, lane) = (FrameBody::Entries(entries), if is_datagram { Lane::Datagram } else { self.lane });
+        let (says, lane) = (FrameBody::Entries(entries), if is_datagram { Lane::Datagram } else { self.lane() });
         Transmit { round: self.round, says, extension: timing.map(Extension::Entries), payload, lane }
     }
 }

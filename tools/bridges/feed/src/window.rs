@@ -101,6 +101,16 @@ impl Window {
         self.frames.is_empty()
     }
 
+    pub(crate) fn oldest(&self) -> Option<Time> {
+        self.frames.front().map(|frame| frame.at)
+    }
+
+    /// Makes the window small, and lets it grow quickly. Datagrams have no other limit on their bursts.
+    pub(crate) fn start_slowly(&mut self) {
+        self.size = MIN_WINDOW;
+        self.shrunk = None;
+    }
+
     /// Datagrams go on during a dropout, so that the first one afterwards arrives at once.
     pub(crate) fn has_room(&self, now: Time, path: &Path) -> bool {
         let has_only_datagrams = path.link.has_datagrams && self.may_skip() && !self.has_long_frames();

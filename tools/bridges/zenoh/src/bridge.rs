@@ -223,9 +223,6 @@ impl Bridge {
             if self.network.deferred.take_if(|at| *at <= Instant::now()).is_some() {
                 self.settle();
             }
-            if self.outbox.links.take_new_detours() {
-                self.senders.note_links(&self.outbox);
-            }
             let sending = self.senders.forward(&self.outbox, &self.exports)?;
             if self.next_tick <= Instant::now() {
                 self.tick()?;
@@ -233,7 +230,7 @@ impl Bridge {
             }
             let calling = self.forward_calls()?;
             let receiving = self.feeds.poll(&self.outbox, &self.network.sites);
-            let watching = self.announce_silent_sites();
+            let watching = self.watch_sites();
             let timers = least([sending, calling, receiving, watching, self.renew_leases(), self.samples.retry(now())]);
             let timers = timers.map(|due| Instant::now() + TICK.min(due - now()));
             let moments = [routes, timers, self.network.deferred, self.is_due.then_some(self.next_sync)];
@@ -270,17 +267,16 @@ impl Bridge {
         Ok(self.calls.due())
     }
 
-    /// Tells a DDS bridge of the domain which sites do not answer. Returns when to check again.
-    fn announce_silent_sites(&mut self) -> Option<Time> {
-        if !self.handover.has_others() {
-            return None;
-        }
+    /// Asks the sites that do not answer, and names them to a DDS bridge of the domain. Returns when to check again.
+    fn watch_sites(&mut self) -> Option<Time> {
         if now() < self.silence.next {
             return Some(self.silence.next);
         }
-        // No feed has this ID, so the remote bridge answers `Closed`.
-        let ask = |site| self.outbox.answer(site, 0, 0, frame::FrameBody::Ask);
-        self.handover.announce(self.silence.review(now(), self.senders.awaited_sites(), ask));
+        let ask = |site, feed, round| self.outbox.answer(site, feed, round, frame::FrameBody::Ask);
+        let silent = self.silence.review(now(), &self.senders.awaited_sites(), ask);
+        if self.handover.has_others() {
+            self.handover.announce(silent);
+        }
         self.silence.is_waiting().then_some(self.silence.next)
     }
 

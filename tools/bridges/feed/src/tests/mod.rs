@@ -83,6 +83,10 @@ fn stormy_run(seed: u64) {
         site.set_filters(&[filter]);
         site
     });
+    if seed % 3 == 1 {
+        let start = begun + Duration::from_millis(seed * 7919 % 15_000);
+        sites = sites.map(|site| site.with_detour(start..start + Duration::from_secs(4)));
+    }
     let (pause, longest) = (rng.u64(100..1000), [100, 100, 3000, 20_000][rng.usize(..4)]);
     simulate(&mut publisher, &mut sites, calm + RECOVERY, |publisher| {
         for _ in 0..rng.u8(1..4) {
@@ -178,6 +182,25 @@ fn a_slow_link_is_filled_with_recent_messages() {
     // The link carries 5 messages a second.
     let (arrived, oldest) = camera(5, 100_000, LinkFaults::steady(Duration::from_millis(5), 500e3));
     assert!(arrived >= 48 && oldest < Duration::from_millis(700), "{arrived} messages, {oldest:?}");
+}
+
+#[test]
+fn long_best_effort_messages_do_not_queue_up_to_their_depth_but_a_burst_is_complete() {
+    let slow = LinkFaults::steady(Duration::from_millis(5), 500e3);
+    let qos = Qos { depth: 100, reliability: Reliability::BestEffort, ..Qos::DEFAULT };
+    let site = steady_run(qos, (300, 100_000), slow.clone());
+    let oldest = site.taken().iter().filter(|(sequence, _)| *sequence > 100).map(|(_, age)| *age).max();
+    assert!(site.taken().len() >= 48 && oldest < Some(Duration::from_millis(600)), "{oldest:?}");
+
+    let mut sites = [Site::new(qos, slow, Rng::with_seed(1))];
+    simulate(&mut Publisher::new(qos, Time(0)), &mut sites, Time(0) + STORM, |publisher| {
+        for _ in 0..20 {
+            publisher.publish(100_000);
+        }
+        publisher.is_finished = true;
+        None
+    });
+    assert_eq!(sites[0].taken().len(), 20);
 }
 
 #[test]

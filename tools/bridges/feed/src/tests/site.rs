@@ -4,11 +4,11 @@ use super::allowance::Allowance;
 use super::domain::{Proxy, Publisher, Subscription};
 use super::millis;
 use super::network::{LinkFaults, Wire};
-use crate::ends::{LocalSubscription, Tally, Transmit};
+use crate::ends::{Lane, LocalSubscription, Tally, Transmit};
 use crate::frame::{Accept, Entry, Extension, FrameBody, Item, Offer, Position, Receipt};
 use crate::path::Path;
 use crate::receiver::{FeedReceiver, ReceiveLimits};
-use crate::sender::{FeedSender, Step};
+use crate::sender::{Detour, FeedSender, Step};
 use shoal_bridge_core::endpoint::HEADER;
 use shoal_bridge_core::local::cursor::Limits;
 use shoal_bridge_core::local::outbound::JoinPoints;
@@ -43,6 +43,7 @@ enum Fault {
     ReceiverRestarts,
     /// Either end gets a frame of the current round (attempt to run the feed) with numbers that cannot be right.
     WrongNumbers,
+    Hurry(Detour),
     MemoryFills,
     MemoryIsFreed,
     FilterChanges(&'static str),
@@ -134,6 +135,13 @@ impl Site {
         self.with_full_memory(if end < calm { at..end } else { begun..begun })
     }
 
+    /// During this time the feed takes the detour.
+    pub(super) fn with_detour(mut self, time: Range<Time>) -> Self {
+        self.faults.extend([(time.start, Fault::Hurry(Detour::Long)), (time.end, Fault::Hurry(Detour::None))]);
+        self.faults.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
+        self
+    }
+
     /// During this time the receiver has no room for a message.
     pub(super) fn with_full_memory(mut self, time: Range<Time>) -> Self {
         if !time.is_empty() {
@@ -219,6 +227,7 @@ impl Site {
     fn suffer(&mut self, now: Time, fault: Fault) {
         self.happened.push(fault);
         match fault {
+            Fault::Hurry(detour) => self.sender.hurry(detour),
             Fault::MemoryFills => self.subscription.borrow_mut().is_memory_full = true,
             Fault::MemoryIsFreed => self.subscription.borrow_mut().is_memory_full = false,
             Fault::FilterChanges(filter) => self.set_filters(&[filter]),
@@ -264,7 +273,8 @@ impl Site {
     /// Returns when the receiver has more to do, by its own clock.
     fn receive(&mut self, now: Time) -> Option<Time> {
         let clock = now + self.ahead;
-        while let Some(Transmit { round, says, extension, payload, .. }) = self.there.receive(now) {
+        while let Some(Transmit { round, says, extension, payload, lane }) = self.there.receive(now) {
+            self.receiver.answer_lane = if lane == Lane::Datagram { lane } else { Lane::Urgent };
             match (says, extension) {
                 (FrameBody::Offer(offer), _) => {
                     if let Some(it) = self.receiver.accept(clock, round, &offer, true) {

@@ -79,6 +79,7 @@ impl Bridge {
         let sites = &mut self.network.sites;
         sites.note(site, key, is_alive.then_some(name));
         self.senders.update_site(site, sites);
+        self.silence.end_detour(site);
         // Remote publishers are shown only once the name of their bridge is known, so have the main loop check them
         // again.
         self.is_due = true;
@@ -87,7 +88,9 @@ impl Bridge {
     /// Handles a frame. All bridges of this domain receive it, and only the bridge that shows the sender's nodes
     /// answers.
     fn hear(&mut self, frame: Frame) {
-        self.silence.note_frame(frame.from);
+        if let Some(detour) = self.silence.note_frame(now(), frame.from, frame.feed, frame.round) {
+            self.senders.hurry(frame.from, detour);
+        }
         let is_elsewhere = self.network.nodes.is_site_elsewhere(self.member.context.id(), frame.from);
         if is_elsewhere || self.network.sites.name(frame.from).is_none() {
             return;

@@ -18,6 +18,9 @@ use zenoh_protocol::transport::frame::FrameHeader;
 use zenoh_protocol::transport::{self, TransportBody, TransportMessage};
 use zenoh_protocol::zenoh::{self, put};
 
+/// No batch has this many bytes.
+pub(super) const WHOLE_BATCH: usize = 1 << 16;
+
 /// The size of the length prefix of a batch.
 const PREFIX: usize = 2;
 
@@ -62,8 +65,8 @@ impl Batch {
         Self::of([&bytes[..], message])
     }
 
-    /// Reads the next batch. Calls `on_progress` whenever a part of it has arrived, and more is to come.
-    pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin), on_progress: impl Fn()) -> io::Result<Self> {
+    /// Reads the next batch.
+    pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Self> {
         let length = stream.read_u16_le().await?;
         let mut bytes = Vec::with_capacity(PREFIX + usize::from(length));
         bytes.extend(length.to_le_bytes());
@@ -71,9 +74,6 @@ impl Batch {
         while rest.limit() > 0 {
             if rest.read_buf(&mut bytes).await? == 0 {
                 return Err(ErrorKind::UnexpectedEof.into());
-            }
-            if rest.limit() > 0 {
-                on_progress();
             }
         }
         Ok(Self(bytes.into()))

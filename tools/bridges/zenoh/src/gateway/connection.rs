@@ -8,8 +8,8 @@ use super::batch::Batch;
 use super::datagrams::{Datagrams, Port, Received};
 use super::failure::{because, closed, explain};
 use super::handshake::Handshake;
-use super::limits::Limits;
-use super::links::{Link, Links};
+use super::links::{Addresses, Link, Links};
+use super::meter::Meter;
 use super::pacer::Pacer;
 use super::pieces::mask_of;
 use super::queue::{Packet, Popped, Queue};
@@ -19,26 +19,30 @@ use parking_lot::Mutex;
 use shoal_bridge_core::options::{LinkOptions, Quotas};
 use shoal_bridge_core::rejections::Excess;
 use shoal_bridge_core::rule::Direction;
-use shoal_bridge_feed::path::LinkState;
 use socket2::SockRef;
 use std::convert::Infallible;
 use std::io::{self, ErrorKind, IoSlice};
 use std::net::{Shutdown, SocketAddr};
 use std::os::fd::OwnedFd;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant, SystemTime};
 use tokio::io::{AsyncRead, AsyncWrite, AsyncWriteExt, BufReader};
 use tokio::net::UnixStream;
 use tokio::sync::{mpsc, Notify};
 use tokio::time::timeout;
 use zenoh_protocol::core::Priority;
+use zenoh_protocol::transport::close::reason::MAX_LINKS;
 
 /// One write has about this many bytes at most, which bounds the wait of a packet with a higher priority.
 const WRITE: usize = 60 << 10;
 
 /// How often a link checks its time limits.
 const TICK: Duration = Duration::from_millis(250);
+
+/// A link with a standby ends when TCP has got no acknowledgement for this time and two round trips. It is checked five
+/// times in this time, and sends a keep-alive if it is quiet.
+const SILENT: Duration = Duration::from_millis(250);
 
 /// Zenoh sends its declarations only to routers that are new since it last computed its routes. A router that
 /// disconnects and reconnects between two computations gets none. The gateway assumes this case, and connects again, if
@@ -99,7 +103,9 @@ struct State<'a> {
     /// The link. `None` during the handshake.
     link: Option<Arc<Link>>,
     datagrams: Option<Datagrams>,
-    limits: Limits,
+    meter: Meter,
+    /// Since when another connection waits to replace this one.
+    has_standby_since: Option<Instant>,
     /// When the peer last declared something, or the handshake was done.
     last_declared: Instant,
     /// When a packet was last queued for the network stream.
@@ -116,8 +122,6 @@ struct Connection<'a> {
     state: Mutex<State<'a>>,
     queue: Arc<Mutex<Queue>>,
     queued: Notify,
-    /// A part of a batch has arrived, and Zenoh has got nothing since.
-    is_receiving: AtomicBool,
     received: mpsc::Sender<Received>,
 }
 
@@ -139,7 +143,6 @@ pub(super) async fn run(
         end = connection.outward(from_zenoh, to_network) => end,
         end = connection.inward(from_network, &to_zenoh) => end,
         end = connection.datagrams(datagrams, &to_zenoh) => end,
-        end = connection.show_progress(&to_zenoh) => end,
         end = connection.watch() => end,
     };
     let outcome = connection.end(end);
@@ -168,25 +171,22 @@ impl<'a> Connection<'a> {
             handshake: Handshake::default(),
             link: None,
             datagrams: None,
-            limits: Limits::default(),
+            meter: Meter::default(),
+            has_standby_since: None,
             last_declared: begun,
             last_queued: begun,
             has_declared: None,
             recount_at: None,
         };
-        Self {
-            setup,
-            begun,
-            state: Mutex::new(state),
-            queue: Arc::default(),
-            queued: Notify::new(),
-            is_receiving: false.into(),
-            received,
-        }
+        Self { setup, begun, state: Mutex::new(state), queue: Arc::default(), queued: Notify::new(), received }
     }
 
     fn end(&self, reason: io::Error) -> io::Result<()> {
         let state = self.state.lock();
+        if state.handshake.predecessor.is_some() && !state.handshake.is_refused {
+            // A standby ends at the time limit of its handshake, and is then made again.
+            return Ok(());
+        }
         let Some(link) = &state.link else { return Err(state.handshake.closed.map_or(reason, closed)) };
         log::warn!("lost the connection with {}: {}", link.address, explain(&reason));
         self.setup.links.remove(link);
@@ -197,7 +197,7 @@ impl<'a> Connection<'a> {
         let has_closed = AtomicBool::new(false);
         let take = async {
             let mut zenoh = BufReader::new(zenoh);
-            while let Ok(batch) = Batch::read(&mut zenoh, || ()).await {
+            while let Ok(batch) = Batch::read(&mut zenoh).await {
                 self.enqueue(&batch)?;
             }
             has_closed.store(true, Ordering::Relaxed);
@@ -210,8 +210,12 @@ impl<'a> Connection<'a> {
             loop {
                 let (batches, has_bulk) = self.dequeue(&mut pacer);
                 match &batches[..] {
-                    [] if has_bulk => _ = timeout(pacer.pause(Instant::now()), self.queued.notified()).await,
-                    [] if has_closed.load(Ordering::Relaxed) => return Err(because("Zenoh has closed it")),
+                    [] if !has_bulk && has_closed.load(Ordering::Relaxed) => {
+                        return Err(because("Zenoh has closed it"))
+                    }
+                    [] if has_bulk || pacer.in_flight() > 0 => {
+                        _ = timeout(pacer.pause(Instant::now(), has_bulk), self.queued.notified()).await;
+                    }
                     [] => self.queued.notified().await,
                     batches => write_all(&mut network, batches).await?,
                 }
@@ -227,7 +231,7 @@ impl<'a> Connection<'a> {
         // and endpoints. Its peers then see all tokens disappear with the link, and wait for the bridge to restart.
         let is_closing = *self.setup.links.is_closing.borrow();
         for packet in packets.into_iter().filter(|packet| !is_closing || packet.priority != Priority::Control) {
-            if !state.datagrams.as_mut().is_some_and(|udp| udp.carry(&packet)) {
+            if !(packet.is_datagram && state.datagrams.as_mut().is_some_and(|udp| udp.send(&packet.batch))) {
                 self.push(state, packet);
             }
         }
@@ -255,14 +259,15 @@ impl<'a> Connection<'a> {
         let (mut queue, mut batches, mut bytes) = (self.queue.lock(), Vec::new(), 0);
         let before = full(&queue);
         let now = Instant::now();
-        if queue.has_bulk() {
+        if queue.has_bulk() || pacer.in_flight() > 0 {
             // Without the kernel's count, nothing holds bulk back.
-            pacer.observe(now, self.setup.peer.socket.as_ref().and_then(tcp::unacknowledged).unwrap_or(0));
+            let unacknowledged = self.setup.peer.socket.as_ref().and_then(tcp::unacknowledged).unwrap_or(0);
+            pacer.observe(now, unacknowledged, self.setup.peer.tcp().map_or(Duration::MAX, |tcp| tcp.round_trip));
         }
         while bytes < WRITE && batches.len() < 64 {
-            let Some(Popped { batch, is_bulk }) = queue.pop(pacer.piece()) else { break };
+            let Some(Popped { batch, is_bulk }) = queue.pop(pacer.piece(now)) else { break };
             bytes += batch.bytes().len();
-            pacer.note_write(now, batch.bytes().len(), is_bulk, queue.has_bulk());
+            pacer.note_write(now, batch.bytes().len(), is_bulk);
             batches.push(batch);
         }
         if full(&queue) < before {
@@ -278,31 +283,8 @@ impl<'a> Connection<'a> {
     ) -> End {
         let mut network = BufReader::new(network);
         loop {
-            let batch = Batch::read(&mut network, || self.is_receiving.store(true, Ordering::Relaxed)).await?;
-            self.is_receiving.store(false, Ordering::Relaxed);
-            self.deliver(&batch, zenoh).await?;
+            self.deliver(&Batch::read(&mut network).await?, zenoh).await?;
         }
-    }
-
-    /// Sends Zenoh keep-alives while a batch is arriving. On a slow link one batch may take longer than the link
-    /// timeout.
-    async fn show_progress(&self, zenoh: &tokio::sync::Mutex<impl AsyncWrite + Unpin>) -> End {
-        loop {
-            tokio::time::sleep(TICK).await;
-            if self.is_receiving.swap(false, Ordering::Relaxed) && self.note_progress() {
-                write_all(&mut *zenoh.lock().await, &[Batch::keep_alive()]).await?;
-            }
-        }
-    }
-
-    /// Returns whether the handshake is done.
-    fn note_progress(&self) -> bool {
-        let state = &mut *self.state.lock();
-        if state.has_declared.is_none() {
-            // The batch may have the peer's first declarations.
-            state.last_declared = Instant::now();
-        }
-        state.link.is_some()
     }
 
     async fn datagrams(
@@ -320,15 +302,34 @@ impl<'a> Connection<'a> {
     }
 
     async fn deliver(&self, batch: &Batch, zenoh: &tokio::sync::Mutex<impl AsyncWrite + Unpin>) -> io::Result<()> {
-        let batches = {
+        let (batches, predecessor) = {
             let state = &mut *self.state.lock();
             let mut batches = Vec::from_iter(self.screen(state, Direction::In, batch)?.into_iter().map(|it| it.batch));
             // If `screen` has passed nothing on (it waits for more fragments, or has refused the messages), send Zenoh
             // a keep-alive instead, so that Zenoh does not time out on a working link.
             batches.extend((batches.is_empty() && state.link.is_some()).then(Batch::keep_alive));
-            batches
+            // The listening side answers the first step, from which the other side learns its session.
+            let knows_this_side = self.setup.peer.was_dialed || !state.handshake.cookie.is_empty();
+            (batches, state.handshake.predecessor.clone().filter(|_| knows_this_side))
         };
+        if let Some(predecessor) = predecessor {
+            self.stand_by(predecessor).await?;
+        }
         write_all(&mut *zenoh.lock().await, &batches).await.map_err(|_| because("Zenoh has closed it"))
+    }
+
+    /// Waits until the link to the same session has ended, and takes its place.
+    async fn stand_by(&self, predecessor: Weak<Link>) -> io::Result<()> {
+        while predecessor.strong_count() > 0 {
+            tokio::time::sleep(SILENT / 10).await;
+        }
+        if !self.state.lock().handshake.reserve(self.setup.links) {
+            return Err(closed(MAX_LINKS));
+        }
+        // Zenoh has to compute its routes without the peer first. See `UNROUTED`.
+        let since_end = self.setup.links.lost().map_or(TICK, |lost| lost.elapsed());
+        tokio::time::sleep(TICK.saturating_sub(since_end)).await;
+        Ok(())
     }
 
     fn screen(&self, state: &mut State<'a>, direction: Direction, batch: &Batch) -> io::Result<Vec<Packet>> {
@@ -336,7 +337,7 @@ impl<'a> Connection<'a> {
         let screened = state.screen.screen(direction, batch).ok_or_else(not_zenoh)?;
         let (was_refused, has_rules) = (state.handshake.is_refused, state.screen.has_rules());
         for step in screened.steps {
-            state.handshake.follow(direction, step, self.setup.links, has_rules);
+            state.handshake.follow(direction, step, (self.setup.links, self.setup.peer.addresses()), has_rules);
         }
         if let Some(reason) = state.handshake.closed.filter(|_| state.handshake.is_refused) {
             if !was_refused {
@@ -384,7 +385,9 @@ impl<'a> Connection<'a> {
             certificate: peer.proof.as_ref().and_then(|proof| proof.name.clone()),
             session: session.into(),
             is_routed: (!state.handshake.is_router()).into(),
+            addresses: peer.addresses(),
             state: Mutex::default(),
+            reading: Mutex::default(),
             queue: self.queue.clone(),
             sites: state.screen.keys.sites.clone(),
         });
@@ -397,29 +400,42 @@ impl<'a> Connection<'a> {
 
     async fn watch(&self) -> End {
         loop {
-            tokio::time::sleep(TICK).await;
+            let has_standby = self.state.lock().has_standby_since.is_some();
+            tokio::time::sleep(if has_standby { SILENT / 5 } else { TICK }).await;
             self.check(&mut self.state.lock(), Instant::now())?;
         }
     }
 
-    /// Asks TCP about the link, and tells the datagrams whether they have to take over.
-    fn measure(&self, state: &mut State<'a>, now: Instant) -> LinkState {
-        let mut link = LinkState::default();
-        let socket = self.setup.peer.socket.as_ref();
-        let info = socket.and_then(tcp::info);
-        if let (Some(socket), Some(info)) = (socket, &info) {
-            tcp::limit_pauses(socket, info.round_trip);
+    /// Updates what the rest of the bridge knows of the link.
+    fn measure(&self, state: &mut State<'a>, link: &Link, now: Instant) {
+        if let Some((socket, tcp)) = self.setup.peer.socket.as_ref().zip(self.setup.peer.tcp()) {
+            tcp::limit_pauses(socket, tcp.round_trip);
+            link.state.lock().round_trip = tcp.round_trip;
             let has_bbr = SockRef::from(socket).tcp_congestion().is_ok_and(|name| name.starts_with(b"bbr"));
-            link.limit = state.limits.review(now, info, has_bbr, self.queue.lock().wait_of_calls(now));
-            link.round_trip = info.round_trip;
+            if let Some(reading) = state.meter.check(now, tcp, has_bbr, link.congestion().0 > 0) {
+                *link.reading.lock() = Some(reading);
+            }
         }
         if let Some(datagrams) = &mut state.datagrams {
-            datagrams.is_tcp_stalled = info.is_some_and(|info| info.is_stalled);
             datagrams.probe();
-            link.has_datagrams = datagrams.are_used();
-            link.has_detour = datagrams.are_detour();
+            link.state.lock().has_datagrams = datagrams.are_used();
         }
-        link
+    }
+
+    /// Ends the link if it is silent while a standby waits.
+    fn yield_to_standby(&self, state: &mut State<'a>, link: &Arc<Link>, now: Instant) -> io::Result<()> {
+        let Some(tcp) = self.setup.peer.tcp().filter(|_| Arc::weak_count(link) > 0) else {
+            state.has_standby_since = None;
+            return Ok(());
+        };
+        let silence = tcp.since_acknowledgement.min(now - *state.has_standby_since.get_or_insert(now));
+        if silence > SILENT + 2 * tcp.round_trip {
+            return Err(because(format!("it has not answered for {} ms, and another one waits", silence.as_millis())));
+        }
+        if silence > SILENT / 5 {
+            self.push(state, Packet::plain(Batch::keep_alive(), Priority::Control));
+        }
+        Ok(())
     }
 
     fn check(&self, state: &mut State<'a>, now: Instant) -> io::Result<()> {
@@ -427,11 +443,8 @@ impl<'a> Connection<'a> {
             let is_late = now - self.begun > self.setup.options.timeout;
             return if is_late { Err(ErrorKind::TimedOut.into()) } else { Ok(()) };
         };
-        let link_state = self.measure(state, now);
-        if let Some(limit) = link_state.limit {
-            self.setup.links.warn_once(format!("{}: {limit}", self.setup.peer.name()));
-        }
-        self.setup.links.set_state(&link, link_state);
+        self.measure(state, &link, now);
+        self.yield_to_standby(state, &link, now)?;
         // Send a keep-alive. Zenoh sends none while it has other traffic, but that traffic may not reach this stream:
         // the gateway may send it as UDP datagrams, hold it until it can be checked, or drop it as not allowed.
         if now - state.last_queued > self.setup.options.timeout / 3 {
@@ -466,6 +479,15 @@ impl<'a> Connection<'a> {
 }
 
 impl Peer {
+    fn tcp(&self) -> Option<tcp::Info> {
+        self.socket.as_ref().and_then(tcp::info)
+    }
+
+    fn addresses(&self) -> Addresses {
+        let own = self.socket.as_ref().and_then(|socket| SockRef::from(socket).local_addr().ok()?.as_socket());
+        (own.map(|own| own.ip().to_canonical()), self.address.ip().to_canonical())
+    }
+
     /// The peer's name for quotas and logs. It is the same for all connections of one peer.
     fn name(&self) -> String {
         let certified = self.proof.as_ref().and_then(|proof| proof.name.clone());

@@ -1,4 +1,4 @@
-//! Short best-effort messages over UDP, beside the TCP connection of a link and on the same port. A *batch* is Zenoh's
+//! Best-effort frames of feeds over UDP, beside the TCP connection of a link and on the same port. A *batch* is Zenoh's
 //! unit of transmission, with one or more messages.
 //!
 //! TCP holds everything back until it has repaired a lost packet. A datagram that is lost delays nothing else. Zenoh
@@ -8,14 +8,10 @@
 //! link (8 bytes) | counter (8 bytes) | sealed: flags (1 byte), then a piece of a batch or nothing
 //! ```
 //!
-//! Both sides derive the keys from a secret of the connection. With TLS, no third party knows that secret. A side sends
-//! batches only while it knows that its datagrams arrive. So where UDP is blocked, everything goes through the stream.
-//!
-//! TCP doubles its pauses during a dropout, and starts slowly afterwards. Meanwhile the short reliable frames of feeds
-//! take a *detour* as datagrams too. A feed repairs the loss of any frame by itself.
+//! Both sides derive the keys from a secret of the connection. With TLS, no third party knows that secret. A side relies
+//! on datagrams only while it knows that they arrive. So where UDP is blocked, everything goes through the stream.
 
-use super::batch::Batch;
-use super::queue::Packet;
+use super::batch::{Batch, WHOLE_BATCH};
 use parking_lot::Mutex;
 use ring::aead::{Aad, LessSafeKey, Nonce, UnboundKey, CHACHA20_POLY1305};
 use ring::hmac;
@@ -25,10 +21,6 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use tokio::net::UdpSocket;
 use tokio::sync::mpsc;
-use zenoh_protocol::core::Priority;
-
-/// Batches with more bytes go over TCP. A batch is split into datagrams, and is lost if one of them is lost.
-const MAX_BATCH_BYTES: usize = 9000;
 
 /// The most bytes of a batch in one datagram. Such a datagram fits the least MTU of IPv6. Many networks drop IP
 /// fragments.
@@ -100,10 +92,7 @@ pub(super) struct Datagrams {
     /// When a message that could be a datagram last went either way.
     wanted: Option<Instant>,
     last_sent: Option<Instant>,
-    pub(super) is_tcp_stalled: bool,
     has_worked: bool,
-    /// The priorities in which the stream has carried other messages than frames of feeds.
-    is_shared: [bool; Priority::NUM],
 }
 
 fn is_recent(moment: Option<Instant>, span: Duration) -> bool {
@@ -145,9 +134,7 @@ impl Datagrams {
             confirmed: None,
             wanted: None,
             last_sent: None,
-            is_tcp_stalled: false,
             has_worked: false,
-            is_shared: Default::default(),
         })
     }
 
@@ -162,31 +149,19 @@ impl Datagrams {
     }
 
     pub(super) fn are_used(&self) -> bool {
-        is_recent(self.confirmed, HEARD) || self.are_detour()
+        is_recent(self.confirmed, HEARD)
     }
 
-    pub(super) fn are_detour(&self) -> bool {
-        self.is_tcp_stalled && self.has_worked
-    }
-
-    /// Sends a packet as datagrams if that suits it. Returns false if it has to go over TCP instead.
-    pub(super) fn carry(&mut self, packet: &Packet) -> bool {
-        let is_shared = &mut self.is_shared[packet.priority as usize];
-        *is_shared |= !packet.is_feed;
-        // Zenoh discards what a datagram has overtaken in its priority. From that of services on, the queue renumbers.
-        let may_overtake = !*is_shared && (packet.priority as u8) < Priority::Data as u8;
-        (packet.is_datagram || may_overtake && self.are_detour()) && self.send(&packet.batch)
-    }
-
-    /// Sends a batch as datagrams. Returns false if the batch has to go over TCP instead.
-    fn send(&mut self, batch: &Batch) -> bool {
-        self.want();
+    /// Sends a batch as datagrams if they have ever arrived. Returns false if it has to go over TCP too: a long silence
+    /// may be a dropout or a firewall. Zenoh discards the second copy.
+    pub(super) fn send(&mut self, batch: &Batch) -> bool {
         let last = batch.content().len().saturating_sub(1) / PIECE;
-        let place = |at| (u8::from(at == 0) * FIRST) | (u8::from(at == last) * LAST);
-        let mut pieces = batch.content().chunks(PIECE).enumerate();
+        if self.has_worked {
+            for (at, piece) in batch.content().chunks(PIECE).enumerate() {
+                self.seal_and_send((u8::from(at == 0) * FIRST) | (u8::from(at == last) * LAST), piece);
+            }
+        }
         self.are_used()
-            && batch.content().len() <= MAX_BATCH_BYTES
-            && pieces.all(|(at, piece)| self.seal_and_send(place(at), piece))
     }
 
     /// Sends probes to find out whether datagrams arrive, as long as the link has messages that could use them.
@@ -197,15 +172,16 @@ impl Datagrams {
         }
     }
 
-    fn seal_and_send(&mut self, place: u8, content: &[u8]) -> bool {
+    fn seal_and_send(&mut self, place: u8, content: &[u8]) {
         self.sent += 1;
         self.last_sent = Some(Instant::now());
         let flags = place | (u8::from(is_recent(self.heard, HEARD)) * HEARS);
         let mut bytes = [&self.link[..], &self.sent.to_le_bytes(), &[flags], content].concat();
         let tag = self.sealing.seal_in_place_separate_tag(nonce(self.sent), Aad::empty(), &mut bytes[HEADER..]);
-        let Ok(tag) = tag else { return false };
+        let Ok(tag) = tag else { return };
         bytes.extend_from_slice(tag.as_ref());
-        self.port.socket.try_send_to(&bytes, self.peer).is_ok()
+        // Any datagram may be lost.
+        let _ = self.port.socket.try_send_to(&bytes, self.peer);
     }
 
     /// Decrypts a datagram, and returns the batch that it completes. `None`: the batch is incomplete, or the datagram
@@ -223,7 +199,7 @@ impl Datagrams {
         self.heard = Some(Instant::now());
         self.confirmed = self.heard.filter(|_| flags & HEARS != 0);
         self.has_worked |= self.confirmed.is_some();
-        let earlier = self.pieces.take().filter(|pieces| is_next && pieces.len() <= MAX_BATCH_BYTES);
+        let earlier = self.pieces.take().filter(|pieces| is_next && pieces.len() < WHOLE_BATCH);
         let mut pieces = if flags & FIRST == 0 { earlier? } else { Vec::new() };
         pieces.extend_from_slice(content);
         if flags & LAST == 0 {
@@ -251,23 +227,6 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn a_reliable_frame_takes_the_detour_only_while_tcp_is_stalled_and_it_overtakes_only_feeds() {
-        let port = Port::bind(([127, 0, 0, 1], 0).into()).await.expect("loopback");
-        port.socket.writable().await.expect("a socket");
-        let peer = (port.socket.local_addr().expect("it is bound"), true);
-        let mut udp = Datagrams::new(port, b"secret", peer, Datagrams::channel().0).expect("keys");
-        let packet = |priority, is_feed| Packet { is_feed, ..Packet::plain(Batch::of([&[7; 30][..]]), priority) };
-        udp.is_tcp_stalled = true;
-        assert!(!udp.carry(&packet(Priority::DataHigh, true)), "UDP may be blocked");
-        udp.has_worked = true;
-        assert!(udp.carry(&packet(Priority::DataHigh, true)) && !udp.carry(&packet(Priority::DataLow, true)));
-        assert!(!udp.carry(&packet(Priority::DataHigh, false)) && !udp.carry(&packet(Priority::DataHigh, true)));
-        assert!(udp.carry(&packet(Priority::InteractiveHigh, true)));
-        udp.is_tcp_stalled = false;
-        assert!(!udp.carry(&packet(Priority::InteractiveHigh, true)));
-    }
-
-    #[tokio::test]
     async fn a_batch_goes_in_sealed_pieces_that_fit_any_mtu_and_arrives_whole_or_not_at_all() {
         let bind = || Port::bind(([127, 0, 0, 1], 0).into());
         let (near, far) = (bind().await.expect("loopback"), bind().await.expect("loopback"));
@@ -278,6 +237,7 @@ mod tests {
         let (mut sender, mut receiver, batch) = (end(&near, true), end(&far, false), Batch::of([&[7; 3000][..]]));
         assert!(!sender.send(&batch), "it is not known yet that datagrams arrive");
         sender.confirmed = Some(Instant::now());
+        sender.has_worked = true;
         near.socket.writable().await.expect("a socket");
         let mut sent = Vec::new();
         for _ in 0..3 {
@@ -291,5 +251,10 @@ mod tests {
         sent.extend(sent[5..].to_vec());
         let arrived: Vec<_> = sent.into_iter().filter_map(|datagram| receiver.open(datagram)).collect();
         assert_eq!(arrived.iter().map(Batch::content).collect::<Vec<_>>(), [batch.content()]);
+
+        sender.confirmed = None;
+        assert!(!sender.send(&batch), "after a long silence, the batch goes both ways");
+        let sent = [next(&far).await, next(&far).await, next(&far).await];
+        assert_eq!(sent.into_iter().filter_map(|datagram| receiver.open(datagram)).count(), 1);
     }
 }

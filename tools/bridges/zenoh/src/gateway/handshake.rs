@@ -3,15 +3,21 @@
 //! Zenoh abbreviates keys by numbers. With two links to the same remote session, a number declared on one link would be
 //! used on both. The gateway (this bridge's layer between Zenoh and the network) tracks the keys of each link
 //! separately. So the gateway lets only one link to a session through.
+//!
+//! A second connection between other addresses, such as Wi-Fi beside a cable, is a *standby*. It waits in the middle of
+//! its handshake, when both sides know each other's sessions, until the link has ended.
 
-use super::links::{Links, Reservation};
+use super::links::{Addresses, Link, Links, Reservation};
 use shoal_bridge_core::rule::Direction;
+use std::sync::{Arc, Weak};
 use zenoh_protocol::core::{Bits, Field, WhatAmI, ZenohIdProto};
 use zenoh_protocol::transport::close::reason;
 use zenoh_protocol::transport::{InitAck, InitSyn, TransportBody};
 
 #[derive(Default)]
 pub(super) struct Handshake<'a> {
+    /// The link for which this connection is the standby.
+    pub(super) predecessor: Option<Weak<Link>>,
     /// The Zenoh session at the other end.
     pub(super) remote: Option<(ZenohIdProto, WhatAmI)>,
     /// Zenoh's random token for this handshake.
@@ -31,10 +37,23 @@ impl<'a> Handshake<'a> {
         self.remote.is_some_and(|(_, kind)| kind == WhatAmI::Router)
     }
 
+    /// Reserves the remote session. Returns false if another connection has it.
+    pub(super) fn reserve(&mut self, links: &'a Links) -> bool {
+        self.predecessor = None;
+        self.reservation = self.remote.and_then(|(session, _)| links.reserve(session.into()));
+        self.reservation.is_some()
+    }
+
     /// Tracks one step of the handshake. If access rules apply (`has_rules`), refuses a peer whose Zenoh is too old to
     /// mark the first fragment of a long message. Rules can be enforced only if Zenoh and the gateway agree where a
     /// message begins.
-    pub(super) fn follow(&mut self, direction: Direction, step: TransportBody, links: &'a Links, has_rules: bool) {
+    pub(super) fn follow(
+        &mut self,
+        direction: Direction,
+        step: TransportBody,
+        (links, addresses): (&'a Links, Addresses),
+        has_rules: bool,
+    ) {
         if let TransportBody::InitAck(InitAck { resolution, .. }) = &step {
             self.resolution = Some(resolution.get(Field::FrameSN));
         }
@@ -44,13 +63,13 @@ impl<'a> Handshake<'a> {
                 if direction == Direction::In && self.remote.is_none() =>
             {
                 self.remote = Some((zid, whatami));
-                self.reservation = links.reserve(zid.into());
-                let is_too_old = has_rules && !ext_patch.has_fragmentation_markers();
-                self.closed = self
-                    .reservation
-                    .is_none()
-                    .then_some(reason::MAX_LINKS)
-                    .or(is_too_old.then_some(reason::UNSUPPORTED));
+                let other = links.all().into_iter().find(|it| it.session == zid.into() && it.addresses != addresses);
+                self.predecessor = other.as_ref().map(Arc::downgrade);
+                if has_rules && !ext_patch.has_fragmentation_markers() {
+                    self.closed = Some(reason::UNSUPPORTED);
+                } else if self.predecessor.is_none() && !self.reserve(links) {
+                    self.closed = Some(reason::MAX_LINKS);
+                }
                 self.is_refused = self.closed.is_some();
             }
             TransportBody::OpenSyn(open) => self.cookie = open.cookie.to_vec(),

@@ -1,6 +1,7 @@
 //! What the rest of the bridge knows of its *links* (connections to peers). A link's *backlog* is the bytes in its send
 //! queue.
 
+use super::meter::Reading;
 use super::queue::Queue;
 use crate::format::frame::Site;
 use parking_lot::Mutex;
@@ -8,6 +9,7 @@ use shoal_bridge_core::rejections::Rejections;
 use shoal_bridge_core::rules::Refusal;
 use shoal_bridge_feed::path::LinkState;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
+use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::Instant;
@@ -26,7 +28,10 @@ const MAX_WARNINGS: usize = 256;
 /// subscriber, queryable or token) on its last link.
 const MAX_SILENT_ROUTERS: usize = 256;
 
-/// A connection whose handshake is done.
+/// The IP addresses of this side and of the peer.
+pub(super) type Addresses = (Option<IpAddr>, IpAddr);
+
+/// A connection whose handshake is done. Only the connections that wait to replace it have weak references to it.
 pub(crate) struct Link {
     /// The other end, such as `tcp/192.168.1.5:7447`.
     pub(crate) address: String,
@@ -34,9 +39,11 @@ pub(crate) struct Link {
     /// readable common name.
     pub(crate) certificate: Option<String>,
     pub(crate) session: ZenohId,
+    pub(super) addresses: Addresses,
     /// Zenoh has a route through this link. It computes the routes to a router a moment after the handshake.
     pub(super) is_routed: AtomicBool,
     pub(super) state: Mutex<LinkState>,
+    pub(super) reading: Mutex<Option<Reading>>,
     pub(super) queue: Arc<Mutex<Queue>>,
     /// The sites (domains on other computers) that the peer has announced.
     pub(super) sites: Arc<Mutex<HashSet<Site>>>,
@@ -51,6 +58,10 @@ impl Link {
 
     pub(crate) fn state(&self) -> LinkState {
         *self.state.lock()
+    }
+
+    pub(crate) fn reading(&self) -> Option<Reading> {
+        *self.reading.lock()
     }
 }
 
@@ -76,7 +87,6 @@ pub(crate) struct Links {
     pub(crate) rejections: Arc<Rejections>,
     /// Zenoh has stopped trying to connect to one of the configured addresses.
     pub(super) is_abandoned: AtomicBool,
-    has_new_detours: AtomicBool,
     /// How many links in a row were closed because Zenoh had found no route through them.
     pub(super) unrouted: AtomicU32,
     /// The bridge is ending.
@@ -101,7 +111,6 @@ impl Links {
             state: Mutex::default(),
             rejections: Arc::default(),
             is_abandoned: AtomicBool::new(false),
-            has_new_detours: AtomicBool::new(false),
             unrouted: AtomicU32::new(0),
             is_closing: watch::Sender::default(),
             wake: Box::new(wake),
@@ -112,22 +121,9 @@ impl Links {
         self.state.lock().open.clone()
     }
 
-    pub(super) fn set_state(&self, link: &Link, state: LinkState) {
-        if std::mem::replace(&mut *link.state.lock(), state).has_detour != state.has_detour {
-            self.has_new_detours.store(true, Ordering::Relaxed);
-            (self.wake)();
-        }
-    }
-
-    /// Whether a detour has begun or ended since the last call.
-    pub(crate) fn take_new_detours(&self) -> bool {
-        self.has_new_detours.swap(false, Ordering::Relaxed)
-    }
-
-    /// The state of a link that leads to a site.
-    pub(crate) fn state(&self, site: Site) -> LinkState {
-        let link = self.all().into_iter().find(|link| link.sites.lock().contains(&site));
-        link.map(|link| link.state()).unwrap_or_default()
+    /// A link that leads to a site.
+    pub(crate) fn to(&self, site: Site) -> Option<Arc<Link>> {
+        self.all().into_iter().find(|link| link.sites.lock().contains(&site))
     }
 
     /// The sum of `counts` over all sites behind the link to `site`. If several links lead there, the least sum. If

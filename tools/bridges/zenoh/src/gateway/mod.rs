@@ -6,10 +6,10 @@
 //! - `failure`: error messages for connections
 //! - `batch`: Zenoh's messages on the wire
 //! - `keys`, `screen`: quotas and rules for one link
-//! - `tcp`: what the kernel knows of a connection
+//! - `tcp`, `meter`: what the kernel knows of a connection
 //! - `pacer`, `pieces`: long messages go out in pieces, and only as fast as the link takes them
 //! - `queue`: what waits for one link
-//! - `datagrams`: short best-effort messages over UDP
+//! - `datagrams`: best-effort frames over UDP
 //! - `links`: what the rest of the bridge knows of the links
 //! - `handshake`, `connection`: one link, from its handshake to its end
 //! - `tls`, `local`, `sockets`: making connections
@@ -20,9 +20,9 @@ mod datagrams;
 mod failure;
 mod handshake;
 mod keys;
-mod limits;
 pub(crate) mod links;
 mod local;
+mod meter;
 mod pacer;
 mod pieces;
 mod queue;

@@ -1,7 +1,6 @@
 //! The send queue of one link. It accepts every packet at once, and hands out higher priorities first.
 
-use super::batch::Batch;
-use super::pacer::WHOLE_BATCH;
+use super::batch::{Batch, WHOLE_BATCH};
 use super::pieces::Splitter;
 use std::collections::VecDeque;
 use std::time::{Duration, Instant};
@@ -145,11 +144,6 @@ impl Queue {
             lower.passed_by += batch.bytes().len();
         }
         Some(Popped { batch, is_bulk })
-    }
-
-    /// For how long the oldest request or response has waited.
-    pub(super) fn wait_of_calls(&self, now: Instant) -> Duration {
-        self.lines[SERVICES].packets.front().map_or(Duration::ZERO, |(since, _)| now - *since)
     }
 
     /// The bytes of a priority that wait, and belong to no feed.

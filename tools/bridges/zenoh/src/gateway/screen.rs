@@ -123,6 +123,11 @@ impl Screen {
         let follows = |known: &Unfinished| fragment.sn == known.last.wrapping_add(1) || fragment.sn == 0;
         let known = self.unfinished.remove(&channel).filter(|known| fragment.ext_first.is_none() && follows(known));
         let is_first = known.is_none();
+        let may_be_datagram = priority == Priority::RealTime && fragment.reliability == Reliability::BestEffort;
+        if is_first && may_be_datagram && fragment.ext_first.is_none() {
+            // An earlier fragment was lost.
+            return;
+        }
         let mut message = known.unwrap_or_else(|| self.begin(direction, &fragment, out));
         message.bytes += batch.bytes().len();
         message.last = fragment.sn;
@@ -134,7 +139,7 @@ impl Screen {
         let first_loss = Loss::of_whole(message.head.as_ref().is_some_and(|head| head.is_droppable));
         let packet = |batch, is_first, is_feed| {
             let loss = if is_first { first_loss } else { Loss::WithFirstFragment };
-            Packet { loss, is_feed, ..Packet::plain(batch, priority) }
+            Packet { batch, priority, loss, is_feed, is_datagram: is_feed && may_be_datagram }
         };
         let before = out.packets.len();
         match &mut message.handling {

@@ -172,8 +172,7 @@ impl Shared {
         socket.set_tcp_nodelay(true)?;
         // Some sandboxes lack these two socket options. They only lower the latency, so errors are ignored.
         let _ = socket.set_tcp_notsent_lowat(UNSENT).and(socket.set_tcp_thin_linear_timeouts(true));
-        // The default takes each lost packet for congestion, and so uses only a part of a mobile link. If the kernel
-        // lacks BBR, a link that loses packets reports that.
+        // The default takes each lost packet for congestion, and so uses only a part of a mobile link.
         let _ = socket.set_tcp_congestion(b"bbr");
         Ok(())
     }

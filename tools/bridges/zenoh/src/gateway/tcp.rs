@@ -13,18 +13,19 @@ pub(super) fn unacknowledged(socket: &OwnedFd) -> Option<usize> {
     usize::try_from(count).ok().filter(|_| status == 0)
 }
 
-/// The state of a connection.
+/// The state of a connection. The counts are totals since its start.
+#[derive(Clone, Copy)]
 pub(super) struct Info {
     pub(super) round_trip: Duration,
-    /// How many segments were sent again so far.
-    pub(super) retransmitted: u32,
-    /// The retransmission timer has expired, and not all that was sent before has been acknowledged yet.
-    pub(super) is_stalled: bool,
+    pub(super) least_round_trip: Duration,
+    pub(super) since_acknowledgement: Duration,
+    pub(super) acknowledged_bytes: u64,
+    pub(super) segments: u32,
+    pub(super) retransmitted_segments: u32,
 }
 
 /// `None`: the kernel does not report it.
 pub(super) fn info(socket: &OwnedFd) -> Option<Info> {
-    const CA_LOSS: u8 = 4;
     let mut length = size_of::<libc::tcp_info>() as libc::socklen_t;
     // SAFETY: `tcp_info` has only integers. The descriptor is open, and the kernel writes at most `length` bytes.
     let (status, info) = unsafe {
@@ -34,8 +35,11 @@ pub(super) fn info(socket: &OwnedFd) -> Option<Info> {
     };
     (status == 0).then_some(Info {
         round_trip: Duration::from_micros(info.tcpi_rtt.into()),
-        retransmitted: info.tcpi_total_retrans,
-        is_stalled: info.tcpi_ca_state == CA_LOSS,
+        least_round_trip: Duration::from_micros(info.tcpi_min_rtt.into()),
+        since_acknowledgement: Duration::from_millis(info.tcpi_last_ack_recv.into()),
+        acknowledged_bytes: info.tcpi_bytes_acked,
+        segments: info.tcpi_data_segs_out,
+        retransmitted_segments: info.tcpi_total_retrans,
     })
 }
 

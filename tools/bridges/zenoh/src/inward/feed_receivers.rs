@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use shoal_bridge_core::files::LeftFile;
 use shoal_bridge_core::time::{now, Time};
 use shoal_bridge_core::traffic::Counter;
-use shoal_bridge_feed::ends::{Sink, Tally, Transmit};
+use shoal_bridge_feed::ends::{Lane, Sink, Tally, Transmit};
 use shoal_bridge_feed::receiver::FeedReceiver;
 use shoal_rmw::Context;
 use std::collections::{HashMap, HashSet};
@@ -59,6 +59,10 @@ pub(crate) struct FeedReceivers {
 fn receive(all: &All, tallies: &Mutex<Tallies>, inbox: &Inbox, sample: &Sample) {
     let Some(frame) = sample.attachment().and_then(|attached| Frame::parse(&attached.to_bytes())) else { return };
     let known = all.lock().get(&frame.feed).cloned();
+    if let (FrameBody::Offer(_) | FrameBody::Entries(_), Some(feed)) = (&frame.says, &known) {
+        let is_datagram = sample.priority() == Priority::RealTime;
+        feed.lock().receiver.answer_lane = if is_datagram { Lane::Datagram } else { Lane::Urgent };
+    }
     match (&frame.says, known) {
         (FrameBody::Entries(entries), Some(feed)) => {
             let timing = match &frame.extension {

@@ -74,7 +74,8 @@ impl Clocks {
             }
             let ((queued_bytes, dropped_packets), measured) = (link.congestion(), shared.lock().neighbour.clone());
             let (certificate, datagrams) = (link.certificate.clone(), link.state().has_datagrams);
-            let limit = link.state().limit.map(str::to_owned);
+            let busy = link.reading().filter(|reading| reading.was_busy);
+            let limit = busy.map(|reading| format!("messages wait for this link. {reading}"));
             all.push(Neighbour { certificate, datagrams, limit, queued_bytes, dropped_packets, ..measured });
         }
         all.sort_by(|one, other| one.address.cmp(&other.address));

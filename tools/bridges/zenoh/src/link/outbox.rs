@@ -54,7 +54,8 @@ pub(crate) struct Outbox {
 impl Outbox {
     /// Sends a frame that overtakes all queued messages.
     pub(crate) fn answer(&self, to: Site, feed: Id, round: u32, says: FrameBody) {
-        self.send(to, feed, Transmit::urgent(round, says), Priorities::fixed(Priority::DataHigh));
+        let lane = if feed == frame::BY_DATAGRAM { Lane::Datagram } else { Lane::Urgent };
+        self.send(to, feed, Transmit { lane, ..Transmit::urgent(round, says) }, Priorities::fixed(Priority::DataHigh));
     }
 
     /// Sends a frame.

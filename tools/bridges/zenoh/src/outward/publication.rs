@@ -14,7 +14,7 @@ use shoal_bridge_core::policy::{Congestion, Policy};
 use shoal_bridge_core::time::{now, span, Time};
 use shoal_bridge_core::traffic::Traffic;
 use shoal_bridge_feed::path::Path;
-use shoal_bridge_feed::sender::{FeedSender, Step, TooLong};
+use shoal_bridge_feed::sender::{Detour, FeedSender, Step, TooLong};
 use shoal_rmw::tools::{is_lossless, kept, Relay};
 use shoal_rmw::{Context, History, KeyFields, Qos, Reliability};
 use std::hash::{BuildHasher, RandomState};
@@ -121,7 +121,10 @@ impl Publication {
     pub(super) fn resume(&mut self) {
         self.must_confirm = true;
         match &mut self.transport {
-            Transport::Feed(_, feed) => feed.offer_again(),
+            Transport::Feed(_, feed) => {
+                feed.hurry(Detour::None);
+                feed.offer_again();
+            }
             Transport::Refused(_) => {
                 for bound in self.local.join_points.values_mut() {
                     *bound = self.local.progress.head;
@@ -162,8 +165,15 @@ impl Publication {
         }
     }
 
-    pub(super) fn is_unanswered(&self) -> bool {
-        matches!(&self.transport, Transport::Feed(_, feed) if feed.is_unanswered())
+    pub(super) fn unanswered_since(&self) -> Option<Time> {
+        let Transport::Feed(_, feed) = &self.transport else { return None };
+        feed.unanswered_since()
+    }
+
+    pub(super) fn hurry(&mut self, detour: Detour) {
+        if let Transport::Feed(_, feed) = &mut self.transport {
+            feed.hurry(detour);
+        }
     }
 
     /// Handles a frame from the receiver of the feed. Returns the message and byte counts that it confirms.

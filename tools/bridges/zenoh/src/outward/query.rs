@@ -75,8 +75,7 @@ pub(super) fn send(
             .target(QueryTarget::AllComplete)
             .consolidation(ConsolidationMode::None)
             .allowed_destination(Locality::Remote)
-            // A cancel is always short, and must not wait for the long request or response of another call. It
-            // shares no priority with reliable feeds, whose datagrams would overtake it.
+            // A cancel is always short, and must not wait for the long request or response of another call.
             .priority(if key_has_part(key, CANCEL_GOAL) { Priority::RealTime } else { Priority::Data })
             .timeout(if asks_for_result(key) { RESULT } else { LONGEST_CALL })
             .callback(move |reply| query.answer(reply))

@@ -4,6 +4,7 @@ use super::ledger::Page;
 use super::publication::{Destination, Publication};
 use super::sample_sender::Turn;
 use crate::format::frame::{Frame, Id, Site};
+use crate::gateway::links::Links;
 use crate::link::outbox::Outbox;
 use crate::routes::exports::Exports;
 use shoal_bridge_core::local::outbound::{Outbound, Sending};
@@ -12,6 +13,7 @@ use shoal_bridge_core::policy::{Budget, Policy};
 use shoal_bridge_core::time::{least, now, Time};
 use shoal_bridge_core::traffic::Counter;
 use shoal_bridge_feed::path::Path;
+use shoal_bridge_feed::sender::Detour;
 use shoal_rmw::tools::Relay;
 use shoal_rmw::{Gid, Result};
 use std::collections::{HashMap, HashSet};
@@ -124,8 +126,15 @@ impl Route {
         self.outbound.publications.values().filter_map(Publication::feed)
     }
 
-    pub(super) fn is_unanswered(&self) -> bool {
-        self.outbound.publications.values().any(Publication::is_unanswered)
+    pub(super) fn unanswered_since(&self) -> Option<Time> {
+        self.outbound.publications.values().filter_map(Publication::unanswered_since).min()
+    }
+
+    pub(super) fn hurry(&mut self, detour: Detour) {
+        for publication in self.outbound.publications.values_mut() {
+            publication.hurry(detour);
+        }
+        self.due = Some(Time::default());
     }
 
     pub(super) fn has_feed(&self, feed: Id) -> bool {
@@ -133,24 +142,28 @@ impl Route {
     }
 
     /// Handles a protocol message from the bridge that receives a publisher's stream (its *feed*).
-    pub(super) fn hear(&mut self, now: Time, frame: Frame, path: &mut Path) {
+    pub(super) fn hear(&mut self, now: Time, frame: Frame, path: &mut Path, links: &Links) {
         if let Some(publication) =
             self.outbound.publications.values_mut().find(|publication| publication.feed() == Some(frame.feed))
         {
             let confirmed = publication.hear(now, frame, &self.outbound.relays, path);
             let replaced = publication.due_to_link(confirmed.dropped);
             self.counter.add(confirmed);
-            self.report_replaced(now, replaced, path);
+            if replaced > 0 {
+                self.report_replaced(now, replaced, links);
+            }
             self.due = Some(now);
         }
     }
 
     /// Reports the messages that the link has not carried in time, unless the user has set a limit that drops them.
-    fn report_replaced(&mut self, now: Time, count: u64, path: &Path) {
-        let Destination { name, peer, .. } = &self.destination;
+    fn report_replaced(&mut self, now: Time, count: u64, links: &Links) {
+        let Destination { name, peer, site, .. } = &self.destination;
         if self.budget.as_ref().is_some_and(|it| !it.policy.is_limited() && it.policy.max_age.is_none()) {
-            let cause = path.link.limit.unwrap_or("the link was too slow for them, or down");
-            let reason = format_args!("they were replaced or had expired before they could go to {peer}: {cause}");
+            let link = site.and_then(|site| links.to(site));
+            let measured = link.and_then(|link| Some(format!(". To {}, {}", link.address, link.reading()?)));
+            let measured = measured.unwrap_or_default();
+            let reason = format_args!("they were outdated before they could go to {peer}{measured}");
             self.losses.report(now, name, count, reason);
         }
     }

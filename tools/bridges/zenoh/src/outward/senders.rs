@@ -3,6 +3,7 @@
 use super::ledger::{self, Ledger};
 use super::publication::Destination;
 use super::route::{Paths, Route};
+use super::silence::Wait;
 use crate::format::frame::{Frame, FrameBody, Id, Site};
 use crate::link::outbox::Outbox;
 use crate::routes::entity::Entity;
@@ -11,9 +12,10 @@ use crate::routes::sites::Sites;
 use shoal_bridge_core::policy::{Policy, TopicSetting};
 use shoal_bridge_core::time::{least, Time};
 use shoal_bridge_core::traffic::Counters;
+use shoal_bridge_feed::sender::Detour;
 use shoal_rmw::tools::Relay;
 use shoal_rmw::{Context, Result, Waitable};
-use std::collections::{BTreeSet, HashMap, HashSet};
+use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Instant;
 
@@ -111,7 +113,7 @@ impl Senders {
         let route = key.and_then(|key| self.routes.get_mut(&(site, key))).filter(|route| route.has_feed(feed));
         let Some(route) = route else { return outbox.answer(frame.from, feed, frame.round, FrameBody::Closed) };
         self.feeds.entry(feed).or_insert_with(|| route.destination.key.clone());
-        route.hear(now, frame, self.paths.entry(site).or_default());
+        route.hear(now, frame, self.paths.entry(site).or_default(), &outbox.links);
     }
 
     /// Sends the new messages of all topics, and returns the time at which to call again.
@@ -121,8 +123,23 @@ impl Senders {
     }
 
     /// The sites for whose answers a feed waits.
-    pub(crate) fn awaited_sites(&self) -> BTreeSet<Site> {
-        self.routes.values().filter(|route| route.is_unanswered()).filter_map(|route| route.destination.site).collect()
+    pub(crate) fn awaited_sites(&self) -> HashMap<Site, Wait> {
+        let mut waits = HashMap::new();
+        for route in self.routes.values() {
+            let Some((site, since)) = route.destination.site.zip(route.unanswered_since()) else { continue };
+            let path = self.paths.get(&Some(site));
+            let round_trip = path.map(|path| path.round_trip().max(path.link.round_trip)).unwrap_or_default();
+            let wait = waits.entry(site).or_insert(Wait { since, round_trip });
+            wait.since = wait.since.min(since);
+        }
+        waits
+    }
+
+    /// Tells the feeds to a site that it answers again, and by which way.
+    pub(crate) fn hurry(&mut self, site: Site, detour: Detour) {
+        for route in self.routes.values_mut().filter(|route| route.destination.site == Some(site)) {
+            route.hurry(detour);
+        }
     }
 
     /// Forgets the feeds and the sites that have ended.
@@ -135,7 +152,7 @@ impl Senders {
     /// Tells the feeds the state of their links.
     pub(crate) fn note_links(&mut self, outbox: &Outbox) {
         for (site, path) in &mut self.paths {
-            path.link = site.map(|site| outbox.links.state(site)).unwrap_or_default();
+            path.link = site.and_then(|site| outbox.links.to(site)).map(|link| link.state()).unwrap_or_default();
         }
     }
 

@@ -1,56 +1,115 @@
-//! Finds the sites that have stopped answering, long before their links time out. A DDS bridge then sends to them.
+//! Finds the sites that have stopped answering, long before their links time out, and notices when they answer again.
 //!
-//! A missing receipt proves nothing, because a long message may be on its way. So the site gets an urgent question.
+//! A missing receipt proves nothing, because a long message may be on its way. So the site gets an urgent question over
+//! TCP. While that is unanswered, the site is also asked with datagrams. TCP doubles its pauses during a dropout, so
+//! datagrams get through first, and the feeds then take that *detour* until TCP has caught up. The questions go from end
+//! to end, so the dropout may be on any link of the way.
 
-use crate::format::frame::Site;
+use crate::format::frame::{Id, Site, BY_DATAGRAM, BY_STREAM};
 use shoal_bridge_core::time::Time;
+use shoal_bridge_feed::sender::Detour;
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
-/// How often the feeds are checked, as long as the bridge has work.
+/// How often the feeds are checked, as long as they wait for answers. Questions are repeated at every second check.
 const INTERVAL: Duration = Duration::from_millis(50);
 
-/// After a feed has waited this long without any frame from its site, the site is asked, and then counts as silent.
+/// A site is asked when a receipt takes this much longer than a round trip, and with datagrams when the answer does.
 const ASK_AFTER: Duration = Duration::from_millis(150);
-const SILENT_AFTER: Duration = Duration::from_millis(500);
 
-struct Wait {
-    since: Time,
-    was_asked: bool,
+/// A site counts as silent when no frame has come from it for this long while it is asked.
+const SILENT_AFTER: Duration = Duration::from_millis(350);
+
+/// So many datagrams in a row that get no answer show a dropout, and not merely a packet that TCP has to repeat.
+const DROPOUT: u32 = 3;
+
+/// The oldest unanswered frame to a site.
+pub(crate) struct Wait {
+    pub(crate) since: Time,
+    pub(crate) round_trip: Duration,
+}
+
+/// The questions to a site that TCP has not answered.
+struct Inquiry {
+    /// When the inquiry began, or a frame came.
+    heard: Time,
+    next: Time,
+    round_trip: Duration,
+    /// The numbers of the last question by datagram, and of the last one that was answered.
+    asked: u32,
+    answered: u32,
+    detour: Detour,
 }
 
 #[derive(Default)]
 pub(crate) struct Silence {
-    waits: HashMap<Site, Wait>,
+    inquiries: HashMap<Site, Inquiry>,
+    /// When each awaited site last answered over TCP.
+    answered: HashMap<Site, Time>,
     /// The earliest time of the next [`review`](Self::review).
     pub(crate) next: Time,
 }
 
 impl Silence {
-    pub(crate) fn note_frame(&mut self, from: Site) {
-        self.waits.remove(&from);
+    /// Records a frame about this feed and round. If it is the answer that feeds have waited for, returns their way.
+    pub(crate) fn note_frame(&mut self, now: Time, from: Site, feed: Id, round: u32) -> Option<Detour> {
+        let inquiry = self.inquiries.get_mut(&from)?;
+        inquiry.heard = now;
+        match feed {
+            BY_STREAM => {
+                self.answered.insert(from, now);
+                self.inquiries.remove(&from).filter(|inquiry| inquiry.asked > 0).map(|_| Detour::None)
+            }
+            BY_DATAGRAM if (inquiry.answered + 1..=inquiry.asked).contains(&round) => {
+                let had_dropout = round - inquiry.answered > DROPOUT;
+                inquiry.detour = inquiry.detour.max(if had_dropout { Detour::Long } else { Detour::Short });
+                inquiry.answered = round;
+                Some(inquiry.detour)
+            }
+            _ => None,
+        }
+    }
+
+    /// Ends the detour to a site whose bridge has appeared or disappeared.
+    pub(crate) fn end_detour(&mut self, site: Site) {
+        self.inquiries.entry(site).and_modify(|inquiry| inquiry.detour = Detour::None);
     }
 
     pub(crate) fn is_waiting(&self) -> bool {
-        !self.waits.is_empty()
+        !self.inquiries.is_empty() || !self.answered.is_empty()
     }
 
-    /// `awaited` are the sites for whose answers a feed waits. Returns the silent ones.
-    pub(crate) fn review(&mut self, now: Time, awaited: BTreeSet<Site>, mut ask: impl FnMut(Site)) -> BTreeSet<Site> {
+    /// Asks the questions that are due, each with its feed and round. Returns the silent sites.
+    pub(crate) fn review(
+        &mut self,
+        now: Time,
+        awaited: &HashMap<Site, Wait>,
+        mut ask: impl FnMut(Site, Id, u32),
+    ) -> BTreeSet<Site> {
         self.next = now + INTERVAL;
-        self.waits.retain(|site, _| awaited.contains(site));
-        let mut silent = BTreeSet::new();
-        for site in awaited {
-            let wait = self.waits.entry(site).or_insert(Wait { since: now, was_asked: false });
-            if wait.was_asked && now - wait.since >= SILENT_AFTER {
-                silent.insert(site);
-            } else if !wait.was_asked && now - wait.since >= ASK_AFTER {
-                // A bridge that was held up gives the site the whole time to answer.
-                *wait = Wait { since: now - ASK_AFTER, was_asked: true };
-                ask(site);
+        self.answered.retain(|site, _| awaited.contains_key(site));
+        self.inquiries.retain(|site, inquiry| awaited.contains_key(site) || inquiry.detour != Detour::None);
+        for (&site, &Wait { since, round_trip }) in awaited {
+            let since = since.max(*self.answered.entry(site).or_default());
+            if now - since >= ASK_AFTER + round_trip && !self.inquiries.contains_key(&site) {
+                ask(site, BY_STREAM, 0);
+                let next = now + ASK_AFTER + round_trip;
+                let inquiry = Inquiry { heard: now, next, round_trip, asked: 0, answered: 0, detour: Detour::None };
+                self.inquiries.insert(site, inquiry);
             }
         }
-        silent
+        for (&site, inquiry) in self.inquiries.iter_mut().filter(|(_, inquiry)| inquiry.next <= now) {
+            inquiry.next = now + inquiry.round_trip.max(2 * INTERVAL);
+            inquiry.asked += 1;
+            // The first question is lost if its link has ended.
+            ask(site, BY_STREAM, 0);
+            ask(site, BY_DATAGRAM, inquiry.asked);
+        }
+        self.inquiries
+            .iter()
+            .filter(|(_, inquiry)| now - inquiry.heard >= SILENT_AFTER)
+            .map(|(site, _)| *site)
+            .collect()
     }
 }
 
@@ -58,20 +117,37 @@ impl Silence {
 mod tests {
     use super::*;
 
+    fn at(millis: u64) -> Time {
+        Time::default() + Duration::from_millis(millis)
+    }
+
+    /// Returns the questions to a site that has been awaited from the start, and whether it is silent.
+    fn review(silence: &mut Silence, millis: u64) -> (Vec<(Id, u32)>, bool) {
+        let (awaited, mut asked) = ([(7, Wait { since: at(0), round_trip: Duration::ZERO })].into(), Vec::new());
+        let silent = silence.review(at(millis), &awaited, |_, feed, round| asked.push((feed, round)));
+        (asked, silent.contains(&7))
+    }
+
     #[test]
     fn a_site_is_silent_only_while_it_leaves_an_urgent_question_unanswered() {
-        let mut silence = Silence::default();
-        let mut asked = Vec::new();
-        let mut silent_at = |silence: &mut Silence, millis| {
-            let now = Time::default() + Duration::from_millis(millis);
-            Vec::from_iter(silence.review(now, [1, 2].into(), |site| asked.push(site)))
-        };
-        assert!(silent_at(&mut silence, 0).is_empty());
-        assert!(silent_at(&mut silence, 2000).is_empty());
-        silence.note_frame(1);
-        assert_eq!(silent_at(&mut silence, 2350), [2]);
-        silence.note_frame(2);
-        assert!(silent_at(&mut silence, 2400).is_empty());
-        assert_eq!(asked, [1, 2]);
+        let silence = &mut Silence::default();
+        assert_eq!(review(silence, 0), (vec![], false));
+        assert_eq!(review(silence, 2000), (vec![(BY_STREAM, 0)], false));
+        assert_eq!(review(silence, 2350), (vec![(BY_STREAM, 0), (BY_DATAGRAM, 1)], true));
+        assert_eq!(silence.note_frame(at(2360), 7, 99, 1), None);
+        assert_eq!(review(silence, 2400), (vec![], false));
+    }
+
+    #[test]
+    fn feeds_take_the_detour_while_only_datagrams_are_answered_and_long_ones_only_after_a_dropout() {
+        let silence = &mut Silence::default();
+        for millis in (1000..2000).step_by(50) {
+            review(silence, millis);
+        }
+        let answers = [(BY_DATAGRAM, 1), (BY_DATAGRAM, 3), (BY_DATAGRAM, 7), (BY_DATAGRAM, 8), (BY_STREAM, 0)];
+        let ways = answers.map(|(feed, round)| silence.note_frame(at(2000), 7, feed, round));
+        assert_eq!(ways, [Detour::Short, Detour::Short, Detour::Long, Detour::Long, Detour::None].map(Some));
+        assert_eq!(silence.note_frame(at(2000), 7, BY_DATAGRAM, 9), None);
+        assert_eq!(review(silence, 2100), (vec![], false));
     }
 }

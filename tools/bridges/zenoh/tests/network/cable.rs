@@ -14,6 +14,8 @@ struct Shared {
     is_dropped: AtomicBool,
     /// While a test holds this lock, what is sent waits.
     gate: RwLock<()>,
+    /// So many more datagrams are lost.
+    datagrams_to_lose: AtomicUsize,
     /// What both sides have sent.
     bytes: AtomicUsize,
     ends: Mutex<Vec<TcpStream>>,
@@ -77,11 +79,18 @@ impl Cable {
             let (mut buffer, mut near) = ([0; 2000], far);
             while !shared.is_dropped.load(SeqCst) {
                 let Ok((length, from)) = socket.recv_from(&mut buffer) else { continue };
+                if shared.datagrams_to_lose.fetch_update(SeqCst, SeqCst, |count| count.checked_sub(1)).is_ok() {
+                    continue;
+                }
                 near = if from == far { near } else { from };
                 let _ = socket.send_to(&buffer[..length], if from == far { near } else { far });
             }
         });
         cable
+    }
+
+    pub fn lose_datagrams(&self, count: usize) {
+        self.shared.datagrams_to_lose.store(count, SeqCst);
     }
 
     pub fn bytes(&self) -> usize {

@@ -156,6 +156,37 @@ fn best_effort_arrives_over_udp_while_tcp_is_held_up() {
 }
 
 #[test]
+fn commands_and_images_return_before_tcp_does_after_a_dropout_behind_a_hub() {
+    let (endpoint, options) = (endpoint(), ["--link-timeout", "600"]);
+    let (_hub, cable) = (Computer::new("hub", ["--listen", &endpoint], &options), Cable::with_udp(&endpoint));
+    let robot = Computer::new("robot", ["--connect", &cable.endpoint], &options);
+    let laptop = Computer::new("laptop", ["--connect", &endpoint], &options);
+    let streams = [(&laptop, &robot, "/cmd_vel", 50), (&robot, &laptop, "/image", 30_000)];
+    let streams = streams.map(|(from, to, name, length)| {
+        (publisher(&from.node, name, depth(1)), subscription(&to.node, name, depth(1)), length)
+    });
+    let until_both_arrive = |byte: u8| {
+        for (publisher, subscription, length) in &streams {
+            let body = vec![byte; *length];
+            until("a new message", || {
+                send(publisher, body.clone());
+                take_all(subscription).contains(&body).then_some(())
+            });
+        }
+    };
+    until("UDP on both links", || {
+        until_both_arrive(0);
+        [&robot, &laptop].iter().all(|it| it.status().links.iter().any(|link| link.datagrams)).then_some(())
+    });
+
+    cable.lose_datagrams(60);
+    let held = cable.hold();
+    until_both_arrive(1);
+    drop(held);
+    until_both_arrive(2);
+}
+
+#[test]
 fn a_deadline_is_missed_when_the_link_is_silent() {
     let pair = pair(&[], &[]);
     let (publisher, subscription) = pair.topic("/t", Qos { deadline: SECOND / 5, ..depth(1) });
