@@ -20,8 +20,14 @@ const ASK_AFTER: Duration = Duration::from_millis(150);
 /// A site counts as silent when no frame has come from it for this long while it is asked.
 const SILENT_AFTER: Duration = Duration::from_millis(350);
 
+/// An answer that comes after the next question doubles the time between questions, up to this one.
+const LONGEST_PAUSE: Duration = Duration::from_secs(2);
+
 /// So many datagrams in a row that get no answer show a dropout, and not merely a packet that TCP has to repeat.
 const DROPOUT: u32 = 3;
+
+/// The question over TCP is lost only if its link ends, so it is repeated with one datagram in so many.
+const DATAGRAMS_PER_REPETITION: u32 = 8;
 
 /// The oldest unanswered frame to a site.
 pub(crate) struct Wait {
@@ -34,8 +40,11 @@ struct Inquiry {
     /// When the inquiry began, or a frame came.
     heard: Time,
     next: Time,
-    round_trip: Duration,
-    /// The numbers of the last question by datagram, and of the last one that was answered.
+    /// The time between two questions. It is at least a round trip, so that they do not fill a slow link.
+    pause: Duration,
+    /// The number of the first question by datagram, which differs from those of earlier inquiries.
+    first: u32,
+    /// How many of those questions were asked, and which one was answered last.
     asked: u32,
     answered: u32,
     detour: Detour,
@@ -46,6 +55,8 @@ pub(crate) struct Silence {
     inquiries: HashMap<Site, Inquiry>,
     /// When each awaited site last answered over TCP.
     answered: HashMap<Site, Time>,
+    /// How many questions by datagram all inquiries have asked.
+    asked: u32,
     /// The earliest time of the next [`review`](Self::review).
     pub(crate) next: Time,
 }
@@ -55,15 +66,19 @@ impl Silence {
     pub(crate) fn note_frame(&mut self, now: Time, from: Site, feed: Id, round: u32) -> Option<Detour> {
         let inquiry = self.inquiries.get_mut(&from)?;
         inquiry.heard = now;
+        let number = round.wrapping_sub(inquiry.first).wrapping_add(1);
         match feed {
             BY_STREAM => {
                 self.answered.insert(from, now);
                 self.inquiries.remove(&from).filter(|inquiry| inquiry.asked > 0).map(|_| Detour::None)
             }
-            BY_DATAGRAM if (inquiry.answered + 1..=inquiry.asked).contains(&round) => {
-                let had_dropout = round - inquiry.answered > DROPOUT;
+            BY_DATAGRAM if (inquiry.answered + 1..=inquiry.asked).contains(&number) => {
+                let had_dropout = number - inquiry.answered > DROPOUT;
                 inquiry.detour = inquiry.detour.max(if had_dropout { Detour::Long } else { Detour::Short });
-                inquiry.answered = round;
+                inquiry.answered = number;
+                if number < inquiry.asked {
+                    inquiry.pause = LONGEST_PAUSE.min(2 * inquiry.pause);
+                }
                 Some(inquiry.detour)
             }
             _ => None,
@@ -93,17 +108,26 @@ impl Silence {
             let since = since.max(*self.answered.entry(site).or_default());
             if now - since >= ASK_AFTER + round_trip && !self.inquiries.contains_key(&site) {
                 ask(site, BY_STREAM, 0);
-                let next = now + ASK_AFTER + round_trip;
-                let inquiry = Inquiry { heard: now, next, round_trip, asked: 0, answered: 0, detour: Detour::None };
+                let inquiry = Inquiry {
+                    heard: now,
+                    next: now + ASK_AFTER + round_trip,
+                    pause: round_trip.max(2 * INTERVAL),
+                    first: self.asked,
+                    asked: 0,
+                    answered: 0,
+                    detour: Detour::None,
+                };
                 self.inquiries.insert(site, inquiry);
             }
         }
         for (&site, inquiry) in self.inquiries.iter_mut().filter(|(_, inquiry)| inquiry.next <= now) {
-            inquiry.next = now + inquiry.round_trip.max(2 * INTERVAL);
+            ask(site, BY_DATAGRAM, inquiry.first.wrapping_add(inquiry.asked));
+            inquiry.next = now + inquiry.pause;
             inquiry.asked += 1;
-            // The first question is lost if its link has ended.
-            ask(site, BY_STREAM, 0);
-            ask(site, BY_DATAGRAM, inquiry.asked);
+            self.asked = self.asked.wrapping_add(1);
+            if inquiry.asked % DATAGRAMS_PER_REPETITION == 0 {
+                ask(site, BY_STREAM, 0);
+            }
         }
         self.inquiries
             .iter()
@@ -133,7 +157,7 @@ mod tests {
         let silence = &mut Silence::default();
         assert_eq!(review(silence, 0), (vec![], false));
         assert_eq!(review(silence, 2000), (vec![(BY_STREAM, 0)], false));
-        assert_eq!(review(silence, 2350), (vec![(BY_STREAM, 0), (BY_DATAGRAM, 1)], true));
+        assert_eq!(review(silence, 2350), (vec![(BY_DATAGRAM, 0)], true));
         assert_eq!(silence.note_frame(at(2360), 7, 99, 1), None);
         assert_eq!(review(silence, 2400), (vec![], false));
     }
@@ -144,10 +168,23 @@ mod tests {
         for millis in (1000..2000).step_by(50) {
             review(silence, millis);
         }
-        let answers = [(BY_DATAGRAM, 1), (BY_DATAGRAM, 3), (BY_DATAGRAM, 7), (BY_DATAGRAM, 8), (BY_STREAM, 0)];
+        let answers = [(BY_DATAGRAM, 0), (BY_DATAGRAM, 2), (BY_DATAGRAM, 6), (BY_DATAGRAM, 7), (BY_STREAM, 0)];
         let ways = answers.map(|(feed, round)| silence.note_frame(at(2000), 7, feed, round));
         assert_eq!(ways, [Detour::Short, Detour::Short, Detour::Long, Detour::Long, Detour::None].map(Some));
         assert_eq!(silence.note_frame(at(2000), 7, BY_DATAGRAM, 9), None);
         assert_eq!(review(silence, 2100), (vec![], false));
+    }
+
+    #[test]
+    fn questions_do_not_fill_a_link_whose_answers_are_slow() {
+        let (silence, mut answers) = (&mut Silence::default(), HashMap::new());
+        for millis in (0..20_000).step_by(50) {
+            let datagrams = review(silence, millis).0.into_iter().filter(|(feed, _)| *feed == BY_DATAGRAM);
+            answers.extend(datagrams.map(|(_, round)| (millis + 1000, round)));
+            if let Some(round) = answers.get(&millis) {
+                assert_eq!(silence.note_frame(at(millis), 7, BY_DATAGRAM, *round), Some(Detour::Short));
+            }
+        }
+        assert!(answers.len() < 25, "{}", answers.len());
     }
 }
