@@ -128,6 +128,7 @@ fn new_source(setup: &ReaderSetup, found: &Found<'_>, history: Option<u64>) -> S
     let bound = if is_read_by_key { 0 } else { bound };
     let mut source = Source::new(SourceId::Writer(found.slot), context_id, start, bound);
     source.has_key_history = has_key_history;
+    source.is_history_owed = is_new;
     let (context, endpoint) = found.hot.owner();
     source.context = context;
     source.endpoint = endpoint;

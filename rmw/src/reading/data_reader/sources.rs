@@ -318,7 +318,7 @@ impl Sources {
     /// Works like [`pass`](Self::pass), but the reader has no claim to the samples that were sent before it joined.
     pub(super) fn pass_live(&mut self, index: usize, last: u64, fate: Fate) {
         let source = &self.list[index];
-        if source.watermark < source.bound {
+        if source.watermark < source.bound && !source.is_history_owed {
             self.pass(index, last.min(source.bound), Fate::Unowed);
         }
         self.pass(index, last, fate);

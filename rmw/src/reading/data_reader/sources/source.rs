@@ -116,6 +116,8 @@ pub(crate) struct Source {
     pub(crate) start: u64,
     /// The source's last sample when the reader joined. Samples up to this one are history.
     pub(crate) bound: u64,
+    /// The reader has a claim to the history, too: it is a tap for which the data writer has kept its first samples.
+    pub(crate) is_history_owed: bool,
     /// How many days (see `shoal_publisher_end_of_day` in `shoal.h`) the source had ended when the reader joined.
     pub(crate) days_before: u64,
     /// The last sample whose send time the reader has looked up, and that time.
@@ -162,6 +164,7 @@ impl Source {
             journal: JournalLink::Absent,
             start,
             bound,
+            is_history_owed: false,
             days_before: 0,
             cached_time: Cell::new(None),
             watermark: start,
