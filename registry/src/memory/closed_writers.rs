@@ -43,17 +43,25 @@ impl<'a> Lingering<'a> {
     /// Like [`is_drained`](Self::is_drained), for a slot whose directory word (state, kind and topic hash) the caller
     /// has just read.
     pub(crate) fn is_unwanted(&self, index: u32, word: Word) -> bool {
+        // Listing the followers would take a scan of the directory for each data writer.
+        if self.graph.map.hot(index).is_some_and(|hot| self.awaits_follower(index, word, hot)) {
+            return false;
+        }
         let mut is_wanted = false;
-        self.for_each_wanting(index, word, &mut |_| is_wanted = true);
+        self.for_each_wanting_reader(index, word, &mut |_| is_wanted = true);
         !is_wanted
     }
 
     /// Calls `f` for each reader and follower that would still get something of this ended data writer.
     fn for_each_wanting(&self, index: u32, word: Word, f: &mut dyn FnMut(&Found<'_>)) {
-        let Some(hot) = self.graph.map.hot(index) else { return };
-        if self.awaits_follower(index, word, hot) {
+        if self.graph.map.hot(index).is_some_and(|hot| self.awaits_follower(index, word, hot)) {
             Followers::of(self.graph).for_each(f);
         }
+        self.for_each_wanting_reader(index, word, f);
+    }
+
+    fn for_each_wanting_reader(&self, index: u32, word: Word, f: &mut dyn FnMut(&Found<'_>)) {
+        let Some(hot) = self.graph.map.hot(index) else { return };
         let carries = if word.kind() == Some(Kind::Publisher) { Carries::Messages } else { Carries::Calls };
         let writer =
             WriterFacts { carries, history: 0, backlog: 0, keeps_all: false, is_lossless: false, has_ended: true };
