@@ -1,8 +1,10 @@
 //! Summarizes a bag from its indexes, for `shoal info`.
 
 use crate::check::contents::{Contents, Ending, TopicContents};
+use crate::check::stored::sqlite_outline;
 use crate::check::summarize;
 use crate::error::Result;
+use crate::file::format::Storage;
 use crate::file::index::span;
 use crate::file::packed::is_packed;
 use crate::read::bag::Bag;
@@ -50,9 +52,13 @@ impl Info {
         let path = file.path.display();
         self.has_open_file |= file.ending != Ending::Closed;
         match file.ending {
-            Ending::Closed => {}
             Ending::Growing => self.notes.push(format!("{path} is still being written")),
-            Ending::Open { .. } => self.notes.push(format!("{path} was not closed; `shoal repair` closes it")),
+            Ending::Open { .. } if file.storage == Storage::Mcap => match listing.short_copy_of(&file) {
+                Some(fault) => self.faults.push(fault),
+                None => self.notes.push(format!("{path} was not closed; `shoal repair` closes it")),
+            },
+            // An SQLite file without its end has that as a fault.
+            Ending::Open { .. } | Ending::Closed => {}
         }
         self.faults.extend(file.faults.first().map(|fault| format!("{path} is damaged: {}", fault.what)));
         if !self.storage.contains(file.storage.name()) {
@@ -90,22 +96,40 @@ impl Info {
     fn add_described(&mut self, metadata: &Metadata) {
         self.storage = metadata.at("storage_identifier").text().into();
         self.times = metadata.times();
-        self.add_topics(metadata.at("topics_with_message_count").items().iter().map(|entry| {
-            let text = |key| entry.at("topic_metadata").at(key).text().to_owned();
-            TopicContents {
-                name: text("name"),
-                type_name: text("type"),
-                messages: entry.at("message_count").text().parse().unwrap_or(0),
-                encoding: text("serialization_format"),
-                type_hash: text("type_description_hash"),
-                profiles: text("offered_qos_profiles"),
-            }
-        }));
+        self.add_topics(listed_topics(metadata));
+    }
+
+    /// SQLite can count the messages of a topic only by reading all rows. So the counts are those of `metadata.yaml`,
+    /// if the files have these topics and as many messages.
+    fn with_databases(mut self, files: &[PathBuf], bag: &Bag) -> Option<Info> {
+        let metadata = bag.metadata.as_ref()?;
+        let mut messages = 0;
+        for file in files {
+            let (contents, count) = sqlite_outline(file)?;
+            self.add(contents, &bag.listing);
+            messages += count;
+        }
+        let stored = self.topics.len();
+        self.add_topics(listed_topics(metadata));
+        (self.topics.len() == stored && self.messages() == messages).then_some(self)
     }
 }
 
-/// Summarizes a bag. Messages are read only from files without an index. Files that are compressed as a whole are not
-/// decompressed if `metadata.yaml` has their counts.
+fn listed_topics(metadata: &Metadata) -> impl Iterator<Item = TopicContents> + '_ {
+    metadata.at("topics_with_message_count").items().iter().map(|entry| {
+        let text = |key| entry.at("topic_metadata").at(key).text().to_owned();
+        TopicContents {
+            name: text("name"),
+            type_name: text("type"),
+            messages: entry.at("message_count").text().parse().unwrap_or(0),
+            encoding: text("serialization_format"),
+            type_hash: text("type_description_hash"),
+            profiles: text("offered_qos_profiles"),
+        }
+    })
+}
+
+/// Summarizes a bag. Messages are read only if neither an index nor `metadata.yaml` has their counts.
 ///
 /// # Errors
 /// `path` is not a bag, or none of the bag's files can be read.
@@ -125,6 +149,9 @@ pub fn info(path: &Path) -> Result<Info> {
         ..Info::default()
     };
     info.notes.extend(gaps::of_whole_bag(&bag, bag.notes(), &path.display().to_string()));
+    if let Some(counted) = info.clone().with_databases(&files, &bag) {
+        return Ok(counted);
+    }
     match metadata
         .filter(|found| found.times().is_some() && info.faults.is_empty() && files.iter().all(|file| is_packed(file)))
     {

@@ -48,7 +48,7 @@ pub enum Problem {
     )]
     DiskFull { folder: std::path::PathBuf, free: u64 },
     /// `tail` has read a file whose recorder is gone.
-    #[error("{} was not closed: its recorder has ended without that; {count} can be read", path.display())]
+    #[error("{} was not closed by its recorder, or is a short copy; {count} can be read", path.display())]
     NotClosed { path: std::path::PathBuf, count: String },
     /// `validate` has found faults, and has printed them already.
     #[error("{0} not whole")]

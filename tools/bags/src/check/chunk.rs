@@ -9,10 +9,13 @@ use std::io::Result;
 use std::os::unix::fs::FileExt;
 
 /// What is wrong with a chunk.
-pub(crate) struct ChunkFault {
-    pub(crate) what: String,
-    /// Whether all messages of the chunk can be read despite the fault.
-    pub(crate) is_readable: bool,
+pub(crate) enum ChunkFault {
+    /// Bytes have changed, and may be those of any message.
+    Corrupted(String),
+    /// The chunk is intact, but no topic is known for this many of its messages.
+    UnknownTopics(u64),
+    /// The messages are intact, but the header has a wrong length.
+    WrongLength,
 }
 
 /// A fingerprint of message positions. For each channel it has the number of messages, and a checksum of their times
@@ -27,6 +30,10 @@ impl Places {
         let (count, sum) = self.0.entry(channel).or_default();
         *count += 1;
         *sum = sum.wrapping_add((time ^ offset.rotate_left(32)).wrapping_mul(FACTOR));
+    }
+
+    pub(crate) fn messages(&self) -> u64 {
+        self.0.values().map(|(count, _)| count).sum()
     }
 
     pub(crate) fn counts(&self) -> BTreeMap<u16, u64> {

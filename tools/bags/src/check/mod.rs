@@ -17,7 +17,7 @@ pub(crate) mod frame;
 mod packed;
 pub(crate) mod scan;
 mod source;
-mod stored;
+pub(crate) mod stored;
 pub(crate) mod summary;
 
 use crate::error::{at, Error, Result};

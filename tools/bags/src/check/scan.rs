@@ -13,10 +13,11 @@ use crate::file::fields::{self, MESSAGE_FIELDS, PRIVATE};
 use crate::file::frame::{chunk_header, Frame};
 use crate::file::index::Index;
 use crate::file::items::{Item, Items};
+use crate::file::records::HEAD;
 use mcap::records::{op, ChunkHeader, ChunkIndex, Header, MessageHeader, Record};
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
-use std::io::{Error, Result};
+use std::io::{Error, ErrorKind, Result};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
@@ -24,7 +25,7 @@ use std::os::unix::fs::FileExt;
 pub(crate) enum Section {
     /// An undamaged chunk with correct message indexes.
     Chunk { index: ChunkIndex, tally: Tally },
-    /// Messages without a usable index: those of a truncated or damaged chunk, or one message outside of chunks.
+    /// Messages without a usable index: those of a chunk, which may be truncated, or one message outside of chunks.
     Messages { compression: String, data: Range<u64> },
     /// An attachment or metadata.
     Extra(Frame, Extra),
@@ -58,6 +59,8 @@ pub(crate) struct Scan<'a> {
     pub(crate) index: Index,
     chunk: Option<OpenChunk>,
     parts: VecDeque<Section>,
+    /// The end of the last record with messages that have no checksum.
+    unchecked_end: Option<u64>,
     pub(crate) faults: Faults,
     /// Whether the file has its closing part.
     pub(crate) is_closed: bool,
@@ -76,6 +79,7 @@ impl<'a> Scan<'a> {
             index: Index::default(),
             chunk: None,
             parts: VecDeque::new(),
+            unchecked_end: None,
             faults: Faults::default(),
             is_closed: false,
             end: None,
@@ -147,6 +151,10 @@ impl<'a> Scan<'a> {
             }
             Inspection::Cut(opcode) => {
                 self.end = Some(at);
+                let is_zeroed = opcode.is_none() && at + HEAD as u64 <= self.length;
+                if is_zeroed && self.unchecked_end == Some(at) {
+                    self.faults.add(at, "the file ends with zeros, which may begin within the last message");
+                }
                 if opcode == Some(op::CHUNK) {
                     self.read_cut_chunk(at)
                 } else {
@@ -202,41 +210,36 @@ impl<'a> Scan<'a> {
         self.source.skip_to(data)?;
         let said = data.saturating_add(header.compressed_size);
         let (data, is_wrong) = (data..said.min(frame.end), frame.is_mislabelled || said > frame.end);
-        let (tally, mut trouble) = self.read_messages(&header, data.end);
-        if is_wrong {
-            let what = "the length of its messages is wrong".into();
-            trouble = trouble.or(Some(ChunkFault { what, is_readable: true }));
+        let mut tally = Tally::default();
+        let trouble = match self.read_messages(&header, data.end, &mut tally) {
+            Ok((0, Ok(()))) => is_wrong.then_some(ChunkFault::WrongLength),
+            Ok((unknown, Ok(()))) => Some(ChunkFault::UnknownTopics(unknown)),
+            Ok((_, Err(error))) | Err(error) => Some(ChunkFault::Corrupted(error.to_string())),
+        };
+        if header.uncompressed_crc == 0 {
+            self.unchecked_end = Some(frame.end);
         }
         let (start, end, indexed, offsets) = (frame.start, frame.end, Places::default(), BTreeMap::new());
         self.chunk = Some(OpenChunk { start, end, header, data, tally, trouble, indexed, offsets });
         Ok(())
     }
 
-    /// Reads the messages of a chunk, up to offset `end`. Returns their counts, and the chunk's fault if there is one.
-    fn read_messages(&mut self, header: &ChunkHeader, end: u64) -> (Tally, Option<ChunkFault>) {
-        let (mut tally, mut unknown) = (Tally::default(), 0);
-        let index = &mut self.index;
-        let mut read = || {
-            let mut items = Items::new(&header.compression, self.source.until(end), 0)?;
-            while let Some(item) = items.next(|_| false)? {
-                match item {
-                    Item::Message(message, at, _) if index.channels.contains_key(&message.channel_id) => {
-                        tally.add(&message, at);
-                    }
-                    Item::Message(..) => unknown += 1,
-                    Item::Description(record) => index.describe(record)?,
-                    Item::Private(_) => {}
+    /// Adds the messages of a chunk to `tally`, up to offset `end`. Returns how many other messages have no known topic,
+    /// and whether the size and the checksum of the chunk are right.
+    fn read_messages(&mut self, header: &ChunkHeader, end: u64, tally: &mut Tally) -> Result<(u64, Result<()>)> {
+        let mut items = Items::new(&header.compression, self.source.until(end), 0)?;
+        let mut unknown = 0;
+        while let Some(item) = items.next(|_| false)? {
+            match item {
+                Item::Message(message, at, _) if self.index.channels.contains_key(&message.channel_id) => {
+                    tally.add(&message, at);
                 }
+                Item::Message(..) => unknown += 1,
+                Item::Description(record) => self.index.describe(record)?,
+                Item::Private(_) => {}
             }
-            Ok(items.confirm(header).err().map(|error| ChunkFault { what: error.to_string(), is_readable: true }))
-        };
-        let lost = |what| Some(ChunkFault { what, is_readable: false });
-        let trouble = match read() {
-            Err(error) => lost(Error::to_string(&error)),
-            Ok(_) if unknown > 0 => lost(format!("no topic is known for {unknown} of its messages")),
-            Ok(trouble) => trouble,
-        };
-        (tally, trouble)
+        }
+        Ok((unknown, items.confirm(header)))
     }
 
     fn read_index(&mut self, frame: &Frame) -> Result<()> {
@@ -254,6 +257,10 @@ impl<'a> Scan<'a> {
     fn finish_chunk(&mut self, is_cut: bool) {
         let Some(chunk) = self.chunk.take() else { return };
         let OpenChunk { start, end, header, data, tally, trouble, indexed, offsets } = chunk;
+        if let Some(ChunkFault::Corrupted(what)) = trouble {
+            let messages = indexed.messages().max(tally.places.messages());
+            return self.damaged(start..end, &format!("the chunk of at least {messages} messages is damaged: {what}"));
+        }
         self.count(&tally);
         if trouble.is_none() && indexed == tally.places {
             let (message_start_time, message_end_time) = tally.times.unwrap_or_default();
@@ -272,17 +279,12 @@ impl<'a> Scan<'a> {
             return;
         }
         self.parts.push_back(Section::Messages { compression: header.compression, data });
-        let readable = tally.places.counts().values().sum::<u64>();
         match trouble {
-            Some(ChunkFault { what, is_readable: true }) => {
-                self.faults.add(start, format!("the chunk can be read, but {what}"));
-            }
-            Some(ChunkFault { what, .. }) => {
-                let all = indexed.counts().values().sum::<u64>().max(readable);
-                let what = format!("the chunk is damaged: {what}; {readable} of {all} messages can be read");
-                self.faults.add(start, what);
+            Some(ChunkFault::UnknownTopics(count)) => {
+                self.faults.add(start, format!("no topic is known for {count} messages of the chunk"));
                 self.parts.push_back(Section::Damaged(start..end));
             }
+            Some(_) => self.faults.add(start, "the chunk can be read, but the length of its messages is wrong"),
             // Some writers write no indexes.
             None if is_cut || offsets.is_empty() => {}
             None => self.faults.add(start, "the indexes of the chunk do not fit its messages"),
@@ -293,9 +295,16 @@ impl<'a> Scan<'a> {
     fn read_cut_chunk(&mut self, start: u64) -> Result<()> {
         let Some((header, data)) = chunk_header(self.file, start, self.length)? else { return Ok(()) };
         self.source.skip_to(data)?;
-        let (tally, _) = self.read_messages(&header, self.length);
-        self.count(&tally);
-        self.parts.push_back(Section::Messages { compression: header.compression, data: data..self.length });
+        let mut tally = Tally::default();
+        match self.read_messages(&header, self.length, &mut tally) {
+            Err(error) if error.kind() != ErrorKind::UnexpectedEof => {
+                self.damaged(start..self.length, &format!("the last chunk is damaged: {error}"));
+            }
+            _ => {
+                self.count(&tally);
+                self.parts.push_back(Section::Messages { compression: header.compression, data: data..self.length });
+            }
+        }
         Ok(())
     }
 
@@ -317,6 +326,7 @@ impl<'a> Scan<'a> {
         };
         let mut tally = Tally::default();
         tally.add(&header, 0);
+        self.unchecked_end = Some(frame.end);
         self.count(&tally);
         self.parts.push_back(Section::Messages { compression: String::new(), data: frame.start..frame.end });
         Ok(())

@@ -3,7 +3,9 @@
 use super::contents::{Contents, Ending};
 use super::faults::Faults;
 use crate::error::{at, Result};
+use crate::file::format::Storage;
 use crate::file::index::Index;
+use crate::file::packed::is_packed;
 use crate::read::journal::Journal;
 use crate::read::sqlite::Database;
 use std::path::Path;
@@ -13,11 +15,20 @@ pub(super) fn sqlite(path: &Path, bytes: u64, is_thorough: bool) -> Result<Conte
     let (database, mut faults) = (Database::open(path)?, Faults::default());
     let (index, failure) = database.count();
     let damage = if is_thorough { database.check() } else { Vec::new() };
-    for what in failure.into_iter().chain(damage) {
+    let cut = database.is_cut.then(|| "it has lost its end, as in a short copy".to_owned());
+    for what in cut.into_iter().chain(failure).chain(damage) {
         faults.add(0, what);
     }
     let ending = if database.is_cut { Ending::Open { at: bytes } } else { Ending::Closed };
     Ok(Contents { ending, ..Contents::of_index(path, bytes, &index) }.with(faults))
+}
+
+/// The contents of an SQLite bag without the counts of its topics, and the number of all its messages. `None`: the
+/// file is something else, or is damaged.
+pub(crate) fn sqlite_outline(path: &Path) -> Option<(Contents, u64)> {
+    Storage::of(path).filter(|storage| *storage == Storage::Sqlite && !is_packed(path))?;
+    let (index, messages) = Database::open(path).ok()?.outline()?;
+    Some((Contents { storage: Storage::Sqlite, ..Contents::of_index(path, 0, &index) }, messages))
 }
 
 /// The journal format has no footer, so a journal file always counts as closed.

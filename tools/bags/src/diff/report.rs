@@ -75,7 +75,7 @@ pub enum DiffError {
     #[error(transparent)]
     Capture(#[from] crate::Error),
     /// This bag is still being written, or its recorder was killed.
-    #[error("{} is not closed; stop its recorder, or run `shoal repair` if the recorder was killed", .0.display())]
+    #[error("{} is not closed; `shoal validate` says why, and what to do", .0.display())]
     NotClosed(PathBuf),
     /// The index of a bag is wrong about this topic.
     #[error("a bag has more messages of {0} than its index counts; run `shoal validate`")]

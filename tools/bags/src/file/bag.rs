@@ -2,6 +2,7 @@
 
 use super::chunk::Chunk;
 use super::description::{append_record, Description};
+use super::histories::Histories;
 use super::replace::{close_in_background, replace};
 use super::writer::{Compression, McapWriter, Written};
 use crate::error::{at, Error, Result};
@@ -14,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The version of shoal's additions to MCAP and rosbag2, which `docs/reference/bag-format.md` describes.
-pub(crate) const FORMAT: &str = "3";
+pub(crate) const FORMAT: &str = "4";
 
 /// The name of shoal's own metadata record, and its key for what all files of one recording have in common.
 pub(crate) const OWN_RECORD: &str = "shoal";
@@ -58,14 +59,16 @@ pub(crate) struct BagWriter {
     pub(crate) removed_while_open: Option<PathBuf>,
     /// The open file has a summary and a footer at every moment.
     pub(crate) is_always_complete: bool,
-    /// The size of `metadata.yaml`, and the bytes of the chunks that it does not count yet.
+    /// The size of `metadata.yaml`, and the bytes of the files and chunks that it does not count yet.
     description_size: u64,
     undescribed_bytes: u64,
+    has_unlisted_files: bool,
     /// The channel IDs of the topics that have not had a message yet.
     new_channels: BTreeSet<u16>,
     /// A flush has promised that the bag survives a power cut, so later file replacements must sync first.
-    pub(crate) is_durable: bool,
+    is_durable: bool,
     open: Option<McapWriter>,
+    histories: Histories,
     /// The entries of `custom_data` in `metadata.yaml`.
     notes: Vec<(String, String)>,
     /// The open file has older notes. It gets the current ones before its next chunk, and when it is closed.
@@ -126,9 +129,11 @@ impl BagWriter {
             is_always_complete: false,
             description_size: 0,
             undescribed_bytes: 0,
+            has_unlisted_files: false,
             new_channels: BTreeSet::new(),
             is_durable: false,
             open: None,
+            histories: Histories::default(),
             notes: Vec::new(),
             has_newer_notes: false,
             takes_notes: false,
@@ -161,7 +166,14 @@ impl BagWriter {
         self.write(latched)?;
         self.takes_notes = false;
         let surplus = self.forget_oldest();
-        self.describe()?;
+        // Readers find later files by their numbers, but would miss a listed file that is removed.
+        if surplus.is_empty() && !self.is_always_complete {
+            self.undescribed_bytes += self.size_of_file();
+            self.has_unlisted_files = true;
+            self.update_description()?;
+        } else {
+            self.describe()?;
+        }
         remove(&surplus)?;
         Ok(path)
     }
@@ -344,6 +356,9 @@ impl BagWriter {
         }
         let size = file.written().bytes;
         file.write(chunk)?;
+        for stamp in chunk.stamps() {
+            self.histories.add(stamp.channel, stamp.sender);
+        }
         file.commit()?;
         self.undescribed_bytes += file.written().bytes - size;
         for (channel, count) in counts {
@@ -366,7 +381,9 @@ impl BagWriter {
 
     fn finish(&mut self, mut file: McapWriter) -> Result<()> {
         // The file is closed even if the disk has no room for its last notes.
-        let noted = append_record(&mut file, &self.described(&[], &[]).record());
+        let histories = std::mem::take(&mut self.histories).record();
+        let mut records = [self.described(&[], &[]).record()].into_iter().chain(histories);
+        let noted = records.try_for_each(|record| append_record(&mut file, &record));
         let noted = noted.and_then(|()| file.commit());
         let counts = if self.retention.is_none() { BTreeMap::new() } else { file.index.counts.clone() };
         let path = file.path().to_owned();
@@ -386,7 +403,17 @@ impl BagWriter {
         let text = self.described(&self.listed(&self.topics), &files).file();
         self.description_size = text.len() as u64;
         self.undescribed_bytes = 0;
+        self.has_unlisted_files = false;
         replace(&self.folder.join("metadata.yaml"), text.as_bytes(), self.is_durable)
+    }
+
+    /// Call this before the bag is synced.
+    pub(crate) fn make_durable(&mut self) -> Result<()> {
+        self.is_durable = true;
+        if self.has_unlisted_files {
+            self.describe()?;
+        }
+        Ok(())
     }
 
     /// A second descriptor of the open file, for the thread that syncs it to disk.
@@ -417,6 +444,10 @@ impl BagWriter {
     /// The size of the open file, in bytes.
     pub(crate) fn size_of_file(&self) -> u64 {
         self.open.as_ref().map_or(0, |file| file.written().bytes)
+    }
+
+    pub(crate) fn messages_of_file(&self) -> u64 {
+        self.open.as_ref().map_or(0, |file| file.written().messages)
     }
 
     /// The numbers of files, messages and bytes in the bag.

@@ -107,6 +107,10 @@ impl Chunk {
         self.messages.iter().any(|message| message.stamp.channel == channel)
     }
 
+    pub(super) fn stamps(&self) -> impl Iterator<Item = &Stamp> {
+        self.messages.iter().map(|message| &message.stamp)
+    }
+
     /// Bytes of all message records.
     pub(crate) fn size(&self) -> usize {
         self.records.len() - self.unlisted

@@ -72,7 +72,7 @@ impl Description<'_> {
     }
 }
 
-/// Appends a newer [`Description::record`] to a file. Readers use the last complete one, as rosbag2 does.
+/// Appends a metadata record to a file. Readers use the last complete [`Description::record`], as rosbag2 does.
 pub(crate) fn append_record(file: &mut McapWriter, record: &Metadata) -> Result<()> {
     let mut bytes = Vec::new();
     push(&mut bytes, op::METADATA, record).map_err(at("write", file.path()))?;

@@ -10,6 +10,7 @@ pub(crate) mod description;
 pub(crate) mod fields;
 pub(crate) mod format;
 pub(crate) mod frame;
+pub(crate) mod histories;
 pub(crate) mod index;
 pub(crate) mod items;
 pub(crate) mod lock;

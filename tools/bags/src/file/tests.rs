@@ -2,6 +2,7 @@
 
 use super::bag::{BagWriter, FORMAT};
 use super::chunk::{Chunk, Stamp};
+use super::sender::Sender;
 use super::writer::Compression;
 use crate::topic::{profile, Topic};
 use mcap::records::op;
@@ -24,7 +25,8 @@ fn add(chunk: &mut Chunk, channel: u16, received: u64, text: &str) {
     let added: Result<_, ()> = chunk.add(|out| {
         out.extend_from_slice(&[0, 1, 0, 0]);
         out.extend_from_slice(text.as_bytes());
-        Ok(Some(Stamp { channel, sequence: received as u32, received, published: received - 1, sender: None }))
+        let sender = (channel == 1).then_some(Sender { id: 7, depth: 2, lifespan: Qos::INFINITE });
+        Ok(Some(Stamp { channel, sequence: received as u32, received, published: received - 1, sender }))
     });
     assert!(added.is_ok());
 }

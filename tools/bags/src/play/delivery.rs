@@ -80,8 +80,16 @@ impl EarlierLosses {
 
 /// A warning for each node that has got nothing of a played topic, because it subscribes with another type or version.
 pub(super) fn unmatched(context: &Context, offers: &[Option<PlayedTopic>]) -> Result<BTreeSet<String>> {
+    // A search by name reads the whole graph, so it is only for the topics that may have such a node.
+    let entries = graph::entries(context)?;
+    let of_kind = |kind| {
+        let found = entries.iter().filter(move |entry| entry.kind == kind);
+        found.map(|entry| (&entry.name, &entry.type_name, entry.type_hash)).collect::<BTreeSet<_>>()
+    };
+    let (subscribed, published) = (of_kind(Kind::Subscription), of_kind(Kind::Publisher));
+    let doubtful: BTreeSet<_> = subscribed.difference(&published).map(|(name, ..)| *name).collect();
     let mut warnings = BTreeSet::new();
-    for offer in offers.iter().flatten().filter(|offer| offer.bytes > 0) {
+    for offer in offers.iter().flatten().filter(|offer| offer.bytes > 0 && doubtful.contains(&offer.name)) {
         let name = &offer.name;
         let publishers = graph::endpoints(context, Kind::Publisher, name)?;
         let Some(own) = publishers.iter().find(|found| offer.publishers.iter().any(|own| own.gid() == found.gid))

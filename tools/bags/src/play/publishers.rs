@@ -97,8 +97,7 @@ impl PlayedTopic {
         }
         let topic = Topic { keys, ..topic.clone() };
         let mut offer = PlayedTopic::with(name.to_owned(), Some(create(node, name, &topic, &ty, None)?), String::new());
-        let has_recorded_qos = topic.overridden.is_none() && !topic.has_edited_profiles;
-        if has_recorded_qos || topic.offer().durability == Durability::TransientLocal {
+        if topic.has_recorded_qos() || topic.offer().durability == Durability::TransientLocal {
             offer.template = Some((topic, ty));
         }
         Ok((offer, note))

@@ -164,8 +164,7 @@ impl Prefetcher {
         if let Some(warning) = self.skip_warning.take_if(|_| skips) {
             self.push(Item::Note(warning))?;
         }
-        self.merge.topics.start = start;
-        self.merge.rewind();
+        self.merge.start_at(start, self.has_episodes());
         self.shared_histories.rewind();
         let mut latched = Latched::default();
         loop {

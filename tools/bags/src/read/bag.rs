@@ -5,6 +5,7 @@ use super::metadata::{self, Metadata};
 use super::notes;
 use super::numbered::{ends_with, is_own, name_and_number, numbered, recording_of, Recording, PACKED_ENDINGS};
 use super::unlisted::{later_files, renamed_files, state_of, State};
+use crate::check::contents::Contents;
 use crate::error::{at, Error, Result};
 use crate::file::format;
 use crate::record::report::{CLOCK_RESETS, SNAPSHOTS_OVERLAP};
@@ -87,7 +88,7 @@ impl Bag {
         let last = listed.last().filter(|_| listed.iter().any(|file| is_own(file)));
         match last.map_or(State::Closed, |last| state_of(last)) {
             State::Growing => {}
-            state => bag.listing = Arc::new(Listing::new(&metadata, is_outdated || state == State::Open)),
+            state => bag.listing = Arc::new(Listing::new(&metadata, path, is_outdated || state == State::Open)),
         }
         Ok(Bag { metadata: Some(metadata), tracks: vec![listed], ..bag })
     }
@@ -114,6 +115,7 @@ impl Bag {
                 }
                 notes::update(&mut found, metadata.at(notes::KEY));
             }
+            notes::add_repairs(&mut found, self.files());
             found
         })
     }
@@ -160,7 +162,10 @@ pub(crate) fn recordings_among(bags: &[Bag]) -> Vec<(&Bag, Node)> {
         let position = *positions.entry(origin).or_insert(found.len());
         match found.get_mut(position) {
             None => found.push((bag, bag.notes().clone())),
-            Some((_, known)) if bag.folder.is_none() => notes::update(known, &notes::of_files(bag.files())),
+            Some((_, known)) if bag.folder.is_none() => {
+                notes::update(known, &notes::of_files(bag.files()));
+                notes::add_repairs(known, bag.files());
+            }
             Some(_) => {}
         }
     }
@@ -176,6 +181,14 @@ pub struct Files {
     pub missing: Vec<PathBuf>,
     /// Recordings in the bag's folder that `metadata.yaml` does not list.
     pub unlisted: Vec<PathBuf>,
+    listing: Arc<Listing>,
+}
+
+impl Files {
+    /// A sentence if one of these files has lost its end, and with it messages that `metadata.yaml` counts.
+    pub fn short_copy(&self, file: &Contents) -> Option<String> {
+        self.listing.short_copy_of(file)
+    }
 }
 
 /// Lists the files of a bag. `bag` is a folder or a single file.
@@ -184,7 +197,7 @@ pub struct Files {
 /// The folder or its `metadata.yaml` cannot be read, or the folder contains no recording.
 pub fn files(bag: &Path) -> Result<Files> {
     let bag = Bag::find(bag)?;
-    Ok(Files { present: bag.present(), missing: bag.missing(), unlisted: bag.unlisted })
+    Ok(Files { present: bag.present(), missing: bag.missing(), unlisted: bag.unlisted, listing: bag.listing })
 }
 
 pub(crate) fn is_empty(file: &Path) -> bool {

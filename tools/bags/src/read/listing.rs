@@ -5,7 +5,7 @@
 //! [`Listing::edit`] for the difference. `docs/reference/bag-format.md` has the rules.
 
 use super::metadata::Metadata;
-use crate::check::contents::TopicContents;
+use crate::check::contents::{Contents, Ending, TopicContents};
 use crate::file::index::Schema;
 use crate::topic::name::full_topic;
 use crate::topic::yaml::Node;
@@ -13,6 +13,7 @@ use crate::topic::{idl, offer, types};
 use mcap::records::{Channel, SchemaHeader};
 use shoal_message::msg::full_type_name;
 use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
 
 /// The topics that `metadata.yaml` lists. The default changes no topic.
 #[derive(Debug, Default)]
@@ -21,6 +22,8 @@ pub(crate) struct Listing {
     topics: BTreeMap<String, Vec<Entry>>,
     /// The recorder has not closed the bag, so the files may have newer topics than the list.
     may_lack_topics: bool,
+    /// The start and the message count of each file.
+    totals: BTreeMap<PathBuf, (u64, u64)>,
 }
 
 /// An entry of `topics_with_message_count`.
@@ -45,7 +48,7 @@ pub(crate) struct Edit {
 }
 
 impl Listing {
-    pub(crate) fn new(metadata: &Metadata, may_lack_topics: bool) -> Listing {
+    pub(crate) fn new(metadata: &Metadata, folder: &Path, may_lack_topics: bool) -> Listing {
         let mut topics: BTreeMap<_, Vec<_>> = BTreeMap::new();
         for item in metadata.at("topics_with_message_count").items() {
             let listed = item.at("topic_metadata");
@@ -59,7 +62,23 @@ impl Listing {
             let entries = topics.entry(full_topic(listed.at("name").text())).or_default();
             entries.push(Entry { type_name, encoding, profiles });
         }
-        Listing { topics, may_lack_topics }
+        Listing { topics, may_lack_topics, totals: metadata.totals_of_files(folder) }
+    }
+
+    /// A sentence if a file without its end has fewer `readable` messages than are listed. A killed recorder has
+    /// counted no more than it has written.
+    pub(crate) fn short_copy(&self, file: &Path, readable: u64) -> Option<String> {
+        let (_, listed) = self.totals.get(file).filter(|(_, listed)| *listed > readable)?;
+        Some(format!(
+            "{} has lost its end, as in a short copy: only {readable} of the {listed} messages that metadata.yaml \
+             lists can be read. Copy or download the file again, if you can",
+            file.display()
+        ))
+    }
+
+    /// As [`short_copy`](Self::short_copy), for a file that has been read.
+    pub(crate) fn short_copy_of(&self, file: &Contents) -> Option<String> {
+        self.short_copy(&file.path, file.messages()).filter(|_| matches!(file.ending, Ending::Open { .. }))
     }
 
     /// Compares a channel, as its file has it, with the entries of its topic.

@@ -1,6 +1,6 @@
 //! Reads the messages of an MCAP file, and reports which messages are missing.
 
-use super::listing::Listing;
+use super::lookback::Lookback;
 use super::message::{Message, Messages, Survey, Trouble};
 use super::order::Order;
 use super::outline::Outline;
@@ -21,8 +21,7 @@ pub(super) struct McapFile {
 
 impl McapFile {
     /// Locates the selected messages.
-    pub(super) fn open(source: &Arc<OpenMcap>, topics: &mut Topics, listing: &Arc<Listing>) -> Result<McapFile> {
-        let mut known = Known::new(listing);
+    pub(super) fn open(source: &Arc<OpenMcap>, topics: &mut Topics, mut known: Known) -> Result<McapFile> {
         let outline = Outline::read(source, &mut Channels { known: &mut known, topics });
         let mut outline = outline.map_err(at("read", &source.path))?;
         let order = Order::new(source.clone(), std::mem::take(&mut outline.ranges));
@@ -33,20 +32,26 @@ impl McapFile {
         Survey { times: self.outline.times, is_described: self.outline.is_described }
     }
 
+    pub(super) fn look_back(mut self, topics: &mut Topics, lookback: &mut Lookback) {
+        lookback.search(&self.source, &self.outline, &Channels { known: &mut self.known, topics });
+    }
+
     /// Reports missing messages and a missing footer. Called after the last message.
     fn finish(&self, troubles: &mut Vec<Trouble>) {
         let path = self.source.path.display();
         if let Some(missing @ 1..) = self.outline.count.and_then(|count| count.checked_sub(self.order.seen)) {
             troubles.push(Trouble::Damage(format!("{path}: {missing} messages are missing")));
         }
-        if !self.outline.is_closed {
-            let why = if self.source.is_growing() {
-                "is still being written: only the messages that it had when playback started are played"
-            } else {
-                "was not closed by its recorder: only its complete messages are played"
-            };
-            troubles.push(Trouble::Unclosed(format!("{path} {why}")));
+        if self.outline.is_closed {
+            return;
         }
+        let why = if self.source.is_growing() {
+            "is still being written: only the messages that it had when playback started are played"
+        } else {
+            "was not closed by its recorder: only its complete messages are played"
+        };
+        let short_copy = self.known.listing.short_copy(&self.source.path, self.order.seen);
+        troubles.push(Trouble::Unclosed(short_copy.unwrap_or_else(|| format!("{path} {why}"))));
     }
 }
 

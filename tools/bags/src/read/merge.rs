@@ -6,11 +6,13 @@
 use super::bag::{recordings_among, Bag};
 use super::duplicates::Duplicates;
 use super::listing::Listing;
+use super::lookback::Lookback;
+use super::mcap_file::McapFile;
 use super::message::{Message, Messages, Survey, Trouble};
 use super::metadata::{self, Metadata};
 use super::repeats::{Fingerprint, Repeats};
 use super::store::Store;
-use super::topics::Topics;
+use super::topics::{Known, ReplacedBefore, Topics};
 use crate::error::{Error, Result};
 use crate::file::index::span;
 use crate::file::packed;
@@ -62,6 +64,27 @@ struct Track {
     opened: usize,
     open: Option<Box<dyn Messages>>,
     next: Option<Message>,
+    replaced_before: ReplacedBefore,
+}
+
+impl Track {
+    /// Finds the latched messages that later ones have replaced by the start. Reading reports the unreadable files.
+    fn look_back(&self, topics: &mut Topics) -> ReplacedBefore {
+        let mut lookback = Lookback::new(topics);
+        for (path, listing) in self.files.iter().rev() {
+            if lookback.is_done() {
+                break;
+            }
+            if packed::is_packed(path) {
+                continue;
+            }
+            let Ok(Store::Mcap(source)) = Store::open(path) else { continue };
+            if let Ok(file) = McapFile::open(&source, topics, Known::new(listing)) {
+                file.look_back(topics, &mut lookback);
+            }
+        }
+        lookback.replaced_before
+    }
 }
 
 impl Merge {
@@ -96,7 +119,7 @@ impl Merge {
         for bag in bags {
             merge.add(bag, &listings, &mut known)?;
         }
-        merge.rewind();
+        merge.start_at(0, false);
         Ok(merge)
     }
 
@@ -151,9 +174,13 @@ impl Merge {
         store.survey(&mut self.topics, listing)
     }
 
-    /// Restarts reading, at the current value of [`Topics::start`].
-    pub(crate) fn rewind(&mut self) {
+    /// Restarts reading at a log time, after the latched messages from before it. With `has_episodes`, the log times
+    /// begin again, so a later log time does not mean a later message.
+    pub(crate) fn start_at(&mut self, start: u64, has_episodes: bool) {
+        self.topics.start = start;
         for track in &mut self.tracks {
+            let skips = start > track.first && !has_episodes;
+            track.replaced_before = if skips { track.look_back(&mut self.topics) } else { ReplacedBefore::new() };
             track.opened = 0;
             track.open = None;
             track.next = None;
@@ -210,7 +237,9 @@ impl Merge {
             track.opened += 1;
             let kept = self.unpacked.as_ref().filter(|(known, _)| known == path).map(|(_, store)| Ok(store.clone()));
             let store = kept.unwrap_or_else(|| Store::open(path));
-            match store.and_then(|store| store.messages(&mut self.topics, listing)) {
+            let mut known = Known::new(listing);
+            known.replaced_before.clone_from(&track.replaced_before);
+            match store.and_then(|store| store.messages(&mut self.topics, known)) {
                 Ok(open) => track.open = Some(open),
                 Err(error) => self.troubles.push(Trouble::Damage(error.to_string())),
             }

@@ -6,6 +6,7 @@
 //! - `topics`, `message`: the types that all formats have in common
 //! - `unpack`: a temporary copy of a file that was compressed as a whole
 //! - `source`, `outline`, `batch`, `order`, `mcap_file`: the messages of an MCAP file, in the order of time
+//! - `lookback`: which latched messages from before the start are needed
 //! - `sqlite`, `journal`: the other kinds of files
 //! - `store`: an open file of any format
 //! - `repeats`: the latched messages that a file repeats from an earlier file
@@ -18,6 +19,7 @@ pub(crate) mod embedded;
 pub(crate) mod gaps;
 pub(crate) mod journal;
 pub(crate) mod listing;
+mod lookback;
 mod mcap_file;
 pub(crate) mod merge;
 pub(crate) mod message;

@@ -3,13 +3,16 @@
 //! `metadata.yaml` has the notes of the whole recording. Each file has the notes up to its own end.
 
 use super::embedded::Embedded;
-use super::numbered::recording_of;
+use super::numbered::{leading_entry, recording_of};
 use crate::record::report::{Losses, INCOMPLETE};
 use crate::topic::yaml::Node;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
 pub(crate) const KEY: &str = "custom_data";
+
+/// The metadata record with which a repair marks a file that had corrupted bytes.
+pub(crate) const REPAIR_RECORD: &str = "shoal repair";
 
 /// The notes that files have of themselves. The files of a recording have running totals, and recordings add up.
 pub(crate) fn of_files<'a>(files: impl IntoIterator<Item = &'a PathBuf>) -> Node {
@@ -26,22 +29,36 @@ pub(crate) fn of_files<'a>(files: impl IntoIterator<Item = &'a PathBuf>) -> Node
     notes
 }
 
+/// Adds the reasons with which repairs have marked these files.
+pub(super) fn add_repairs<'a>(notes: &mut Node, files: impl Iterator<Item = &'a PathBuf>) {
+    for reason in files.filter_map(|file| leading_entry(file, REPAIR_RECORD, INCOMPLETE)) {
+        add_reasons(notes, [reason.as_str()]);
+    }
+}
+
 /// Adds newer notes of the same recording. No loss is forgotten.
 pub(crate) fn update(notes: &mut Node, newer: &Node) {
     combine(notes, newer, u64::max);
 }
 
 fn combine(notes: &mut Node, more: &Node, combine_counts: fn(u64, u64) -> u64) {
-    for (key, value) in more.entries() {
-        let counts = notes.at(key).text().parse().ok().zip(value.text().parse().ok());
-        let is_count = counts.is_some() && !Losses::of_notes(&Node::map([(key, value.clone())])).dropped.is_empty();
-        match counts {
-            Some((known, new)) if is_count => {
-                notes.set(key, Node::Text(combine_counts(known, new).to_string()));
-            }
-            _ if key == INCOMPLETE => add_reasons(notes, value.text().split_terminator("; ")),
-            _ => notes.set(key, value.clone()),
-        }
+    // A recorder may lose messages of thousands of topics, so the keys are not searched one by one.
+    let mut entries = notes.entries().to_vec();
+    let positions: BTreeMap<_, _> = notes.entries().iter().map(|(key, _)| key).zip(0..).collect();
+    for (key, value) in more.entries().iter().filter(|(key, _)| key != INCOMPLETE) {
+        let Some((_, known)) = positions.get(key).and_then(|position: &usize| entries.get_mut(*position)) else {
+            entries.push((key.clone(), value.clone()));
+            continue;
+        };
+        let is_count = !Losses::of_notes(&Node::map([(key, value.clone())])).dropped.is_empty();
+        *known = match known.text().parse().ok().zip(value.text().parse().ok()) {
+            Some((old, new)) if is_count => Node::Text(combine_counts(old, new).to_string()),
+            _ => value.clone(),
+        };
+    }
+    *notes = Node::Map(entries);
+    if !more.at(INCOMPLETE).is_nothing() {
+        add_reasons(notes, more.at(INCOMPLETE).text().split_terminator("; "));
     }
 }
 

@@ -30,15 +30,15 @@ pub(crate) enum Recording {
 }
 
 pub(crate) fn recording_of(file: &Path) -> Recording {
-    if let Some(id) = recording_id(file) {
+    if let Some(id) = leading_entry(file, OWN_RECORD, RECORDING) {
         return Recording::Id(id);
     }
     let plain = if ends_with(file, PACKED_ENDINGS) { file.with_extension("") } else { file.to_owned() };
     Recording::Path(name_and_number(&plain).map_or_else(|| file.to_owned(), |(name, _)| file.with_file_name(name)))
 }
 
-/// Reads the metadata records that follow the header of a file.
-fn recording_id(path: &Path) -> Option<String> {
+/// The value of `key` in the record `name`, among the metadata records that follow the header of a file.
+pub(super) fn leading_entry(path: &Path, name: &str, key: &str) -> Option<String> {
     let file = path.is_file().then(|| File::open(path))?.ok()?;
     let mut from: Box<dyn Read> = match Packing::of(&file).ok()? {
         Some(packing) => unpacked(&file, packing).ok()?,
@@ -57,9 +57,7 @@ fn recording_id(path: &Path) -> Option<String> {
         let mut body = Vec::new();
         from.by_ref().take(length).read_to_end(&mut body).ok()?;
         match parse(opcode, &body) {
-            Some(Record::Metadata(mut record)) if record.name == OWN_RECORD => {
-                return record.metadata.remove(RECORDING)
-            }
+            Some(Record::Metadata(mut record)) if record.name == name => return record.metadata.remove(key),
             _ => {}
         }
     }

@@ -7,7 +7,9 @@ use super::topics::Channels;
 use crate::check::closing::footer;
 use crate::file::fields::repeated;
 use crate::file::frame::{self, Frame};
+use crate::file::histories::Histories;
 use mcap::records::{op, ChunkHeader, ChunkIndex, Record};
+use std::collections::BTreeMap;
 use std::io::{Read, Result};
 
 /// The most ranges that are tracked. In a file with more, the remaining messages are read in file order.
@@ -32,6 +34,10 @@ pub(super) struct Outline {
     pub(super) times: Option<(u64, u64)>,
     /// The offset of the first chunk, and how many messages at its start are repeated from an earlier file.
     pub(super) repeated: (u64, u32),
+    /// The indexed chunks that begin before the start and may have selected messages, in file order.
+    pub(super) earlier: Vec<ChunkIndex>,
+    /// What `shoal record` has noted of the file's latched channels.
+    pub(super) histories: BTreeMap<u16, u64>,
     /// Whether the writer closed the file.
     pub(super) is_closed: bool,
     /// Whether all topics of the file are known.
@@ -95,7 +101,7 @@ impl Outline {
                     }
                     // Records that no index lists, such as single messages, may be stored between two chunks.
                     self.scan(source, known, chunk.chunk_start_offset, channels)?;
-                    self.add_indexed(&chunk, channels);
+                    self.add_indexed(chunk, channels);
                     known = end;
                 }
                 _ => {}
@@ -106,12 +112,15 @@ impl Outline {
         Ok(Some(self))
     }
 
-    fn add_indexed(&mut self, chunk: &ChunkIndex, channels: &Channels<'_>) {
+    fn add_indexed(&mut self, chunk: ChunkIndex, channels: &Channels<'_>) {
         let (first, last) = (chunk.message_start_time, chunk.message_end_time);
         let from = chunk.chunk_start_offset;
         let of = &chunk.message_index_offsets;
         let is_wanted = of.is_empty() || of.keys().any(|channel| channels.may_want(*channel, last));
         self.add_chunk(first, last, from, from + chunk.chunk_length, is_wanted);
+        if is_wanted && first < channels.topics.start {
+            self.earlier.push(chunk);
+        }
     }
 
     fn add_chunk(&mut self, first: u64, last: u64, from: u64, to: u64, is_wanted: bool) {
@@ -167,7 +176,11 @@ impl Outline {
                     self.add(Range { first: time, last: time, from: at, to: frame.end });
                 }
                 op::SCHEMA | op::CHANNEL => channels.describe(frame.parse(&source.file)?),
-                op::METADATA => self.repeated.1 = repeated(frame.parse(&source.file)?).unwrap_or(self.repeated.1),
+                op::METADATA => {
+                    let record = frame.parse(&source.file)?;
+                    self.histories.extend(record.iter().flat_map(Histories::read));
+                    self.repeated.1 = repeated(record).unwrap_or(self.repeated.1);
+                }
                 _ => {}
             }
             at = frame.end;

@@ -10,9 +10,11 @@ use crate::file::packed::Packing;
 use crate::file::replace::beside;
 use mcap::records::{MessageHeader, Record};
 use rusqlite::{Connection, OpenFlags, Row};
+use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
-use std::fmt::Write;
+use std::fs::File;
 use std::os::unix::ffi::OsStrExt;
+use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{sync_channel, Receiver, SyncSender};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -29,13 +31,13 @@ pub(crate) struct Database {
     channels: BTreeMap<i64, u16>,
     /// The topics in the order of their channel IDs, each with its schema ID.
     topics: Vec<(Described, u16)>,
-    /// The file is compressed as a whole, and the compressed stream is truncated.
+    /// The end of the file is missing.
     pub(crate) is_cut: bool,
 }
 
 impl Database {
     pub(crate) fn open(path: &Path) -> Result<Database> {
-        let file = std::fs::File::open(path).map_err(at("open", path))?;
+        let file = File::open(path).map_err(at("open", path))?;
         let packing = Packing::of(&file).map_err(at("read", path))?;
         let mut unpacked = packing.map(|packing| Unpacked::of(path, &file, packing)).transpose()?;
         let connection = match &mut unpacked {
@@ -55,7 +57,11 @@ impl Database {
             let schema = *schemas.entry(topic.type_name.clone()).or_insert(channel);
             described.push((topic, schema));
         }
-        let (connection, is_cut) = (Arc::new(Mutex::new(connection)), unpacked.is_some_and(|copy| copy.is_cut));
+        let connection = Arc::new(Mutex::new(connection));
+        let is_cut = match unpacked {
+            Some(copy) => copy.is_cut,
+            None => !has_log(path) && is_shorter_than_declared(&file).map_err(at("read", path))?,
+        };
         Ok(Database { path: path.to_owned(), connection, channels, topics: described, is_cut })
     }
 
@@ -82,10 +88,22 @@ impl Database {
     /// Adds the database's topics to `topics`, and reads the time range from the timestamp index.
     pub(super) fn survey(&self, topics: &mut Topics, listing: &Arc<Listing>) -> Survey {
         self.describe(topics, listing);
-        let query = "SELECT (SELECT min(timestamp) FROM messages), (SELECT max(timestamp) FROM messages)";
-        let times = self.connection().query_row(query, [], |row| Ok((time(row, 0)?, time(row, 1)?)));
         // The query fails if there is no message or the index is damaged. Scanning the rows may still work.
-        Survey { times: times.ok().or_else(|| self.count().0.times), is_described: true }
+        Survey { times: self.times().or_else(|| self.count().0.times), is_described: true }
+    }
+
+    fn times(&self) -> Option<(u64, u64)> {
+        let query = "SELECT (SELECT min(timestamp) FROM messages), (SELECT max(timestamp) FROM messages)";
+        self.connection().query_row(query, [], |row| Ok((time(row, 0)?, time(row, 1)?))).ok()
+    }
+
+    /// The topics without their counts, and the number of all messages. Reads only the timestamp index.
+    pub(crate) fn outline(&self) -> Option<(Index, u64)> {
+        let mut index = Index::default();
+        self.descriptions().try_for_each(|record| index.describe(record)).ok()?;
+        index.times = self.times();
+        let messages = self.connection().query_row("SELECT count(*) FROM messages", [], |row| row.get(0)).ok()?;
+        (!self.is_cut).then_some((index, messages))
     }
 
     /// Counts the messages of each topic. Also returns the reason if some messages could not be counted.
@@ -149,30 +167,51 @@ impl Database {
         })
     }
 
-    /// Builds the query for the selected messages. A `+` before a column keeps SQLite from using an index on that
-    /// column, so SQLite uses the timestamp index and does not have to sort.
-    fn query(&self, channels: &Channels<'_>) -> String {
-        let ids = |is_listed: &dyn Fn(u16) -> bool| {
-            let listed = self.channels.iter().filter(|(_, channel)| is_listed(**channel));
-            listed.map(|(id, _)| id.to_string()).collect::<Vec<_>>().join(",")
-        };
-        let unwanted = ids(&|channel| !channels.may_want(channel, u64::MAX));
-        let mut query = format!("SELECT topic_id, timestamp, data FROM messages WHERE +topic_id NOT IN ({unwanted})");
-        if let start @ 1.. = channels.topics.start {
-            let latched = ids(&|channel| channels.may_want(channel, 0));
-            let _ = if latched.is_empty() {
-                write!(query, " AND timestamp >= {start}")
-            } else {
-                write!(query, " AND (+timestamp >= {start} OR +topic_id IN ({latched}))")
+    fn query(&self, channels: &Channels<'_>) -> Query {
+        let start = channels.topics.start;
+        let mut query = Query { start, earliest: start, unwanted: Vec::new(), latched: BTreeMap::new() };
+        for (id, channel) in &self.channels {
+            let Some(Some(topic)) = channels.topic(*channel, u64::MAX) else {
+                query.unwanted.push(id.to_string());
+                continue;
             };
+            let earliest = channels.topics.earliest(topic);
+            if earliest < start {
+                query.earliest = query.earliest.min(earliest);
+                query.latched.insert(*id, (earliest, channels.topics.list[topic].needed_before_start()));
+            }
         }
-        query + " ORDER BY timestamp, id"
+        query
     }
 
-    /// Runs the query until its last row, or until the receiver of `out` is dropped.
-    fn send(&self, query: &str, out: &SyncSender<RowBatch>) {
+    /// The IDs of the latched messages that are needed from before the start, newest first. Reads no message data.
+    fn latched_rows(&self, query: &Query, rows: &mut Vec<i64>) -> rusqlite::Result<()> {
+        let Query { start, earliest, .. } = query;
+        let mut missing = query.latched.clone();
+        let text = format!(
+            "SELECT id, topic_id, timestamp FROM messages WHERE timestamp >= {earliest} AND timestamp < {start} \
+             ORDER BY timestamp DESC, id DESC"
+        );
+        self.each_row(&text, |row| {
+            if let Entry::Occupied(mut topic) = missing.entry(row.get(1)?) {
+                let (earliest, count) = topic.get_mut();
+                if time(row, 2)? >= *earliest {
+                    rows.push(row.get(0)?);
+                    *count -= 1;
+                }
+                if *count == 0 {
+                    topic.remove();
+                }
+            }
+            Ok(!missing.is_empty())
+        })
+    }
+
+    /// Sends the selected messages up to the last one, or until the receiver of `out` is dropped.
+    fn send(&self, query: &Query, out: &SyncSender<RowBatch>) {
+        const MESSAGES: &str = "SELECT topic_id, timestamp, data FROM messages";
         let (mut batch, mut size) = (Vec::new(), 0);
-        let ended = self.each_row(query, |row| {
+        let mut add = |row: &Row<'_>| {
             let (channel_id, log_time) = (self.channels.get(&row.get(0)?).copied().unwrap_or(0), time(row, 1)?);
             let data = row.get_ref(2)?.as_bytes()?.to_vec();
             size += size_of::<Message>() + data.len();
@@ -182,9 +221,29 @@ impl Database {
             }
             size = 0;
             Ok(out.send(Ok(std::mem::take(&mut batch))).is_ok())
-        });
+        };
+        let mut latched = Vec::new();
+        let searched = self.latched_rows(query, &mut latched);
+        let read =
+            latched.iter().rev().try_for_each(|id| self.each_row(&format!("{MESSAGES} WHERE id = {id}"), &mut add));
+        // The `+` keeps SQLite from using an index on that column, so it uses the timestamp index and does not sort.
+        let mut text = format!("{MESSAGES} WHERE +topic_id NOT IN ({})", query.unwanted.join(","));
+        if query.start > 0 {
+            text += &format!(" AND timestamp >= {}", query.start);
+        }
+        let ended = searched.and(read).and(self.each_row(&(text + " ORDER BY timestamp, id"), &mut add));
         let _ = out.send(Ok(batch)).and_then(|()| ended.map_or_else(|error| out.send(Err(error)), Ok));
     }
+}
+
+/// Which messages of a database are read. Topics have their IDs in the database.
+struct Query {
+    start: u64,
+    /// No earlier message is needed.
+    earliest: u64,
+    unwanted: Vec<String>,
+    /// The earliest log time and the number of the messages that each latched topic needs from before `start`.
+    latched: BTreeMap<i64, (u64, u64)>,
 }
 
 type RowBatch = rusqlite::Result<Vec<(MessageHeader, Vec<u8>)>>;
@@ -219,7 +278,7 @@ impl Messages for Rows {
         }
         let unknown = format!("{path}: no topic is known for {} messages", self.unknown);
         troubles.extend((self.unknown > 0).then_some(Trouble::Damage(unknown)));
-        troubles.extend(self.is_cut.then(|| Trouble::Unclosed(format!("the end of {path} is missing"))));
+        troubles.extend(self.is_cut.then(|| Trouble::Unclosed(format!("{path} has lost its end, as in a short copy"))));
         None
     }
 }
@@ -233,12 +292,28 @@ fn time(row: &Row<'_>, column: usize) -> rusqlite::Result<u64> {
     row.get::<_, i64>(column).map(|time| u64::try_from(time).unwrap_or(0))
 }
 
+/// Whether a database has a write-ahead log, which may have pages that the file lacks.
+pub(crate) fn has_log(path: &Path) -> bool {
+    beside(path, "-wal").metadata().is_ok_and(|found| found.len() > 0)
+}
+
+/// Whether the header of a database counts more pages than the file has.
+fn is_shorter_than_declared(file: &File) -> std::io::Result<bool> {
+    let (mut page_size, mut pages) = ([0; 2], [0; 4]);
+    file.read_exact_at(&mut page_size, 16)?;
+    file.read_exact_at(&mut pages, 28)?;
+    let page_size = match u16::from_be_bytes(page_size) {
+        1 => 1 << 16,
+        size => u64::from(size),
+    };
+    Ok(file.metadata()?.len() < page_size * u64::from(u32::from_be_bytes(pages)))
+}
+
 /// Opens a database without changing anything in its folder. The exception is a write-ahead log that a killed recorder
 /// left: to read the log, SQLite creates its own files next to the database.
 fn connect(path: &Path) -> rusqlite::Result<Connection> {
-    let has_log = beside(path, "-wal").metadata().is_ok_and(|found| found.len() > 0);
     let escaped = path.as_os_str().as_bytes().iter().fold(String::new(), |text, byte| text + &format!("%{byte:02x}"));
-    let uri = format!("file:{escaped}?{}", if has_log { "mode=ro" } else { "immutable=1" });
+    let uri = format!("file:{escaped}?{}", if has_log(path) { "mode=ro" } else { "immutable=1" });
     let connection = Connection::open_with_flags(uri, OpenFlags::SQLITE_OPEN_READ_ONLY | OpenFlags::SQLITE_OPEN_URI)?;
     // With a writable schema SQLite also reads a file that is shorter than its header says. The file stays read-only.
     connection

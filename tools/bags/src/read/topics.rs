@@ -49,12 +49,36 @@ impl Topic {
     /// The QoS profile with which the player publishes the messages of one sender.
     pub(crate) fn offer_of(&self, sender: Option<Sender>) -> Qos {
         let offer = self.offer();
-        match sender.filter(|_| self.overridden.is_none() && !self.has_edited_profiles) {
+        match sender.filter(|_| self.has_recorded_qos()) {
             None => offer,
             Some(Sender { depth: 0, lifespan, .. }) => Qos { durability: Durability::Volatile, lifespan, ..offer },
             Some(Sender { depth, lifespan, .. }) => {
                 Qos { durability: Durability::TransientLocal, depth: depth.min(u16::MAX.into()), lifespan, ..offer }
             }
+        }
+    }
+
+    pub(crate) fn has_recorded_qos(&self) -> bool {
+        self.overridden.is_none() && !self.has_edited_profiles
+    }
+
+    /// How many of the newest messages before the start are needed, if all share one history. The one beyond the
+    /// history's depth shows the player that messages were replaced.
+    pub(super) fn needed_before_start(&self) -> u64 {
+        match self.keys {
+            Some(_) => u64::MAX,
+            None => u64::from(self.offer().depth) + 1,
+        }
+    }
+
+    /// For how many ns before the start its messages are needed.
+    fn lookback(&self) -> u64 {
+        let offer = self.offer();
+        match offer.durability {
+            // A file may repeat a message with a later log time. Only the original shows the message's age.
+            Durability::TransientLocal if self.has_recorded_qos() => (offer.lifespan as u64).saturating_mul(2),
+            Durability::TransientLocal => u64::MAX,
+            _ => 0,
         }
     }
 
@@ -96,7 +120,8 @@ pub(crate) struct Topics {
     pub(crate) list: Vec<Topic>,
     /// The index of each topic in `list`, by name, type, hash and encoding.
     places: HashMap<(String, String, Option<TypeHash>, String), usize>,
-    latched: Vec<bool>,
+    /// The [`Topic::lookback`] of each topic in `list`.
+    lookbacks: Vec<u64>,
     /// All topics of the bags, selected or not.
     pub(crate) seen: Seen,
     /// One sentence for each selected topic that is left out, and each file that cannot be sorted.
@@ -115,7 +140,7 @@ impl Topics {
             start: 0,
             list: Vec::new(),
             places: HashMap::new(),
-            latched: Vec::new(),
+            lookbacks: Vec::new(),
             seen: Seen::new(),
             troubles: Vec::new(),
             warned: HashSet::new(),
@@ -174,14 +199,19 @@ impl Topics {
             Some(known) => known.add_profiles(topic.profiles),
             None => self.list.push(topic),
         }
-        self.latched.resize(self.list.len(), false);
-        self.latched[at] = self.list[at].offer().durability == Durability::TransientLocal;
+        self.lookbacks.resize(self.list.len(), 0);
+        self.lookbacks[at] = self.list[at].lookback();
         at
     }
 
     /// Whether a topic is latched, so that its messages from before `start` are needed.
     pub(crate) fn is_latched(&self, topic: usize) -> bool {
-        self.latched[topic]
+        self.lookbacks[topic] > 0
+    }
+
+    /// No message of a topic with an earlier log time is needed.
+    pub(super) fn earliest(&self, topic: usize) -> u64 {
+        self.start.saturating_sub(self.lookbacks[topic])
     }
 }
 
@@ -201,14 +231,18 @@ fn unreadable(encoding: &str, type_name: &str) -> Option<String> {
     }
 }
 
+/// For some latched topics, by their index: a log time before which later messages have replaced all messages.
+pub(super) type ReplacedBefore = BTreeMap<usize, u64>;
+
 /// The schemas and channels that have been read from one file so far.
 #[derive(Default)]
 pub(super) struct Known {
     index: Index,
-    listing: Arc<Listing>,
+    pub(super) listing: Arc<Listing>,
     /// The type hash computed from each schema, by schema ID and type name.
     hashes: BTreeMap<(u16, String), Option<TypeHash>>,
     numbers: BTreeMap<u16, Option<usize>>,
+    pub(super) replaced_before: ReplacedBefore,
 }
 
 impl Known {
@@ -233,7 +267,7 @@ impl Channels<'_> {
             _ => None,
         };
         let (Ok(()), Some(mut channel)) = (self.known.index.describe(record), new) else { return };
-        let Known { index, listing, hashes, numbers } = &mut *self.known;
+        let Known { index, listing, hashes, numbers, .. } = &mut *self.known;
         let mut schema = index.schemas.get(&channel.schema_id).cloned();
         // A summary may list a channel without its schema. Such a channel is registered later, when a chunk repeats it.
         if schema.is_none() && channel.schema_id != 0 {
@@ -255,7 +289,11 @@ impl Channels<'_> {
     /// Whether a message of this channel with a log time up to `last` may be selected.
     pub(super) fn may_want(&self, channel: u16, last: u64) -> bool {
         match self.known.numbers.get(&channel) {
-            Some(Some(topic)) => last >= self.topics.start || self.topics.is_latched(*topic),
+            Some(Some(_)) if last >= self.topics.start => true,
+            Some(Some(topic)) => {
+                let is_replaced = self.known.replaced_before.get(topic).is_some_and(|time| last < *time);
+                last >= self.topics.earliest(*topic) && !is_replaced
+            }
             Some(None) => false,
             None => true,
         }

@@ -137,7 +137,7 @@ impl Discovery {
         let mut offered = BTreeMap::<Key, Offered>::new();
         for publisher in self.first_messages.publishers()? {
             let detail = &publisher.detail;
-            // Each of the recorder's own split events would be a reason for the next split.
+            // The recorder's own split events only repeat the list of the bag's files.
             if detail.ctx_id == node.context().id() {
                 continue;
             }

@@ -7,6 +7,7 @@ use super::options::{RecordOptions, MAX_DEPTH};
 use super::output::Output;
 use super::report::{Event, Losses, OnEvent};
 use super::source::{Message, RecordedTopic};
+use super::split_events;
 use crate::error::{Error, Result};
 use crate::file::chunk::Chunk;
 use crate::topic::idl;
@@ -250,6 +251,7 @@ impl Intake {
         }
         if is_written {
             output.note_message(self.clock.for_durations_at(message.log_time()));
+            output.idle_messages += u64::from(self.topics[number].name() == split_events::TOPIC);
         }
         self.topics[number].accept(message, output, is_written, &self.clock);
     }

@@ -10,7 +10,7 @@
 //! - `offers`: the QoS profiles with which the topics have to be played
 //! - `losses`: the losses that concern the files of a black box
 //! - `key`, `seen`, `discovery`: finding the topics to record
-//! - `source`: one recorded topic
+//! - `queue`, `source`: one recorded topic
 //! - `unseen`: the topics that a passive recorder may not see
 //! - `intake`: taking the messages of all topics
 //! - `cause`, `saved`: the saved bags of a black box, and which of them stay
@@ -35,6 +35,7 @@ pub(crate) mod memory;
 mod offers;
 pub(crate) mod options;
 mod output;
+mod queue;
 pub(crate) mod recorder;
 pub(crate) mod report;
 mod saved;

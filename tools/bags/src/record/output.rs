@@ -50,6 +50,8 @@ pub(super) struct Output {
     largest: u64,
     /// The size of the open file before its first new message: its header and the repeated latched messages.
     initial_size: u64,
+    /// How many messages of the open file are no reason to end it: the repeated ones, and the split events.
+    pub(super) idle_messages: u64,
     /// When the open file got its first new message.
     first_message: Option<Duration>,
     /// The time of the episode's newest message, by the clock that measures the duration of files.
@@ -86,6 +88,7 @@ impl Output {
             max_size,
             max_duration,
             initial_size: 0,
+            idle_messages: 0,
             first_message: None,
             newest_message: None,
             snapshots: options.snapshots.map(|limits| SnapshotBuffer::new(limits, options.uses_sim_time)),
@@ -143,6 +146,7 @@ impl Output {
         self.flush()?;
         let path = self.bag.begin_file(latched)?;
         self.initial_size = self.bag.size_of_file();
+        self.idle_messages = latched.len() as u64;
         self.first_message = None;
         Ok(path)
     }
@@ -175,13 +179,16 @@ impl Output {
     /// starts at the first call that finds a new message.
     ///
     /// A file without new messages is never full. Otherwise an idle or paused recorder would write file after file, and
-    /// `max_files` would remove the files that have messages.
+    /// `max_files` would remove the files that have messages. So would two recorders that record each other's splits.
     pub(super) fn is_full(&mut self, now: Duration) -> bool {
         let size = self.bag.size_of_file();
         if self.snapshots.is_some() || !self.has_new_messages() {
             return false;
         }
         let is_at_limit = size + self.bag.size_of_index() >= self.size_limit();
+        if self.bag.messages_of_file() + self.chunk.len() as u64 <= self.idle_messages {
+            return is_at_limit;
+        }
         // Repeated latched messages fill at most half of a file, even if they alone exceed `max_size`.
         let is_large = size >= self.max_size.max(2 * self.initial_size);
         let is_old = now.saturating_sub(*self.first_message.get_or_insert(now)) >= self.max_duration;
@@ -212,7 +219,7 @@ impl Output {
 
     /// Sends `answers` once everything written so far is on disk. Recording continues meanwhile.
     pub(super) fn sync(&mut self, answers: Vec<Answer>) -> Result<()> {
-        self.bag.is_durable = true;
+        self.bag.make_durable()?;
         self.disk.sync(&self.bag, answers)
     }
 

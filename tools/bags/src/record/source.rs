@@ -4,8 +4,8 @@ use super::clock::{wall_time, LogClock};
 use super::key::Key;
 use super::latched::{EarlierLatched, Latched, LatchedHistory};
 use super::losses::RecentLosses;
-use super::options::MAX_DEPTH;
 use super::output::Output;
+use super::queue::QueueBudget;
 use super::senders::Senders;
 use super::snapshot::SegmentStart;
 use crate::file::chunk::{Chunk, Stamp};
@@ -13,9 +13,6 @@ use crate::topic::offer::TRANSFORMS;
 use shoal_client::Tap;
 use shoal_rmw::tools::Origin;
 use shoal_rmw::{graph, Error, Gid, KeyFields, Kind, LagBounds, Result};
-
-/// How many messages a publisher keeps for the recorder at least.
-const MIN_DEPTH: u32 = 16;
 
 /// The recorder's view of a topic. It receives from all publishers, and no publisher waits for it.
 pub(super) struct RecordedTopic {
@@ -40,10 +37,8 @@ pub(super) struct RecordedTopic {
     latched_before_run: Option<u64>,
     /// No later message of this episode gets an earlier log time, so that readers keep the order of the topic.
     last_logged: u64,
-    /// The bytes that each publisher may keep for the recorder. `None`: no limit.
-    buffer: Option<u64>,
-    /// The size of the largest message so far.
-    largest: usize,
+    /// `None`: the queues of the publishers have no limit.
+    budget: Option<QueueBudget>,
     /// How many messages each publisher keeps. `None` while history is being taken, because a limit would cut it short.
     kept: Option<u32>,
 }
@@ -84,8 +79,7 @@ impl RecordedTopic {
             latched_written: 0,
             latched_before_run: is_for_lock_step.then_some(0),
             last_logged: 0,
-            buffer,
-            largest: 0,
+            budget: buffer.map(QueueBudget::new),
             kept: None,
         }
     }
@@ -101,11 +95,11 @@ impl RecordedTopic {
             taken = self.take_into(index, out, clock)?;
             Ok::<_, Error>(taken.map(|message| message.stamp))
         })?;
-        if taken.is_some() {
-            self.largest = self.largest.max(chunk.newest().len().next_power_of_two());
+        if let (Some(budget), Some(_)) = (&mut self.budget, taken) {
+            budget.add(chunk.newest().len() as u64);
         }
         if taken.is_none_or(|message| !message.origin.is_history) {
-            self.divide_buffer()?;
+            self.limit_queues()?;
         }
         Ok(taken)
     }
@@ -262,12 +256,8 @@ impl RecordedTopic {
         self.last_logged = 0;
     }
 
-    /// Converts the byte limit into a message count, so publishers keep fewer messages if the messages are large.
-    fn divide_buffer(&mut self) -> Result<()> {
-        let Some(buffer) = self.buffer else { return Ok(()) };
-        // The first burst may consist of very short messages.
-        let fitting = buffer / self.largest.max(1) as u64;
-        let messages = Some(fitting.clamp(MIN_DEPTH.into(), MAX_DEPTH.into()) as u32);
+    fn limit_queues(&mut self) -> Result<()> {
+        let messages = self.budget.as_ref().map(QueueBudget::depth);
         if self.kept != messages {
             self.tap.set_bounds(LagBounds { messages, ..LagBounds::default() })?;
             self.kept = messages;

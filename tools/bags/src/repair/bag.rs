@@ -9,11 +9,11 @@ use crate::check::contents::{Contents, Ending};
 use crate::check::{summarize, validate};
 use crate::error::{at, Error, Result};
 use crate::file::format::{self, Storage};
-use crate::file::replace::beside;
 use crate::read::bag::{folder_of, is_empty, Bag};
 use crate::read::embedded::Embedded;
 use crate::read::metadata::{self, Metadata};
 use crate::read::numbered::is_own;
+use crate::read::sqlite::has_log;
 use std::fs::File;
 use std::path::{Path, PathBuf};
 
@@ -26,6 +26,8 @@ pub enum RepairEvent {
     Repaired(PathBuf, Box<Repaired>),
     /// This file is missing or empty, so it was removed from `metadata.yaml`.
     LeftOut(PathBuf),
+    /// A file has lost its end, and with it messages that `metadata.yaml` counts. The text says so.
+    ShortCopy(String),
     /// The files of this folder overlap in time, so they are not one recording and get no `metadata.yaml`.
     Loose(PathBuf),
     /// A bag of `shoal record` had no `metadata.yaml`, and its last file is not closed or is from an older release. So
@@ -60,6 +62,9 @@ pub fn repair_bag(path: &Path, tell: &mut dyn FnMut(RepairEvent)) -> Result<()> 
     if checked.is_empty() {
         return Err(failure.unwrap_or(Error::Empty { path: path.to_owned() }));
     }
+    for text in checked.iter().filter_map(|file| bag.listing.short_copy_of(file)) {
+        tell(RepairEvent::ShortCopy(text));
+    }
     if failure.is_none() {
         match bag.folder {
             Some(_) => describe(&bag, &checked, tell)?,
@@ -83,7 +88,7 @@ pub fn repair_bag(path: &Path, tell: &mut dyn FnMut(RepairEvent)) -> Result<()> 
 fn check(path: &Path, bag: &Bag) -> Result<Contents> {
     let real = path.canonicalize().map_err(at("open", path))?;
     // Reading a write-ahead log makes SQLite create a file next to the database.
-    if beside(&real, "-wal").metadata().is_ok_and(|log| log.len() > 0) {
+    if has_log(&real) {
         require_inside(&real, bag)?;
     }
     let contents = validate(path)?;

@@ -1,15 +1,12 @@
 //! The repaired copy of a file, until the copy replaces the original.
 
-use super::description::{corrupted, note_damage};
+use super::description::corrupted;
 use super::rewrite::Rewrite;
 use crate::check::contents::Contents;
 use crate::check::scan::Scan;
 use crate::error::{at, Error, Result};
-use crate::file::description::RECORD_TEXT;
 use crate::file::replace::{beside, create_fresh};
 use crate::file::{format, lock};
-use crate::read::embedded::Embedded;
-use mcap::records::Metadata;
 use std::fs::File;
 use std::os::unix::fs::{fchown, MetadataExt};
 use std::path::{Path, PathBuf};
@@ -35,23 +32,15 @@ impl<'a> RepairedCopy<'a> {
         let mut scan = scan.ok_or_else(|| format::error(path, old))?;
         let file = copy.file.try_clone().map_err(at("write", &copy.hidden))?;
         let mut rewrite = Rewrite::new(&copy.hidden, file, old, &scan.header)?;
+        if is_corrupted {
+            rewrite.mark(corrupted(path))?;
+        }
         while let Some(part) = scan.next().map_err(at("read", path))? {
             rewrite.add(part, &scan.index)?;
         }
-        let record = if is_corrupted { copy.record_with_damage() } else { None };
-        rewrite.finish(&scan.index, record.as_ref())?;
+        rewrite.finish(&scan.index)?;
         copy.file.sync_all().map_err(at("write", &copy.hidden))?;
         Ok(copy)
-    }
-
-    /// The file's own metadata with a note of its corrupted bytes, which readers cannot see after the repair. A file
-    /// without such a record gets none, because rosbag2 would read its QoS profiles by the version in the record.
-    fn record_with_damage(&self) -> Option<Metadata> {
-        let mut embedded = Embedded::of_file(&self.file)?;
-        let mut root = embedded.root()?;
-        note_damage(&mut root, &[corrupted(self.path)]);
-        embedded.record.metadata.insert(RECORD_TEXT.into(), root.document());
-        Some(embedded.record)
     }
 
     /// Verifies that the copy has no faults, and the same messages as `before`.

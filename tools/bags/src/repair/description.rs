@@ -30,7 +30,11 @@ pub(super) fn text(folder: &Path, bag: &Bag, files: &[Contents], damage: &[Strin
     set_totals(&mut top, files.iter().fold(None, |times, file| span(times, file.times)), messages);
     set_topics(&mut top, files, &bag.listing);
     set_files(&mut top, folder, files);
-    note_damage(&mut top, damage);
+    if !damage.is_empty() {
+        let mut noted = top.at(notes::KEY).clone();
+        notes::add_reasons(&mut noted, damage.iter().map(String::as_str));
+        top.set(notes::KEY, noted);
+    }
     root.set(TOP, top);
     let text = root.document();
     let is_right = |read: Metadata| {
@@ -94,16 +98,6 @@ fn fresh(files: &[Contents], noted: &Node) -> Result<Node> {
     notes::update(&mut all_notes, noted);
     top.set(notes::KEY, all_notes);
     Ok(Node::map([(TOP, top)]))
-}
-
-/// Adds reasons to the entry `incomplete` of the metadata `top`.
-pub(super) fn note_damage(top: &mut Node, damage: &[String]) {
-    if damage.is_empty() {
-        return;
-    }
-    let mut noted = top.at(notes::KEY).clone();
-    notes::add_reasons(&mut noted, damage.iter().map(String::as_str));
-    top.set(notes::KEY, noted);
 }
 
 /// The reason for a file with corrupted bytes.

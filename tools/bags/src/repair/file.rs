@@ -22,8 +22,8 @@ pub struct Repaired {
 
 /// Repairs and closes one MCAP file. [`repair_bag`](crate::repair_bag) also updates `metadata.yaml`.
 ///
-/// Only an incomplete record at the end of the file is removed. Unreadable bytes stay in the file, in a record that
-/// readers skip. The disk needs room for a second copy of the file.
+/// Only an incomplete record at the end of the file is removed. Damaged chunks and other unreadable bytes stay in the
+/// file, in a record that readers skip. The disk needs room for a second copy of the file.
 ///
 /// # Errors
 /// The file is still being written, is not an MCAP file, or cannot be replaced. The file is then unchanged.

@@ -10,6 +10,8 @@ use crate::file::items::{Item, Items};
 use crate::file::records::push;
 use crate::file::sender::Sender;
 use crate::file::writer::{Compression, McapWriter};
+use crate::read::notes::REPAIR_RECORD;
+use crate::record::report::INCOMPLETE;
 use mcap::records::{op, ChunkIndex, Header, MessageHeader, Metadata};
 use std::fs::File;
 use std::io::Read;
@@ -40,6 +42,12 @@ impl<'a> Rewrite<'a> {
         push(&mut out, op::HEADER, header).map_err(at("write", path))?;
         writer.append(&out)?;
         Ok(Rewrite { old, writer, chunk: Chunk::default() })
+    }
+
+    /// Notes why the file is incomplete, which its new checksums no longer show. Call this before the first section.
+    pub(super) fn mark(&mut self, reason: String) -> Result<()> {
+        let record = Metadata { name: REPAIR_RECORD.into(), metadata: [(INCOMPLETE.into(), reason)].into() };
+        append_record(&mut self.writer, &record)
     }
 
     /// Writes a section. `known` has the schemas and channels that the old file has up to that section.
@@ -134,12 +142,9 @@ impl<'a> Rewrite<'a> {
         Ok(())
     }
 
-    /// Writes the remaining messages, a newer `description` if there is one, the summary and the footer.
-    pub(super) fn finish(mut self, known: &Index, description: Option<&Metadata>) -> Result<()> {
+    /// Writes the remaining messages, the summary and the footer.
+    pub(super) fn finish(mut self, known: &Index) -> Result<()> {
         self.flush()?;
-        if let Some(record) = description {
-            append_record(&mut self.writer, record)?;
-        }
         for channel in known.channels.keys() {
             self.writer.describe_as(known, *channel)?;
         }

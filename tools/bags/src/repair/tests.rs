@@ -194,6 +194,9 @@ fn flip(folder: &Path, compression: Compression) -> Vec<String> {
         };
         let found = messages(&std::fs::read(&file).expect("the file"));
         let kept = all.iter().filter(|message| found.contains(message)).count();
+        if kept < found.len() {
+            return wrong("the repair has kept an altered message");
+        }
         let is_right = kept + MESSAGES_OF_CHUNK as usize >= all.len() && after.messages() == found.len() as u64;
         if is_right {
             None

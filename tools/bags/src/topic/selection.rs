@@ -131,7 +131,7 @@ impl Selection {
     }
 
     /// Whether a topic is selected.
-    pub(crate) fn has(&self, topic: &str, type_name: &str) -> bool {
+    pub fn has(&self, topic: &str, type_name: &str) -> bool {
         let Wanted { named, excluded, .. } = &self.wanted;
         let is_chosen = self.is_among_all(topic, type_name) || is_found(self.matching.as_ref(), topic);
         let is_wanted = named.has(topic) || is_chosen && !is_found(self.except.as_ref(), topic);
@@ -163,7 +163,13 @@ impl Selection {
         let types = types.map(|ty| format!("naming the type {ty} has no effect: no topic has it"));
         let expressions = [&self.matching, &self.except, &self.never].into_iter().flatten();
         let unused = expressions.filter(|one| !seen.iter().any(|(topic, _)| is_found(Some(one), topic)));
-        names.chain(types).chain(unused.map(|one| format!("'{one}' has no effect: it matches no topic"))).collect()
+        let unused = unused.map(|one| format!("'{one}' has no effect: it matches no topic"));
+        let needless = self.matching.iter().filter(|one| {
+            let mut found = seen.iter().filter(|(topic, _)| is_found(Some(one), topic)).peekable();
+            found.peek().is_some() && found.all(|(topic, type_name)| self.is_among_all(topic, type_name))
+        });
+        let needless = needless.map(|one| format!("'{one}' has no effect: other options select all that it matches"));
+        names.chain(types).chain(unused).chain(needless).collect()
     }
 
     /// A warning for each topic in `seen` that is both named and excluded, so that one of the options has no effect.

@@ -25,6 +25,7 @@ fn text(event: &RepairEvent) -> String {
     match event {
         RepairEvent::Whole(path) => format!("{} is whole; there is nothing to repair.\n", shown(path)),
         RepairEvent::LeftOut(path) => format!("{} is missing or empty, so the bag does not list it.\n", shown(path)),
+        RepairEvent::ShortCopy(text) => format!("{}.\n", plain(text)),
         RepairEvent::Loose(path) => {
             format!("The files in {} overlap in time, so no metadata.yaml is written.\n", shown(path))
         }
@@ -39,7 +40,7 @@ fn text(event: &RepairEvent) -> String {
             let kept = count(repaired.after.messages() as usize, "message");
             let changed = match repaired.before.fault_count {
                 0 => "",
-                _ => "Some of its bytes had changed. What cannot be read stays in the file, and readers skip it:\n",
+                _ => "Some of its bytes had changed, so it is marked as incomplete. Damaged chunks are left out:\n",
             };
             format!("{} is repaired, and was read back: {kept}.\n{changed}{}", shown(path), faults(&repaired.before))
         }

@@ -3,7 +3,7 @@
 use crate::format::{count, plain, plain_json};
 use crate::problem::Problem;
 use serde_json::{json, Value};
-use shoal_bags::{files, remarks, validate, Contents, Ending, Files};
+use shoal_bags::{files, remarks, validate, Contents, Ending, Files, Storage};
 use std::io::Write;
 use std::path::PathBuf;
 
@@ -20,12 +20,13 @@ pub struct Options {
 }
 
 pub fn run(options: &Options) -> Result<(), Problem> {
-    let Files { present, missing, unlisted } = files(&options.file)?;
-    let (found, errors) = read(present.iter().chain(&unlisted))?;
+    let bag = files(&options.file)?;
+    let (found, errors) = read(bag.present.iter().chain(&bag.unlisted))?;
     let unreadable: Vec<_> = errors.iter().map(ToString::to_string).collect();
     let [missing, unlisted] =
-        [&missing, &unlisted].map(|paths| paths.iter().map(|path| path.to_string_lossy()).collect::<Vec<_>>());
-    let notes = remarks(&options.file, &found)?;
+        [&bag.missing, &bag.unlisted].map(|paths| paths.iter().map(|path| path.to_string_lossy()).collect::<Vec<_>>());
+    let mut notes: Vec<_> = found.iter().filter_map(|contents| bag.short_copy(contents)).collect();
+    notes.extend(remarks(&options.file, &found)?);
     let mut out = std::io::stdout().lock();
     if options.json {
         let files: Vec<_> = found.iter().map(as_json).collect();
@@ -39,7 +40,7 @@ pub fn run(options: &Options) -> Result<(), Problem> {
         writeln!(out, "{}", plain_json(&all))?;
     } else {
         for contents in &found {
-            write!(out, "{}", text(contents))?;
+            write!(out, "{}", text(contents, &bag))?;
         }
         for path in &missing {
             writeln!(out, "{}: missing, although metadata.yaml lists it", plain(path))?;
@@ -55,7 +56,9 @@ pub fn run(options: &Options) -> Result<(), Problem> {
         }
     }
     errors.into_iter().next().map_or(Ok(()), Err)?;
-    let is_wrong = |contents: &&Contents| if options.strict { !contents.is_whole() } else { contents.fault_count > 0 };
+    let is_wrong = |contents: &&Contents| {
+        contents.fault_count > 0 || bag.short_copy(contents).is_some() || options.strict && !contents.is_whole()
+    };
     match found.iter().filter(is_wrong).count() + missing.len() {
         0 => Ok(()),
         wrong => Err(Problem::NotWhole(count(wrong, "file"))),
@@ -79,11 +82,14 @@ fn read<'a>(paths: impl Iterator<Item = &'a PathBuf>) -> Result<(Vec<Contents>, 
 }
 
 /// The report on a file, one fact per line.
-fn text(contents: &Contents) -> String {
+fn text(contents: &Contents, bag: &Files) -> String {
     let path = contents.path.to_string_lossy();
     let ending = match contents.ending {
         Ending::Closed => "closed".into(),
         Ending::Growing => "still being written".into(),
+        Ending::Open { at } if contents.storage != Storage::Mcap || bag.short_copy(contents).is_some() => {
+            format!("its end is missing from byte {at} on")
+        }
         Ending::Open { at } => format!("not closed: its end is missing from byte {at} on; `shoal repair` writes it"),
     };
     let mut lines = vec![format!("{path}: {}, {ending}", count(contents.messages() as usize, "message"))];

@@ -2,7 +2,7 @@
 
 use crate::problem::Problem;
 use crate::ros2_bag::no_effect;
-use shoal_bags::{Names, Selection, Wanted};
+use shoal_bags::{full_topic, Names, Selection, Wanted};
 
 #[derive(clap::Args)]
 #[command(next_help_heading = "What to record")]
@@ -82,9 +82,9 @@ impl Choice {
             no_effect("--include-hidden-topics", "hidden topics that are named or match -e are recorded anyway");
         }
         let set = |names: &[String]| names.iter().cloned().collect();
-        Ok(Selection::of(Wanted {
+        let mut wanted = Wanted {
             named: Names {
-                topics: self.names.iter().chain(&self.topics).cloned().collect(),
+                topics: set(&self.topics),
                 services: set(&self.services),
                 actions: set(&self.actions),
                 types: set(&self.topic_types),
@@ -102,6 +102,20 @@ impl Choice {
                 actions: set(&self.exclude_actions),
                 types: set(&self.exclude_topic_types),
             },
-        })?)
+        };
+        self.check_names(&wanted)?;
+        wanted.named.topics.extend(self.names.iter().cloned());
+        Ok(Selection::of(wanted)?)
+    }
+
+    /// In `--all --exclude /a /b`, the name `/b` is a topic to record, although the user means to leave it out.
+    fn check_names(&self, others: &Wanted) -> Result<(), Problem> {
+        let Some(excluded) = self.exclude.as_ref().or(self.exclude_regex.as_ref()) else { return Ok(()) };
+        let Ok(others) = Selection::of(others.clone()) else { return Ok(()) };
+        let Some(name) = self.names.iter().find(|name| others.has(&full_topic(name), "")) else { return Ok(()) };
+        Err(Problem::Usage(format!(
+            "{name} is named as a topic to record, because an exclusion takes only one pattern ('{excluded}'). To \
+             leave it out, write --exclude-topics {name}; to record it, write --topics {name}"
+        )))
     }
 }

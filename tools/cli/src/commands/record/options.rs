@@ -42,8 +42,8 @@ pub struct Options {
     /// Stop when the disk has less space left
     #[arg(long, value_name = "SIZE", default_value = "256M", value_parser = bytes)]
     min_free: u64,
-    /// Shared memory that each publisher may use to buffer messages while the disk is slow, but 16 to 65,536 messages
-    /// (default: 256M)
+    /// Shared memory that each publisher may use to buffer messages while the disk is slow, judged by the sizes of its
+    /// recent messages, but 16 to 65,536 messages (default: 256M)
     #[arg(long, value_name = "SIZE", value_parser = bytes)]
     buffer: Option<u64>,
     /// Begin paused, and resume with SIGUSR2. Latched messages are not lost

@@ -129,18 +129,32 @@ fn losses_are_in_the_answers_the_summary_and_the_bag() {
 }
 
 #[test]
+fn one_large_message_does_not_shorten_the_queue_of_later_small_ones() {
+    let robot = Robot::new();
+    let markers = robot.publisher("/markers", Qos::default());
+    let mut recorder = robot.record_on_command(&["-a"]);
+    markers.publish(&Number(0, 3_000_000)).expect("publishing works");
+    recorder.ask("join");
+    while_stopped(&mut recorder, || publish(&markers, 1..500));
+    recorder.finish();
+    assert_eq!(numbers(&files(&robot.bag())[0], "/markers"), (0..500).collect::<Vec<_>>());
+}
+
+#[test]
 fn messages_that_expire_before_the_recorder_takes_them_count_as_lost() {
     let robot = Robot::new();
     let lifespan = Duration::from_millis(1);
-    let publisher = robot.publisher("/t", Qos { lifespan: lifespan.as_nanos() as i64, ..Qos::default() });
+    let qos = Qos { lifespan: lifespan.as_nanos() as i64, ..Qos::default() };
+    let publisher = robot.publisher("/t", qos);
     let mut recorder = robot.record_on_command(&["-a"]);
     while_stopped(&mut recorder, || {
         publish(&publisher, 0..5);
+        publish(&robot.publisher("/new", qos), 0..3);
         let sent = Instant::now();
         until("the end of the lifespan", || sent.elapsed() > lifespan);
     });
     recorder.finish();
-    assert_eq!(json_of(&robot.says(&["info", "--json", "bag"]))["dropped"], json!({"/t": 5}));
+    assert_eq!(json_of(&robot.says(&["info", "--json", "bag"]))["dropped"], json!({"/t": 5, "/new": 3}));
     assert!(robot.says(&["info", "bag"]).lines().any(|line| line.starts_with("/t") && line.ends_with('5')));
 }
 

@@ -64,6 +64,8 @@ fn restarting_nodes_leave_nothing_once_the_span_has_passed() {
         }
         scene.recorder.flush();
     }
+    // With a new message, saving begins a file that repeats none of the large messages, and so ends soon.
+    publish(&scene.steady, 0..1);
     assert_eq!(numbers_in(&scene.save(), "/past/run_29"), [29]);
 
     let description = scene.run_until_without("/past");

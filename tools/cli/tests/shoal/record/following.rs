@@ -64,7 +64,7 @@ fn a_killed_recorder_leaves_what_was_flushed_and_no_clean_end() {
         let (said, lines) = (String::from_utf8_lossy(&out.stderr), out.stdout.iter().filter(|b| **b == b'\n').count());
         assert_eq!((out.status.code(), lines), (Some(1), numbers.len() + 1), "{said}");
         assert!(
-            said.contains(&format!("was not closed: its recorder has ended without that; {lines} message")),
+            said.contains(&format!("was not closed by its recorder, or is a short copy; {lines} message")),
             "{said}"
         );
         repair(&robot, &file, lines as u64);

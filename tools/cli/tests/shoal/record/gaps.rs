@@ -1,6 +1,8 @@
 //! Each tool tells the user if a bag lacks messages, has them twice, or is read in the wrong order.
 
 use super::robot::{clock, files, latched, number, publish, Commanded, Number, Robot};
+use super::work::{corrupt, write_chunks};
+use super::written::{self, five, Mode};
 use nix::sys::signal::Signal;
 use shoal_rmw::{Publisher, Qos, TypeInfo};
 
@@ -72,6 +74,44 @@ fn corrupted_bytes_are_still_reported_after_a_repair() {
     std::fs::write(file, bytes).expect("it can be written");
     robot.says(&["repair", "bag"]);
     all_say(&robot, "bag", "bag_1.mcap had corrupted bytes");
+}
+
+#[test]
+fn a_repair_leaves_out_the_altered_messages_of_another_recorder_or_marks_its_file() {
+    for (has_chunk_checksums, kept) in [(true, vec![0, 2]), (false, vec![0, 1, 2])] {
+        let robot = Robot::new();
+        let file = robot.folder.join("x.mcap");
+        let options = mcap::WriteOptions::new().compression(None).calculate_chunk_crcs(has_chunk_checksums);
+        write_chunks(&file, options, "", 3);
+        corrupt(&file, 1);
+        robot.says(&["repair", "x.mcap"]);
+        assert_eq!(robot.played("/t", &["x.mcap", "--rate=1000"]), kept);
+        all_say(&robot, "x.mcap", "is incomplete: x.mcap had corrupted bytes");
+    }
+}
+
+#[test]
+fn a_short_copy_is_called_that() {
+    let robot = three_files(&[]);
+    let file = std::fs::File::options().write(true).open(&files(&robot.bag())[2]);
+    file.and_then(|file| file.set_len(50_000)).expect("it can be cut");
+    for (command, expected) in [("info", 1), ("validate", 1), ("play", 1), ("repair", 0)] {
+        let (status, said) = robot.run(&[command, "bag"]);
+        let report = "bag_2.mcap has lost its end, as in a short copy: only 0 of the 1 messages";
+        assert!(status == Some(expected) && said.contains(report) && !said.contains("`shoal repair`"), "{said}");
+    }
+}
+
+#[test]
+fn a_short_copy_of_an_sqlite_file_is_called_that() {
+    let robot = Robot::new();
+    let file = written::file(&robot.folder.join("x.db3"), Mode::Plain, &five("/a"));
+    let bytes = std::fs::read(&file).expect("it is there");
+    std::fs::write(file, &bytes[..bytes.len() - 100]).expect("it can be cut");
+    for command in ["info", "validate"] {
+        let (status, said) = robot.run(&[command, "x.db3"]);
+        assert!(status == Some(1) && said.contains("short copy") && !said.contains("`shoal repair`"), "{said}");
+    }
 }
 
 #[test]

@@ -33,4 +33,5 @@ mod splits;
 mod stepping;
 mod versions;
 mod waiting;
+mod work;
 mod written;

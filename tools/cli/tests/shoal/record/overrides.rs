@@ -93,6 +93,24 @@ fn the_recorder_reports_each_option_that_does_not_take_effect_once() {
 }
 
 #[test]
+fn a_second_name_after_an_exclusion_is_refused_unless_naming_it_has_an_effect() {
+    let robot = Robot::new();
+    let _publisher = robot.publisher("/other", Qos::default());
+    for (line, status, report) in [
+        ("--all --exclude /hi /other", 2, "write --exclude-topics /other"),
+        ("--all-topics --exclude-regex /hi /other", 2, "write --exclude-topics /other"),
+        ("--all --exclude /oth /other", 0, "records /other"),
+        ("--all --exclude /hi --topics /other", 0, "records /other"),
+        ("--all --regex oth", 0, "'oth' has no effect: other options select all that it matches"),
+    ] {
+        let (found, said) =
+            robot.run(&"record -o bag --commands".split(' ').chain(line.split(' ')).collect::<Vec<_>>());
+        assert!(found == Some(status) && said.contains(report), "{line}: {said}");
+        let _ = std::fs::remove_dir_all(robot.bag());
+    }
+}
+
+#[test]
 fn the_warnings_in_json_include_those_of_the_command_line() {
     let robot = robot_with_a_bag();
     for (line, expected) in [

@@ -74,6 +74,20 @@ fn an_idle_recorder_does_not_replace_its_messages_by_empty_files() {
 }
 
 #[test]
+fn the_split_events_of_another_recorder_are_recorded_but_end_no_file() {
+    let robot = Robot::new();
+    let events = robot.publisher("/events/write_split", Qos::default());
+    let mut recorder = robot.record_on_command(&["-a", "--max-duration", "0.001", "--max-size", "1"]);
+    for number in 0..10 {
+        publish(&events, number..number + 1);
+        recorder.flush();
+    }
+    recorder.finish();
+    let recorded: Vec<_> = files(&robot.bag()).iter().map(|file| numbers(file, "/events/write_split")).collect();
+    assert_eq!(recorded, [(0..10).collect::<Vec<_>>()]);
+}
+
+#[test]
 fn in_simulated_time_the_duration_of_a_file_is_simulated_too() {
     let robot = Robot::new();
     let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
