@@ -92,7 +92,8 @@ def a_seed_that_computes_for_ever_is_ended_by_its_cpu_time(t: Trial) -> None:
 
 @case()
 def a_command_that_hangs_without_a_seed_ends_the_search(t: Trial) -> None:
-    search = sim(t, "--seeds=5", "sh", "-c", "while :; do sleep 10000; done")
+    search = sim(t, "--seeds=5", "sh", "-c", "printf unfinished; while :; do sleep 10000; done")
+    t.check("status 124\n    hang: the command has not ended" in search.messages, f"the cause in {search}")
     t.check(search.status == 1 and failed_seeds(search) == {0} and "5 were left out" in search.messages, f"{search}")
     t.equal(sim(t, *search.repeats()[0]).status, 124, "the status of the printed command")
     run = sim(t, "--cpu-timeout=0.3s", "sh", "-c", "while :; do sleep 1; done")

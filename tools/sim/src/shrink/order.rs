@@ -1,4 +1,4 @@
-//! Finds the actions whose order in the failing run occurs in none of the runs without that failure.
+//! Finds the actions whose order in the failing run differs from that in the runs without the failure.
 
 use crate::error::Error;
 use crate::outcome::Elapsed;
@@ -34,10 +34,10 @@ fn of_node(Event { point, .. }: &Event) -> Option<&str> {
 /// A heading and a line for each pair. `others` are the runs without the failure, and the first of them is undisturbed.
 pub fn describe(failure: &Trial, others: &[&Trial]) -> Result<String, Error> {
     let failing = actions_of(failure)?;
-    let others = others.iter().copied().map(actions_of).collect::<Result<Vec<_>, _>>()?;
-    let orders = Vec::from_iter(others.iter().map(|events| positions(events)));
+    let actions = others.iter().copied().map(actions_of).collect::<Result<Vec<_>, _>>()?;
+    let orders = Vec::from_iter(actions.iter().map(|events| positions(events)));
     let unique = |early, late| {
-        let mut pairs = overtakings(&failing, &others[0], early, late);
+        let mut pairs = overtakings(&failing, &actions[0], early, late);
         pairs.retain(|(first, second)| !orders.iter().any(|order| is_before(order, &first.point, second)));
         pairs
     };
@@ -46,19 +46,18 @@ pub fn describe(failure: &Trial, others: &[&Trial]) -> Result<String, Error> {
         pairs = unique(of_node, of_node);
     }
     if pairs.is_empty() {
-        return Ok(String::new());
+        // An order that is needed for the failure may not be enough for it, and then occurs in some other runs too.
+        return if others.len() > 1 { describe(failure, &others[..1]) } else { Ok(String::new()) };
     }
     let mut known = HashSet::new();
     pairs.retain(|(first, second)| known.insert((first.point.each(), second.each())));
-    let mut text = format!("\n  in this run, and in none of {} without the failure:", others.len());
+    let runs = if others.len() > 1 { format!("{} runs", others.len()) } else { "the undisturbed run".into() };
+    let mut text = format!("\n  in another order than in {runs} without the failure ({} in all):", pairs.len());
     for (first, second) in pairs.iter().take(MAX_LISTED) {
         let later = failing.iter().find(|event| event.point == **second);
         let later = later.map_or("the run ends first".into(), |event| format!("at {}", Elapsed(event.time)));
         let [early, late] = [&first.point, second].map(Point::describe);
         text += &format!("\n    {early} at {}, before {late} ({later})", Elapsed(first.time));
-    }
-    if pairs.len() > MAX_LISTED {
-        text += &format!("\n    and {} more such pairs", pairs.len() - MAX_LISTED);
     }
     Ok(text)
 }

@@ -28,7 +28,7 @@ pub struct Journal {
     pub events: Option<Sheet>,
     /// Gets each action when it happens, which is later after a hold.
     pub actions: Option<Sheet>,
-    /// Where messages go instead of the terminal.
+    /// Where messages go instead of the terminal. The command may have left its last line there unfinished.
     pub log: Option<File>,
     pub uncontrolled: Vec<String>,
     /// What may explain a failure.
@@ -113,7 +113,7 @@ impl Journal {
     pub fn say(&mut self, text: impl std::fmt::Display) {
         match &mut self.log {
             Some(log) => {
-                let _ = log.write_all(format!("shoal sim: {text}\n").as_bytes());
+                let _ = log.write_all(format!("\nshoal sim: {text}\n").as_bytes());
             }
             None => terminal::say(text),
         }
