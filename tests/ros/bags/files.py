@@ -1,0 +1,144 @@
+"""Writes, damages and reads the files of a bag, with stock libraries."""
+import collections
+import contextlib
+import json
+import random
+import sqlite3
+from pathlib import Path
+from typing import NamedTuple
+
+from combinations import payload
+from mcap.reader import make_reader
+from mcap.records import Channel, ChunkIndex, Metadata
+from mcap.records import Message as McapMessage
+from mcap.stream_reader import StreamReader
+from mcap.writer import CompressionType, Writer
+
+from .plan import SECOND, Message, Plan, Topic
+
+TYPE = "std_msgs/msg/UInt8MultiArray"
+
+#: The tables that the rosbag2 of Humble creates.
+TABLES = """
+PRAGMA synchronous = OFF;
+CREATE TABLE topics(id INTEGER PRIMARY KEY, name TEXT, type TEXT, serialization_format TEXT, offered_qos_profiles TEXT);
+CREATE TABLE messages(id INTEGER PRIMARY KEY, topic_id INTEGER, timestamp INTEGER, data BLOB);
+CREATE INDEX timestamp_idx ON messages (timestamp ASC);
+"""
+
+#: The files of a bag, in their order, each with its messages.
+Files = dict[Path, list[Message]]
+
+
+class Found(NamedTuple):
+    """A message that the stock reader has found."""
+    topic: str
+    log_time: int
+    publish_time: int
+    data: bytes
+
+
+def contents(message: Message) -> bytes:
+    return payload.serialize(message.number, message.size)
+
+
+def profiles(topic: Topic) -> str:
+    seconds, nanoseconds = divmod(topic.lifespan, SECOND)
+    return (f"- history: 1\n  depth: {topic.history or 10}\n  reliability: 1\n"
+            f"  durability: {1 if topic.history else 2}\n  lifespan:\n    sec: {seconds}\n    nsec: {nanoseconds}")
+
+
+def write_mcap(path: Path, plan: Plan, topics: list[Topic], messages: list[Message]) -> None:
+    with path.open("wb") as file:
+        writer = Writer(file, 100_000, CompressionType[plan.storage.upper()], enable_crcs=plan.has_chunk_checksums,
+                        enable_data_crcs=not plan.has_chunk_checksums)
+        writer.start("ros2")
+        schema = writer.register_schema(TYPE, "ros2msg", b"")
+        channels = {topic: writer.register_channel(topic.name, "cdr", schema, {"offered_qos_profiles": profiles(topic)})
+                    for topic in topics}
+        for message in messages:
+            writer.add_message(channels[message.topic], message.time, contents(message), message.time)
+        writer.finish()
+
+
+def write_sqlite(path: Path, topics: list[Topic], messages: list[Message]) -> None:
+    with contextlib.closing(sqlite3.connect(path)) as database:
+        database.executescript(TABLES)
+        rows = [(number, topic.name, TYPE, profiles(topic)) for number, topic in enumerate(topics)]
+        database.executemany("INSERT INTO topics VALUES (?, ?, ?, 'cdr', ?)", rows)
+        stored = ((topics.index(message.topic), message.time, contents(message)) for message in messages)
+        database.executemany("INSERT INTO messages VALUES (NULL, ?, ?, ?)", stored)
+        database.commit()
+
+
+def totals(messages: list[Message]) -> dict[str, object]:
+    return {"starting_time": {"nanoseconds_since_epoch": messages[0].time},
+            "duration": {"nanoseconds": messages[-1].time - messages[0].time}, "message_count": len(messages)}
+
+
+def write(folder: Path, plan: Plan) -> Files:
+    folder.mkdir()
+    is_sqlite = plan.storage == "sqlite3"
+    counts = collections.Counter(message.topic for message in plan.messages)
+    files = {}
+    for part in range(plan.file_count):
+        first, end = (len(plan.messages) * bound // plan.file_count for bound in (part, part + 1))
+        path = folder / f"drive_{part}.{'db3' if is_sqlite else 'mcap'}"
+        files[path] = plan.messages[first:end]
+        if is_sqlite:
+            write_sqlite(path, list(counts), files[path])
+        else:
+            write_mcap(path, plan, list(counts), files[path])
+    if plan.has_metadata:
+        topics = [{"topic_metadata": {"name": topic.name, "type": TYPE, "serialization_format": "cdr",
+                                      "offered_qos_profiles": profiles(topic)}, "message_count": count}
+                  for topic, count in counts.items()]
+        metadata = {"version": 5, "storage_identifier": "sqlite3" if is_sqlite else "mcap", **totals(plan.messages),
+                    "topics_with_message_count": topics, "relative_file_paths": [path.name for path in files],
+                    "files": [{"path": path.name, **totals(messages)} for path, messages in files.items()]}
+        (folder / "metadata.yaml").write_text(json.dumps({"rosbag2_bagfile_information": metadata}))
+    return files
+
+
+def damage(path: Path, kind: str, draw: random.Random) -> range:
+    """Returns the bytes that are lost or changed. The first 100 stay, by which programs know the format."""
+    data = bytearray(path.read_bytes())
+    at = draw.choice([place for place in draw.sample(range(100, len(data)), 200) if data[place]])
+    changed = {"zeros": range(at, min(at + 512, len(data))), "bit": range(at, at + 1)}.get(kind, range(at, len(data)))
+    if kind == "missing":
+        path.unlink()
+        return range(len(data))
+    if kind == "cut":
+        del data[at:]
+    elif kind == "bit":
+        data[at] ^= 1 << draw.randrange(8)
+    else:
+        data[changed.start:changed.stop] = bytes(len(changed))
+    path.write_bytes(data)
+    return changed
+
+
+def read(path: Path) -> tuple[list[Found], int]:
+    """The messages of an MCAP file with right checksums, and how many of the first ones repeat earlier messages."""
+    topics = {}
+    found = []
+    repeated = 0
+    with path.open("rb") as file:
+        for record in StreamReader(file, validate_crcs=True).records:
+            if isinstance(record, Channel):
+                topics[record.id] = record.topic
+            elif isinstance(record, McapMessage):
+                found.append(Found(topics[record.channel_id], record.log_time, record.publish_time, record.data))
+            elif isinstance(record, Metadata) and record.name == "shoal":
+                repeated = int(record.metadata["repeated"])
+    return found, repeated
+
+
+def chunks(path: Path) -> list[ChunkIndex]:
+    with path.open("rb") as file:
+        summary = make_reader(file).get_summary()
+        return list(summary.chunk_indexes)
+
+
+def has_time_of(chunk: ChunkIndex, message: Message) -> bool:
+    return bool(chunk.message_start_time <= message.time <= chunk.message_end_time)

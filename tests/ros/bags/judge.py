@@ -1,0 +1,223 @@
+"""Each message of a bag is equal to the original or is counted, and the work follows what was asked for."""
+import collections
+import random
+from pathlib import Path
+
+from . import files
+from .files import Files, Found
+from .plan import BEGIN, LENGTH, SECOND, Message, Plan, played_from
+from .running import Ended, Playback, play_and_record, run
+
+#: `shoal` may read and write this multiple of its job.
+MULTIPLE = 3
+
+#: What is part of each job: for the start of the process, for each file, and for the records around each message.
+BYTES_TO_START = 32 << 10
+BYTES_PER_FILE = 8 << 10
+BYTES_PER_MESSAGE = 100
+
+SQLITE_PAGE = 4096
+
+#: So many bytes fit into shared memory at once, so a recorder loses none of them unless they expire.
+FITTING = 8 << 20
+
+#: How much faster than recorded a generated bag is played.
+RATE = 40
+
+
+def bytes_of(messages: list[Message]) -> int:
+    return sum(message.size + BYTES_PER_MESSAGE for message in messages)
+
+
+def bytes_to_play(bag: Files, start: int) -> int:
+    """The job of a player: the indexes, and the chunks or rows of the messages that it has to look at.
+
+    These are the played ones, and those that show whether a latched message was replaced or has expired."""
+    def needed(messages: list[Message]) -> list[Message]:
+        wider = {topic: topic._replace(history=topic.history and topic.history + 1, lifespan=2 * topic.lifespan)
+                 for topic in {message.topic for message in messages}}
+        return played_from(start, [message._replace(topic=wider[message.topic]) for message in messages])
+
+    of_bag = needed([message for messages in bag.values() for message in messages])
+    job = 0
+    for path, messages in bag.items():
+        if path.suffix == ".mcap":
+            chunks = files.chunks(path)
+            skipped = [chunk for chunk in chunks if not any(files.has_time_of(chunk, message) for message in of_bag)]
+            job += path.stat().st_size - sum(chunk.chunk_length + chunk.message_index_length for chunk in skipped)
+            continue
+        # SQLite has no index by topic, so each file is searched for its own newest latched messages.
+        job += bytes_of(needed(messages))
+        if any(message.topic.history for message in of_bag):
+            job += sum(min(message.size + BYTES_PER_MESSAGE, SQLITE_PAGE) for message in messages)
+    return job
+
+
+def bytes_to_count(bag: Files) -> int:
+    """The job of `shoal info`: the summaries of MCAP files, or the indexes of SQLite."""
+    return sum(200 * len(files.chunks(path)) if path.suffix == ".mcap" else 16 * len(bag[path]) for path in bag)
+
+
+class Judge:
+    """The verdict on one bag."""
+
+    def __init__(self, folder: Path, plan: Plan, draw: random.Random) -> None:
+        self.folder = folder
+        self.plan = plan
+        self.draw = draw
+        self.bag = folder / "drive"
+        self.originals = {files.contents(message): message for message in plan.messages}
+        self.wrong: list[str] = []
+        #: The largest multiple of its job that each command has taken.
+        self.multiples: dict[str, float] = {}
+
+    def check(self, holds: object, otherwise: str) -> None:
+        if not holds:
+            self.wrong.append(otherwise)
+
+    def check_work(self, command: str, spent: int, job: int, file_count: int) -> None:
+        multiple = spent / (job + BYTES_TO_START + BYTES_PER_FILE * file_count)
+        self.multiples[command] = max(multiple, self.multiples.get(command, 0))
+        self.check(multiple <= MULTIPLE, f"{command} takes {spent} bytes, {multiple:.1f} times its job")
+
+    def original_of(self, found: Found) -> Message | None:
+        original = self.originals.get(found.data)
+        return original if original and original.topic.name == found.topic else None
+
+    def judge(self) -> None:
+        bag = files.write(self.bag, self.plan)
+        if self.plan.damage:
+            self.judge_damaged(bag)
+            return
+        self.judge_info(bag)
+        start = BEGIN + self.draw.choice([0, 0, self.draw.randrange(LENGTH * 9 // 10), LENGTH * 9 // 10])
+        recorded = self.judge_playback(bag, start, RATE, self.plan.recorder, self.plan.options)
+        times = [message.time for messages in recorded.values() for message in messages]
+        # A split during a pause may lack a latched message that was replaced meanwhile.
+        if times and self.plan.recorder != "pauses":
+            self.judge_playback(recorded, self.draw.choice(times[len(times) // 2:]), 4, "early", [])
+
+    def judge_info(self, bag: Files) -> None:
+        info = run("info", "--json", self.bag)
+        counts = {topic["name"]: topic["messages"] for topic in info.answer.get("topics", [])}
+        right = collections.Counter(message.topic.name for message in self.plan.messages)
+        self.check(info.status == 0 and counts == right, f"info does not count {right}: {info.text}")
+        if self.plan.has_metadata or self.plan.storage != "sqlite3":
+            self.check_work("info", info.bytes_read, bytes_to_count(bag), len(bag))
+
+    def judge_playback(self, bag: Files, start: int, rate: int, behaviour: str, options: list[str]) -> Files:
+        """Plays a bag from a log time on, and returns the recording."""
+        source = next(iter(bag)).parent
+        output = source.with_name(source.name + "-again")
+        messages = [message for messages in bag.values() for message in messages]
+        seconds, nanoseconds = divmod(start - min(message.time for message in messages), SECOND)
+        play: list[object] = [source, f"--rate={rate}", f"--start-offset={seconds}.{nanoseconds:09}"]
+        playback = play_and_record(play, ["-o", output, *options], behaviour, self.draw)
+        played = played_from(start, messages)
+        is_played = playback.player.status == 0 and playback.player.answer["messages"] == len(played)
+        self.check(is_played, f"{source.name} from {start} on has {len(played)} messages: {playback.player.text}")
+        self.check_work("play", playback.player.bytes_read, bytes_to_play(bag, start), len(bag))
+        recorded, published = self.read_recording(output, playback.recorder)
+        owed = played
+        if playback.absence:
+            due = {message.number: playback.began + max(message.time - start, 0) // rate for message in played}
+            owed = owed_around(playback.absence, played, published, due)
+        self.check_losses(playback, played, owed, published)
+        return recorded
+
+    def read_recording(self, bag: Path, recorder: Ended) -> tuple[Files, dict[int, int]]:
+        """Also returns the publish time of each message, by its number."""
+        self.check(recorder.status == 0, f"the recorder fails: {recorder.text}")
+        recorded: Files = {}
+        published = {}
+        newest: dict[str, int] = {}
+        job = 0
+        for path in sorted(bag.glob("*.mcap"), key=lambda path: (len(path.name), path.name)):
+            recorded[path] = []
+            messages, repeated = files.read(path)
+            job += sum(len(found.data) + BYTES_PER_MESSAGE for found in messages)
+            for position, found in enumerate(messages):
+                original = self.original_of(found)
+                self.check(original, f"{path.name} has an altered message of {found.topic}")
+                if not original or position < repeated:
+                    continue
+                self.check(original.number > newest.get(found.topic, -1), f"{original} is out of order")
+                newest[found.topic] = original.number
+                published[original.number] = found.publish_time
+                recorded[path].append(original._replace(time=found.log_time))
+        self.check_work("record", recorder.bytes_written, job, len(recorded))
+        return recorded, published
+
+    def check_losses(self, playback: Playback, played: list[Message], owed: list[Message], got: dict[int, int]) -> None:
+        surplus = got.keys() - {message.number for message in played}
+        self.check(not surplus, f"these messages should not have been played: {surplus}")
+        for topic in {message.topic for message in played}:
+            least, most = (sum(message.topic == topic and message.number not in got for message in messages)
+                           for messages in (owed, played))
+            counted = playback.recorder.answer["dropped"].get(topic.name, 0)
+            self.check(least <= counted <= most, f"{topic.name} lacks {least} to {most} messages; {counted} count")
+            is_needless = counted and not topic.lifespan and bytes_of(played) <= FITTING
+            self.check(not is_needless, f"{topic.name} has lost {counted} messages, although all fit into memory")
+
+    def judge_damaged(self, bag: Files) -> None:
+        path = self.draw.choice(list(bag))
+        chunks = files.chunks(path) if path.suffix == ".mcap" else []
+        changed = files.damage(path, self.plan.damage, self.draw)
+        elsewhere = [message for other in bag if other != path for message in bag[other]]
+        validated = run("validate", "--strict", self.bag)
+        is_checked = self.plan.has_chunk_checksums or self.plan.damage in ("cut", "missing")
+        # The file's one checksum does not cover its summary.
+        if is_checked or changed.start < chunks[-1].chunk_start_offset + chunks[-1].chunk_length:
+            self.check(validated.status != 0, f"validate passes the bytes {changed} of {path.name}")
+        if is_checked:
+            self.judge_damaged_playback(elsewhere, validated)
+        if chunks:
+            hit = [chunk for chunk in chunks if chunk.chunk_start_offset < changed.stop
+                   and changed.start < chunk.chunk_start_offset + chunk.chunk_length]
+            spared = [message for message in bag[path] if not any(files.has_time_of(chunk, message) for chunk in hit)]
+            self.judge_repair(path, bag[path], spared)
+
+    def judge_damaged_playback(self, owed: list[Message], validated: Ended) -> None:
+        output = self.folder / "played"
+        playback = play_and_record([self.bag, f"--rate={RATE}"], ["-o", output], "early", self.draw)
+        _, published = self.read_recording(output, playback.recorder)
+        self.check_losses(playback, self.plan.messages, owed, published)
+        is_whole = playback.player.answer.get("messages") == len(self.plan.messages)
+        self.check(is_whole or playback.player.status != 0, f"the player passes the damage: {playback.player.text}")
+        if self.plan.damage == "cut" and self.plan.has_metadata:
+            info = run("info", "--json", self.bag)
+            if info.answer.get("messages") != len(self.plan.messages):
+                # With status 2, nothing of the bag or of the file can be read.
+                for said in (info, validated, playback.player):
+                    self.check("short copy" in said.text or 2 in (said.status, validated.status),
+                               f"a short copy is not called that: {said.text}")
+
+    def judge_repair(self, path: Path, messages: list[Message], spared: list[Message]) -> None:
+        repaired = run("repair", self.bag)
+        self.check(repaired.status == 0, f"the repair fails: {repaired.text}")
+        kept = [self.original_of(found) for found in files.read(path)[0]] if path.exists() else []
+        self.check(set(spared) <= set(kept), f"the repair loses {len(set(spared) - set(kept))} undamaged messages")
+        if kept == messages:
+            return
+        if self.plan.has_metadata:
+            self.check("is incomplete" in run("info", self.bag).text, "the repaired bag passes as complete")
+        if None in kept:
+            self.check(not self.plan.has_chunk_checksums, "the repair keeps messages whose checksum is wrong")
+        if None in kept or self.plan.damage in ("zeros", "bit"):
+            alone = path.rename(self.folder / "alone.mcap")
+            self.check("is incomplete" in run("info", alone).text, "the repaired file passes as complete")
+
+
+def owed_around(absence: tuple[int, int], played: list[Message], published: dict[int, int],
+                due: dict[int, int]) -> list[Message]:
+    """The messages that a recorder has to get or count although it was absent.
+
+    The player publishes in the order of the numbers, and no message before it is due."""
+    before = [number for number, time in published.items() if time < absence[0]]
+    after = [number for number, time in (due | published).items() if time > absence[1]]
+    last, first = max(before, default=-1), min(after, default=None)
+    owed = [message for message in played if message.number < last or (first is not None and message.number >= first)]
+    if first is not None:
+        latched = (message for message in played if message.topic.history and not message.topic.lifespan)
+        owed += {message.topic: message for message in latched}.values()
+    return list(set(owed))

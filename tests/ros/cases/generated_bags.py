@@ -1,0 +1,19 @@
+"""`shoal` describes, plays, records and repairs generated bags. `bags/judge.py` has what must hold."""
+import json
+
+from support.case import IS_LONG, Trial, case, scaled
+
+from cases.captures import run
+
+
+@case(shm="64m", interop=True, limit=3600 if IS_LONG else 300)
+def each_message_of_a_generated_bag_is_intact_or_counted(t: Trial) -> None:
+    """The seed is that of the first bag."""
+    count = scaled(500) if IS_LONG else scaled(150)
+    verdicts = [json.loads(line) for line in run("judge_bags.py", t.work, str(t.seed), str(count)).splitlines()]
+    t.equal(len(verdicts), count, "the number of verdicts")
+    t.wrong += [what for verdict in verdicts for what in verdict["wrong"]]
+    t.note(f"{count} bags, {sum(verdict['is_damaged'] for verdict in verdicts)} of them damaged")
+    for command in ("info", "play", "record"):
+        largest = max(verdict["multiples"].get(command, 0) for verdict in verdicts)
+        t.note(f"{command} took up to {largest:.1f} times its job")
