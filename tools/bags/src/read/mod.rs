@@ -7,7 +7,7 @@
 //! - `unpack`: a temporary copy of a file that was compressed as a whole
 //! - `source`, `outline`, `batch`, `order`, `mcap_file`: the messages of an MCAP file, in the order of time
 //! - `lookback`: which latched messages from before the start are needed
-//! - `sqlite`, `journal`: the other kinds of files
+//! - `sqlite`, `sqlite_cut`, `journal`: the other kinds of files
 //! - `store`: an open file of any format
 //! - `repeats`: the latched messages that a file repeats from an earlier file
 //! - `merge`: the messages of all files, in the order of time
@@ -31,6 +31,7 @@ mod outline;
 pub(crate) mod repeats;
 mod source;
 pub(crate) mod sqlite;
+mod sqlite_cut;
 pub(crate) mod store;
 pub(crate) mod topics;
 mod unlisted;

@@ -2,6 +2,7 @@
 
 use super::listing::Listing;
 use super::message::{Described, Message, Messages, Survey, Trouble};
+use super::sqlite_cut::Cut;
 use super::topics::{Channels, Known, Topics};
 use super::unpack::Unpacked;
 use crate::error::{at, Error, Result};
@@ -14,7 +15,6 @@ use std::collections::btree_map::Entry;
 use std::collections::{BTreeMap, HashMap};
 use std::fs::File;
 use std::os::unix::ffi::OsStrExt;
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 use std::sync::mpsc::{sync_channel, Receiver, SyncSender};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -33,6 +33,7 @@ pub(crate) struct Database {
     topics: Vec<(Described, u16)>,
     /// The end of the file is missing.
     pub(crate) is_cut: bool,
+    cut_row: Option<u64>,
 }
 
 impl Database {
@@ -58,11 +59,17 @@ impl Database {
             described.push((topic, schema));
         }
         let connection = Arc::new(Mutex::new(connection));
-        let is_cut = match unpacked {
-            Some(copy) => copy.is_cut,
-            None => !has_log(path) && is_shorter_than_declared(&file).map_err(at("read", path))?,
-        };
-        Ok(Database { path: path.to_owned(), connection, channels, topics: described, is_cut })
+        let plain = unpacked.as_ref().map_or(&file, |copy| &copy.file);
+        let cut = if has_log(path) { None } else { Cut::of(plain).map_err(at("read", path))? };
+        let is_cut = cut.is_some() || unpacked.is_some_and(|copy| copy.is_cut);
+        let cut_row = cut.and_then(|cut| cut.row);
+        Ok(Database { path: path.to_owned(), connection, channels, topics: described, is_cut, cut_row })
+    }
+
+    /// A query for these columns of the messages that are whole. More conditions may follow.
+    fn select(&self, columns: &str) -> String {
+        let cut_row = self.cut_row.map_or("NULL".into(), |row| row.to_string());
+        format!("SELECT {columns} FROM messages WHERE id IS NOT {cut_row}")
     }
 
     fn connection(&self) -> MutexGuard<'_, Connection> {
@@ -110,7 +117,7 @@ impl Database {
     pub(crate) fn count(&self) -> (Index, Option<String>) {
         let (mut index, mut unknown) = (Index::default(), 0u64);
         let described = self.descriptions().try_for_each(|record| index.describe(record));
-        let counted = self.each_row("SELECT topic_id, timestamp FROM messages", |row| {
+        let counted = self.each_row(&self.select("topic_id, timestamp"), |row| {
             match self.channels.get(&row.get(0)?) {
                 Some(channel) => index.count_one(*channel, time(row, 1)?),
                 None => unknown += 1,
@@ -188,10 +195,8 @@ impl Database {
     fn latched_rows(&self, query: &Query, rows: &mut Vec<i64>) -> rusqlite::Result<()> {
         let Query { start, earliest, .. } = query;
         let mut missing = query.latched.clone();
-        let text = format!(
-            "SELECT id, topic_id, timestamp FROM messages WHERE timestamp >= {earliest} AND timestamp < {start} \
-             ORDER BY timestamp DESC, id DESC"
-        );
+        let text = self.select("id, topic_id, timestamp")
+            + &format!(" AND timestamp >= {earliest} AND timestamp < {start} ORDER BY timestamp DESC, id DESC");
         self.each_row(&text, |row| {
             if let Entry::Occupied(mut topic) = missing.entry(row.get(1)?) {
                 let (earliest, count) = topic.get_mut();
@@ -209,7 +214,7 @@ impl Database {
 
     /// Sends the selected messages up to the last one, or until the receiver of `out` is dropped.
     fn send(&self, query: &Query, out: &SyncSender<RowBatch>) {
-        const MESSAGES: &str = "SELECT topic_id, timestamp, data FROM messages";
+        let messages = self.select("topic_id, timestamp, data");
         let (mut batch, mut size) = (Vec::new(), 0);
         let mut add = |row: &Row<'_>| {
             let (channel_id, log_time) = (self.channels.get(&row.get(0)?).copied().unwrap_or(0), time(row, 1)?);
@@ -225,9 +230,9 @@ impl Database {
         let mut latched = Vec::new();
         let searched = self.latched_rows(query, &mut latched);
         let read =
-            latched.iter().rev().try_for_each(|id| self.each_row(&format!("{MESSAGES} WHERE id = {id}"), &mut add));
+            latched.iter().rev().try_for_each(|id| self.each_row(&format!("{messages} AND id = {id}"), &mut add));
         // The `+` keeps SQLite from using an index on that column, so it uses the timestamp index and does not sort.
-        let mut text = format!("{MESSAGES} WHERE +topic_id NOT IN ({})", query.unwanted.join(","));
+        let mut text = format!("{messages} AND +topic_id NOT IN ({})", query.unwanted.join(","));
         if query.start > 0 {
             text += &format!(" AND timestamp >= {}", query.start);
         }
@@ -295,18 +300,6 @@ fn time(row: &Row<'_>, column: usize) -> rusqlite::Result<u64> {
 /// Whether a database has a write-ahead log, which may have pages that the file lacks.
 pub(crate) fn has_log(path: &Path) -> bool {
     beside(path, "-wal").metadata().is_ok_and(|found| found.len() > 0)
-}
-
-/// Whether the header of a database counts more pages than the file has.
-fn is_shorter_than_declared(file: &File) -> std::io::Result<bool> {
-    let (mut page_size, mut pages) = ([0; 2], [0; 4]);
-    file.read_exact_at(&mut page_size, 16)?;
-    file.read_exact_at(&mut pages, 28)?;
-    let page_size = match u16::from_be_bytes(page_size) {
-        1 => 1 << 16,
-        size => u64::from(size),
-    };
-    Ok(file.metadata()?.len() < page_size * u64::from(u32::from_be_bytes(pages)))
 }
 
 /// Opens a database without changing anything in its folder. The exception is a write-ahead log that a killed recorder

@@ -115,6 +115,21 @@ fn a_short_copy_of_an_sqlite_file_is_called_that() {
 }
 
 #[test]
+fn the_row_within_which_an_sqlite_file_ends_is_not_played() {
+    const PAGE: usize = 4096;
+    let robot = Robot::new();
+    // The second page of rows is the last page of the file, and begins to fill from its end.
+    let sent: Vec<_> = (0..200).map(|time| ("/a", time, u64::MAX)).collect();
+    let file = written::file(&robot.folder.join("x.db3"), Mode::Plain, &sent);
+    let bytes = std::fs::read(&file).expect("it is there");
+    assert!(bytes[bytes.len() - PAGE] == 0x0d && bytes.ends_with(&[0xff; 8]), "the file does not end with a message");
+    std::fs::write(file, &bytes[..bytes.len() - 1]).expect("it can be cut");
+    let listener = robot.listener("/a", Qos { depth: 1000, ..Qos::default() });
+    assert_eq!(robot.run(&["play", "x.db3"]).0, Some(1));
+    assert_eq!(std::iter::from_fn(|| listener.take()).collect::<Vec<_>>(), [u64::MAX; 199]);
+}
+
+#[test]
 fn snapshots_that_overlap_are_reported() {
     let robot = Robot::new();
     let publisher = robot.publisher("/t", Qos::default());
