@@ -120,6 +120,8 @@ pub(crate) struct Topics {
     pub(crate) list: Vec<Topic>,
     /// The index of each topic in `list`, by name, type, hash and encoding.
     places: HashMap<(String, String, Option<TypeHash>, String), usize>,
+    /// The key fields of each type, by its name, its hash, and whether the bag has its IDL. Finding them reads files.
+    keys: HashMap<(String, Option<TypeHash>, bool), Option<Arc<KeyFields>>>,
     /// The [`Topic::lookback`] of each topic in `list`.
     lookbacks: Vec<u64>,
     /// All topics of the bags, selected or not.
@@ -140,6 +142,7 @@ impl Topics {
             start: 0,
             list: Vec::new(),
             places: HashMap::new(),
+            keys: HashMap::new(),
             lookbacks: Vec::new(),
             seen: Seen::new(),
             troubles: Vec::new(),
@@ -181,7 +184,10 @@ impl Topics {
         if let Some((header, _)) = &mut schema {
             header.name.clone_from(&type_name);
         }
-        let keys = if self.is_for_nodes { keys_of(&type_name, hash, schema.as_ref()).map(Arc::new) } else { None };
+        let find_keys =
+            || self.is_for_nodes.then(|| keys_of(&type_name, hash, schema.as_ref())).flatten().map(Arc::new);
+        let is_idl = schema.as_ref().is_some_and(|(header, _)| header.encoding == "ros2idl");
+        let keys = self.keys.entry((type_name.clone(), hash, is_idl)).or_insert_with(find_keys).clone();
         let note_key = offer::note_key(&name, &type_name);
         let has_edited_profiles = edit.profiles.is_some();
         let mut topic =
