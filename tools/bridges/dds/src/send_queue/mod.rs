@@ -9,7 +9,8 @@
 //! - `reserved`: the messages that are only for the readers of their time
 //! - `pause`: the announcements that a peer of ROS 2 Humble must not get
 //! - `receipt`: how one message may be sent, and where it has gone
-//! - `joined`, `heartbeats`: what only good links get
+//! - `joined`: the long datagrams that only good links get
+//! - `heartbeats`: those that follow a large message
 //! - `path_key`, `path`, `flow`: the queue for one host, and for one writer in it
 
 mod flow;
@@ -33,8 +34,9 @@ pub(crate) use receipt::{Depth, GoodLinks, Receipt};
 pub(crate) use reserved::Audience;
 pub(crate) use rtps::{acknowledgements, sender, Acknowledgement};
 
+use crate::entity::Guid;
 use flow::Queued;
-use heartbeats::{Heartbeats, Target};
+use heartbeats::Heartbeats;
 use joined::Joined;
 use path::{Backlog, Path};
 use path_key::PathKey;
@@ -49,6 +51,8 @@ use withheld::{Verdict, Withheld};
 
 /// A writer pauses while it has more than this many bytes queued for each of its hosts.
 const MAX_BACKLOG: usize = 16 << 10;
+
+const ALL_READERS: Guid = Guid([0; 16]);
 
 /// A path that has not been used for this long is closed.
 const IDLE_PATH: Duration = Duration::from_secs(30);
@@ -137,8 +141,6 @@ impl<S: Socket> SendQueues<S> {
                 return true;
             }
             joined = destinations[index].joined.as_mut();
-        } else {
-            self.heartbeats.note_repair((writer, key, port), bytes, now);
         }
         if let Some(replacements) = self.reserved.replace(&writer, bytes, now) {
             for replacement in replacements {
@@ -162,46 +164,35 @@ impl<S: Socket> SendQueues<S> {
 
     /// Sends what remains of a message when Fast DDS has written it.
     pub(crate) fn finish(&mut self, receipt: &mut Receipt, now: Time) {
-        let readers = std::mem::take(&mut receipt.good_links.quick_readers);
-        let sequence = receipt.sequence.filter(|_| !readers.is_empty());
-        if let (Some(sequence), Some(first)) = (sequence, receipt.destinations.first()) {
-            self.heartbeats.note_message(first.writer, readers, sequence);
-        }
         for destination in &mut receipt.destinations {
             let Destination { path: key, port, writer, .. } = *destination;
             let Some(path) = self.paths.get_mut(&key) else { continue };
             if let Some(mut joined) = destination.joined.take() {
                 joined.flush(|long| path.send_uncut(writer, port, long, now));
             }
+            let Some(message) = receipt.sequence else { continue };
             let flow = path.flows.get_mut(&writer);
-            let wanted = || Some(flow.as_ref()?.first_wanted(receipt.sequence?, receipt.depth?)?..=receipt.sequence?);
-            if let (Some(wanted), Some(flow)) = (wanted(), flow) {
-                // Until this heartbeat arrives, the message before can be repaired. It is skipped with its message.
-                let datagram = self.heartbeats.offer_only(&writer, &wanted);
-                flow.push(Queued { port, datagram, since: now, message: *wanted.end() });
-                receipt.given_up = receipt.given_up.max(wanted.start() - 1);
-            } else if sequence.is_some() && destination.skipped.is_empty() {
-                self.send_heartbeat((writer, key, port), now);
+            let first_wanted = flow.as_ref().and_then(|flow| flow.first_wanted(message, receipt.depth?));
+            let quick_readers = &receipt.good_links.quick_readers;
+            if let (Some(first), Some(flow)) = (first_wanted, flow) {
+                // Until this heartbeat arrives, the message before can be repaired. A GAP would also end the wait for
+                // the skipped messages, but Fast DDS can hang on it if another link has brought a part of one.
+                let datagram = self.heartbeats.add(&writer, &[ALL_READERS], &(first..=message));
+                flow.push(Queued { port, datagram, since: now, message });
+                receipt.given_up = receipt.given_up.max(first - 1);
+            } else if !quick_readers.is_empty() && destination.skipped.is_empty() {
+                path.send(writer, port, &self.heartbeats.add(&writer, quick_readers, &(1..=message)), now);
             }
         }
     }
 
-    fn send_heartbeat(&mut self, (writer, key, port): Target, now: Time) {
-        if let (Some(heartbeat), Some(path)) = (self.heartbeats.next(&writer), self.paths.get_mut(&key)) {
-            path.send(writer, port, &heartbeat, now);
-        }
-    }
-
     pub(crate) fn is_idle(&self) -> bool {
-        !self.heartbeats.has_repairs() && self.paths.values().all(Path::is_idle)
+        self.paths.values().all(Path::is_idle)
     }
 
     /// Moves queued datagrams into the sockets. Call this each millisecond until all is [idle](Self::is_idle), and when
     /// one of the [full sockets](Self::full_sockets) has room.
     pub(crate) fn fill_sockets(&mut self, now: Time) {
-        for repaired in self.heartbeats.take_repaired(now) {
-            self.send_heartbeat(repaired, now);
-        }
         for path in self.paths.values_mut().filter(|path| !path.is_idle()) {
             path.fill_socket(now);
         }

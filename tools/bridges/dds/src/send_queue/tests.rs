@@ -2,7 +2,6 @@
 
 use super::rtps::tests::{fragment, full_datagram, heartbeat};
 use super::*;
-use crate::entity::Guid;
 use crate::entity::ParticipantId;
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -296,7 +295,7 @@ fn an_overloaded_host_gets_repairs_first_but_no_skipped_message_and_is_told_to_s
     assert_eq!(numbers(&arrived), [1, 1, 1, 1, 4, 4, 4]);
     let heartbeat = arrived.last().expect("a datagram");
     let count = u32::from_be_bytes(*heartbeat.last_chunk().expect("a heartbeat"));
-    assert_eq!(*heartbeat, rtps::heartbeats(&rtps::writer(heartbeat), &[Guid([0; 16])], &(4..=4), count));
+    assert_eq!(*heartbeat, rtps::heartbeats(&rtps::writer(heartbeat), &[ALL_READERS], &(4..=4), count));
 }
 
 #[test]
@@ -377,10 +376,9 @@ fn only_a_lossless_host_on_a_fast_link_gets_long_datagrams_and_all_get_the_same_
 }
 
 #[test]
-fn a_quick_reader_gets_a_heartbeat_after_the_message_and_its_first_repairs_and_the_counts_keep_rising() {
+fn a_quick_reader_gets_a_heartbeat_after_the_message_and_the_counts_keep_rising() {
     let mut network = Network::new(&[1000]);
-    let repair = rtps::cut(&full_datagram(CAMERA, 1, 1), 0).remove(0);
-    let (writer, reader) = (rtps::writer(&repair), Guid([5; 16]));
+    let (writer, reader) = (rtps::writer(&heartbeat(CAMERA)), Guid([5; 16]));
     let count = |datagram: &[u8]| u32::from_be_bytes(*datagram.last_chunk().expect("a heartbeat"));
     network.write_fragments(&[0], 1, GoodLinks { quick_readers: vec![reader], ..GoodLinks::default() });
     let arrived = network.drain(0);
@@ -388,11 +386,6 @@ fn a_quick_reader_gets_a_heartbeat_after_the_message_and_its_first_repairs_and_t
     assert_eq!(arrived[32..], [rtps::heartbeats(&writer, &[reader], &(1..=1), first)]);
     network.send(0, &heartbeat(CAMERA), None);
     assert_eq!(count(&network.drain(0)[0]), first + 1);
-    let added = [(); 5].map(|()| {
-        network.send(0, &repair, None);
-        network.drain(0).get(1).map(|heartbeat| count(heartbeat) - first)
-    });
-    assert_eq!(added, [Some(2), Some(3), Some(4), None, None]);
 }
 
 #[test]
