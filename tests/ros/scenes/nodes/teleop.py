@@ -21,6 +21,8 @@ class Teleop:
         self.node = ros.start(name)
         self.is_sending = True
         self.sent: dict[str, list[float]] = {}
+        #: For each topic, the earliest time at which its publisher can have matched.
+        self.matched: dict[str, float] = {}
         #: For each topic, when each message was sent and when it has arrived.
         self.arrivals: dict[str, list[tuple[float, float]]] = {}
         self.lost: dict[str, int] = {}
@@ -33,6 +35,8 @@ class Teleop:
         def publish() -> None:
             if self.is_sending:
                 times.append(time.monotonic())
+                if topic not in self.matched and publisher.get_subscription_count():
+                    self.matched[topic] = times[-1] - 1 / rate
                 publisher.publish(HEADER.pack(b"\0\1\0\0", 0, 0, size, times[-1]) + rest)
         self.node.create_timer(1 / rate, publish)
 
@@ -64,4 +68,5 @@ def run(name: str, sent: list[dict[str, Any]], received: list[dict[str, Any]]) -
             wait(lambda: [topic for topic, times in teleop.arrivals.items() if not times], patience())
         elif request == "stop":
             teleop.is_sending = False
-        tell(request != "record" or {"sent": teleop.sent, "arrivals": teleop.arrivals, "lost": teleop.lost})
+        record = {"sent": teleop.sent, "matched": teleop.matched, "arrivals": teleop.arrivals, "lost": teleop.lost}
+        tell(record if request == "record" else True)

@@ -22,11 +22,11 @@ COUNT = re.compile(r'"?/(\w+)"?: (possibly )?lost messages \((?:at most |at leas
 
 
 def false_reports(network: Network, record: Record) -> list[str]:
-    found = [*check_events(network, record), *check_silence(record)]
+    found = [*check_events(record), *check_silence(record)]
     for reports in record.reports:
         for topic in reports.status["topics"]:
-            found += check_counts(network, record, reports, topic)
-        found += check_lines(network, record, reports)
+            found += check_counts(record, reports, topic)
+        found += check_lines(record, reports)
         found += check_causes(network, reports)
         found += check_links(network, reports)
         found += check_verdict(record, reports)
@@ -37,11 +37,10 @@ def remote_readers(record: Record, topic: str) -> list[Reader]:
     return [reader for reader in record.readers_of(topic) if reader.host != SENDERS[topic]]
 
 
-def possible_losses(network: Network, record: Record, reader: Reader) -> set[float]:
-    """All that the reader has not got since it has matched. Nobody knows when that was after a reboot."""
-    has_start = reader.arrivals and network.event != REBOOT
+def possible_losses(record: Record, reader: Reader) -> set[float]:
+    """All that the reader has not got since the publisher has matched."""
     end = reader.arrivals[-1][1] + REPORT_DELAY if reader.was_killed and reader.arrivals else math.inf
-    return record.missed(reader, reader.arrivals[0][0] if has_start else 0, end)
+    return record.missed(reader, record.matched[reader.topic], end)
 
 
 def lost_on_the_way(record: Record, reader: Reader, after: float, before: float) -> int:
@@ -56,15 +55,15 @@ def certain_losses(record: Record, reader: Reader, since: float) -> int:
     return lost_on_the_way(record, reader, min(received, default=0), max(received, default=0))
 
 
-def lost_for_any(network: Network, record: Record, topic: str) -> int:
-    return len(set().union(*(possible_losses(network, record, reader) for reader in record.readers_of(topic))))
+def lost_for_any(record: Record, topic: str) -> int:
+    return len(set().union(*(possible_losses(record, reader) for reader in record.readers_of(topic))))
 
 
-def check_events(network: Network, record: Record) -> Iterator[str]:
+def check_events(record: Record) -> Iterator[str]:
     """Only the subscriptions behind a bridge are judged."""
     for reader in record.readers:
         is_behind_bridge = reader.host != SENDERS[reader.topic] and any(it.host == reader.host for it in record.reports)
-        missed = len(possible_losses(network, record, reader))
+        missed = len(possible_losses(record, reader))
         if is_behind_bridge and reader.counted_losses > missed:
             yield f"a subscription of {reader.topic} counts {reader.counted_losses} lost messages, not {missed}"
 
@@ -79,17 +78,18 @@ def check_silence(record: Record) -> Iterator[str]:
                 yield f"a reliable reader has missed {missed} of {len(sent)} of {topic}, and no bridge reports that"
 
 
-def check_counts(network: Network, record: Record, reports: Reports, counts: Any) -> Iterator[str]:
+def check_counts(record: Record, reports: Reports, counts: Any) -> Iterator[str]:
     topic = counts["name"][1:]
     if topic not in record.sent:
         return
     where = f"the status of {reports.host} for {topic}"
     readers = remote_readers(record, topic)
-    received = max(len({sent for sent, _ in reader.arrivals if sent > reports.since}) for reader in readers)
+    received = max(sum(reports.since < sent and arrived < reports.written for sent, arrived in reader.arrivals)
+                   for reader in readers)
     sent = len(record.sent[topic])
     if not received <= counts["messages"] <= sent:
         yield f"{where} has {counts['messages']} messages, but {sent} were sent and {received} have arrived"
-    if counts["dropped"] > (lost := lost_for_any(network, record, topic)):
+    if counts["dropped"] > (lost := lost_for_any(record, topic)):
         yield f"{where} has {counts['dropped']} dropped, but only {lost} are missing"
     bound = counts["dropped"] + counts["unknown"]
     for reader in readers:
@@ -106,12 +106,12 @@ def texts(reports: Reports) -> list[str]:
     return [*reports.log.splitlines(), *(f"{name}: {text}" for name, text in troubles.items()), *notes, reports.why]
 
 
-def check_lines(network: Network, record: Record, reports: Reports) -> Iterator[str]:
+def check_lines(record: Record, reports: Reports) -> Iterator[str]:
     for text in texts(reports):
         for topic, is_doubtful, count in COUNT.findall(text):
             if topic not in record.sent:
                 continue
-            most = len(record.sent[topic]) if is_doubtful else lost_for_any(network, record, topic)
+            most = len(record.sent[topic]) if is_doubtful else lost_for_any(record, topic)
             if int(count) > most:
                 yield f"{reports.host} has more than the {most} that can be lost: {text}"
 

@@ -19,6 +19,7 @@ class Reports(NamedTuple):
     host: str
     log: str
     status: Any
+    written: float
     #: The answer of `shoal why` about the images, and when the question was asked.
     why: str
     asked: float
@@ -31,6 +32,8 @@ class Record(NamedTuple):
     end: float
     #: For each topic, when each message was sent.
     sent: dict[str, list[float]]
+    #: For each topic, since when its publisher has had a subscription.
+    matched: dict[str, float]
     readers: list[Reader]
     #: What the robot has sent between `begin` and `end`, without the download.
     sent_bytes: int

@@ -30,7 +30,7 @@ class Node:
         self.received = received
         self.is_running = False
         self.was_killed = False
-        self.answer: Any = {"sent": {}, "arrivals": {}, "lost": {}}
+        self.answer: Any = {"sent": {}, "matched": {}, "arrivals": {}, "lost": {}}
         streams = [[stream._asdict() for stream in streams] for streams in (sent, received)]
         self.process = stage.node(host.with_foreign_nodes() if is_foreign else host, "teleop.run", name, *streams)
 
@@ -193,7 +193,8 @@ class Setup:
         question, asked = self.questions[host.name]
         answer = " ".join(question.output().split())
         since = self.boot_time if host is self.robot else 0
-        return Reports(host.name, self.bridges[host.name].errors(), status, answer, asked, since)
+        written = status["time"] - time.time() + time.monotonic()
+        return Reports(host.name, self.bridges[host.name].errors(), status, written, answer, asked, since)
 
     def record(self, begin: float, end: float, sent_bytes: int, settled_at: float) -> Record:
         """The statuses are newer than the wall time `settled_at`, and the nodes are read after them."""
@@ -205,4 +206,6 @@ class Setup:
             for topic, times in node.answer["sent"].items():
                 sent.setdefault(topic, []).extend(times)
         readers = [reader for node in nodes for reader in node.readers()]
-        return Record(begin, end, sent, readers, sent_bytes, reports)
+        # After a reboot, the times of the first publishers count.
+        matched = {topic: since for node in reversed(nodes) for topic, since in node.answer["matched"].items()}
+        return Record(begin, end, sent, matched, readers, sent_bytes, reports)
