@@ -55,9 +55,14 @@ def seeds_find_a_thread_that_starts_too_early(t: Trial) -> None:
 
 @case(limit=1200)
 def a_report_names_the_request_that_has_overtaken_a_message(t: Trial) -> None:
-    search = sim(t, "--seeds=300", "--fail-fast", "--shrink", "--max-stall=20ms", *script("plans_after_a_change"))
-    order = "/scene handles request 2 of /plan at .*, before /scene handles message 1 of /change"
-    t.check(re.search(order, search.messages) and "timeout" not in search.messages, f"{search}")
+    """The trace has the truth: the message may also be taken in time, and only its callback be late."""
+    command = ["python3", str(HERE / "nodes.py"), "plans_after_a_change"]
+    search = sim(t, "--seeds=300", "--fail-fast", "--jobs=1", "--shrink", "--max-stall=20ms", *command)
+    t.equal(sim(t, "--trace=trace.txt", *shlex.split(search.find(r"test: shoal sim (.*)"))).status, 1, "the test")
+    request, message = "/scene handles request 2 of /plan", "/scene handles message 1 of /change"
+    is_overtaken = re.findall(f"{request}|{message}", Path(t.work, "trace.txt").read_text())[0] == request
+    t.equal(bool(re.search(f"{request} at .*, before {message}", search.messages)), is_overtaken, f"{search}")
+    t.note(f"the request has overtaken the message: {is_overtaken}")
 
 
 @case()
