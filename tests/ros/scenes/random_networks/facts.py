@@ -13,6 +13,9 @@ NOTABLE_SHARE = 0.1
 #: `why` need not know of losses that are younger than this, in seconds.
 REPORT_DELAY = 3
 
+#: A bridge may count a message when it is confirmed, at most so many seconds after its arrival.
+CONFIRMATION = 1
+
 #: The kernel may take this much longer for a round trip than the network, in seconds, when the CPU is busy.
 BUSY_CPU = 0.3
 
@@ -84,8 +87,8 @@ def check_counts(record: Record, reports: Reports, counts: Any) -> Iterator[str]
         return
     where = f"the status of {reports.host} for {topic}"
     readers = remote_readers(record, topic)
-    received = max(sum(reports.since < sent and arrived < reports.written for sent, arrived in reader.arrivals)
-                   for reader in readers)
+    confirmed = reports.written - CONFIRMATION
+    received = max(sum(reports.since < sent and arrived < confirmed for sent, arrived in it.arrivals) for it in readers)
     sent = len(record.sent[topic])
     if not received <= counts["messages"] <= sent:
         yield f"{where} has {counts['messages']} messages, but {sent} were sent and {received} have arrived"

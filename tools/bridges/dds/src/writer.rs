@@ -55,8 +55,9 @@ pub(crate) trait Writer: Send {
     /// When a reader has last matched or left, after the writer was created.
     fn last_match(&self) -> Option<Time>;
     fn assert_liveliness(&self) -> Result<()>;
-    /// Why the next message should wait. `None`: a link of the last message is free.
-    fn congestion(&self, now: Time) -> Option<Congestion>;
+    /// Why the next message should wait. `None`: a link of the last message is free. A throttled writer gives up
+    /// all messages but the last one, because their retransmissions would displace each other.
+    fn congestion(&mut self, now: Time) -> Option<Congestion>;
     /// Whether datagrams of this writer wait for a link.
     fn is_sending(&self) -> bool;
     /// Whether all reliable readers have acknowledged all messages.

@@ -231,14 +231,19 @@ impl Writer for DdsWriter {
         *self.last_match.lock()
     }
 
-    fn congestion(&self, now: Time) -> Option<Congestion> {
+    fn congestion(&mut self, now: Time) -> Option<Congestion> {
         let is_throttled = self.was_large && !self.is_latched && self.deliveries.busy_readers(now).next().is_some();
         if !is_throttled {
             return sockets::is_congested(&self.last_message, |_| true).then_some(Congestion::Backlog);
         }
         // Fast DDS also sends to those addresses of a reader that lead nowhere, such as that of its Docker network.
         let free_hosts = &hosts_of(&self.readers) - &hosts_of(self.deliveries.busy_readers(now));
-        sockets::is_congested(&self.last_message, |host| free_hosts.contains(&host)).then_some(Congestion::Throttle)
+        if !sockets::is_congested(&self.last_message, |host| free_hosts.contains(&host)) {
+            return None;
+        }
+        self.deliveries.given_up = self.deliveries.written - 1;
+        sockets::give_up_before(&self.guid, self.deliveries.written);
+        Some(Congestion::Throttle)
     }
 
     fn is_sending(&self) -> bool {

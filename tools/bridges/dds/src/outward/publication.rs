@@ -360,8 +360,8 @@ impl Publication {
         if let Some(free) = shared.budget.spent_until(now).filter(|_| uses_network) {
             return Ok(Some(free));
         }
-        let can_wait = || readers.iter().all(|reader| writer.route(reader) != Route::SharedMemory);
-        if let Some(congestion) = writer.congestion(now).filter(|_| can_wait()) {
+        let can_wait = |writer: &dyn Writer| readers.iter().all(|reader| writer.route(reader) != Route::SharedMemory);
+        if let Some(congestion) = writer.congestion(now).filter(|_| can_wait(&**writer)) {
             self.overload.note_wait(congestion);
             return Ok(Some(now + CONGESTION_POLL));
         }

@@ -104,7 +104,7 @@ impl Writer for Recorder {
         Ok(())
     }
 
-    fn congestion(&self, _: Time) -> Option<Congestion> {
+    fn congestion(&mut self, _: Time) -> Option<Congestion> {
         self.lock().is_congested.then_some(Congestion::Backlog)
     }
 

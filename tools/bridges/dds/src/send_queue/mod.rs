@@ -112,8 +112,8 @@ impl<S: Socket> SendQueues<S> {
             self.add_path(key, now, open);
         }
         let Some(path) = self.paths.get_mut(&key) else { return false };
-        let renumbered = self.heartbeats.renumber(&writer, bytes);
-        let bytes = renumbered.as_deref().unwrap_or(bytes);
+        let rewritten = self.heartbeats.rewrite(&writer, bytes);
+        let bytes = rewritten.as_deref().unwrap_or(bytes);
         if let Some(Verdict { gaps, is_for_excluded_reader }) = self.withheld.judge(&writer, bytes) {
             path.send(writer, port, &gaps, now);
             if is_for_excluded_reader || receipt.is_some() {

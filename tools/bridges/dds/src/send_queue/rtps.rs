@@ -273,16 +273,22 @@ pub(super) fn heartbeats(writer: &Guid, readers: &[Guid], messages: &RangeInclus
     datagram
 }
 
-/// A copy of a datagram whose heartbeats have the counts that `next_count` returns. `None`: it has no heartbeat.
-pub(super) fn with_heartbeat_counts(datagram: &[u8], mut next_count: impl FnMut() -> u32) -> Option<Vec<u8>> {
-    const COUNT: std::ops::Range<usize> = 28..32;
+/// A copy of a datagram whose heartbeats offer no message before `first`, and have the counts that `next_count` returns.
+/// `None`: it has no heartbeat.
+pub(super) fn with_heartbeats(datagram: &[u8], first: u64, mut next_count: impl FnMut() -> u32) -> Option<Vec<u8>> {
+    const FIRST: usize = 8;
+    const LAST: usize = 16;
+    const COUNT: usize = 24;
     let mut copy = None;
     let mut offset = HEADER;
     for submessage in whole_submessages(datagram) {
-        if submessage[0] == HEARTBEAT && submessage.len() >= COUNT.end {
-            let count = next_count();
-            let bytes = if submessage[1] & 1 == 1 { count.to_le_bytes() } else { count.to_be_bytes() };
-            copy.get_or_insert_with(|| datagram.to_vec())[offset..][COUNT].copy_from_slice(&bytes);
+        if submessage[0] == HEARTBEAT && word_at(submessage, COUNT).is_some() {
+            let first = first.min(sequence_at(submessage, LAST)?).max(sequence_at(submessage, FIRST)?);
+            let body = &mut copy.get_or_insert_with(|| datagram.to_vec())[offset + SUBMESSAGE_HEADER..];
+            for (at, word) in [(FIRST, (first >> 32) as u32), (FIRST + 4, first as u32), (COUNT, next_count())] {
+                let bytes = if submessage[1] & 1 == 1 { word.to_le_bytes() } else { word.to_be_bytes() };
+                body[at..at + 4].copy_from_slice(&bytes);
+            }
         }
         offset += submessage.len();
     }
@@ -338,6 +344,14 @@ pub(super) mod tests {
         assert_eq!(writer(&fragment(1, 1, 1, 100)), writer(&heartbeat(1)));
         assert_ne!(writer(&heartbeat(2)), writer(&heartbeat(1)));
         assert!(parts(&heartbeat(1)).is_empty());
+    }
+
+    #[test]
+    fn a_changed_heartbeat_offers_no_more_than_before_and_stays_valid() {
+        let offering = |messages, count| heartbeats(&Guid([1; 16]), &[Guid([2; 16])], &messages, count);
+        for (first, changed) in [(1, 5), (7, 7), (20, 9)] {
+            assert_eq!(with_heartbeats(&offering(5..=9, 1), first, || 2), Some(offering(changed..=9, 2)));
+        }
     }
 
     #[test]

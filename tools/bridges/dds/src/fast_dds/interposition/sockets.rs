@@ -264,6 +264,11 @@ pub(crate) fn add_to_reservations(writer: &Guid, reader: Guid, is_included: bool
     SOCKETS.lock().queues.reserved.add_reader(writer, reader, is_included);
 }
 
+/// Makes the readers stop asking for the messages before this one.
+pub(crate) fn give_up_before(writer: &Guid, message: u64) {
+    SOCKETS.lock().queues.heartbeats.give_up_before(writer, message);
+}
+
 /// Makes this writer pause while there are [`suspects`].
 pub(crate) fn add_announcer(writer: Guid) {
     SOCKETS.lock().queues.pause.writers.insert(writer);
