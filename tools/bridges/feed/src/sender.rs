@@ -28,7 +28,7 @@ const LONGEST_PAUSE: Duration = Duration::from_secs(4);
 const DETOUR_BATCH: usize = 400;
 
 /// A feed with a longer message takes no detour, because its datagrams would overflow the buffers of the sockets.
-const LONGEST_ON_DETOUR: usize = 256 << 10;
+const LONGEST_ON_DETOUR: usize = 192 << 10;
 
 /// Which feeds send all their frames as datagrams, because those arrive while TCP's do not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

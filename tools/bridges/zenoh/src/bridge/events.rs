@@ -88,7 +88,8 @@ impl Bridge {
     /// Handles a frame. All bridges of this domain receive it, and only the bridge that shows the sender's nodes
     /// answers.
     fn hear(&mut self, frame: Frame) {
-        if let Some(detour) = self.silence.note_frame(now(), frame.from, frame.feed, frame.round) {
+        let answer = (frame.says == FrameBody::Closed).then_some((frame.feed, frame.round));
+        if let Some(detour) = self.silence.note_frame(now(), frame.from, answer) {
             self.senders.hurry(frame.from, detour);
         }
         let is_elsewhere = self.network.nodes.is_site_elsewhere(self.member.context.id(), frame.from);

@@ -65,8 +65,8 @@ impl Batch {
         Self::of([&bytes[..], message])
     }
 
-    /// Reads the next batch.
-    pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin)) -> io::Result<Self> {
+    /// Reads the next batch. Calls `on_progress` whenever a part of it has arrived, and more is to come.
+    pub(super) async fn read(stream: &mut (impl AsyncRead + Unpin), on_progress: impl Fn()) -> io::Result<Self> {
         let length = stream.read_u16_le().await?;
         let mut bytes = Vec::with_capacity(PREFIX + usize::from(length));
         bytes.extend(length.to_le_bytes());
@@ -74,6 +74,9 @@ impl Batch {
         while rest.limit() > 0 {
             if rest.read_buf(&mut bytes).await? == 0 {
                 return Err(ErrorKind::UnexpectedEof.into());
+            }
+            if rest.limit() > 0 {
+                on_progress();
             }
         }
         Ok(Self(bytes.into()))

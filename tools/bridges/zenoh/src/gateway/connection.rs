@@ -104,8 +104,8 @@ struct State<'a> {
     link: Option<Arc<Link>>,
     datagrams: Option<Datagrams>,
     meter: Meter,
-    /// Since when another connection waits to replace this one.
-    has_standby_since: Option<Instant>,
+    /// When the peer was last seen to have acknowledged everything. `None`: no connection waits to replace this one.
+    last_idle: Option<Instant>,
     /// When the peer last declared something, or the handshake was done.
     last_declared: Instant,
     /// When a packet was last queued for the network stream.
@@ -122,6 +122,8 @@ struct Connection<'a> {
     state: Mutex<State<'a>>,
     queue: Arc<Mutex<Queue>>,
     queued: Notify,
+    /// A part of a batch has arrived, and Zenoh has got nothing since.
+    is_receiving: AtomicBool,
     received: mpsc::Sender<Received>,
 }
 
@@ -143,6 +145,7 @@ pub(super) async fn run(
         end = connection.outward(from_zenoh, to_network) => end,
         end = connection.inward(from_network, &to_zenoh) => end,
         end = connection.datagrams(datagrams, &to_zenoh) => end,
+        end = connection.show_progress(&to_zenoh) => end,
         end = connection.watch() => end,
     };
     let outcome = connection.end(end);
@@ -172,13 +175,21 @@ impl<'a> Connection<'a> {
             link: None,
             datagrams: None,
             meter: Meter::default(),
-            has_standby_since: None,
+            last_idle: None,
             last_declared: begun,
             last_queued: begun,
             has_declared: None,
             recount_at: None,
         };
-        Self { setup, begun, state: Mutex::new(state), queue: Arc::default(), queued: Notify::new(), received }
+        Self {
+            setup,
+            begun,
+            state: Mutex::new(state),
+            queue: Arc::default(),
+            queued: Notify::new(),
+            is_receiving: false.into(),
+            received,
+        }
     }
 
     fn end(&self, reason: io::Error) -> io::Result<()> {
@@ -197,7 +208,7 @@ impl<'a> Connection<'a> {
         let has_closed = AtomicBool::new(false);
         let take = async {
             let mut zenoh = BufReader::new(zenoh);
-            while let Ok(batch) = Batch::read(&mut zenoh).await {
+            while let Ok(batch) = Batch::read(&mut zenoh, || ()).await {
                 self.enqueue(&batch)?;
             }
             has_closed.store(true, Ordering::Relaxed);
@@ -283,8 +294,31 @@ impl<'a> Connection<'a> {
     ) -> End {
         let mut network = BufReader::new(network);
         loop {
-            self.deliver(&Batch::read(&mut network).await?, zenoh).await?;
+            let batch = Batch::read(&mut network, || self.is_receiving.store(true, Ordering::Relaxed)).await?;
+            self.is_receiving.store(false, Ordering::Relaxed);
+            self.deliver(&batch, zenoh).await?;
         }
+    }
+
+    /// Sends Zenoh keep-alives while a batch is arriving. On a slow link one batch may take longer than the link
+    /// timeout.
+    async fn show_progress(&self, zenoh: &tokio::sync::Mutex<impl AsyncWrite + Unpin>) -> End {
+        loop {
+            tokio::time::sleep(TICK).await;
+            if self.is_receiving.swap(false, Ordering::Relaxed) && self.note_progress() {
+                write_all(&mut *zenoh.lock().await, &[Batch::keep_alive()]).await?;
+            }
+        }
+    }
+
+    /// Returns whether the handshake is done.
+    fn note_progress(&self) -> bool {
+        let state = &mut *self.state.lock();
+        if state.has_declared.is_none() {
+            // The batch may have the peer's first declarations.
+            state.last_declared = Instant::now();
+        }
+        state.link.is_some()
     }
 
     async fn datagrams(
@@ -337,7 +371,7 @@ impl<'a> Connection<'a> {
         let screened = state.screen.screen(direction, batch).ok_or_else(not_zenoh)?;
         let (was_refused, has_rules) = (state.handshake.is_refused, state.screen.has_rules());
         for step in screened.steps {
-            state.handshake.follow(direction, step, (self.setup.links, self.setup.peer.addresses()), has_rules);
+            state.handshake.follow(direction, step, self.setup.links, |it| self.setup.peer.may_replace(it), has_rules);
         }
         if let Some(reason) = state.handshake.closed.filter(|_| state.handshake.is_refused) {
             if !was_refused {
@@ -400,7 +434,7 @@ impl<'a> Connection<'a> {
 
     async fn watch(&self) -> End {
         loop {
-            let has_standby = self.state.lock().has_standby_since.is_some();
+            let has_standby = self.state.lock().last_idle.is_some();
             tokio::time::sleep(if has_standby { SILENT / 5 } else { TICK }).await;
             self.check(&mut self.state.lock(), Instant::now())?;
         }
@@ -422,17 +456,22 @@ impl<'a> Connection<'a> {
         }
     }
 
-    /// Ends the link if it is silent while a standby waits.
+    /// Ends the link if it is silent while a standby waits. A Zenoh router would refuse the standby until its own lease of
+    /// the link has ended, so only a link with a bridge behind it yields.
     fn yield_to_standby(&self, state: &mut State<'a>, link: &Arc<Link>, now: Instant) -> io::Result<()> {
-        let Some(tcp) = self.setup.peer.tcp().filter(|_| Arc::weak_count(link) > 0) else {
-            state.has_standby_since = None;
+        let has_standby = Arc::weak_count(link) > 0 && !link.sites.lock().is_empty();
+        let Some(tcp) = self.setup.peer.tcp().filter(|_| has_standby) else {
+            state.last_idle = None;
             return Ok(());
         };
-        let silence = tcp.since_acknowledgement.min(now - *state.has_standby_since.get_or_insert(now));
+        if self.setup.peer.socket.as_ref().and_then(tcp::unacknowledged) == Some(0) {
+            state.last_idle = Some(now);
+        }
+        let silence = tcp.since_acknowledgement.min(now - *state.last_idle.get_or_insert(now));
         if silence > SILENT + 2 * tcp.round_trip {
             return Err(because(format!("it has not answered for {} ms, and another one waits", silence.as_millis())));
         }
-        if silence > SILENT / 5 {
+        if tcp.since_acknowledgement > SILENT / 5 {
             self.push(state, Packet::plain(Batch::keep_alive(), Priority::Control));
         }
         Ok(())
@@ -486,6 +525,12 @@ impl Peer {
     fn addresses(&self) -> Addresses {
         let own = self.socket.as_ref().and_then(|socket| SockRef::from(socket).local_addr().ok()?.as_socket());
         (own.map(|own| own.ip().to_canonical()), self.address.ip().to_canonical())
+    }
+
+    /// Whether this connection may be the standby of a link to the same session.
+    fn may_replace(&self, link: &Link) -> bool {
+        let certificate = self.proof.as_ref().and_then(|proof| proof.name.as_ref());
+        link.addresses != self.addresses() && link.certificate.as_ref() == certificate
     }
 
     /// The peer's name for quotas and logs. It is the same for all connections of one peer.

@@ -15,6 +15,7 @@ use super::batch::{Batch, WHOLE_BATCH};
 use parking_lot::Mutex;
 use ring::aead::{Aad, LessSafeKey, Nonce, UnboundKey, CHACHA20_POLY1305};
 use ring::hmac;
+use socket2::SockRef;
 use std::collections::HashMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -38,6 +39,9 @@ const HEADER: usize = 16;
 /// At most this many received datagrams of one link wait to be passed to Zenoh.
 const WAITING: usize = 1024;
 
+/// The datagrams of an image are sent at once. A socket of the default size holds about 110 kB of them.
+const SOCKET_BUFFER: usize = 256 << 10;
+
 /// A received datagram proves for this long that UDP works.
 const HEARD: Duration = Duration::from_secs(5);
 
@@ -55,7 +59,11 @@ pub(super) struct Port {
 impl Port {
     /// Binds the UDP port. `None`: the address cannot be used, and its links use only TCP.
     pub(super) async fn bind(address: SocketAddr) -> Option<Arc<Self>> {
-        Some(Arc::new(Self { socket: UdpSocket::bind(address).await.ok()?, links: Mutex::default() }))
+        let socket = UdpSocket::bind(address).await.ok()?;
+        // Linux grants what its limit allows. With smaller buffers, more datagrams are lost.
+        let _ = SockRef::from(&socket).set_send_buffer_size(SOCKET_BUFFER);
+        let _ = SockRef::from(&socket).set_recv_buffer_size(SOCKET_BUFFER);
+        Some(Arc::new(Self { socket, links: Mutex::default() }))
     }
 
     /// Hands each datagram to its link, as long as this is polled.

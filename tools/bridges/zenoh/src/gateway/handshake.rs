@@ -7,7 +7,7 @@
 //! A second connection between other addresses, such as Wi-Fi beside a cable, is a *standby*. It waits in the middle of
 //! its handshake, when both sides know each other's sessions, until the link has ended.
 
-use super::links::{Addresses, Link, Links, Reservation};
+use super::links::{Link, Links, Reservation};
 use shoal_bridge_core::rule::Direction;
 use std::sync::{Arc, Weak};
 use zenoh_protocol::core::{Bits, Field, WhatAmI, ZenohIdProto};
@@ -51,7 +51,8 @@ impl<'a> Handshake<'a> {
         &mut self,
         direction: Direction,
         step: TransportBody,
-        (links, addresses): (&'a Links, Addresses),
+        links: &'a Links,
+        may_replace: impl Fn(&Link) -> bool,
         has_rules: bool,
     ) {
         if let TransportBody::InitAck(InitAck { resolution, .. }) = &step {
@@ -63,7 +64,7 @@ impl<'a> Handshake<'a> {
                 if direction == Direction::In && self.remote.is_none() =>
             {
                 self.remote = Some((zid, whatami));
-                let other = links.all().into_iter().find(|it| it.session == zid.into() && it.addresses != addresses);
+                let other = links.all().into_iter().find(|it| it.session == zid.into() && may_replace(it));
                 self.predecessor = other.as_ref().map(Arc::downgrade);
                 if has_rules && !ext_patch.has_fragmentation_markers() {
                     self.closed = Some(reason::UNSUPPORTED);
@@ -73,7 +74,7 @@ impl<'a> Handshake<'a> {
                 self.is_refused = self.closed.is_some();
             }
             TransportBody::OpenSyn(open) => self.cookie = open.cookie.to_vec(),
-            TransportBody::OpenAck(_) => self.is_done = !self.is_refused,
+            TransportBody::OpenAck(_) => self.is_done = !self.is_refused && self.predecessor.is_none(),
             TransportBody::Close(close) => _ = self.closed.get_or_insert(close.reason),
             _ => {}
         }

@@ -62,10 +62,12 @@ pub(crate) struct Silence {
 }
 
 impl Silence {
-    /// Records a frame about this feed and round. If it is the answer that feeds have waited for, returns their way.
-    pub(crate) fn note_frame(&mut self, now: Time, from: Site, feed: Id, round: u32) -> Option<Detour> {
+    /// Records a frame. `answer` has its feed and round if it can answer a question: the site's own questions have the
+    /// same numbers. If feeds have waited for this answer, returns their way.
+    pub(crate) fn note_frame(&mut self, now: Time, from: Site, answer: Option<(Id, u32)>) -> Option<Detour> {
         let inquiry = self.inquiries.get_mut(&from)?;
         inquiry.heard = now;
+        let (feed, round) = answer?;
         let number = round.wrapping_sub(inquiry.first).wrapping_add(1);
         match feed {
             BY_STREAM => {
@@ -158,7 +160,7 @@ mod tests {
         assert_eq!(review(silence, 0), (vec![], false));
         assert_eq!(review(silence, 2000), (vec![(BY_STREAM, 0)], false));
         assert_eq!(review(silence, 2350), (vec![(BY_DATAGRAM, 0)], true));
-        assert_eq!(silence.note_frame(at(2360), 7, 99, 1), None);
+        assert_eq!(silence.note_frame(at(2360), 7, None), None);
         assert_eq!(review(silence, 2400), (vec![], false));
     }
 
@@ -169,9 +171,9 @@ mod tests {
             review(silence, millis);
         }
         let answers = [(BY_DATAGRAM, 0), (BY_DATAGRAM, 2), (BY_DATAGRAM, 6), (BY_DATAGRAM, 7), (BY_STREAM, 0)];
-        let ways = answers.map(|(feed, round)| silence.note_frame(at(2000), 7, feed, round));
+        let ways = answers.map(|answer| silence.note_frame(at(2000), 7, Some(answer)));
         assert_eq!(ways, [Detour::Short, Detour::Short, Detour::Long, Detour::Long, Detour::None].map(Some));
-        assert_eq!(silence.note_frame(at(2000), 7, BY_DATAGRAM, 9), None);
+        assert_eq!(silence.note_frame(at(2000), 7, Some((BY_DATAGRAM, 9))), None);
         assert_eq!(review(silence, 2100), (vec![], false));
     }
 
@@ -182,7 +184,7 @@ mod tests {
             let datagrams = review(silence, millis).0.into_iter().filter(|(feed, _)| *feed == BY_DATAGRAM);
             answers.extend(datagrams.map(|(_, round)| (millis + 1000, round)));
             if let Some(round) = answers.get(&millis) {
-                assert_eq!(silence.note_frame(at(millis), 7, BY_DATAGRAM, *round), Some(Detour::Short));
+                assert_eq!(silence.note_frame(at(millis), 7, Some((BY_DATAGRAM, *round))), Some(Detour::Short));
             }
         }
         assert!(answers.len() < 25, "{}", answers.len());
