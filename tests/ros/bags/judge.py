@@ -24,6 +24,9 @@ FITTING = 8 << 20
 #: How much faster than recorded a generated bag is played.
 RATE = 40
 
+#: The exit statuses with which a command reports damage. A panic has another one.
+FAILURES = (1, 2)
+
 
 def bytes_of(messages: list[Message]) -> int:
     return sum(message.size + BYTES_PER_MESSAGE for message in messages)
@@ -168,7 +171,7 @@ class Judge:
         is_checked = self.plan.has_chunk_checksums or self.plan.damage in ("cut", "missing")
         # The file's one checksum does not cover its summary.
         if is_checked or changed.start < chunks[-1].chunk_start_offset + chunks[-1].chunk_length:
-            self.check(validated.status != 0, f"validate passes the bytes {changed} of {path.name}")
+            self.check(validated.status in FAILURES, f"validate passes the bytes {changed} of {path.name}")
         if is_checked:
             self.judge_damaged_playback(elsewhere, validated)
         if chunks:
@@ -183,14 +186,13 @@ class Judge:
         _, published = self.read_recording(output, playback.recorder)
         self.check_losses(playback, self.plan.messages, owed, published)
         is_whole = playback.player.answer.get("messages") == len(self.plan.messages)
-        self.check(is_whole or playback.player.status != 0, f"the player passes the damage: {playback.player.text}")
-        if self.plan.damage == "cut" and self.plan.has_metadata:
-            info = run("info", "--json", self.bag)
-            if info.answer.get("messages") != len(self.plan.messages):
-                # With status 2, nothing of the bag or of the file can be read.
-                for said in (info, validated, playback.player):
-                    self.check("short copy" in said.text or 2 in (said.status, validated.status),
-                               f"a short copy is not called that: {said.text}")
+        has_failed = playback.player.status in FAILURES
+        self.check(is_whole or has_failed, f"the player passes the damage: {playback.player.text}")
+        if self.plan.damage == "cut" and self.plan.has_metadata and not is_whole:
+            # With status 2, nothing of the bag or of the file can be read.
+            for said in (run("info", "--json", self.bag), validated, playback.player):
+                self.check("short copy" in said.text or 2 in (said.status, validated.status),
+                           f"a short copy is not called that: {said.text}")
 
     def judge_repair(self, path: Path, messages: list[Message], spared: list[Message]) -> None:
         repaired = run("repair", self.bag)

@@ -368,6 +368,8 @@ impl BagWriter {
         // Write `metadata.yaml` again, now with the first counts and times of the new topics.
         if is_new {
             self.describe()?;
+        } else if self.has_unlisted_files {
+            self.update_description()?;
         }
         Ok(())
     }

@@ -40,7 +40,10 @@ fn text(event: &RepairEvent) -> String {
             let kept = count(repaired.after.messages() as usize, "message");
             let changed = match repaired.before.fault_count {
                 0 => "",
-                _ => "Some of its bytes had changed, so it is marked as incomplete. Damaged chunks are left out:\n",
+                _ => {
+                    "Some of its bytes had changed, so it is marked as incomplete. A chunk with a wrong checksum is left \
+                     out. A chunk without a checksum is kept, and may have altered messages:\n"
+                }
             };
             format!("{} is repaired, and was read back: {kept}.\n{changed}{}", shown(path), faults(&repaired.before))
         }

@@ -112,7 +112,10 @@ impl Choice {
     fn check_names(&self, others: &Wanted) -> Result<(), Problem> {
         let Some(excluded) = self.exclude.as_ref().or(self.exclude_regex.as_ref()) else { return Ok(()) };
         let Ok(others) = Selection::of(others.clone()) else { return Ok(()) };
-        let Some(name) = self.names.iter().find(|name| others.has(&full_topic(name), "")) else { return Ok(()) };
+        let arguments = std::env::args_os().map(|argument| argument.to_string_lossy().into_owned());
+        let next = arguments.skip_while(|argument| !argument.ends_with(excluded)).nth(1);
+        let is_needless = |name: &String| self.names.contains(name) && others.has(&full_topic(name), "");
+        let Some(name) = next.filter(is_needless) else { return Ok(()) };
         Err(Problem::Usage(format!(
             "{name} is named as a topic to record, because an exclusion takes only one pattern ('{excluded}'). To \
              leave it out, write --exclude-topics {name}; to record it, write --topics {name}"

@@ -101,6 +101,7 @@ fn a_second_name_after_an_exclusion_is_refused_unless_naming_it_has_an_effect() 
         ("--all-topics --exclude-regex /hi /other", 2, "write --exclude-topics /other"),
         ("--all --exclude /oth /other", 0, "records /other"),
         ("--all --exclude /hi --topics /other", 0, "records /other"),
+        ("/other --all --exclude /hi", 0, "records /other"),
         ("--all --regex oth", 0, "'oth' has no effect: other options select all that it matches"),
     ] {
         let (found, said) =
