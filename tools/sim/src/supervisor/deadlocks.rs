@@ -7,7 +7,7 @@
 
 use super::actors::OpenCall;
 use super::members::{Members, Thread};
-use super::waits::{has_worker, is_blocked, is_wholly_blocked, joined_thread, owner_of_awaited_mutex};
+use super::waits::{has_worker, is_at_rest, is_blocked, is_wholly_blocked, joined_thread, owner_of_awaited_mutex};
 use super::world::World;
 use crate::outcome::Elapsed;
 use crate::point::{Event, Point};
@@ -156,13 +156,17 @@ impl Deadlocks {
         let age = |time: u64| world.now().saturating_sub(time);
         let of_thread = |(id, thread): (&ThreadId, &Thread)| {
             let call = thread.endeavor.call.as_ref().filter(|call| age(call.time) >= proven_age);
-            let proven = call.and_then(|call| {
-                self.stuck(world, thread.pid, call).filter(|stuck| self.is_proven(world, *id, call, stuck))
-            });
+            if let Some((call, stuck)) = call.and_then(|call| Some((call, self.stuck(world, thread.pid, call)?))) {
+                if self.is_proven(world, *id, call, &stuck) {
+                    return Some(Finding::Proven(stuck.text));
+                }
+                let is_likely = is_blocked(world, *id) && is_at_rest(world, stuck.taker);
+                if is_likely && call.had_server && age(call.time) >= likely_age {
+                    return Some(Finding::Likely(stuck.text));
+                }
+            }
             let callback = thread.endeavor.callback.as_ref().filter(|callback| age(callback.time) >= likely_age);
-            proven
-                .map(|stuck| stuck.text)
-                .or_else(|| waits_in_a_circle(world, *id))
+            waits_in_a_circle(world, *id)
                 .map(Finding::Proven)
                 .or_else(|| stuck_callback(world, thread, callback?).map(Finding::Likely))
         };

@@ -20,6 +20,17 @@ fn is_listening(world: &World, id: ThreadId) -> bool {
     matches!(world.scheduler.cause(id), Some(Awaited::Futex { keys, .. }) if keys.iter().any(is_shared))
 }
 
+/// Whether a process is not in the middle of anything that ends by itself. A wait for messages with a timeout may be
+/// nested in a callback, so it counts as rest only beside a thread that is stuck after a call.
+pub fn is_at_rest(world: &World, pid: Pid) -> bool {
+    let is_calling = |id| world.members.threads[&id].endeavor.call.is_some();
+    let has_stuck_caller = world.members.threads_of(pid).any(|id| is_blocked(world, id) && is_calling(id));
+    let is_idle = |id| world.scheduler.waits_for_ever(id) || (has_stuck_caller && !is_calling(id));
+    world.members.threads_of(pid).all(|id| {
+        world.scheduler.waits_in_background(id) || is_blocked(world, id) || (is_listening(world, id) && is_idle(id))
+    })
+}
+
 /// Whether a thread of the process will go on by itself, and does not only wait for messages.
 pub fn has_worker(world: &World, pid: Pid) -> bool {
     let is_worker = |id| !world.scheduler.waits_in_background(id) && !is_blocked(world, id) && !is_listening(world, id);
