@@ -36,14 +36,16 @@ Step = tuple[float, Callable[[Setup], None]]
 
 def steps(network: Network) -> list[Step]:
     """What happens to each setup, and in which second."""
-    def change(**values: float) -> Callable[[Setup], None]:
-        return lambda setup: setup.set_conditions(Conditions(**network.conditions._asdict() | values))
+    def change_to(conditions: Conditions) -> Callable[[Setup], None]:
+        return lambda setup: setup.set_conditions(conditions)
 
+    usual = network.conditions
+    down = usual._replace(loss=1)
     by_event: dict[str, list[Step]] = {
         events.NOTHING: [],
-        events.SHORT_DROPOUT: [(3, change(loss=1)), (4, change())],
-        events.LONG_DROPOUT: [(3, change(loss=1)), (6, change())],
-        events.LONGER_ROUTE: [(3, change(round_trip=network.conditions.round_trip + 0.1))],
+        events.SHORT_DROPOUT: [(3, change_to(down)), (4, change_to(usual))],
+        events.LONG_DROPOUT: [(3, change_to(down)), (6, change_to(usual))],
+        events.LONGER_ROUTE: [(3, change_to(usual._replace(round_trip=usual.round_trip + 0.1)))],
         events.PULLED_CABLE: [(3, Setup.pull_cable)],
         events.REBOOT: [(2, Setup.switch_off), (4, Setup.boot), (6, Setup.launch)],
         events.KILLED_VIEWER: [(3, lambda setup: setup.viewers[-1].kill())],

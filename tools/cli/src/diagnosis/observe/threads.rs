@@ -1,7 +1,7 @@
 //! Collects the events of the threads of a domain. A thread keeps only its newest events, so they are read often.
 
 use super::snapshot::Snapshot;
-use crate::diagnosis::timing::{Life, ThreadLog};
+use crate::diagnosis::timing::{Life, Starvation, ThreadLog};
 use crate::machine::process::{CpuTimes, Process};
 use shoal_registry::ContextLife;
 use shoal_shm::segment::DomainDir;
@@ -78,11 +78,11 @@ impl Threads {
                     Some(process) => process.thread(events.thread).map_or(Life::Ended, Life::Runs),
                     None => Life::Unknown,
                 };
-                let starved_run_time = match (processes.get(id), life) {
-                    (Some(process), Life::Runs(thread)) => events.starved_run_time(process, thread),
+                let starvation = match (processes.get(id), life) {
+                    (Some(process), Life::Runs(thread)) => events.starvation(process, thread),
                     _ => None,
                 };
-                let log = ThreadLog { life, runs: events.runs.clone(), stall: events.stall, starved_run_time };
+                let log = ThreadLog { life, runs: events.runs.clone(), stall: events.stall, starvation };
                 events.keep_newest(KEPT_EVENTS);
                 log
             };
@@ -93,16 +93,18 @@ impl Threads {
 }
 
 impl Events {
-    /// For how many ns the thread has run since the previous call, if it has waited for a CPU for longer than that, and
-    /// for a quarter of the time.
-    fn starved_run_time(&mut self, process: &Process, thread: u32) -> Option<u64> {
+    /// The times since the previous call, if the thread has waited for a CPU for longer than it has run, and for a quarter
+    /// of the time.
+    fn starvation(&mut self, process: &Process, thread: u32) -> Option<Starvation> {
         let now = process.cpu_times(thread)?;
         let (then, before) = self.cpu.replace((Instant::now(), now))?;
         let ran = now.ran.checked_sub(before.ran)?;
+        let elapsed = then.elapsed().as_nanos() as u64;
         let waited = now.waited.checked_sub(before.waited)?;
-        let is_starved = waited > ran && u128::from(waited) >= then.elapsed().as_nanos() / 4;
+        let is_starved = waited > ran && waited >= elapsed / 4;
         // The kernel counts a wait only at its end.
-        (is_starved || ran == 0 && before.is_runnable && now.is_runnable).then_some(ran)
+        let runnable = if now.is_runnable { elapsed } else { ran + waited };
+        (is_starved || ran == 0 && before.is_runnable && now.is_runnable).then_some(Starvation { ran, runnable })
     }
 
     fn keep_newest(&mut self, count: usize) {

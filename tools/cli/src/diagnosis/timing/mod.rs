@@ -28,8 +28,15 @@ pub struct ThreadLog {
     /// Events are missing between two runs.
     pub runs: Vec<Vec<Event>>,
     pub stall: Option<Stall>,
-    /// If the thread has mostly waited for a CPU during the measurement: for how many ns it has run.
-    pub starved_run_time: Option<u64>,
+    pub starvation: Option<Starvation>,
+}
+
+/// The times of a thread that has waited long for a CPU during the measurement, in ns.
+#[derive(Clone, Copy, Debug)]
+pub struct Starvation {
+    pub ran: u64,
+    /// For how long it has run or waited for a CPU, at most.
+    pub runnable: u64,
 }
 
 impl ThreadLog {
@@ -193,7 +200,7 @@ impl Timing {
                 complete_since,
                 observed: 0,
                 stall: log.stall,
-                starved_run_time: log.starved_run_time,
+                starved_run_time: None,
             };
             for (number, run) in log.runs.iter().enumerate() {
                 // Of a thread that has ended, the last work has no end.
@@ -207,6 +214,9 @@ impl Timing {
             if let Some(span) = thread.spans.last_mut().filter(|span| span.is_open) {
                 span.is_exact &= log.life != Life::Unknown;
             }
+            // A callback that mostly sleeps or waits for a device is slow with any CPU.
+            let worked: u64 = thread.work().map(|span| span.length_after(from)).sum();
+            thread.starved_run_time = log.starvation.filter(|it| it.runnable > worked / 2).map(|it| it.ran);
             thread
         };
         let mut threads: Vec<Thread> = logs.iter().enumerate().map(thread).collect();
@@ -445,6 +455,16 @@ mod tests {
         let other = ThreadLog { life: Life::Runs(2), runs: vec![events("send9@5 send9@20")], ..ThreadLog::default() };
         let timing = Timing::new(&[ThreadLog { life: Life::Runs(1), runs, ..ThreadLog::default() }, other], 0, 100);
         assert_eq!(timing.send_times(9), [30, 20, 12]);
+    }
+
+    #[test]
+    fn waiting_for_a_cpu_does_not_explain_a_callback_that_mostly_sleeps() {
+        for (end, runnable, expected) in [(99, 30, None), (99, 80, Some(3)), (35, 30, Some(3))] {
+            let runs = vec![events(&format!("wait@1 take1@2 wait@{end}"))];
+            let starvation = Some(Starvation { ran: 3, runnable });
+            let log = ThreadLog { life: Life::Runs(1), runs, starvation, ..ThreadLog::default() };
+            assert_eq!(Timing::new(&[log], 0, 100).starved_run_time(1), expected);
+        }
     }
 
     #[test]
