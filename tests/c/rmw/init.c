@@ -150,7 +150,7 @@ static void count_warnings(
   const char * format, va_list * arguments)
 {
   (void)location, (void)time;
-  char text[300];
+  char text[1000];
   va_list copy;
   va_copy(copy, *arguments);
   vsnprintf(text, sizeof(text), format, copy);
