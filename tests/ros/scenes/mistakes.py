@@ -110,8 +110,8 @@ def mistakes(stage: Stage) -> None:
     stage.note(f"{len(MISTAKES)} mistakes")
 
 
-@case("mistakes-mended")
-def mended(stage: Stage) -> None:
+@case("mistakes-fixed")
+def fixed(stage: Stage) -> None:
     """A cause is no longer reported once it is gone."""
     robot, laptop = computers(stage, is_on_dds=False)
     link = running_link(stage, robot, laptop)

@@ -23,7 +23,7 @@ const PIECES: u64 = 4;
 /// After this time with bulk in flight, the link is left to drain once, to measure the round trip again.
 const PERIOD: Duration = Duration::from_secs(5);
 
-/// The kernel wakes nobody when bytes are acknowledged, so bulk that waits polls at this interval or a longer one.
+/// The kernel sends no event when bytes are acknowledged. So waiting bulk polls at this interval, or at a longer one.
 const SHORTEST_POLL: Duration = Duration::from_millis(1);
 
 /// How far the stream had come at some time, in bytes from its start.
