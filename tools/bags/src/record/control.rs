@@ -44,7 +44,7 @@ pub(super) struct Requests {
     pub(super) split: bool,
     pub(super) node_failed: bool,
     /// A request has arrived since the recorder last took the requests.
-    is_new: bool,
+    pub(super) is_new: bool,
     /// The recorder has ended.
     is_over: bool,
 }

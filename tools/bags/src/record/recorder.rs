@@ -228,7 +228,8 @@ impl Recorder {
             self.intake.clock.is_in_lock_step = matches!(step_state, StepState::Held | StepState::Running);
             // A step does not wait for a scan that was put off, not even for one from before the run.
             let is_stepped = self.options.ends_with_lock_step || step_state == StepState::Running;
-            if is_asked || requests.snapshot || (is_stepped && self.discovery.is_due) {
+            // A request must not affect earlier messages, not even those of a publisher that no scan has found yet.
+            if requests.is_new || is_asked || (is_stepped && self.discovery.is_due) {
                 self.discovery.hurry();
             }
             // Outside its turn, the recorder could take a message before the `/clock` message that precedes it.

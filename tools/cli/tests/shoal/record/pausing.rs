@@ -3,6 +3,7 @@
 use super::bag::{messages, numbers};
 use super::robot::{files, latched, publish, Robot};
 use nix::sys::signal::Signal;
+use shoal_bags::{Event, RecordOptions, Recorder, Selection};
 use shoal_rmw::Qos;
 use shoal_test_fixtures::periods::{with_growing_period, within};
 use shoal_test_support::until;
@@ -32,6 +33,26 @@ fn a_pause_leaves_out_all_but_latched_messages() {
     let file = &files(&robot.bag())[0];
     assert_eq!(numbers(file, "/map"), [1, 4]);
     assert_eq!(numbers(file, "/scan"), (10..20).chain(30..40).collect::<Vec<_>>());
+}
+
+#[test]
+fn a_pause_keeps_the_earlier_messages_of_a_publisher_that_was_not_found_yet() {
+    let robot = Robot::new();
+    // A large graph makes the recorder put off its next scan.
+    let _others: Vec<_> = (0..500).map(|number| robot.publisher(&format!("/other{number}"), Qos::default())).collect();
+    let _early = robot.publisher("/early", Qos::default());
+    let topics = Selection::new(&["/early".into(), "/late".into()], false, None, None).expect("topics");
+    let recorder = Recorder::new(RecordOptions::new(robot.domain, robot.bag(), topics)).expect("a recorder");
+    let control = recorder.control();
+    recorder.run(&mut |event| match event {
+        Event::Joined { topic, .. } if topic == "/early" => {
+            publish(&robot.publisher("/late", Qos::default()), 0..5);
+            control.pause();
+        }
+        Event::Paused => control.stop(),
+        _ => {}
+    });
+    assert_eq!(numbers(&files(&robot.bag())[0], "/late"), [0, 1, 2, 3, 4]);
 }
 
 #[test]
