@@ -235,10 +235,11 @@ fn line(endpoint: &Endpoint, cause: LossCause, tally: &Tally) -> String {
              {larger}"
         ),
         LossCause::Undecodable => format!("a {what} on {name} is dropped ({total} so far), because {}", tally.reason),
-        // A bridge does not know which part of a lost history a late joiner would have kept.
+        // The total is neither exact nor a bound: a bridge does not know which part of a lost history a late joiner would
+        // have kept, and `rmw_zenoh_cpp` hides some losses.
         LossCause::OnTheWay | LossCause::Interruption => format!(
-            "{role} of {name} has lost {what}s (about {total} so far){result}, because a bridge could not pass them on. \
-             `shoal why {name}` shows the link"
+            "{role} of {name} has lost {what}s{result}, because a bridge could not pass them on. `shoal why {name}` \
+             shows the link"
         ),
         LossCause::Ended => format!(
             "{at_most}, because too many of their senders had ended before it took them. Take them sooner, or {larger}"

@@ -300,7 +300,8 @@ class TopicRun:
             return
 
         def lines() -> list[str]:
-            return [line for line in self.reader.process.errors().splitlines() if TOPIC in line and " so far)" in line]
+            of_topic = [line for line in self.reader.process.errors().splitlines() if TOPIC in line]
+            return [line for line in of_topic if " so far)" in line or " has lost " in line]
 
         self.world.wait(lambda: not lines() and f"the reader has lost {self.reader.lost()} messages, and logs none")
         for line in lines():
