@@ -4,6 +4,8 @@
 //! from its own, and puts it back when it shuts down. So this handler may be called, or be installed again, when no
 //! [`Interrupt`](super::Interrupt) is left.
 //!
+//! The signal is not moved to a less busy thread: a first thread that sleeps in a system call would not be interrupted.
+//!
 //! # Rules
 //! 1. When the last `Interrupt` of a signal is dropped, it puts the earlier handler back, but only if this handler is
 //!    still installed. A handler that other code has installed since stays.

@@ -1,4 +1,21 @@
-"""Scenes for `shoal bridge --dds`. A foreign host runs its nodes on DDS, and has no bridge."""
+"""Scenes for `shoal bridge --dds`. A foreign host runs its nodes on DDS, and has no bridge.
+
+After a change of the bridge, also check these situations by hand, in both directions and with both vendors:
+- Five latched publishers on one topic, as on `/tf_static`: a late joiner with enough depth gets all five.
+- A second process subscribes to a latched topic: it gets the message.
+- 13 contexts join and leave a topic of 200 Hz: an older subscription loses nothing.
+- A reliable publisher joins a best-effort one: each subscription gets what its QoS matches.
+- A client starts before its server: it waits, and its first call is answered.
+- A client without a server is destroyed: topics continue.
+- A server is killed and restarted: new calls are answered, also when the old lease ends.
+- A response takes 24 s, as the result of an action may: it arrives.
+- Deadline, lifespan and lease of decades or more: the endpoints match.
+- 2,000 messages at up to 1 kHz with a depth of 1, as on `/clock`: all arrive, if the subscriber keeps up.
+- A `wstring` between vendors: it arrives unchanged.
+- `RMW_FASTRTPS_USE_QOS_FROM_XML=1` with default profiles (only with Fast DDS): messages arrive.
+- Messages of 1 MB to and from a Fast DDS node on the same computer: they arrive. Best-effort ones to the bridge need a
+  larger `rmem_max`.
+"""
 import difflib
 import re
 import signal
