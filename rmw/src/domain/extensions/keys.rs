@@ -2,7 +2,7 @@
 //!
 //! A keyed publisher has a *key table* besides its ring: a [table of rings](shoal_shm::responses) with one small ring
 //! for each key, which holds copies of that key's newest samples. The body of a copy begins with a word, the sample's
-//! sequence number in the publisher's ring. `docs/internals/extension-protocols.md` has the protocol.
+//! sequence number in the publisher's ring. `docs/internals/protocols.md` has the protocol.
 
 use std::collections::BTreeSet;
 
