@@ -72,8 +72,7 @@ std::optional<size_t> described_size(const MessageT &, long)
 ///
 /// This class cannot see what the user does to that vector. So `*` throws std::logic_error where the user may mean
 /// either array: the vector was filled while the frame has unpublished elements, or the vector may have been emptied in
-/// order to publish no elements. docs/reference/zero-copy-semantics.md has the rules. In a ZeroCopyMessage, `->data`
-/// does not compile.
+/// order to publish no elements. In a ZeroCopyMessage, `->data` does not compile.
 template <typename MessageT>
 class LentMessage
 {
