@@ -60,7 +60,8 @@ typedef enum shoal_outcome_e
   SHOAL_TIMED_OUT = 2,
   /// The process was interrupted; see shoal_interrupt_guard_create().
   SHOAL_INTERRUPTED = 3,
-  /// The publisher's process died without finishing the stream, and the subscription has taken all that was published.
+  /// The publisher's process died without finishing the stream, or an ended publisher's unread messages were dropped.
+  /// The subscription has taken all that is left.
   SHOAL_BROKEN = 4,
   /// The publisher has ended a session; see shoal_publisher_end_of_day(). The subscription has taken everything that
   /// was published before that. The stream goes on.

@@ -21,7 +21,7 @@ BUSY_CPU = 0.3
 
 SENDERS = {"image": "robot", "odom": "robot", "cmd_vel": "laptop"}
 
-COUNT = re.compile(r'"?/(\w+)"?: (possibly )?lost messages \((?:at most |at least )?(\d+) so far\)')
+COUNT = re.compile(r'"?/(\w+)"?: (?:possibly )?lost messages \((at most |at least |)(\d+) so far\)')
 
 
 def false_reports(network: Network, record: Record) -> list[str]:
@@ -111,12 +111,13 @@ def texts(reports: Reports) -> list[str]:
 
 def check_lines(record: Record, reports: Reports) -> Iterator[str]:
     for text in texts(reports):
-        for topic, is_doubtful, count in COUNT.findall(text):
-            if topic not in record.sent:
-                continue
-            most = len(record.sent[topic]) if is_doubtful else lost_for_any(record, topic)
-            if int(count) > most:
+        for topic, bound, count in COUNT.findall(text):
+            if bound != "at least ":
+                yield f"{reports.host} has a count that later losses make false: {text}"
+            elif topic in record.sent and int(count) > (most := lost_for_any(record, topic)):
                 yield f"{reports.host} has more than the {most} that can be lost: {text}"
+    if reports.host != SENDERS["image"] and re.search(r" age +\d", reports.why):
+        yield f"{reports.host} gives the time since the arrival as the age: {reports.why}"
 
 
 def check_causes(network: Network, reports: Reports) -> Iterator[str]:
@@ -155,6 +156,8 @@ def check_links(network: Network, reports: Reports) -> Iterator[str]:
         is_too_long = round_trip is not None and round_trip > most and not conditions.loss and network.event == NOTHING
         if is_too_long or round_trip is not None and round_trip < least:
             yield f"{reports.host} reports a round trip of {round_trip:.3f} s, not {least:.3f} to {most:.3f} s"
+        if round_trip is not None and abs(link["clock_ahead_seconds"] or 0) > round_trip / 2 + BUSY_CPU:
+            yield f"all hosts have one clock, but {reports.host} reports {link}"
     if network.event not in (REBOOT, KILLED_VIEWER) and reports.host == "robot":
         nodes = len(network.viewers) + ("dds" in reports.status and network.has_local_viewer)
         if reports.status["remote_nodes"] != nodes:

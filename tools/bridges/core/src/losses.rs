@@ -38,9 +38,9 @@ impl Losses {
         self.show(now, topic, format!("lost messages (at least {} so far): {reason}", self.total));
     }
 
-    /// Works like [`report`](Self::report) for messages that may have arrived. `most` includes the earlier ones.
-    pub fn report_bound(&mut self, now: Time, topic: &str, most: u64, reason: impl std::fmt::Display) {
-        self.show(now, topic, format!("possibly lost messages (at most {most} so far): {reason}"));
+    /// Works like [`report`](Self::report) for messages that may have arrived. Only the status has their bound.
+    pub fn report_doubt(&mut self, now: Time, topic: &str, reason: impl std::fmt::Display) {
+        self.show(now, topic, format!("possibly lost messages: {reason}"));
     }
 
     fn show(&mut self, now: Time, topic: &str, text: String) {

@@ -57,7 +57,8 @@ pub struct Neighbour {
     pub dropped_packets: u64,
     /// The measured round-trip latency. `None`: the peer does not answer.
     pub round_trip_seconds: Option<f64>,
-    /// How far the peer's clock is ahead of this computer's clock. `None`: the peer is not a bridge.
+    /// How far the peer's clock is ahead of this computer's clock, to within half the round trip. `None`: the peer is
+    /// not a bridge.
     pub clock_ahead_seconds: Option<f64>,
     /// The measured rate and round trip of the link, while messages wait for it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -68,7 +69,8 @@ impl std::fmt::Display for Neighbour {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let name = self.certificate.as_ref().map(|name| format!(" ({})", name.escape_debug()));
         let trip = self.round_trip_seconds.map(|trip| format!(", round trip {:.1} ms", trip * 1e3));
-        let clock = self.clock_ahead_seconds.map(|ahead| format!(", its clock {ahead:+.3} s"));
+        let clock = self.clock_ahead_seconds.zip(self.round_trip_seconds);
+        let clock = clock.map(|(ahead, trip)| format!(", its clock {ahead:+.3} ± {:.3} s", trip / 2.0));
         let udp = self.datagrams.then(|| ", also over UDP".to_owned());
         write!(
             f,

@@ -154,6 +154,7 @@ impl Reader {
         !lost.is_empty()
     }
 
+    /// How many messages the reader has lost at most, besides those that the bridge has not sent to it.
     fn most_losses(&self) -> u64 {
         self.in_doubt.saturating_sub(self.skipped)
     }
@@ -163,8 +164,6 @@ impl Reader {
 #[derive(Debug, PartialEq)]
 pub(crate) struct Doubt {
     pub(crate) reader: Guid,
-    /// How many messages it has lost at most, besides those that the bridge has skipped.
-    pub(crate) most_losses: u64,
     /// The reader does not answer. Otherwise it has asked for a replaced message.
     pub(crate) is_silent: bool,
 }
@@ -220,7 +219,7 @@ impl Deliveries {
                 reader.asks_in_vain(now, replaced) || is_silent && (has_new_doubt || !reader.has_shown_loss);
             if shows_loss && reader.most_losses() > 0 {
                 reader.has_shown_loss = true;
-                doubts.push(Doubt { reader: guid, most_losses: reader.most_losses(), is_silent });
+                doubts.push(Doubt { reader: guid, is_silent });
             }
             if reader.has_shown_loss {
                 self.highest_bound = self.highest_bound.max(reader.most_losses());
@@ -287,9 +286,10 @@ mod tests {
         Report { newest, arrived: at(millis), has_requested: !requested.is_empty() }
     }
 
-    /// Works like [`write_and_hear`], and returns the reported bound.
+    /// Works like [`write_and_hear`], and returns the reader's bound if there is a doubt to report.
     fn step(deliveries: &mut Deliveries, millis: u64, report: Option<(u64, &[u64])>) -> Option<u64> {
-        write_and_hear(deliveries, millis, report).doubts.first().map(|doubt| doubt.most_losses)
+        let doubt = write_and_hear(deliveries, millis, report).doubts.pop()?;
+        Some(deliveries.readers[&doubt.reader].most_losses())
     }
 
     #[test]

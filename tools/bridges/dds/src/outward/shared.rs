@@ -24,14 +24,14 @@ impl Shared {
     pub(super) fn review_deliveries(&self, now: Time, writer: &mut dyn Writer, readers: &[Guid], losses: &mut Losses) {
         let review = writer.review_deliveries(now, readers);
         self.counter.add(Traffic { unknown: review.unknown, ..Traffic::default() });
-        for Doubt { reader, most_losses, is_silent } in review.doubts {
+        for Doubt { reader, is_silent } in review.doubts {
             let place = writer.host(&reader).map_or_else(|| peer_name(reader.participant()), |host| host.to_string());
             let sign = if is_silent { "does not answer" } else { "has asked for some of them again" };
             let reason = format_args!(
                 "newer ones have replaced them before a reliable DDS reader at {place} acknowledged them. The reader \
                  {sign}"
             );
-            losses.report_bound(now, &self.topic, most_losses, reason);
+            losses.report_doubt(now, &self.topic, reason);
         }
     }
 }

@@ -45,8 +45,10 @@ fn message_rows(topic: &Topic<'_>, pairing: &Pairing<'_>) -> Vec<(&'static str, 
     let mut published = format!("{total}, {}/s", rate(per_second));
     let silence = topic.senders.iter().filter_map(|sender| sender.silence()).min();
     published.extend(silence.map(|silence| format!(", the last one {} ago", span(silence))));
+    let mut age = stages.age.map(|age| format!("{} when taken", latency(age)));
     if topic.senders.iter().any(|sender| sender.is_remote()) {
         published += ", not counting what a bridge has not brought";
+        age = age.map(|age| format!("at least {age}; the time on the network may be missing"));
     } else if per_second == 0.0 && reader.may_be_bypassed() {
         published += ", not counting intra-process messages";
     }
@@ -65,7 +67,7 @@ fn message_rows(topic: &Topic<'_>, pairing: &Pairing<'_>) -> Vec<(&'static str, 
         ("matched", format!("{} of {}", stages.published.len(), count(topic.senders.len(), "publisher"))),
         ("taken", taken),
         ("handled", handled(reader)),
-        ("age", stages.age.map_or_else(|| "not known".into(), |age| format!("{} when taken", latency(age)))),
+        ("age", age.unwrap_or_else(|| "not known".into())),
     ]
 }
 
