@@ -69,12 +69,16 @@ def robot_and_laptop(stage: Stage) -> tuple[Host, Host, Link]:
 
 
 def running_link(stage: Stage, one: Host, other: Host) -> Link:
-    """The kernel marks a new device as running up to a second late, and a DDS node would ignore it until then."""
     link = stage.link(one, other)
+    wait_until_running(stage, link)
+    return link
+
+
+def wait_until_running(stage: Stage, link: Link) -> None:
+    """The kernel marks a new device as running up to a second late, and a DDS node would ignore it until then."""
     for host in link.ends:
         line = host.inside("ip", "link", "show", link.device)
         stage.wait(lambda: b"state UP" not in subprocess.check_output(line, timeout=PATIENCE) and "the link is down")
-    return link
 
 
 def start_bridge(stage: Stage, host: Host, flags: Sequence[str] = (),
@@ -360,7 +364,7 @@ def check_stopped_reader(local: Agent, remote: Agent, viewer: Agent) -> None:
     # The history of a Fast DDS writer is full with 5,000 messages.
     local.do("publish", "/log", *range(1, 5500))
     send(local, remote, "/other", 1)
-    stuck = f"/{viewer.name} takes nothing from /log, although messages wait"
+    stuck = f"messages of /log wait for the remote node /{viewer.name}, which has got none"
     local.stage.wait(lambda: stuck not in (said := why(local, "/log")) and f"`shoal why` says {said}")
     viewer.program.signal(signal.SIGCONT)
     viewer.until(lambda received: received == [list(range(5500))], "received", "/log")

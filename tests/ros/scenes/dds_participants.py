@@ -1,9 +1,20 @@
 """`shoal bridge --dds` spreads many nodes over several participants, and replaces participants while it runs."""
+import time
 from pathlib import Path
 
 from support.case import Skip, case
 
-from .dds import LATCHED, Agent, connect, repeat_until_received, robot_and_laptop, running_link, send, start_bridge
+from .dds import (
+    LATCHED,
+    Agent,
+    connect,
+    repeat_until_received,
+    robot_and_laptop,
+    running_link,
+    send,
+    start_bridge,
+    wait_until_running,
+)
 from .stage import Stage
 
 #: With the agent, these are enough nodes for three participants.
@@ -76,7 +87,7 @@ def own_participants(remote: Agent) -> int:
 
 @case("dds-server")
 def discovery_server(stage: Stage) -> None:
-    """A discovery server is killed and started again, twice. Old and new nodes meet each time, in both directions."""
+    """A discovery server is killed and started again, twice. New nodes meet each time, and old ones stay connected."""
     robot, laptop, link = robot_and_laptop(stage)
     program = Path(stage.options.dds_rmw).parents[1] / "bin/fast-discovery-server"
     if not program.exists():
@@ -85,15 +96,36 @@ def discovery_server(stage: Stage) -> None:
     variables = {"ROS_DISCOVERY_SERVER": f"{address}:{SERVER_PORT}"}
     line = ["sh", "-c", 'exec "$@" >&2', "sh", str(program), "-i", "0", "-l", address, "-p", str(SERVER_PORT)]
     bridge = start_bridge(stage, robot, variables=variables)
-    old = Agent(stage, robot, "old")
+    routes: list[tuple[Agent, Agent, str]] = []
     for run in range(3):
         server = stage.start(laptop, "server", line)
-        stage.wait(lambda: (count := bridge.errors().count("discovery server")) != run and f"{count} warnings")
-        new, remote = Agent(stage, robot, f"new{run}"), Agent(stage, laptop, f"remote{run}", variables)
-        for local in (old, new):
-            for publisher, subscriber in ((local, remote), (remote, local)):
-                topic = f"/{publisher.name}/{subscriber.name}"
-                connect(publisher, subscriber, topic, {})
-                repeat_until_received(publisher, subscriber, topic, run)
+        stage.wait(lambda: (count := bridge.errors().count("discovery server")) < run and f"{count} warnings")
+        old_routes = list(routes)
+        local, remote = Agent(stage, robot, f"local{run}"), Agent(stage, laptop, f"remote{run}", variables)
+        for publisher, subscriber in ((local, remote), (remote, local)):
+            topic = f"/{publisher.name}/{subscriber.name}"
+            connect(publisher, subscriber, topic, {})
+            repeat_until_received(publisher, subscriber, topic, run)
+            routes.append((publisher, subscriber, topic))
+        for route in old_routes:
+            repeat_until_received(*route, run)
         server.kill()
-    stage.note("old and new nodes meet after two restarts of the server")
+    stage.note("after two restarts of the server, new nodes meet and old ones stay connected")
+
+
+@case("dds-replugged")
+def replugged_adapter(stage: Stage) -> None:
+    """The robot's network adapter goes, and returns with its address. A new DDS node has to find the robot."""
+    robot, laptop, link = robot_and_laptop(stage)
+    start_bridge(stage, robot)
+    local = Agent(stage, robot, "local")
+    connect(local, Agent(stage, laptop, "before"), "/before", {})
+    robot.configure(f"ip link delete dev {link.device}")
+    # The bridge looks at its interfaces before it writes a status.
+    unplugged = time.time()
+    stage.wait(lambda: stage.status(robot)[0]["time"] < unplugged + 1 and "the status is old")
+    link.plug()
+    wait_until_running(stage, link)
+    after = Agent(stage, laptop, "after")
+    connect(local, after, "/after", {})
+    repeat_until_received(local, after, "/after", 1)

@@ -2,7 +2,7 @@
 
 use crate::environment::Environment;
 use crate::error::Result;
-use crate::fast_dds::{addresses, set_writer_defaults, ParticipantFactory, Plugin};
+use crate::fast_dds::{interfaces, set_writer_defaults, Interfaces, ParticipantFactory, Plugin};
 use crate::imports::DDS_NODE;
 use crate::ledger::Ledger;
 use crate::overflows;
@@ -17,9 +17,7 @@ use shoal_bridge_core::status::{DdsStatus, Status, StatusWriter};
 use shoal_bridge_core::time::{least, now, Time};
 use shoal_bridge_core::traffic::Counters;
 use shoal_rmw::{wait, Waitable};
-use std::collections::BTreeSet;
 use std::fs::File;
-use std::net::Ipv4Addr;
 use std::time::Duration;
 
 /// How often the bridge writes its status, and a bridge on standby tries to take over.
@@ -37,8 +35,8 @@ pub(crate) struct Bridge {
     environment: Environment,
     member: Member,
     status: StatusWriter,
-    /// The addresses that this computer had at the last check.
-    known_addresses: BTreeSet<Ipv4Addr>,
+    /// The interfaces that this computer had at the last check.
+    interfaces: Interfaces,
     /// When the graphs have to be compared again, and the end of the pause after the last time.
     sync_due: Option<Time>,
     earliest_sync: Time,
@@ -71,7 +69,7 @@ impl Program for Bridge {
             environment,
             member,
             status: StatusWriter::default(),
-            known_addresses: BTreeSet::new(),
+            interfaces: Interfaces::default(),
             sync_due: None,
             earliest_sync: Time::default(),
         };
@@ -101,7 +99,7 @@ impl Bridge {
         let name = format!("dds-bridge.{}", self.options.view.domain_id);
         let (file, had_predecessor) = files::open_or_create(&self.member.context, &name)?;
         let Ok(lock) = Flock::lock(file, FlockArg::LockExclusiveNonblock) else { return Ok(false) };
-        self.known_addresses = addresses();
+        self.interfaces = interfaces();
         self.sync_due = Some(now());
         let ledger = Ledger::new(lock.try_clone()?);
         let session = Session::open(self.factory.clone(), &self.options, &self.member, ledger, had_predecessor)?;
@@ -146,8 +144,8 @@ impl Bridge {
             self.try_to_take_over()?;
         }
         if let Some((session, _)) = &mut self.active {
-            let before = std::mem::replace(&mut self.known_addresses, addresses());
-            if let Some(address) = self.known_addresses.difference(&before).next() {
+            let before = std::mem::replace(&mut self.interfaces, interfaces());
+            if let Some(address) = self.interfaces.addresses.difference(&before.addresses).next() {
                 // Fast DDS derives its ID for this computer from the addresses at the start of the process. Computers
                 // without any would share an ID, and try to reach each other through shared memory if that is enabled.
                 if session.participants() == 0 {
@@ -155,6 +153,8 @@ impl Bridge {
                 }
                 session.use_new_address(*address)?;
                 self.sync_due = Some(now());
+            } else if !before.names.is_subset(&self.interfaces.names) {
+                session.forget_interface();
             }
             session.tick();
             let has_replaced = session.review_rediscoveries()? || session.replace_blind_participant()?;
@@ -211,7 +211,7 @@ impl Bridge {
         status.obstacles.extend(self.environment.obstacle());
         if self.active.is_some() && !status.is_connected() {
             status.obstacles.extend(self.environment.conditions());
-            if self.known_addresses.is_empty() {
+            if self.interfaces.addresses.is_empty() {
                 status.obstacles.push("this computer has no IPv4 address on a running network interface".into());
             }
         }

@@ -130,6 +130,11 @@ impl Mirrors {
         self.mirrored.values().filter_map(|mirrored| Some(mirrored.failure.as_ref()?.retry)).min()
     }
 
+    /// Whether the replacement of a participant could separate a node from a peer.
+    pub(crate) fn is_in_use(&self, place: usize) -> bool {
+        self.nodes.are_in(place) && self.participants.has_peers(place)
+    }
+
     /// Replaces a participant, and returns the mirrors that the old one had. The next updates create them again.
     pub(crate) fn replace_participant(&mut self, place: usize, routes: &mut Routes) -> Result<Vec<(Gid, Export)>> {
         self.participants.replace(place)?;

@@ -30,10 +30,14 @@ impl Nodes {
         self.places.get(gid).copied()
     }
 
+    pub(crate) fn are_in(&self, place: usize) -> bool {
+        self.places.values().any(|other| *other == place)
+    }
+
     pub(crate) fn add(&mut self, gid: Gid, namespace: &str, name: &str, participants: &mut Participants) -> Result<()> {
         let key = (namespace.to_owned(), name.to_owned());
         let earlier = self.departed.remove(&key).and_then(|(place, node)| Some((place, node.upgrade()?)));
-        let (place, node) = match earlier {
+        let (place, node) = match earlier.filter(|(place, _)| !participants.forgotten().contains(place)) {
             Some(earlier) => earlier,
             None => {
                 let load = |place: &usize| self.places.values().filter(|other| *other == place).count();

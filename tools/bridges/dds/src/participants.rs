@@ -3,6 +3,10 @@
 //! The local nodes are spread over several participants, which ignore each other. All endpoints of a node are in one
 //! participant, because ROS finds an endpoint's node through its participant. A participant has a *place* in the list,
 //! which its replacement takes over together with its nodes.
+//!
+//! After a discovery server was killed and restarted, Fast DDS takes the server's first messages for repetitions. So old
+//! participants may miss new ones, on both sides. Such a *forgotten* participant therefore keeps its nodes and their
+//! peers, as an old process would, and new nodes get a new participant.
 
 use crate::announcement;
 use crate::discovery::{own_participant, Discovery, Graph};
@@ -38,6 +42,7 @@ struct Place {
     view: Graph,
     /// From when the participant may take nodes. `None`: it does.
     warm_at: Option<Time>,
+    is_forgotten: bool,
 }
 
 pub(crate) struct Participants {
@@ -96,7 +101,16 @@ impl Participants {
         if index == 0 {
             *self.first_node.lock() = Some(own_node.clone());
         }
-        Ok(Place { _discovery, own_node, participant, id, view: Graph::empty(), silence, warm_at: None })
+        Ok(Place {
+            _discovery,
+            own_node,
+            participant,
+            id,
+            view: Graph::empty(),
+            silence,
+            warm_at: None,
+            is_forgotten: false,
+        })
     }
 
     /// Adds participants if there are too few for so many nodes.
@@ -132,8 +146,28 @@ impl Participants {
         self.places.iter().try_for_each(|place| own_participant(&place.own_node).map(drop))
     }
 
-    pub(crate) fn place_of(&self, id: ParticipantId) -> Option<usize> {
-        self.places.iter().position(|place| place.id == id)
+    /// Notes that a discovery server has forgotten a participant. Returns whether that is news.
+    pub(crate) fn note_forgotten(&mut self, id: ParticipantId) -> bool {
+        let place = self.places.iter_mut().find(|place| place.id == id);
+        place.is_some_and(|place| !std::mem::replace(&mut place.is_forgotten, true))
+    }
+
+    /// The places of the forgotten participants.
+    pub(crate) fn forgotten(&self) -> Vec<usize> {
+        (0..self.places.len()).filter(|index| self.places[*index].is_forgotten).collect()
+    }
+
+    pub(crate) fn has_peers(&self, place: usize) -> bool {
+        !self.places[place].view.participants().is_empty()
+    }
+
+    /// Adds a participant for new nodes if all others are forgotten.
+    pub(crate) fn keep_one_open(&mut self) -> Result<()> {
+        if self.places.iter().all(|place| place.is_forgotten) {
+            let place = self.open_place(self.places.len())?;
+            self.places.push(Place { silence: None, ..place });
+        }
+        Ok(())
     }
 
     pub(crate) fn count(&self) -> usize {
@@ -146,7 +180,8 @@ impl Participants {
         for place in &mut self.places {
             place.warm_at.take_if(|warm_at| *warm_at <= now && self.views.is_complete(&place.view));
         }
-        (0..self.places.len()).filter(|index| self.places[*index].warm_at.is_none()).collect()
+        let is_open = |index: &usize| self.places[*index].warm_at.is_none() && !self.places[*index].is_forgotten;
+        (0..self.places.len()).filter(is_open).collect()
     }
 
     pub(crate) fn create_node(&self, place: usize, namespace: &str, name: &str) -> Result<Arc<DdsNode>> {
@@ -169,7 +204,7 @@ impl Participants {
     }
 
     /// Makes all participants use the network addresses that this computer has now.
-    pub(crate) fn use_new_addresses(&self) -> Result<()> {
+    pub(crate) fn update_addresses(&self) -> Result<()> {
         self.places.iter().try_for_each(|place| place.own_node.update_interfaces())
     }
 

@@ -275,17 +275,21 @@ impl Session {
         ACKNOWLEDGEMENTS.lock().expire(now(), &present);
         let pairs = ACKNOWLEDGEMENTS.lock().take_rediscovering();
         self.resume_calls(&pairs.iter().map(|(peer, _)| *peer).collect());
-        // Fast DDS takes the first messages of the server's new run for repetitions, and never learns what they say.
-        let mut has_replaced = false;
         for (_, own) in pairs.into_iter().filter(|(peer, _)| peer.is_discovery_server()) {
-            let Some(place) = self.mirrors.participants.place_of(own) else { continue };
-            log::warn!(
-                "a discovery server has forgotten the bridge, as after a restart. A DDS participant is replaced"
-            );
-            self.replace_participant(place)?;
-            has_replaced = true;
+            if self.mirrors.participants.note_forgotten(own) {
+                log::warn!(
+                    "a discovery server has forgotten the bridge, as after a restart. If the server was killed, nodes \
+                     that run now may miss new ones until they are restarted, as on Fast DDS"
+                );
+            }
         }
-        Ok(has_replaced)
+        let mut unused = self.mirrors.participants.forgotten();
+        unused.retain(|place| !self.mirrors.is_in_use(*place));
+        for place in &unused {
+            self.replace_participant(*place)?;
+        }
+        self.mirrors.participants.keep_one_open()?;
+        Ok(!unused.is_empty())
     }
 
     /// The lease of the bridge has ended only at these peers.
@@ -390,7 +394,7 @@ impl Session {
     /// Makes DDS use a network address that this computer has got. A [`sync`](Self::sync) has to follow.
     pub(crate) fn use_new_address(&mut self, address: Ipv4Addr) -> Result<()> {
         // A new participant needs the update too, because Fast DDS keeps one list of interfaces for the process.
-        if self.mirrors.participants.use_new_addresses().is_ok() && !has_interface_list() {
+        if self.mirrors.participants.update_addresses().is_ok() && !has_interface_list() {
             log::info!("DDS now also uses the address {address}");
             return Ok(());
         }
@@ -398,8 +402,19 @@ impl Session {
         (0..self.mirrors.participants.count()).try_for_each(|place| self.replace_participant(place))
     }
 
+    /// Tells DDS that an interface is gone, so that DDS joins its multicast group again if the adapter is replugged.
+    /// That is not done for an interface that is only down, because peers would not reach it for a second longer.
+    pub(crate) fn forget_interface(&self) {
+        // After a failure here, `use_new_address` fails too, and replaces the participants.
+        let _ = self.mirrors.participants.update_addresses();
+    }
+
     /// Replaces a participant that misses a peer. Returns whether it has, and a [`sync`](Self::sync) has to follow.
     pub(crate) fn replace_blind_participant(&mut self) -> Result<bool> {
+        // A forgotten participant may miss new peers, and keep those that have left.
+        if !self.mirrors.participants.forgotten().is_empty() {
+            return Ok(false);
+        }
         let Some((place, peer)) = self.mirrors.participants.take_blind_view(now()) else { return Ok(false) };
         log::warn!("one DDS participant is replaced, because only the others reach {}", peer_name(peer));
         self.replace_participant(place)?;

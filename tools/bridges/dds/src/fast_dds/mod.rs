@@ -30,7 +30,7 @@ mod sys {
     include!(concat!(env!("OUT_DIR"), "/rmw.rs"));
 }
 
-pub(crate) use interfaces::addresses;
+pub(crate) use interfaces::{interfaces, Interfaces};
 pub(crate) use interposition::sockets::{add_announcer, clear_suspects, suspects, Silence, ACKNOWLEDGEMENTS};
 pub(crate) use interposition::type_support::{announce_for_humble, announces_for_humble, supports_keys};
 pub(crate) use native::set_writer_defaults;

@@ -118,7 +118,8 @@ fn stuck(pairing: &Pairing<'_>, stages: &Stages) -> Finding {
     let (reader, waited) = (pairing.reader, span(stages.waited.unwrap_or(0)));
     let (node, name) = (reader.node(), &reader.detail.name);
     if reader.is_remote() {
-        let what = format!("{node} takes nothing from {name}, although messages wait. It is remote");
+        let what =
+            format!("messages of {name} wait for the remote node {node}, which has got none during the measurement");
         return wrong(what, ASK_THERE).cause(Cause::Stuck);
     }
     let what = format!("{node} has taken nothing from {name} for {waited}, although messages wait");

@@ -101,6 +101,7 @@ impl<'a> Pairing<'a> {
             came_too_late: reader.detail.kind == Kind::Subscription
                 && qos.durability == Durability::Volatile
                 && self.newest_sender().and_then(Endpoint::newest).is_some_and(|it| it.sent_at < received.stats.since),
+            is_remote: reader.is_remote(),
             is_unconfirmed: reader.is_remote() && qos.reliability == Reliability::BestEffort,
         }
     }

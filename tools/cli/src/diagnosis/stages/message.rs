@@ -126,6 +126,8 @@ pub struct Stages {
     pub has_expired: bool,
     /// The newest message is older than the reader, which does not ask for earlier ones.
     pub came_too_late: bool,
+    /// The reader is behind a bridge, where one message may take longer than a measurement.
+    pub is_remote: bool,
     /// The reader is on another computer, and acknowledges nothing.
     pub is_unconfirmed: bool,
 }
@@ -136,7 +138,8 @@ pub enum ReaderState {
     Halted(Halt),
     /// Messages wait, and the reader has stopped taking them.
     Stuck,
-    /// Messages wait, but the reader may fetch them on demand, or be in a callback whose end cannot be seen.
+    /// Messages wait, but the reader may fetch them on demand, be in a callback whose end cannot be seen, or be
+    /// behind a slow link.
     Resting,
     /// The reader loses messages now that its QoS would have kept.
     Losing,
@@ -169,7 +172,7 @@ impl Stages {
         let stall_period = if has_skipped { self.skip_period } else { 0 };
         if self.recent.taken == 0 && self.waited.is_some_and(|it| is_stuck(it, self.longest_work.max(stall_period))) {
             let is_in_callback = self.occupation.is_some_and(|it| it.is_exact && it.work != Work::Other);
-            let may_rest = self.wants_only_newest && self.total.taken > 0 && !is_in_callback;
+            let may_rest = (self.wants_only_newest || self.is_remote) && self.total.taken > 0 && !is_in_callback;
             return if may_rest { ReaderState::Resting } else { ReaderState::Stuck };
         }
         if self.recent.is_many(self.recent.lost) || self.lacks_memory && self.recent.skipped + self.recent.lost > 0 {
@@ -268,7 +271,8 @@ mod tests {
             Stages { recent: Counts::default(), waited, longest_work, ..flowing() }.state() == ReaderState::Stuck
         };
         let after_idling = Stages { recent: Counts::default(), waited: Some(9 * SECOND), ..flowing() };
-        assert_eq!(Stages { longest_work: 60 * SECOND, ..after_idling }.state().verdict(), Verdict::CannotTell);
+        assert_eq!(Stages { longest_work: 60 * SECOND, ..after_idling.clone() }.state().verdict(), Verdict::CannotTell);
+        assert_eq!(Stages { is_remote: true, ..after_idling }.state().verdict(), Verdict::CannotTell);
         assert_eq!([waiting(1, 0), waiting(3, 0), waiting(11, 4), waiting(13, 4)], [false, true, false, true]);
     }
 
