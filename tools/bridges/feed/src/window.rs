@@ -82,6 +82,16 @@ impl Sent {
     }
 }
 
+impl InFlight {
+    /// Whether the frame has been on its way for longer than it would be without congestion.
+    fn has_queued(&self, now: Time, path: &Path) -> bool {
+        let idle = path.round_trip();
+        // Long frames wait before the link, and do not fill its queue. So a smaller window would not shorten that queue.
+        let unavoidable = if self.sent.is_long { idle.max(path.link.round_trip) } else { idle };
+        now - self.at > unavoidable + (3 * idle).clamp(MIN_QUEUEING, MAX_QUEUEING)
+    }
+}
+
 impl Window {
     pub(crate) fn new() -> Self {
         Self {
@@ -114,6 +124,11 @@ impl Window {
     /// Datagrams go on during a dropout, so that the first one afterwards arrives at once.
     pub(crate) fn has_room(&self, now: Time, path: &Path) -> bool {
         let has_only_datagrams = path.link.has_datagrams && self.may_skip() && !self.has_long_frames();
+        // The window's size follows a link that has become slow only when the next receipt comes.
+        let is_queued = |oldest: &InFlight| oldest.sent.is_long && oldest.has_queued(now, path);
+        if self.frames.front().is_some_and(is_queued) {
+            return false;
+        }
         self.bytes < self.size && (has_only_datagrams || !self.is_overdue(now, Duration::ZERO))
     }
 
@@ -186,10 +201,7 @@ impl Window {
     }
 
     fn resize(&mut self, now: Time, last: &InFlight, arrived: usize, path: &Path) {
-        let idle = path.round_trip();
-        // Long frames wait before the link, and do not fill its queue. So a smaller window would not shorten that queue.
-        let unavoidable = if last.sent.is_long { idle.max(path.link.round_trip) } else { idle };
-        if now - last.at <= unavoidable + (3 * idle).clamp(MIN_QUEUEING, MAX_QUEUEING) {
+        if !last.has_queued(now, path) {
             let is_used = 2 * last.ahead.max(self.bytes + arrived) >= self.size;
             let more = if self.shrunk.is_none() { arrived } else { arrived / 4 };
             self.size = MAX_WINDOW.min(self.size + if is_used { more } else { 0 });
@@ -208,5 +220,24 @@ impl Window {
         self.bytes = 0;
         self.firm = 0;
         self.long = 0;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_large_window_takes_no_more_images_while_one_is_held_up() {
+        let (mut window, mut path) = (Window::new(), Path::default());
+        let at = |millis| Time::default() + Duration::from_millis(millis);
+        window.add(
+            at(0),
+            Sent { number: 1, traffic: Traffic::default(), bytes: 200_000, may_be_lost: false, is_long: true },
+        );
+        assert!(window.has_room(at(50), &path));
+        assert!(!window.has_room(at(200), &path));
+        window.confirm(at(1600), 1, &mut path);
+        assert!(window.has_room(at(1600), &path));
     }
 }
