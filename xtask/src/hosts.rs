@@ -16,8 +16,8 @@ use std::path::{Path, PathBuf};
 #[derive(clap::Args, Default)]
 pub struct Choice {
     /// Run only scenes whose name contains one of these words, separated by commas: answers, link-down, killed,
-    /// two-bridges, standby, ring, goals, slow-link, slow-history, crowded, robots, discovery, speed, networks, keys,
-    /// dds (default: all)
+    /// two-bridges, standby, new-address, lost-robot, ring, goals, slow-link, slow-history, crowded, robots, discovery,
+    /// speed, networks, keys, dds (default: all)
     #[arg(long, default_value = "")]
     only: String,
     /// Use small sizes, as the tests do

@@ -3,6 +3,7 @@ import time
 
 from support.case import case
 
+from .dds import Agent, connect, why
 from .load import Load
 from .stage import Stage
 
@@ -102,6 +103,43 @@ def standby(stage: Stage) -> None:
         used.mend()
     stage.note(f"{len(waits)} cuts, the other link took over within {max(waits):.1f} s")
     load.finish()
+
+
+@case("new-address")
+def new_address(stage: Stage) -> None:
+    """The status shows a dropout. Then the laptop gets another address, and connects again without the link timeout."""
+    robot, laptop = stage.host("robot"), stage.host("laptop")
+    link = stage.link(robot, laptop)
+    stage.join(link, ["--link-timeout=3600"])
+    load = Load(stage, [robot, laptop])
+    load.go_on(stage.options.rate)
+    link.cut()
+    stage.wait(lambda: "silent_seconds" not in stage.status(laptop)[0]["links"][0] and "the status shows no dropout")
+    link.mend()
+    load.catch_up()
+    laptop.configure(f"ip address flush dev {link.device}")
+    laptop.configure(f"ip address add 10.77.{link.number}.9/24 dev {link.device}")
+    load.go_on(stage.options.rate)
+    stage.note(f"caught up within {load.catch_up():.1f} s")
+    load.finish()
+
+
+@case("lost-robot")
+def lost_robot(stage: Stage) -> None:
+    """A console loses one of two robots. `shoal why` blames the link for that robot only."""
+    console = stage.host("console")
+    links = [stage.link(console, stage.host(name)) for name in ("lost", "kept")]
+    stage.bridge(console, flags=["--patience=3600", *(f"--listen={stage.address(link, console)}" for link in links)])
+    bridges = [stage.bridge(link.ends[1], connect=link) for link in links]
+    viewer = Agent(stage, console, "viewer")
+    for link in links:
+        robot = link.ends[1]
+        connect(Agent(stage, robot, robot.name), viewer, f"/{robot.name}", {})
+    stage.kill_bridge(bridges[0])
+    stage.wait(lambda: "has lost its link" not in (said := why(viewer, "/lost")) and said)
+    # The remarks on other topics come after the answer.
+    answer = why(viewer, "/kept").split("Also:")[0]
+    stage.check("has lost its link" not in answer, answer)
 
 
 @case("ring")

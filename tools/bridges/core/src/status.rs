@@ -63,10 +63,16 @@ pub struct Neighbour {
     /// The measured rate and round trip of the link, while messages wait for it.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub limit: Option<String>,
+    /// For how many whole seconds the peer has not answered.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub silent_seconds: Option<u64>,
 }
 
 impl std::fmt::Display for Neighbour {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        if let Some(seconds) = self.silent_seconds {
+            return write!(f, "no answer from {} for {seconds} s", self.address);
+        }
         let name = self.certificate.as_ref().map(|name| format!(" ({})", name.escape_debug()));
         let trip = self.round_trip_seconds.map(|trip| format!(", round trip {:.1} ms", trip * 1e3));
         let clock = self.clock_ahead_seconds.zip(self.round_trip_seconds);
@@ -163,6 +169,9 @@ pub struct Status {
     pub obstacles: Vec<String>,
     /// The names of the remote bridges that this bridge reaches, directly or through other bridges.
     pub remotes: Vec<String>,
+    /// The sites that a Zenoh bridge no longer reaches. It keeps their nodes for a while, because they may come back.
+    #[serde(skip_serializing_if = "BTreeSet::is_empty")]
+    pub lost_sites: BTreeSet<u64>,
     /// How many remote nodes this bridge shows in the domain.
     pub remote_nodes: usize,
     /// The topics with messages that have crossed or were dropped, sorted by name.

@@ -25,7 +25,7 @@ use crate::routes::peer_rules::filters;
 use crate::routes::sites::Sites;
 use crate::routes::tokens;
 use shoal_bridge_core::files::left_behind;
-use shoal_bridge_core::handover::{Carrier, Handover, Key};
+use shoal_bridge_core::handover::{Carrier, Handover, Key, SITE_BITS};
 use shoal_bridge_core::local::graph::slots_for_proxies;
 use shoal_bridge_core::local::leases::Leases;
 use shoal_bridge_core::losses;
@@ -371,6 +371,7 @@ impl Bridge {
             links: self.clocks.measure(&self.outbox.session, &self.outbox.links),
             troubles: losses::recent(now()),
             remotes: self.network.sites.names(),
+            lost_sites: self.network.sites.lost().map(|site| site & SITE_BITS).collect(),
             remote_nodes: self.network.nodes.count(),
             ..Status::new(&self.options, &mut self.arrived, &mut self.senders.counters)
         };

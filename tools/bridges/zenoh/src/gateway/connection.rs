@@ -8,9 +8,10 @@ use super::batch::Batch;
 use super::datagrams::{Datagrams, Port, Received};
 use super::failure::{because, closed, explain};
 use super::handshake::Handshake;
-use super::links::{Addresses, Link, Links};
+use super::links::{Link, Links};
 use super::meter::Meter;
 use super::pacer::Pacer;
+use super::peer::Peer;
 use super::pieces::mask_of;
 use super::queue::{Packet, Popped, Queue};
 use super::screen::{Filter, Screen};
@@ -22,8 +23,7 @@ use shoal_bridge_core::rule::Direction;
 use socket2::SockRef;
 use std::convert::Infallible;
 use std::io::{self, ErrorKind, IoSlice};
-use std::net::{Shutdown, SocketAddr};
-use std::os::fd::OwnedFd;
+use std::net::Shutdown;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant, SystemTime};
@@ -40,9 +40,9 @@ const WRITE: usize = 60 << 10;
 /// How often a link checks its time limits.
 const TICK: Duration = Duration::from_millis(250);
 
-/// A link with a standby ends when TCP has got no acknowledgement for this time and two round trips. It is checked five
-/// times in this time, and sends a keep-alive if it is quiet.
-const SILENT: Duration = Duration::from_millis(250);
+/// A link with an alternative ends when TCP has got no acknowledgement for this time and two round trips. It is checked
+/// five times in this time, and sends a keep-alive if it is quiet.
+const SILENT: Duration = Duration::from_millis(200);
 
 /// Zenoh sends its declarations only to routers that are new since it last computed its routes. A router that
 /// disconnects and reconnects between two computations gets none. The gateway assumes this case, and connects again, if
@@ -67,27 +67,6 @@ const FLUSH_TIME: Duration = Duration::from_secs(2);
 /// How long Zenoh has to notice that its writes fail, before its input ends too.
 const WRITE_FAILURE_TIME: Duration = Duration::from_millis(100);
 
-/// The other end of a stream.
-pub(super) struct Peer {
-    pub(super) address: SocketAddr,
-    /// The peer's address as it appears in the log.
-    pub(super) endpoint: String,
-    /// This side has opened the stream.
-    pub(super) was_dialed: bool,
-    pub(super) proof: Option<Proof>,
-    /// The TCP socket below the stream.
-    pub(super) socket: Option<OwnedFd>,
-}
-
-/// What TLS has established.
-pub(super) struct Proof {
-    /// The common name in the peer's certificate.
-    pub(super) name: Option<String>,
-    /// The earliest expiry time of the two sides' certificates.
-    pub(super) expiry: SystemTime,
-    pub(super) secret: [u8; 32],
-}
-
 /// The peer, settings and shared state that a connection needs.
 pub(super) struct Setup<'a> {
     pub(super) peer: Peer,
@@ -104,8 +83,8 @@ struct State<'a> {
     link: Option<Arc<Link>>,
     datagrams: Option<Datagrams>,
     meter: Meter,
-    /// When the peer was last seen to have acknowledged everything. `None`: no connection waits to replace this one.
-    last_idle: Option<Instant>,
+    /// Another connection could replace this one.
+    has_alternative: bool,
     /// When the peer last declared something, or the handshake was done.
     last_declared: Instant,
     /// When a packet was last queued for the network stream.
@@ -175,7 +154,7 @@ impl<'a> Connection<'a> {
             link: None,
             datagrams: None,
             meter: Meter::default(),
-            last_idle: None,
+            has_alternative: false,
             last_declared: begun,
             last_queued: begun,
             has_declared: None,
@@ -422,6 +401,7 @@ impl<'a> Connection<'a> {
             addresses: peer.addresses(),
             state: Mutex::default(),
             reading: Mutex::default(),
+            silence: Mutex::default(),
             queue: self.queue.clone(),
             sites: state.screen.keys.sites.clone(),
         });
@@ -434,8 +414,8 @@ impl<'a> Connection<'a> {
 
     async fn watch(&self) -> End {
         loop {
-            let has_standby = self.state.lock().last_idle.is_some();
-            tokio::time::sleep(if has_standby { SILENT / 5 } else { TICK }).await;
+            let has_alternative = self.state.lock().has_alternative;
+            tokio::time::sleep(if has_alternative { SILENT / 5 } else { TICK }).await;
             self.check(&mut self.state.lock(), Instant::now())?;
         }
     }
@@ -445,6 +425,7 @@ impl<'a> Connection<'a> {
         if let Some((socket, tcp)) = self.setup.peer.socket.as_ref().zip(self.setup.peer.tcp()) {
             tcp::limit_pauses(socket, tcp.round_trip);
             link.state.lock().round_trip = tcp.round_trip;
+            *link.silence.lock() = state.meter.silence(now, tcp, tcp::unacknowledged(socket).unwrap_or(0));
             let has_bbr = SockRef::from(socket).tcp_congestion().is_ok_and(|name| name.starts_with(b"bbr"));
             if let Some(reading) = state.meter.check(now, tcp, has_bbr, link.congestion().0 > 0) {
                 *link.reading.lock() = Some(reading);
@@ -456,20 +437,16 @@ impl<'a> Connection<'a> {
         }
     }
 
-    /// Ends the link if it is silent while a standby waits. A Zenoh router would refuse the standby until its own lease of
-    /// the link has ended, so only a link with a bridge behind it yields.
-    fn yield_to_standby(&self, state: &mut State<'a>, link: &Arc<Link>, now: Instant) -> io::Result<()> {
-        let has_standby = Arc::weak_count(link) > 0 && !link.sites.lock().is_empty();
-        let Some(tcp) = self.setup.peer.tcp().filter(|_| has_standby) else {
-            state.last_idle = None;
-            return Ok(());
-        };
-        if self.setup.peer.socket.as_ref().and_then(tcp::unacknowledged) == Some(0) {
-            state.last_idle = Some(now);
-        }
-        let silence = tcp.since_acknowledgement.min(now - *state.last_idle.get_or_insert(now));
+    /// Ends the link if it is silent while a standby waits, or while a new connection would take another way. A Zenoh
+    /// router would refuse that connection until its own lease of the link has ended, so only a link to a bridge yields.
+    fn yield_to_alternative(&self, state: &mut State<'a>, link: &Arc<Link>) -> io::Result<()> {
+        let leads_to_bridge = !link.sites.lock().is_empty();
+        state.has_alternative = leads_to_bridge && (Arc::weak_count(link) > 0 || self.setup.peer.has_new_route());
+        let Some(tcp) = self.setup.peer.tcp().filter(|_| state.has_alternative) else { return Ok(()) };
+        let silence = link.silence();
         if silence > SILENT + 2 * tcp.round_trip {
-            return Err(because(format!("it has not answered for {} ms, and another one waits", silence.as_millis())));
+            let millis = silence.as_millis();
+            return Err(because(format!("it has not answered for {millis} ms, and there is another way")));
         }
         if tcp.since_acknowledgement > SILENT / 5 {
             self.push(state, Packet::plain(Batch::keep_alive(), Priority::Control));
@@ -483,7 +460,7 @@ impl<'a> Connection<'a> {
             return if is_late { Err(ErrorKind::TimedOut.into()) } else { Ok(()) };
         };
         self.measure(state, &link, now);
-        self.yield_to_standby(state, &link, now)?;
+        self.yield_to_alternative(state, &link)?;
         // Send a keep-alive. Zenoh sends none while it has other traffic, but that traffic may not reach this stream:
         // the gateway may send it as UDP datagrams, hold it until it can be checked, or drop it as not allowed.
         if now - state.last_queued > self.setup.options.timeout / 3 {
@@ -514,29 +491,6 @@ impl<'a> Connection<'a> {
         } else {
             Ok(())
         }
-    }
-}
-
-impl Peer {
-    fn tcp(&self) -> Option<tcp::Info> {
-        self.socket.as_ref().and_then(tcp::info)
-    }
-
-    fn addresses(&self) -> Addresses {
-        let own = self.socket.as_ref().and_then(|socket| SockRef::from(socket).local_addr().ok()?.as_socket());
-        (own.map(|own| own.ip().to_canonical()), self.address.ip().to_canonical())
-    }
-
-    /// Whether this connection may be the standby of a link to the same session.
-    fn may_replace(&self, link: &Link) -> bool {
-        let certificate = self.proof.as_ref().and_then(|proof| proof.name.as_ref());
-        link.addresses != self.addresses() && link.certificate.as_ref() == certificate
-    }
-
-    /// The peer's name for quotas and logs. It is the same for all connections of one peer.
-    fn name(&self) -> String {
-        let certified = self.proof.as_ref().and_then(|proof| proof.name.clone());
-        certified.unwrap_or_else(|| self.address.ip().to_canonical().to_string())
     }
 }
 

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
 use std::net::IpAddr;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Weak};
-use std::time::Instant;
+use std::time::{Duration, Instant};
 use tokio::sync::watch;
 use zenoh::qos::Priority;
 use zenoh::session::ZenohId;
@@ -44,6 +44,7 @@ pub(crate) struct Link {
     pub(super) is_routed: AtomicBool,
     pub(super) state: Mutex<LinkState>,
     pub(super) reading: Mutex<Option<Reading>>,
+    pub(super) silence: Mutex<Duration>,
     pub(super) queue: Arc<Mutex<Queue>>,
     /// The sites (domains on other computers) that the peer has announced.
     pub(super) sites: Arc<Mutex<HashSet<Site>>>,
@@ -62,6 +63,11 @@ impl Link {
 
     pub(crate) fn reading(&self) -> Option<Reading> {
         *self.reading.lock()
+    }
+
+    /// For how long the peer has not answered what this side has sent.
+    pub(crate) fn silence(&self) -> Duration {
+        *self.silence.lock()
     }
 }
 

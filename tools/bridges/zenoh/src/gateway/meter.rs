@@ -21,9 +21,20 @@ pub(super) struct Meter {
     /// When the period began, and how many bytes had been acknowledged by then.
     start: Option<(Instant, u64)>,
     was_idle: bool,
+    /// Since when each check has found bytes that the peer has not acknowledged.
+    waiting_since: Option<Instant>,
 }
 
 impl Meter {
+    /// For how long the peer has owed an acknowledgement, at least.
+    pub(super) fn silence(&mut self, now: Instant, tcp: Info, unacknowledged: usize) -> Duration {
+        if unacknowledged == 0 {
+            self.waiting_since = None;
+            return Duration::ZERO;
+        }
+        tcp.since_acknowledgement.min(now - *self.waiting_since.get_or_insert(now))
+    }
+
     /// Call this several times a second. Returns a reading at the end of each period.
     pub(super) fn check(&mut self, now: Instant, tcp: Info, has_bbr: bool, is_busy: bool) -> Option<Reading> {
         self.was_idle |= !is_busy;

@@ -24,6 +24,7 @@ pub(crate) mod links;
 mod local;
 mod meter;
 mod pacer;
+mod peer;
 mod pieces;
 mod queue;
 pub(crate) mod screen;

@@ -1,10 +1,11 @@
 //! Listens for peers and connects to them, and runs each new TCP stream as a *link* (see `connection`).
 
-use super::connection::{self, Peer, Setup};
+use super::connection::{self, Setup};
 use super::datagrams::Port;
 use super::failure::{because, explain};
 use super::links::Links;
 use super::local::{Anchor, Folder};
+use super::peer::Peer;
 use super::screen::Filter;
 use super::tls;
 use crate::error::{link, Error, Result};

@@ -1,8 +1,8 @@
 //! TLS 1.3 with a certificate on each side. The files are read for each connection, so a renewed certificate needs no
 //! restart.
 
-use super::connection::Proof;
 use super::failure::because;
+use super::peer::Proof;
 use parking_lot::Mutex;
 use shoal_bridge_core::options::TlsOptions;
 use std::io;

@@ -76,7 +76,16 @@ impl Clocks {
             let (certificate, datagrams) = (link.certificate.clone(), link.state().has_datagrams);
             let busy = link.reading().filter(|reading| reading.was_busy);
             let limit = busy.map(|reading| format!("messages wait for this link. {reading}"));
-            all.push(Neighbour { certificate, datagrams, limit, queued_bytes, dropped_packets, ..measured });
+            let silent_seconds = Some(link.silence().as_secs()).filter(|seconds| *seconds > 0);
+            all.push(Neighbour {
+                certificate,
+                datagrams,
+                limit,
+                silent_seconds,
+                queued_bytes,
+                dropped_packets,
+                ..measured
+            });
         }
         all.sort_by(|one, other| one.address.cmp(&other.address));
         all

@@ -75,6 +75,11 @@ impl Sites {
         self.0.get(&site).map(|known| known.changed)
     }
 
+    /// The sites that are no longer reachable, and not yet forgotten.
+    pub(crate) fn lost(&self) -> impl Iterator<Item = Site> + '_ {
+        self.0.keys().copied().filter(|site| self.name(*site).is_none())
+    }
+
     /// The names of the reachable sites, sorted.
     pub(crate) fn names(&self) -> Vec<String> {
         let mut names: Vec<_> = self.0.keys().filter_map(|site| self.name(*site)).map(str::to_owned).collect();

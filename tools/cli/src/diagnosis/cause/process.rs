@@ -36,7 +36,9 @@ pub fn halted(end: Endpoint<'_>, halt: Halt, what: &str) -> Option<Finding> {
         }
         Halt::CutOff => {
             let what = format!("{what}: it is remote, and the bridge has lost its link");
-            wrong(what, "check the network, and the bridge of that computer").cause(Cause::Link)
+            let advice = "check the network, and the bridge of that computer. If that computer has rebooted, this is \
+                          the node of its earlier run";
+            wrong(what, advice).cause(Cause::Link)
         }
     })
 }

@@ -65,8 +65,8 @@ pub struct Domain {
     by_name: HashMap<String, Vec<usize>>,
     /// The process of each live context, as far as `/proc` shows that process to this user.
     processes: HashMap<u64, Process>,
-    /// The contexts of the bridges that have no link now.
-    unlinked: OnceCell<BTreeSet<u64>>,
+    /// By their contexts.
+    zenoh_bridges: OnceCell<HashMap<u64, Status>>,
     observer: Rc<Observer>,
     peek: Rc<Peek>,
     /// The threads of each context that has a timeline.
@@ -122,7 +122,7 @@ impl Domain {
             node_names,
             by_name,
             processes,
-            unlinked: OnceCell::new(),
+            zenoh_bridges: OnceCell::new(),
             observer,
             peek,
             timings,
@@ -270,14 +270,15 @@ impl<'a> Endpoint<'a> {
         self.domain.process_of(self.detail.ctx_id).filter(|_| !self.is_remote())
     }
 
-    /// Whether the endpoint is remote, and its Zenoh bridge has lost all links. The bridge keeps such endpoints
+    /// Whether the endpoint is remote, and its Zenoh bridge no longer reaches it. The bridge keeps such endpoints
     /// for a while, because the link may come back.
     pub fn is_cut_off(self) -> bool {
-        let unlinked = self.domain.unlinked.get_or_init(|| {
-            let bridges = self.domain.bridges_by_context();
-            bridges.filter(|(_, it)| it.dds.is_none() && it.links.is_empty()).map(|(context, _)| context).collect()
-        });
-        unlinked.contains(&self.detail.ctx_id)
+        let bridges = self
+            .domain
+            .zenoh_bridges
+            .get_or_init(|| self.domain.bridges_by_context().filter(|(_, bridge)| bridge.dds.is_none()).collect());
+        let Some(bridge) = bridges.get(&self.detail.ctx_id) else { return false };
+        bridge.links.is_empty() || remote_identity(self.detail).is_some_and(|site| bridge.lost_sites.contains(&site))
     }
 
     /// Whether a signal or a debugger has stopped the endpoint's process, or the bridge of a remote endpoint.
