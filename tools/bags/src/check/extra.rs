@@ -1,5 +1,6 @@
 //! Builds the index entries for the attachment and metadata records of an MCAP file.
 
+use super::source::SequentialReader;
 use crate::file::fields::fits;
 use crate::file::frame::Frame;
 use crate::file::index::Index;
@@ -19,7 +20,7 @@ pub(crate) enum Extra {
 }
 
 impl Extra {
-    /// Reads the record in `frame`. `None`: the record cannot be read.
+    /// Reads the record in `frame`. `None`: the record cannot be read, or has a wrong checksum.
     pub(crate) fn read(file: &File, frame: &Frame) -> Result<Option<Extra>> {
         let (offset, length) = (frame.start, frame.end - frame.start);
         if frame.opcode == op::METADATA {
@@ -43,6 +44,9 @@ impl Extra {
         if data_size.saturating_add(cursor.position() + 4) > frame.length() {
             return Ok(None);
         }
+        if !has_right_checksum(file, frame.body(), frame.body() + cursor.position() + data_size)? {
+            return Ok(None);
+        }
         let AttachmentHeader { log_time, create_time, name, media_type } = header;
         let found = AttachmentIndex { offset, length, log_time, create_time, data_size, name, media_type };
         Ok(Some(Extra::Attachment(found)))
@@ -55,4 +59,16 @@ impl Extra {
             Extra::Metadata(found) => index.metadata.push(MetadataIndex { offset, ..found }),
         }
     }
+}
+
+/// Whether the bytes between two offsets have the checksum that follows them. 0 stands for no checksum.
+fn has_right_checksum(file: &File, start: u64, end: u64) -> Result<bool> {
+    let mut stored = [0; 4];
+    file.read_exact_at(&mut stored, end)?;
+    if stored == [0; 4] {
+        return Ok(true);
+    }
+    let mut reader = SequentialReader::new(file, start);
+    reader.skip_to(end)?;
+    Ok(reader.crc.finalize() == u32::from_le_bytes(stored))
 }

@@ -186,7 +186,7 @@ impl<'a> Scan<'a> {
             op::ATTACHMENT | op::METADATA => {
                 match Extra::read(self.file, frame)? {
                     Some(extra) => self.parts.push_back(Section::Extra(*frame, extra)),
-                    None => self.damaged(frame.start..frame.end, "the record cannot be read"),
+                    None => self.damaged(frame.start..frame.end, "the attachment or metadata is damaged"),
                 }
                 Ok(())
             }
