@@ -3,7 +3,7 @@
 use super::packed::{self, Packing};
 use crate::error::{at, Error, Result};
 use std::fs::File;
-use std::io::Read;
+use std::io::{ErrorKind, Read};
 use std::os::unix::fs::FileExt;
 use std::path::Path;
 
@@ -45,8 +45,13 @@ pub(crate) fn of(path: &Path, file: &File) -> Result<(Storage, Option<Packing>)>
     match packing {
         Some(packing) => {
             first.clear();
-            // A decompression error is ignored here. A later read reports it with more context.
-            let _ = packed::unpacked(file, packing).and_then(|from| from.take(16).read_to_end(&mut first));
+            let read = packed::unpacked(file, packing).and_then(|from| from.take(16).read_to_end(&mut first));
+            // Another decompression error is ignored here. A later read reports it with more context.
+            if read.is_err_and(|error| error.kind() == ErrorKind::UnexpectedEof) {
+                let what =
+                    "compressed, and has lost its end, as in a short copy, so nothing can be read; copy it again";
+                return Err(Error::Foreign { path: path.to_owned(), what });
+            }
         }
         None => {
             let size = file.read_at(&mut first, 0).map_err(at("read", path))?;
