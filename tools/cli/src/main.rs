@@ -124,7 +124,7 @@ fn main() -> std::process::ExitCode {
         Command::Why(options) => why::run(&cli.place, options),
         Command::Doctor(options) => doctor::run(&cli.place, options),
         Command::Clean(options) => clean::run(&cli.place, options),
-        Command::Record(options) => record::run(&cli.place, options),
+        Command::Record(options) => record::run(&cli.place, options, &matches),
         Command::Play(options) => play::run(&cli.place, options),
         Command::Info(options) => info::run(options),
         Command::Tail(options) => tail::run(options),

@@ -2,6 +2,7 @@
 
 use crate::problem::Problem;
 use crate::ros2_bag::no_effect;
+use clap::ArgMatches;
 use shoal_bags::{full_topic, Names, Selection, Wanted};
 
 #[derive(clap::Args)]
@@ -71,7 +72,7 @@ pub struct Choice {
 
 impl Choice {
     /// With `defaults_to_all`, a command line that chooses nothing chooses all topics, services and actions.
-    pub fn selection(&self, defaults_to_all: bool) -> Result<Selection, Problem> {
+    pub fn selection(&self, defaults_to_all: bool, matches: &ArgMatches) -> Result<Selection, Problem> {
         let lists = [&self.names, &self.topics, &self.services, &self.actions, &self.topic_types];
         let has_any = lists.iter().any(|list| !list.is_empty()) || self.regex.is_some();
         let has_all = self.all || self.all_topics || self.all_services || self.all_actions;
@@ -103,22 +104,25 @@ impl Choice {
                 types: set(&self.exclude_topic_types),
             },
         };
-        self.check_names(&wanted)?;
+        self.check_names(&wanted, matches)?;
         wanted.named.topics.extend(self.names.iter().cloned());
         Ok(Selection::of(wanted)?)
     }
 
     /// In `--all --exclude /a /b`, the name `/b` is a topic to record, although the user means to leave it out.
-    fn check_names(&self, others: &Wanted) -> Result<(), Problem> {
-        let Some(excluded) = self.exclude.as_ref().or(self.exclude_regex.as_ref()) else { return Ok(()) };
-        let Ok(others) = Selection::of(others.clone()) else { return Ok(()) };
-        let arguments = std::env::args_os().map(|argument| argument.to_string_lossy().into_owned());
-        let next = arguments.skip_while(|argument| !argument.ends_with(excluded)).nth(1);
-        let is_needless = |name: &String| self.names.contains(name) && others.has(&full_topic(name), "");
-        let Some(name) = next.filter(is_needless) else { return Ok(()) };
-        Err(Problem::Usage(format!(
-            "{name} is named as a topic to record, because an exclusion takes only one pattern ('{excluded}'). To \
-             leave it out, write --exclude-topics {name}; to record it, write --topics {name}"
-        )))
+    fn check_names(&self, others: &Wanted, matches: &ArgMatches) -> Result<(), Problem> {
+        let Some(matches) = matches.subcommand_matches("record") else { return Ok(()) };
+        for (name, index) in self.names.iter().zip(matches.indices_of("names").into_iter().flatten()) {
+            let follows = |id: &&str| matches.index_of(id) == Some(index - 1);
+            let option = ["exclude", "exclude_regex"].into_iter().find(follows);
+            let Some(excluded) = option.and_then(|id| matches.get_one::<String>(id)) else { continue };
+            if Selection::of(others.clone()).is_ok_and(|others| others.has(&full_topic(name), "")) {
+                return Err(Problem::Usage(format!(
+                    "{name} is named as a topic to record, because an exclusion takes only one pattern ('{excluded}'). \
+                     To leave it out, write --exclude-topics {name}; to record it, write --topics {name}"
+                )));
+            }
+        }
+        Ok(())
     }
 }

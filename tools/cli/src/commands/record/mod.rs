@@ -26,7 +26,7 @@ use shoal_bags::{End, Error, Recorder};
 use std::io::{stderr, stdout, Write};
 use std::sync::Arc;
 
-pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
+pub fn run(place: &place::Options, options: &Options, matches: &clap::ArgMatches) -> Result<(), Problem> {
     // A program gets each printed line as a warning, so it gets no advice.
     let is_for_a_program = options.frames.is_some() || options.say_closed;
     if is_for_a_program {
@@ -34,7 +34,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     } else {
         ros2_bag::explain_dash_d(Some(place.domain()));
     }
-    let wanted = options.wanted(place.joinable()?)?;
+    let wanted = options.wanted(place.joinable()?, matches)?;
     let has_snapshots = wanted.has_snapshots();
     let writes_only_snapshots = wanted.snapshots.is_some();
     let is_black_box = wanted.black_box.is_some();

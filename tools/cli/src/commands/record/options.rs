@@ -160,13 +160,13 @@ impl Options {
     }
 
     /// Converts the command line to the recorder's options. Prints a warning for each option that has no effect.
-    pub fn wanted(&self, domain: usize) -> Result<RecordOptions, Problem> {
+    pub fn wanted(&self, domain: usize, matches: &clap::ArgMatches) -> Result<RecordOptions, Problem> {
         self.others.answer()?;
         if self.log_level == Some(LogLevel::Debug) {
             no_effect("--log-level debug", "the recorder has no debug messages");
         }
         let black_box = self.black_box.options();
-        let selection = self.choice.selection(black_box.is_some())?;
+        let selection = self.choice.selection(black_box.is_some(), matches)?;
         let usual = RecordOptions::new(domain, self.folder(black_box.is_some()), selection);
         let usual_interval = if black_box.is_some() { black_box::FLUSH_INTERVAL } else { usual.flush_interval };
         if self.buffer.is_some() && self.lock_step {

@@ -99,6 +99,8 @@ fn a_second_name_after_an_exclusion_is_refused_unless_naming_it_has_an_effect() 
     for (line, status, report) in [
         ("--all --exclude /hi /other", 2, "write --exclude-topics /other"),
         ("--all-topics --exclude-regex /hi /other", 2, "write --exclude-topics /other"),
+        ("--all --exclude-topics /hi --exclude=/hi /other", 2, "write --exclude-topics /other"),
+        ("--all --exclude /x --exclude-regex /hi /other", 2, "write --exclude-topics /other"),
         ("--all --exclude /oth /other", 0, "records /other"),
         ("--all --exclude /hi --topics /other", 0, "records /other"),
         ("/other --all --exclude /hi", 0, "records /other"),
