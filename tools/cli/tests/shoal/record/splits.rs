@@ -45,6 +45,23 @@ fn each_file_begins_with_the_latched_messages_and_has_the_next_of_all_others() {
 }
 
 #[test]
+fn the_metadata_lists_the_file_that_is_being_written() {
+    let robot = Robot::new();
+    let scan = robot.publisher("/scan", Qos::default());
+    let mut recorder = robot.record_on_command(&["/scan"]);
+    for number in 0..3 {
+        publish(&scan, number..number + 1);
+        recorder.flush();
+        let text = std::fs::read_to_string(robot.bag().join("metadata.yaml")).expect("it is there");
+        for entry in [format!("- \"bag_{number}.mcap\""), format!("- path: \"bag_{number}.mcap\"")] {
+            assert!(text.contains(&entry), "no {entry} in {text}");
+        }
+        recorder.ask("split");
+    }
+    recorder.finish();
+}
+
+#[test]
 fn latched_messages_beyond_the_size_limit_do_not_begin_file_after_file() {
     let robot = Robot::new();
     let (map, scan) = (robot.publisher("/map", latched(1)), robot.publisher("/scan", Qos::default()));
