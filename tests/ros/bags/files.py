@@ -26,6 +26,8 @@ CREATE TABLE messages(id INTEGER PRIMARY KEY, topic_id INTEGER, timestamp INTEGE
 CREATE INDEX timestamp_idx ON messages (timestamp ASC);
 """
 
+ATTACHMENT = b"fx: 525.0, fy: 525.0"
+
 #: The files of a bag, in their order, each with its messages.
 Files = dict[Path, list[Message]]
 
@@ -58,6 +60,8 @@ def write_mcap(path: Path, plan: Plan, topics: list[Topic], messages: list[Messa
                     for topic in topics}
         for message in messages:
             writer.add_message(channels[message.topic], message.time, contents(message), message.time)
+        if plan.damage == "attachment":
+            writer.add_attachment(0, 0, "camera.yaml", "text/yaml", ATTACHMENT)
         writer.finish()
 
 
@@ -71,9 +75,18 @@ def write_sqlite(path: Path, topics: list[Topic], messages: list[Message]) -> No
         database.commit()
 
 
-def totals(messages: list[Message]) -> dict[str, object]:
+def write_file(path: Path, plan: Plan, messages: list[Message]) -> None:
+    topics = list(dict.fromkeys(message.topic for message in plan.messages))
+    path.unlink(missing_ok=True)
+    if plan.storage == "sqlite3":
+        write_sqlite(path, topics, messages)
+    else:
+        write_mcap(path, plan, topics, messages)
+
+
+def totals(messages: list[Message], factor: int = 1) -> dict[str, object]:
     return {"starting_time": {"nanoseconds_since_epoch": messages[0].time},
-            "duration": {"nanoseconds": messages[-1].time - messages[0].time}, "message_count": len(messages)}
+            "duration": {"nanoseconds": messages[-1].time - messages[0].time}, "message_count": factor * len(messages)}
 
 
 def write(folder: Path, plan: Plan) -> Files:
@@ -85,17 +98,15 @@ def write(folder: Path, plan: Plan) -> Files:
         first, end = (len(plan.messages) * bound // plan.file_count for bound in (part, part + 1))
         path = folder / f"drive_{part}.{'db3' if is_sqlite else 'mcap'}"
         files[path] = plan.messages[first:end]
-        if is_sqlite:
-            write_sqlite(path, list(counts), files[path])
-        else:
-            write_mcap(path, plan, list(counts), files[path])
+        write_file(path, plan, files[path])
     if plan.has_metadata:
+        factor = 2 if plan.has_wrong_file_counts else 1
         topics = [{"topic_metadata": {"name": topic.name, "type": TYPE, "serialization_format": "cdr",
                                       "offered_qos_profiles": profiles(topic)}, "message_count": count}
                   for topic, count in counts.items()]
         metadata = {"version": 5, "storage_identifier": "sqlite3" if is_sqlite else "mcap", **totals(plan.messages),
                     "topics_with_message_count": topics, "relative_file_paths": [path.name for path in files],
-                    "files": [{"path": path.name, **totals(messages)} for path, messages in files.items()]}
+                    "files": [{"path": path.name, **totals(messages, factor)} for path, messages in files.items()]}
         (folder / "metadata.yaml").write_text(json.dumps({"rosbag2_bagfile_information": metadata}))
     return files
 
@@ -138,6 +149,11 @@ def chunks(path: Path) -> list[ChunkIndex]:
     with path.open("rb") as file:
         summary = make_reader(file).get_summary()
         return list(summary.chunk_indexes)
+
+
+def attachments(path: Path) -> list[bytes]:
+    with path.open("rb") as file:
+        return [attachment.data for attachment in make_reader(file).iter_attachments()]
 
 
 def has_time_of(chunk: ChunkIndex, message: Message) -> bool:

@@ -17,6 +17,7 @@ BYTES_PER_FILE = 8 << 10
 BYTES_PER_MESSAGE = 100
 
 SQLITE_PAGE = 4096
+SQLITE_INDEX_ENTRY = 16
 
 #: So many bytes fit into shared memory at once, so a recorder loses none of them unless they expire.
 FITTING = 8 << 20
@@ -50,7 +51,7 @@ def bytes_to_play(bag: Files, start: int) -> int:
             job += path.stat().st_size - sum(chunk.chunk_length + chunk.message_index_length for chunk in skipped)
             continue
         # SQLite has no index by topic, so each file is searched for its own newest latched messages.
-        job += bytes_of(needed(messages))
+        job += bytes_of(needed(messages)) + SQLITE_INDEX_ENTRY * len(messages)
         if any(message.topic.history for message in of_bag):
             job += sum(min(message.size + BYTES_PER_MESSAGE, SQLITE_PAGE) for message in messages)
     return job
@@ -58,7 +59,8 @@ def bytes_to_play(bag: Files, start: int) -> int:
 
 def bytes_to_count(bag: Files) -> int:
     """The job of `shoal info`: the summaries of MCAP files, or the indexes of SQLite."""
-    return sum(200 * len(files.chunks(path)) if path.suffix == ".mcap" else 16 * len(bag[path]) for path in bag)
+    return sum(200 * len(files.chunks(path)) if path.suffix == ".mcap" else SQLITE_INDEX_ENTRY * len(bag[path])
+               for path in bag)
 
 
 class Judge:
@@ -90,7 +92,8 @@ class Judge:
     def judge(self) -> None:
         bag = files.write(self.bag, self.plan)
         if self.plan.damage:
-            self.judge_damaged(bag)
+            special = {"fewer messages": self.judge_fewer_messages, "attachment": self.judge_attachment}
+            special.get(self.plan.damage, self.judge_damaged)(bag)
             return
         self.judge_info(bag)
         start = BEGIN + self.draw.choice([0, 0, self.draw.randrange(LENGTH * 9 // 10), LENGTH * 9 // 10])
@@ -174,6 +177,8 @@ class Judge:
             self.check(validated.status in FAILURES, f"validate passes the bytes {changed} of {path.name}")
         if is_checked:
             self.judge_damaged_playback(elsewhere, validated)
+        if self.plan.damage == "cut":
+            self.judge_cut(path, "short copy" in validated.text, is_last=path == list(bag)[-1])
         if chunks:
             hit = [chunk for chunk in chunks if chunk.chunk_start_offset < changed.stop
                    and changed.start < chunk.chunk_start_offset + chunk.chunk_length]
@@ -189,10 +194,45 @@ class Judge:
         has_failed = playback.player.status in FAILURES
         self.check(is_whole or has_failed, f"the player passes the damage: {playback.player.text}")
         if self.plan.damage == "cut" and self.plan.has_metadata and not is_whole:
-            # With status 2, nothing of the bag or of the file can be read.
+            # With status 2, SQLite cannot open the file.
+            is_unreadable = self.plan.storage == "sqlite3" and validated.status == 2
             for said in (run("info", "--json", self.bag), validated, playback.player):
-                self.check("short copy" in said.text or 2 in (said.status, validated.status),
-                           f"a short copy is not called that: {said.text}")
+                self.check("short copy" in said.text or is_unreadable, f"a short copy is not called that: {said.text}")
+            if self.plan.storage != "sqlite3":
+                self.check_short_copy(self.bag, ["tail --timeout=10"])
+
+    def judge_cut(self, path: Path, is_reported: bool, is_last: bool) -> None:
+        """`is_reported`: `shoal validate` of the bag has found a short copy."""
+        if path.suffix == ".mcap" and not is_last:
+            self.check(is_reported, f"{path.name} is no short copy, although closed files follow")
+        if is_reported:
+            self.check_short_copy(path, ["validate", "info"])
+
+    def check_short_copy(self, path: Path, commands: list[str]) -> None:
+        for command in commands:
+            said = run(*command.split(), path)
+            self.check(said.status in FAILURES and "short copy" in said.text,
+                       f"{command} does not call {path.name} a short copy: {said.text[-500:]}")
+
+    def judge_fewer_messages(self, bag: Files) -> None:
+        """The file is intact, as a database is that was copied without its write-ahead log."""
+        path = self.draw.choice(list(bag))
+        files.write_file(path, self.plan, bag[path][:self.draw.choice([0, len(bag[path]) // 2, -1])])
+        self.check_short_copy(self.bag, ["validate", "info"])
+        for said in run("play", "--rate=1000", self.bag), run("tail", self.bag):
+            self.check("short copy" in said.text, f"a reader passes the missing messages: {said.text[-500:]}")
+        if len(bag) == 1:
+            self.check_short_copy(path, ["validate", "info"])
+        self.check("short copy" in run("repair", self.bag).text, "the repair passes the missing messages")
+        self.check_short_copy(self.bag, ["validate"])
+
+    def judge_attachment(self, bag: Files) -> None:
+        path = self.draw.choice(list(bag))
+        self.check(run("validate", "--strict", path).status == 0, "validate fails for an intact attachment")
+        path.write_bytes(path.read_bytes().replace(files.ATTACHMENT, files.ATTACHMENT.replace(b"5", b"9", 1)))
+        self.check(run("validate", path).status == 1, "validate passes an altered attachment")
+        self.judge_repair(path, bag[path], bag[path])
+        self.check(not files.attachments(path), "the repair keeps an altered attachment")
 
     def judge_repair(self, path: Path, messages: list[Message], spared: list[Message]) -> None:
         repaired = run("repair", self.bag)
@@ -202,7 +242,10 @@ class Judge:
         if kept == messages:
             return
         if self.plan.has_metadata:
-            self.check("is incomplete" in run("info", self.bag).text, "the repaired bag passes as complete")
+            info = run("info", self.bag)
+            self.check("is incomplete" in info.text, "the repaired bag passes as complete")
+            for said in repaired, info:
+                self.check("also copy or delete metadata.yaml" in said.text, f"no advice on copying again: {said.text}")
         if None in kept:
             self.check(not self.plan.has_chunk_checksums, "the repair keeps messages whose checksum is wrong")
         if None in kept or self.plan.damage in ("zeros", "bit"):

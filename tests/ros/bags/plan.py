@@ -35,6 +35,8 @@ class Plan(NamedTuple):
     has_chunk_checksums: bool
     file_count: int
     has_metadata: bool
+    #: Releases of rosbag2 have listed too many messages for each file, but the right totals.
+    has_wrong_file_counts: bool
     #: Empty for a bag without damage.
     damage: str
     #: How the recorder of the playback behaves, and its options.
@@ -84,14 +86,17 @@ def draw_plan(draw: random.Random) -> Plan:
     damages = ["cut"]
     if file_count > 1 and has_metadata:
         damages.append("missing")
+    if has_metadata:
+        damages.append("fewer messages")
     if storage != "sqlite3":
         # SQLite has no checksums, so no program can notice these.
-        damages += ["zeros", "zeros at the end", "bit"]
+        damages += ["zeros", "zeros at the end", "bit", "attachment"]
     damage = draw.choice(damages) if draw.random() < 0.35 else ""
     recorder = "early" if damage else draw.choice(["early", "late", "pauses", "stalls"] * 3 + ["splits"])
     options = draw.choice([[], [], ["--max-size=1M"], ["--max-duration=0.05"], ["--compression=lz4"]])
     messages = draw_messages(draw, is_small=recorder == "splits")
-    return Plan(messages, storage, draw.random() < 0.8, file_count, has_metadata, damage, recorder, options)
+    return Plan(messages, storage, draw.random() < 0.8, file_count, has_metadata, draw.random() < 0.2, damage, recorder,
+                options)
 
 
 def played_from(start: int, messages: list[Message]) -> list[Message]:

@@ -53,7 +53,7 @@ impl Info {
         self.has_open_file |= file.ending != Ending::Closed;
         match file.ending {
             Ending::Growing => self.notes.push(format!("{path} is still being written")),
-            Ending::Open { .. } if file.storage == Storage::Mcap => match listing.short_copy_of(&file) {
+            Ending::Open { .. } if file.storage == Storage::Mcap => match listing.counts.short_copy_of(&file) {
                 Some(fault) => self.faults.push(fault),
                 None => self.notes.push(format!("{path} was not closed; `shoal repair` closes it")),
             },
@@ -97,6 +97,9 @@ impl Info {
         self.storage = metadata.at("storage_identifier").text().into();
         self.times = metadata.times();
         self.add_topics(listed_topics(metadata));
+        let note = "the counts are those of metadata.yaml, and are not checked, because the files are compressed as a \
+                    whole; `shoal validate` checks them";
+        self.notes.push(note.into());
     }
 
     /// SQLite can count the messages of a topic only by reading all rows. So the counts are those of `metadata.yaml`,
@@ -156,15 +159,19 @@ pub fn info(path: &Path) -> Result<Info> {
         .filter(|found| found.times().is_some() && info.faults.is_empty() && files.iter().all(|file| is_packed(file)))
     {
         Some(metadata) => info.add_described(metadata),
-        None => add_files(&mut info, &files, &bag.listing)?,
+        None => add_files(&mut info, &files, &bag)?,
     }
     Ok(info)
 }
 
-fn add_files(info: &mut Info, files: &[PathBuf], listing: &Listing) -> Result<()> {
-    let mut failures = Vec::new();
+fn add_files(info: &mut Info, files: &[PathBuf], bag: &Bag) -> Result<()> {
+    let (mut found, mut failures) = (Vec::new(), Vec::new());
     for file in files {
-        summarize(file).map_or_else(|error| failures.push(error), |contents| info.add(contents, listing));
+        summarize(file).map_or_else(|error| failures.push(error), |contents| found.push(contents));
+    }
+    info.faults.extend(bag.listing.counts.shortfall_of(found.iter(), bag.files().count()));
+    for contents in found {
+        info.add(contents, &bag.listing);
     }
     info.faults.extend(failures.iter().map(ToString::to_string));
     let is_unreadable = failures.len() == files.len();

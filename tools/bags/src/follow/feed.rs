@@ -63,6 +63,8 @@ struct FileSequence {
     taken_warnings: usize,
     repeats: Repeats,
     is_broken: bool,
+    /// How many messages the earlier files have had.
+    earlier_messages: u64,
 }
 
 impl Feed {
@@ -91,6 +93,7 @@ impl Feed {
                     taken_warnings: 0,
                     repeats: Repeats::default(),
                     is_broken: false,
+                    earlier_messages: 0,
                 }))
             }
             _ => Input::merged(&bags)?,
@@ -186,14 +189,18 @@ impl FileSequence {
                     Some(message) => return Ok(Next::Message(message)),
                     None => continue,
                 },
-                Next::Nothing(outcome) => outcome,
+                Next::Nothing(outcome) => self.check_for_short_copy(outcome),
             };
+            let messages = self.earlier_messages + self.follower.messages();
             // Other programs hold no lock, but a file that has a successor is no longer being written.
             let is_over = outcome != Outcome::TimedOut || !self.follower.knows_its_writer() && !self.later.is_empty();
             // The recorder creates the next file before it closes the current file.
             let unlisted =
                 || numbered(&self.path, 1).filter(|next| self.is_recorded() && (is_own(next) || self.is_left_behind()));
             let Some(path) = is_over.then(|| self.later.front().cloned().or_else(unlisted)).flatten() else {
+                if outcome == Outcome::EndOfStream && !self.is_broken {
+                    self.warn(self.listing.counts.shortfall(messages));
+                }
                 let is_broken = self.is_broken && outcome == Outcome::EndOfStream;
                 return Ok(Next::Nothing(if is_broken { Outcome::Broken } else { outcome }));
             };
@@ -202,9 +209,26 @@ impl FileSequence {
                 self.listing = Arc::default();
             }
             self.path = path;
+            self.earlier_messages = messages;
             self.is_broken |= outcome != Outcome::EndOfStream;
             self.channels.clear();
         }
+    }
+
+    /// The outcome of the open file. A short copy is broken, also if its writer has held no lock.
+    fn check_for_short_copy(&mut self, outcome: Outcome) -> Outcome {
+        if outcome == Outcome::EndOfStream || outcome == Outcome::TimedOut && self.follower.knows_its_writer() {
+            return outcome;
+        }
+        let Some(warning) = self.listing.counts.short_copy(&self.path, self.follower.messages()) else {
+            return outcome;
+        };
+        self.warn(Some(warning));
+        Outcome::Broken
+    }
+
+    fn warn(&mut self, warning: Option<String>) {
+        self.warnings.extend(warning.filter(|warning| !self.warnings.contains(warning)));
     }
 
     fn is_repeated(&mut self, message: &Message<'_>) -> bool {
@@ -252,7 +276,7 @@ impl FileSequence {
         let Channel { id, topic, message_encoding, metadata, .. } = stored.clone();
         let mut record = records::Channel { id, schema_id: 0, topic, message_encoding, metadata };
         let edit = self.listing.apply(&mut record, &mut schema);
-        self.warnings.extend(edit.warning.filter(|warning| !self.warnings.contains(warning)));
+        self.warn(edit.warning);
         if record.message_encoding == "cdr" {
             record.topic = full_topic(&record.topic);
             if let Some((header, _)) = &mut schema {

@@ -27,7 +27,7 @@ pub enum PlayError {
     Unreadable {
         /// The bag.
         path: PathBuf,
-        /// Why the first of the topics cannot be played.
+        /// The damage, or why the first of the topics cannot be played.
         reason: String,
     },
     /// Topics that the user asked for are not in the bag.

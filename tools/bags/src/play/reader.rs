@@ -7,6 +7,7 @@ use super::latched::Latched;
 use super::options::{ClockOptions, PlayOptions};
 use super::shared_history::SharedHistories;
 use super::versions::FirstMessages;
+use crate::error::Error;
 use crate::read::bag::Bag;
 use crate::read::merge::Merge;
 use crate::read::message::Message;
@@ -72,8 +73,17 @@ impl Prefetcher {
         let bags = options.bags.iter().map(|path| Bag::find(path)).collect::<crate::error::Result<Vec<_>>>()?;
         let mut topics = Topics::new(options.topics.clone(), true);
         topics.overrides = overrides::read(options.profiles.as_deref())?;
-        let merge = Merge::open(&bags, topics)?;
-        let times = merge.times.ok_or_else(|| PlayError::Empty { path: checks::named(options) })?;
+        let mut merge = Merge::open(&bags, topics)?;
+        let Some(times) = merge.times else {
+            // Reading finds out whether the files are damaged.
+            merge.next();
+            let path = checks::named(options);
+            let damage = merge.troubles.first().map(ToString::to_string);
+            return Err(match damage.or_else(|| bags.iter().find_map(|bag| bag.listing.counts.shortfall(0))) {
+                Some(damage) => PlayError::Unreadable { path, reason: Error::Incomplete(damage).to_string() },
+                None => PlayError::Empty { path },
+            });
+        };
         if merge.is_described {
             checks::has_topics(&merge.topics, options)?;
         }

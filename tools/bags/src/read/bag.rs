@@ -30,7 +30,7 @@ pub(crate) struct Bag {
     pub(crate) tracks: Vec<Vec<PathBuf>>,
     /// Recordings in the folder that `metadata.yaml` does not list.
     pub(crate) unlisted: Vec<PathBuf>,
-    /// What `metadata.yaml` changes of the topics in the files.
+    /// What `metadata.yaml` changes of the topics in the files, and what it counts.
     pub(crate) listing: Arc<Listing>,
     /// Where the bag is not read as `metadata.yaml` has it, each as a sentence. A repair removes the causes.
     pub(crate) deviations: Vec<String>,
@@ -46,7 +46,7 @@ impl Bag {
         if path.file_name().is_some_and(|name| name == metadata::NAME) {
             Bag::find(folder_of(path))
         } else {
-            Ok(Bag { tracks: vec![vec![path.to_owned()]], ..Bag::default() })
+            Ok(Bag { tracks: vec![vec![path.to_owned()]], listing: Arc::new(Listing::of_file(path)), ..Bag::default() })
         }
     }
 
@@ -88,7 +88,14 @@ impl Bag {
         let last = listed.last().filter(|_| listed.iter().any(|file| is_own(file)));
         match last.map_or(State::Closed, |last| state_of(last)) {
             State::Growing => {}
-            state => bag.listing = Arc::new(Listing::new(&metadata, path, is_outdated || state == State::Open)),
+            state => {
+                let mut listing = Listing::new(&metadata, path, is_outdated || state == State::Open);
+                // The total may include the files that a user has taken out of the list.
+                if !bag.unlisted.is_empty() {
+                    listing.counts.total = None;
+                }
+                bag.listing = Arc::new(listing);
+            }
         }
         Ok(Bag { metadata: Some(metadata), tracks: vec![listed], ..bag })
     }
@@ -185,9 +192,16 @@ pub struct Files {
 }
 
 impl Files {
-    /// A sentence if one of these files has lost its end, and with it messages that `metadata.yaml` counts.
+    /// A sentence if one of these files has lost its end, and not because its recorder was killed.
     pub fn short_copy(&self, file: &Contents) -> Option<String> {
-        self.listing.short_copy_of(file)
+        self.listing.counts.short_copy_of(file)
+    }
+
+    /// A sentence if these files are intact, but have fewer messages than `metadata.yaml` counts. `found` has their
+    /// contents.
+    pub fn shortfall(&self, found: &[Contents]) -> Option<String> {
+        let listed = found.iter().filter(|file| !self.unlisted.contains(&file.path));
+        self.listing.counts.shortfall_of(listed, self.present.len() + self.missing.len())
     }
 }
 

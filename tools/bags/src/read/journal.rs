@@ -57,7 +57,7 @@ impl Journal {
         while let Some((header, _)) = self.next_whole(&mut Vec::new()).map_err(&failed)? {
             times = span(times, Some((header.log_time, header.log_time)));
         }
-        Ok(Survey { times, is_described: true })
+        Ok(Survey { times, is_described: true, messages: None })
     }
 
     /// Returns the next undamaged message. An incomplete message at the end is not a fault: it was never published.

@@ -4,8 +4,9 @@
 //! users edit that file to correct a type, to change a QoS profile or to leave out a topic. Every reader asks
 //! [`Listing::edit`] for the difference. `docs/reference/bag-format.md` has the rules.
 
+use super::counts::Counts;
 use super::metadata::Metadata;
-use crate::check::contents::{Contents, Ending, TopicContents};
+use crate::check::contents::TopicContents;
 use crate::file::index::Schema;
 use crate::topic::name::full_topic;
 use crate::topic::yaml::Node;
@@ -13,7 +14,7 @@ use crate::topic::{idl, offer, types};
 use mcap::records::{Channel, SchemaHeader};
 use shoal_message::msg::full_type_name;
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 
 /// The topics that `metadata.yaml` lists. The default changes no topic.
 #[derive(Debug, Default)]
@@ -22,8 +23,7 @@ pub(crate) struct Listing {
     topics: BTreeMap<String, Vec<Entry>>,
     /// The recorder has not closed the bag, so the files may have newer topics than the list.
     may_lack_topics: bool,
-    /// The start and the message count of each file.
-    totals: BTreeMap<PathBuf, (u64, u64)>,
+    pub(crate) counts: Counts,
 }
 
 /// An entry of `topics_with_message_count`.
@@ -62,23 +62,12 @@ impl Listing {
             let entries = topics.entry(full_topic(listed.at("name").text())).or_default();
             entries.push(Entry { type_name, encoding, profiles });
         }
-        Listing { topics, may_lack_topics, totals: metadata.totals_of_files(folder) }
+        Listing { topics, may_lack_topics, counts: Counts::of_bag(metadata, folder) }
     }
 
-    /// A sentence if a file without its end has fewer `readable` messages than are listed. A killed recorder has
-    /// counted no more than it has written.
-    pub(crate) fn short_copy(&self, file: &Path, readable: u64) -> Option<String> {
-        let (_, listed) = self.totals.get(file).filter(|(_, listed)| *listed > readable)?;
-        Some(format!(
-            "{} has lost its end, as in a short copy: only {readable} of the {listed} messages that metadata.yaml \
-             lists can be read. Copy or download the file again, if you can",
-            file.display()
-        ))
-    }
-
-    /// As [`short_copy`](Self::short_copy), for a file that has been read.
-    pub(crate) fn short_copy_of(&self, file: &Contents) -> Option<String> {
-        self.short_copy(&file.path, file.messages()).filter(|_| matches!(file.ending, Ending::Open { .. }))
+    /// For a file that is named alone. Its topics stay as they are.
+    pub(crate) fn of_file(path: &Path) -> Listing {
+        Listing { counts: Counts::of_file(path).unwrap_or_default(), ..Listing::default() }
     }
 
     /// Compares a channel, as its file has it, with the entries of its topic.

@@ -29,7 +29,7 @@ impl McapFile {
     }
 
     pub(super) fn survey(&self) -> Survey {
-        Survey { times: self.outline.times, is_described: self.outline.is_described }
+        Survey { times: self.outline.times, is_described: self.outline.is_described, messages: self.outline.count }
     }
 
     pub(super) fn look_back(mut self, topics: &mut Topics, lookback: &mut Lookback) {
@@ -39,7 +39,8 @@ impl McapFile {
     /// Reports missing messages and a missing footer. Called after the last message.
     fn finish(&self, troubles: &mut Vec<Trouble>) {
         let path = self.source.path.display();
-        if let Some(missing @ 1..) = self.outline.count.and_then(|count| count.checked_sub(self.order.seen)) {
+        let count = self.outline.count.filter(|_| !self.outline.has_left_out);
+        if let Some(missing @ 1..) = count.and_then(|count| count.checked_sub(self.order.seen)) {
             troubles.push(Trouble::Damage(format!("{path}: {missing} messages are missing")));
         }
         if self.outline.is_closed {
@@ -50,7 +51,7 @@ impl McapFile {
         } else {
             "was not closed by its recorder: only its complete messages are played"
         };
-        let short_copy = self.known.listing.short_copy(&self.source.path, self.order.seen);
+        let short_copy = self.known.listing.counts.short_copy(&self.source.path, self.order.seen);
         troubles.push(Trouble::Unclosed(short_copy.unwrap_or_else(|| format!("{path} {why}"))));
     }
 }

@@ -132,6 +132,7 @@ impl Merge {
     ) -> Result<()> {
         check_compression(bag)?;
         let (mut failure, mut is_readable) = (None, false);
+        let mut counts = Vec::new();
         for files in &bag.tracks {
             let listing_of = |path: &Path| listings.get(&real_path(path)).unwrap_or(&bag.listing).clone();
             let new = files.iter().filter(|path| known.insert(real_path(path)));
@@ -145,6 +146,7 @@ impl Merge {
                     failure.get_or_insert(error);
                     Survey::default()
                 });
+                counts.extend(survey.messages);
                 times = span(times, survey.times);
                 self.is_described = self.is_described && survey.is_described;
                 let Some((first, last)) = survey.times else { continue };
@@ -158,6 +160,10 @@ impl Merge {
             let first = times.map_or(0, |(first, _)| first);
             self.tracks.push(Track { files, first, ..Track::default() });
         }
+        if counts.len() == bag.files().count() {
+            let messages = counts.into_iter().fold(0, u64::saturating_add);
+            self.topics.troubles.extend(bag.listing.counts.shortfall(messages));
+        }
         failure.filter(|_| !is_readable).map_or(Ok(()), Err)
     }
 
@@ -165,7 +171,7 @@ impl Merge {
         let is_packed = packed::is_packed(path);
         // Decompressing every file of a long bag would delay playback, so the times come from `metadata.yaml`.
         if let Some(times) = metadata.and_then(Metadata::times).filter(|_| is_packed && self.unpacked.is_some()) {
-            return Ok(Survey { times: Some(times), is_described: false });
+            return Ok(Survey { times: Some(times), is_described: false, messages: None });
         }
         let store = Store::open(path)?;
         if is_packed && self.unpacked.is_none() {

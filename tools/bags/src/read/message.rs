@@ -49,6 +49,8 @@ pub(super) struct Survey {
     pub(super) times: Option<(u64, u64)>,
     /// Whether all topics of the file are known.
     pub(super) is_described: bool,
+    /// The number of all messages, if the file is closed and has an index.
+    pub(super) messages: Option<u64>,
 }
 
 /// The selected messages of one file, in the order of their log times.

@@ -2,6 +2,7 @@
 //!
 //! - `metadata`, `bag`, `numbered`, `unlisted`: which files belong to a bag
 //! - `listing`: what `metadata.yaml` changes of the topics in the files
+//! - `counts`: whether the files lack messages that were recorded
 //! - `embedded`, `notes`, `gaps`: what the recorder has noted in the files and in `metadata.yaml`
 //! - `topics`, `message`: the types that all formats have in common
 //! - `unpack`: a temporary copy of a file that was compressed as a whole
@@ -14,6 +15,7 @@
 
 pub(crate) mod bag;
 mod batch;
+pub(crate) mod counts;
 mod duplicates;
 pub(crate) mod embedded;
 pub(crate) mod gaps;

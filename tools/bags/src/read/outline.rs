@@ -42,11 +42,12 @@ pub(super) struct Outline {
     pub(super) is_closed: bool,
     /// Whether all topics of the file are known.
     pub(super) is_described: bool,
-    /// The number of messages in the file. `None`: the file has no statistics, or some chunks are skipped.
+    /// The number of messages in the file. `None`: the file has no statistics.
     pub(super) count: Option<u64>,
     /// A chunk was skipped after the last range, so that range must not be extended.
     has_gap: bool,
-    has_left_out: bool,
+    /// Whether any chunk is skipped.
+    pub(super) has_left_out: bool,
     has_chunk: bool,
 }
 
@@ -56,7 +57,6 @@ impl Outline {
         let mut outline = Outline::find(source, channels)?;
         let has_messages = !outline.ranges.is_empty() && outline.count != Some(0);
         outline.times = outline.times.or(has_messages.then_some((0, 0)));
-        outline.count = outline.count.filter(|_| !outline.has_left_out);
         Ok(outline)
     }
 

@@ -92,11 +92,11 @@ impl Database {
         known
     }
 
-    /// Adds the database's topics to `topics`, and reads the time range from the timestamp index.
+    /// Adds the database's topics to `topics`, and reads the time range and the count from the timestamp index.
     pub(super) fn survey(&self, topics: &mut Topics, listing: &Arc<Listing>) -> Survey {
         self.describe(topics, listing);
         // The query fails if there is no message or the index is damaged. Scanning the rows may still work.
-        Survey { times: self.times().or_else(|| self.count().0.times), is_described: true }
+        Survey { times: self.times().or_else(|| self.count().0.times), is_described: true, messages: self.total() }
     }
 
     fn times(&self) -> Option<(u64, u64)> {
@@ -104,13 +104,18 @@ impl Database {
         self.connection().query_row(query, [], |row| Ok((time(row, 0)?, time(row, 1)?))).ok()
     }
 
-    /// The topics without their counts, and the number of all messages. Reads only the timestamp index.
+    /// The number of all messages. Reads only the timestamp index. `None`: the file is damaged.
+    fn total(&self) -> Option<u64> {
+        let total = self.connection().query_row("SELECT count(*) FROM messages", [], |row| row.get(0));
+        total.ok().filter(|_| !self.is_cut)
+    }
+
+    /// The topics without their counts, and the number of all messages.
     pub(crate) fn outline(&self) -> Option<(Index, u64)> {
         let mut index = Index::default();
         self.descriptions().try_for_each(|record| index.describe(record)).ok()?;
         index.times = self.times();
-        let messages = self.connection().query_row("SELECT count(*) FROM messages", [], |row| row.get(0)).ok()?;
-        (!self.is_cut).then_some((index, messages))
+        Some((index, self.total()?))
     }
 
     /// Counts the messages of each topic. Also returns the reason if some messages could not be counted.

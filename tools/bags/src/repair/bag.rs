@@ -26,8 +26,10 @@ pub enum RepairEvent {
     Repaired(PathBuf, Box<Repaired>),
     /// This file is missing or empty, so it was removed from `metadata.yaml`.
     LeftOut(PathBuf),
-    /// A file has lost its end, and with it messages that `metadata.yaml` counts. The text says so.
+    /// The files lack messages that the recorder has written. The text says so.
     ShortCopy(String),
+    /// The new `metadata.yaml` marks the bag as incomplete, with this text.
+    Incomplete(String),
     /// The files of this folder overlap in time, so they are not one recording and get no `metadata.yaml`.
     Loose(PathBuf),
     /// A bag of `shoal record` had no `metadata.yaml`, and its last file is not closed or is from an older release. So
@@ -62,7 +64,9 @@ pub fn repair_bag(path: &Path, tell: &mut dyn FnMut(RepairEvent)) -> Result<()> 
     if checked.is_empty() {
         return Err(failure.unwrap_or(Error::Empty { path: path.to_owned() }));
     }
-    for text in checked.iter().filter_map(|file| bag.listing.short_copy_of(file)) {
+    let counts = &bag.listing.counts;
+    let shortfall = counts.shortfall_of(checked.iter(), bag.files().count());
+    for text in checked.iter().filter_map(|file| counts.short_copy_of(file)).chain(shortfall) {
         tell(RepairEvent::ShortCopy(text));
     }
     if failure.is_none() {
@@ -147,11 +151,15 @@ fn describe(bag: &Bag, checked: &[Contents], tell: &mut dyn FnMut(RepairEvent)) 
     for file in left_out {
         tell(RepairEvent::LeftOut(file.clone()));
     }
-    let text = description::text(folder, bag, &files, &damage(bag, &files))?;
+    let damage = damage(bag, &files);
+    let text = description::text(folder, bag, &files, &damage)?;
     let path = folder.join(metadata::NAME);
     if std::fs::read(&path).ok().as_deref() != Some(text.as_bytes()) {
         let original = description::write(&path, &text, is_recorded && bag.metadata.is_some())?;
         tell(RepairEvent::Described { path, original });
+        if !damage.is_empty() {
+            tell(RepairEvent::Incomplete(damage.join("; ")));
+        }
         let has_last_notes = |file: &Contents| {
             file.ending == Ending::Closed && Embedded::of_path(&file.path).is_some_and(|found| found.is_update)
         };
@@ -162,7 +170,7 @@ fn describe(bag: &Bag, checked: &[Contents], tell: &mut dyn FnMut(RepairEvent)) 
     Ok(())
 }
 
-/// The damage that readers could no longer see after the repair.
+/// The damage that readers could no longer see after the repair, and how to end their warning.
 fn damage(bag: &Bag, files: &[Contents]) -> Vec<String> {
     let name = |path: &Path| path.file_name().unwrap_or_default().to_string_lossy().into_owned();
     let mut found = Vec::new();
@@ -180,10 +188,17 @@ fn damage(bag: &Bag, files: &[Contents]) -> Vec<String> {
         for (index, path) in track.iter().enumerate() {
             let is_open = is_empty(path) || contents(path).is_some_and(|file| file.ending != Ending::Closed);
             let mut later = track[index + 1..].iter().filter_map(|path| contents(path));
-            if is_open && (has_fewer || later.any(|file| file.messages() > 0)) {
+            let is_short = contents(path).is_some_and(|file| bag.listing.counts.short_copy_of(file).is_some());
+            if is_short || is_open && (has_fewer || later.any(|file| file.messages() > 0)) {
                 found.push(format!("{} had lost its end", name(path)));
             }
         }
+    }
+    if bag.listing.counts.shortfall_of(files.iter(), bag.files().count()).is_some() {
+        found.push("the files had fewer messages than metadata.yaml listed".into());
+    }
+    if !found.is_empty() {
+        found.push("if you copy a file again, also copy or delete metadata.yaml".into());
     }
     found
 }

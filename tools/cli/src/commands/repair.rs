@@ -26,6 +26,7 @@ fn text(event: &RepairEvent) -> String {
         RepairEvent::Whole(path) => format!("{} is whole; there is nothing to repair.\n", shown(path)),
         RepairEvent::LeftOut(path) => format!("{} is missing or empty, so the bag does not list it.\n", shown(path)),
         RepairEvent::ShortCopy(text) => format!("{}.\n", plain(text)),
+        RepairEvent::Incomplete(text) => format!("It marks the bag as incomplete: {}.\n", plain(text)),
         RepairEvent::Loose(path) => {
             format!("The files in {} overlap in time, so no metadata.yaml is written.\n", shown(path))
         }

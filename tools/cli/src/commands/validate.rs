@@ -26,6 +26,8 @@ pub fn run(options: &Options) -> Result<(), Problem> {
     let [missing, unlisted] =
         [&bag.missing, &bag.unlisted].map(|paths| paths.iter().map(|path| path.to_string_lossy()).collect::<Vec<_>>());
     let mut notes: Vec<_> = found.iter().filter_map(|contents| bag.short_copy(contents)).collect();
+    let shortfall = bag.shortfall(&found);
+    notes.extend(shortfall.clone());
     notes.extend(remarks(&options.file, &found)?);
     let mut out = std::io::stdout().lock();
     if options.json {
@@ -60,6 +62,7 @@ pub fn run(options: &Options) -> Result<(), Problem> {
         contents.fault_count > 0 || bag.short_copy(contents).is_some() || options.strict && !contents.is_whole()
     };
     match found.iter().filter(is_wrong).count() + missing.len() {
+        0 if shortfall.is_some() => Err(Problem::NotWhole("the bag is".into())),
         0 => Ok(()),
         wrong => Err(Problem::NotWhole(count(wrong, "file"))),
     }

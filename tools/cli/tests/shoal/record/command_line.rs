@@ -9,6 +9,8 @@ fn a_wrong_command_line_gets_a_message_that_says_what_to_type() {
     std::fs::write(robot.folder.join("full/text"), "this is no capture").expect("a file");
     std::fs::write(robot.folder.join("full/old"), "#ROSBAG V2.0\n").expect("a file");
     std::fs::write(robot.folder.join("full/packed"), [0x1f, 0x8b, 8, 0]).expect("a file");
+    let packed = zstd::encode_all(&b"\x89MCAP0\r\n"[..], 0).expect("it is compressed");
+    std::fs::write(robot.folder.join("full/zstd"), packed).expect("a file");
     for (arguments, says) in [
         (&["record"][..], "shoal record -a"),
         (&["record", "/a b"], "an argument of its own: /a b"),
@@ -60,7 +62,8 @@ fn a_wrong_command_line_gets_a_message_that_says_what_to_type() {
         (&["validate", "full/old"], "rosbags-convert --src OLD.bag"),
         (&["repair", "full"], "full is not a bag"),
         (&["repair", "full/text"], "full/text is not an MCAP file"),
-        (&["repair", "full/packed"], "full/packed is compressed with gzip; decompress it first"),
+        (&["repair", "full/packed"], "full/packed is compressed, and has lost its end"),
+        (&["repair", "full/zstd"], "full/zstd is compressed with zstd; decompress it first"),
     ] {
         let out = robot.shoal(arguments).output().expect("shoal starts");
         let said = String::from_utf8_lossy(&out.stderr);
@@ -81,5 +84,9 @@ fn a_wrong_length_in_a_file_costs_no_memory() {
     limited.args(["-c", "ulimit -v 3000000; exec \"$0\" play wrong.mcap", env!("CARGO_BIN_EXE_shoal")]);
     let out = limited.current_dir(&robot.folder).output().expect("a shell starts");
     let said = String::from_utf8_lossy(&out.stderr);
-    assert!(out.status.code() == Some(2) && said.contains("wrong.mcap has no messages"), "{}: {said}", out.status);
+    assert!(
+        out.status.code() == Some(2) && said.contains("nothing of wrong.mcap can be played"),
+        "{}: {said}",
+        out.status
+    );
 }

@@ -209,6 +209,16 @@ fn a_recording_that_was_not_closed_keeps_the_topics_that_its_metadata_lacks() {
 }
 
 #[test]
+fn a_file_that_is_taken_out_of_the_list_makes_no_short_copy() {
+    let robot = Robot::new();
+    written::bag(&robot.bag(), &["x.mcap", "y.mcap"], Mode::Plain);
+    edit(&robot, ", y.mcap", "");
+    for command in ["info", "validate", "play", "tail"] {
+        assert!(!robot.says(&[command, "bag"]).contains("short copy"), "{command}");
+    }
+}
+
+#[test]
 fn the_last_file_of_a_recording_can_be_taken_out_of_the_list() {
     let robot = Robot::new();
     let publisher = robot.publisher("/t", Qos::default());

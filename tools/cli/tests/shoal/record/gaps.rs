@@ -103,6 +103,38 @@ fn a_short_copy_is_called_that() {
 }
 
 #[test]
+fn a_file_without_its_end_is_a_short_copy_only_if_its_recording_goes_on() {
+    for (number, is_followed_by_other_recording, expected) in [(1, false, 1), (2, false, 0), (2, true, 0)] {
+        let robot = three_files(&[]);
+        let file = std::fs::File::options().write(true).open(&files(&robot.bag())[number]);
+        file.and_then(|file| file.set_len(50_000)).expect("it can be cut");
+        std::fs::remove_file(robot.bag().join("metadata.yaml")).expect("it is there");
+        if is_followed_by_other_recording {
+            std::fs::copy(&files(&three_files(&[]).bag())[0], robot.bag().join("bag_3.mcap")).expect("a copy");
+        }
+        for command in ["info", "validate"] {
+            let (status, said) = robot.run(&[command, "bag"]);
+            assert!(status == Some(expected) && said.contains("short copy") == (expected == 1), "{said}");
+        }
+    }
+}
+
+#[test]
+fn a_short_copy_of_a_compressed_file_does_not_pass_as_checked() {
+    for name in ["x.mcap", "x.db3"] {
+        let robot = Robot::new();
+        let file = &written::bag(&robot.bag(), &[name], Mode::File)[0];
+        let bytes = std::fs::read(file).expect("it is there");
+        std::fs::write(file, &bytes[..bytes.len() / 2]).expect("it can be cut");
+        assert!(robot.says(&["info", "bag"]).contains("are not checked"));
+        for command in ["validate", "play", "tail", "repair"] {
+            let (status, said) = robot.run(&[command, "bag"]);
+            assert!(status == Some(2) && said.contains("short copy"), "{command} of {name}: {said}");
+        }
+    }
+}
+
+#[test]
 fn a_short_copy_of_an_sqlite_file_is_called_that() {
     let robot = Robot::new();
     let file = written::file(&robot.folder.join("x.db3"), Mode::Plain, &five("/a"));

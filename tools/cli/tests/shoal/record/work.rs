@@ -74,7 +74,8 @@ fn info_takes_the_counts_of_an_sqlite_bag_from_its_metadata_only_while_they_are_
     change("UPDATE messages SET topic_id = 'unreadable' WHERE id = 3").expect("a change");
     assert!(robot.says(&["info", "--json", "bag"]).contains(r#""messages":5"#), "no row is read");
     change("DELETE FROM messages WHERE id = 3").expect("a change");
-    assert!(robot.says(&["info", "--json", "bag"]).contains(r#""messages":4"#));
+    let (status, said) = robot.run(&["info", "--json", "bag"]);
+    assert!(status == Some(1) && said.contains(r#""messages":4"#) && said.contains("only 4 of the 5"), "{said}");
 }
 
 #[test]
