@@ -38,10 +38,12 @@ fn alarm_of(line: &str) -> Option<Alarm> {
     if line.contains("Test ") && line.contains(" #") && line.contains("***") {
         return Some(Alarm::Program);
     }
-    let has_failed = line.split(|character: char| !character.is_alphanumeric()).any(|word| word == "FAILED");
+    // The forms of googletest, `cargo test` and `pytest -v`. Elsewhere within a line, the word may be a printed value.
+    let has_failed = line.contains("[  FAILED  ]") || line.ends_with("... FAILED");
+    let has_failed = has_failed || (names_pytest_test(line) && line.contains(" FAILED"));
     // A log that pytest has captured has several spaces after its level.
     let is_named = |start: &&str| line.strip_prefix(start).is_some_and(|name| !name.starts_with(' '));
-    if (has_failed && !line.ends_with("FAILED:")) || ["FAIL: ", "FAIL ", "ERROR: ", "ERROR "].iter().any(is_named) {
+    if has_failed || ["FAILED ", "FAILED: ", "FAIL: ", "FAIL ", "ERROR: ", "ERROR "].iter().any(is_named) {
         return Some(Alarm::Verdict);
     }
     let is_place = pytest_place(line).is_some_and(|(_, exception)| !exception.is_empty() && !exception.contains(' '));
@@ -84,6 +86,20 @@ fn is_number(text: &str) -> bool {
 /// Splits a line such as `test_dock.py:8: AssertionError`.
 fn pytest_place(line: &str) -> Option<(&str, &str)> {
     line.split_once(": ").filter(|(place, _)| place.contains(".py:") && !place.contains(' ') && !place.contains("::"))
+}
+
+fn names_pytest_test(line: &str) -> bool {
+    line.split(' ').next().is_some_and(|word| word.contains(".py::"))
+}
+
+/// The test that pytest runs after this line of its progress: `t.py::test_b ` with `-v`, and otherwise `t.py ..`.
+fn running_pytest_test(line: &str) -> Option<String> {
+    if names_pytest_test(line) && line.ends_with(' ') {
+        return Some(format!("{line}has not ended"));
+    }
+    let (file, results) = line.split_once(' ')?;
+    let is_progress = file.ends_with(".py") && results.chars().all(|result| ".sxXFE".contains(result));
+    is_progress.then(|| format!("pytest has stopped after '{}'; with -v it names the test", line.trim_end()))
 }
 
 /// `FILE:LINE`, if this is a frame of a traceback.
@@ -161,7 +177,8 @@ impl Digest {
             } else if ["[       OK ]", "[  FAILED  ]", "[  SKIPPED ]"].iter().any(|result| line.contains(result)) {
                 running = None;
             } else if is_of_hang(&line) {
-                digest.alarms.extend(running.take().map(|test| (Alarm::Verdict, test)));
+                let test = running.take().or_else(|| running_pytest_test(digest.last_lines.front()?));
+                digest.alarms.extend(test.map(|test| (Alarm::Verdict, test)));
             }
             let has_room = |alarm: &Alarm| known.len() < MAX_ALARMS * if *alarm == Alarm::Complaint { 1 } else { 2 };
             if let Some(alarm) = alarm_of(line.trim_end()).filter(has_room) {
@@ -317,6 +334,10 @@ mod tests {
                 "unknown file: Failure\nC++ exception with description \"map::at\"\n[  FAILED  ] A.b",
                 "unknown file: Failure\nC++ exception with description \"not ready\"\n[  FAILED  ] A.b",
             ],
+            ["t.py::a FAILED [ 50%]", "t.py::b FAILED [ 99%]"],
+            ["t.py::a \nshoal sim: hang", "t.py::a PASSED [ 50%]\nt.py::b \nshoal sim: hang"],
+            ["t.py \nshoal sim: deadlock", "t.py .\nshoal sim: deadlock"],
+            ["t.py .\nshoal sim: hang", "t.py .. [ 50%]\nu.py .\nshoal sim: hang"],
             ["the goal was lost", "the result was lost"],
         ] {
             assert!(symptom(1, one) != symptom(1, other), "{one}");
@@ -338,6 +359,9 @@ mod tests {
         ] {
             let failure = |line, value| symptom(1, &output.replace("LINE", line).replace("VALUE", value));
             assert!(failure("8", "['imu', 'odom']") == failure("8", "['odom', 'imu']"), "{output}");
+            for value in ["'FAILED' == 'DONE'", "the goal has FAILED", "Goal::FAILED"] {
+                assert!(failure("8", value) == failure("8", "PENDING"), "{output} with {value}");
+            }
             assert!(failure("8", "['imu', 'odom']") != failure("9", "['imu', 'odom']"), "{output}");
         }
     }
@@ -348,6 +372,16 @@ mod tests {
             symptom(139, "[ RUN      ] A.a\n[       OK ] A.a\n[ RUN      ] A.b\nwork").lines,
             ["A.b has not ended"]
         );
+    }
+
+    #[test]
+    fn a_hang_belongs_to_the_test_that_pytest_has_begun() {
+        let hang = |progress| symptom(124, &format!("{progress}\nshoal sim: hang")).lines;
+        assert_eq!(hang("t.py::b[a b] "), ["t.py::b[a b] has not ended", "hang"]);
+        assert_eq!(hang("t.py .s"), ["pytest has stopped after 't.py .s'; with -v it names the test", "hang"]);
+        for other in ["t.py .. [100%]", "t.py::b PASSED [100%]", "t.py is waiting", "waiting ..."] {
+            assert_eq!(hang(other), ["hang"], "{other}");
+        }
     }
 
     #[test]
