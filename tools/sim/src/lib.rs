@@ -37,7 +37,7 @@ mod terminal;
 mod times;
 mod trial;
 
-pub use options::{Host, Node, Options};
+pub use options::{Host, Options};
 
 use error::Error;
 use plan::{Plan, Purpose};

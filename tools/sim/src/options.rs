@@ -54,7 +54,7 @@ pub struct Options {
     pub(crate) cpu_timeout: Option<u64>,
     /// Let each callback of a topic or service take so much virtual time, such as /scan=30ms. Can be repeated
     #[arg(long, value_name = "NAME=TIME", value_parser = cost)]
-    pub(crate) cost: Vec<Cost>,
+    pub(crate) cost: Vec<Target>,
     /// Send SIGKILL to the process of a node at a virtual time, such as planner@12s. If no node has the name, it names a
     /// program or script, such as planner.py. Can be repeated
     #[arg(long, value_name = "NODE@TIME", value_parser = target)]
@@ -100,22 +100,8 @@ pub enum NetworkChoice {
 pub struct Host {
     /// The directory in which each run gets its own `SHOAL_DIR`.
     pub domains: PathBuf,
-    /// Lists the running nodes below a `SHOAL_DIR`.
-    pub find_nodes: fn(&Path) -> Vec<Node>,
-}
-
-/// A running node.
-pub struct Node {
-    /// The name, with its namespace.
-    pub name: String,
-    /// The node's process.
-    pub pid: u32,
-}
-
-#[derive(Clone, Debug, PartialEq)]
-pub struct Cost {
-    pub name: String,
-    pub time: u64,
+    /// Lists the running nodes below a `SHOAL_DIR`: the full name and the PID of each.
+    pub find_nodes: fn(&Path) -> Vec<(String, u32)>,
 }
 
 /// A `--delay` or a `--switch`.
@@ -125,7 +111,7 @@ pub struct Delay {
     pub hold: Hold,
 }
 
-/// A node or a program at a time after the start.
+/// What an option names, with its time: the moment of a `--kill` or `--debug`, or the length of a `--cost`.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Target {
     pub name: String,
@@ -193,10 +179,10 @@ fn quoted(word: &str) -> String {
     shlex::try_quote(word).unwrap_or_default().into_owned()
 }
 
-fn cost(text: &str) -> Result<Cost, String> {
+fn cost(text: &str) -> Result<Target, String> {
     match text.rsplit_once('=') {
         Some((name, length)) if !name.is_empty() => {
-            Ok(Cost { name: format!("/{}", name.trim_start_matches('/')), time: time(length)? })
+            Ok(Target { name: format!("/{}", name.trim_start_matches('/')), time: time(length)? })
         }
         _ => Err("give a topic or service and a time, such as /scan=30ms".into()),
     }
@@ -228,7 +214,7 @@ mod tests {
         for wrong in ["", "ms", "5m", "nan", "-1s", "9000h"] {
             assert!(time(wrong).is_err_and(|text| text.contains(wrong)), "{wrong}");
         }
-        assert_eq!(cost("scan=1s"), Ok(Cost { name: "/scan".into(), time: SECOND }));
+        assert_eq!(cost("scan=1s"), Ok(Target { name: "/scan".into(), time: SECOND }));
         assert!(cost("=1s").is_err() && cost("/scan").is_err() && target("@1s").is_err() && target("amcl").is_err());
     }
 

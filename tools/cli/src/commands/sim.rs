@@ -5,7 +5,7 @@ use crate::place;
 use crate::problem::Problem;
 use shoal_registry::Observer;
 use shoal_rmw::tools::Place;
-use shoal_sim::{Host, Node, Options};
+use shoal_sim::{Host, Options};
 use std::path::Path;
 use std::process::ExitCode;
 
@@ -17,8 +17,8 @@ pub fn run(place: &place::Options, options: &Options) -> Result<ExitCode, Proble
     Ok(shoal_sim::run(options, &Host { domains: place.place()?.root, find_nodes }))
 }
 
-/// The running nodes of all domains in a directory.
-fn find_nodes(root: &Path) -> Vec<Node> {
+/// The running nodes of all domains in a directory, each with its PID.
+fn find_nodes(root: &Path) -> Vec<(String, u32)> {
     let Ok(Place { access, .. }) = Place::from_environment() else { return Vec::new() };
     let mut nodes = Vec::new();
     for domain in domain_names(&Place { root: root.into(), access }, access).unwrap_or_default() {
@@ -26,7 +26,7 @@ fn find_nodes(root: &Path) -> Vec<Node> {
         let snapshot = Snapshot::take(&observer, &domain);
         nodes.extend(snapshot.nodes().filter_map(|node| {
             let context = snapshot.contexts.iter().find(|context| context.view.id == node.ctx_id)?;
-            Some(Node { name: full_name(node), pid: context.view.pid })
+            Some((full_name(node), context.view.pid))
         }));
     }
     nodes

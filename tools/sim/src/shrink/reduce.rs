@@ -6,10 +6,8 @@ use crate::error::Error;
 pub const SHORTEST: u64 = 1_000_000;
 
 /// Delta debugging: removes ever smaller parts of a list that fails. Earlier items are kept rather than later ones.
-pub fn fewest<T: Clone>(
-    mut items: Vec<T>,
-    mut fails: impl FnMut(&[T]) -> Result<bool, Error>,
-) -> Result<Vec<T>, Error> {
+/// The result is the last list for which `fails` was true.
+pub fn fewest<T: Clone>(mut items: Vec<T>, mut fails: impl FnMut(&[T]) -> Result<bool, Error>) -> Result<(), Error> {
     let mut size = items.len().div_ceil(2);
     while items.len() > 1 {
         let mut end = items.len();
@@ -26,7 +24,7 @@ pub fn fewest<T: Clone>(
         }
         size = size.min(items.len()).div_ceil(2);
     }
-    Ok(items)
+    Ok(())
 }
 
 /// Replaces a time that fails by a round one up to `limit`: one step above the shortest that fails, so that it still
@@ -63,16 +61,29 @@ pub fn round_time(time: u64, limit: u64, mut fails: impl FnMut(u64) -> Result<bo
 mod tests {
     use super::*;
 
+    fn kept(count: u32, mut fails: impl FnMut(&[u32]) -> bool) -> Vec<u32> {
+        let mut last = Vec::new();
+        let note = |items: &[u32]| {
+            let has_failed = fails(items);
+            if has_failed {
+                last = items.to_vec();
+            }
+            Ok(has_failed)
+        };
+        fewest(Vec::from_iter(0..count), note).unwrap();
+        last
+    }
+
     #[test]
     fn only_the_items_that_matter_remain() {
         let mut tests = 0;
-        let kept = fewest(Vec::from_iter(0..1000), |items| {
+        let pair = kept(1000, |items| {
             tests += 1;
-            Ok(items.contains(&17) && items.contains(&800))
+            items.contains(&17) && items.contains(&800)
         });
-        assert_eq!(kept.unwrap(), [17, 800]);
+        assert_eq!(pair, [17, 800]);
         assert!(tests < 50, "{tests} tests");
-        assert_eq!(fewest(Vec::from_iter(0..9), |items| Ok(items.iter().any(|item| *item > 3))).unwrap(), [4]);
+        assert_eq!(kept(9, |items| items.iter().any(|item| *item > 3)), [4]);
     }
 
     #[test]

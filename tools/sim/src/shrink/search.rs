@@ -79,16 +79,14 @@ impl Search<'_, '_> {
             let points: HashSet<&Point> = points.iter().collect();
             Ok(self.trials.count < MAX_RUNS_FOR_POINTS
                 && self.keep_only(|delay| points.contains(&delay.pattern.each()))?)
-        })?;
-        Ok(())
+        })
     }
 
     fn remove_passes(&mut self) -> Result<(), Error> {
         reduce::fewest(self.holds.iter().map(|delay| delay.pattern.clone()).collect(), |passes| {
             let passes: HashSet<&Point> = passes.iter().collect();
             Ok(self.trials.count < MAX_RUNS && self.keep_only(|delay| passes.contains(&delay.pattern))?)
-        })?;
-        Ok(())
+        })
     }
 
     /// Several stalls that add up can often be replaced by a longer one, and several switches by a short one.

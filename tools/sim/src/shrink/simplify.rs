@@ -61,8 +61,7 @@ impl Simplifier<'_, '_> {
             let Some(trial) = self.trials.fails_with(fewer)? else { return Ok(false) };
             self.last = trial;
             Ok(true)
-        })?;
-        Ok(())
+        })
     }
 
     /// A stall at a place may need no time at all. If it does, it often works at the thread's next or previous action.

@@ -8,7 +8,7 @@ use super::stacks::Stacks;
 use super::step::{value, Served};
 use super::world::World;
 use crate::error::Error;
-use crate::options::Cost;
+use crate::options::Target;
 use crate::point::{Event, Point};
 use crate::protocol::{Action, Page, WALL_OFFSET};
 use crate::scheduler::ThreadId;
@@ -19,7 +19,7 @@ pub struct Actions<'a> {
     pub deadlocks: Deadlocks,
     pub holds: Holds<'a>,
     pub stacks: Option<Stacks>,
-    costs: &'a [Cost],
+    costs: &'a [Target],
     /// The topics and services from which something has been taken.
     taken: BTreeSet<String>,
 }

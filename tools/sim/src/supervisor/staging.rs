@@ -62,7 +62,7 @@ impl<'a> Staging<'a> {
     /// The process of the node with this name, or else of the program.
     fn find(&self, world: &World, option: &str, target: &Target) -> Result<Pid, Error> {
         let nodes = (self.host.find_nodes)(&self.domains);
-        let nodes: Vec<_> = nodes.into_iter().map(|node| (node.name, Pid::from_raw(node.pid as i32))).collect();
+        let nodes: Vec<_> = nodes.into_iter().map(|(name, pid)| (name, Pid::from_raw(pid as i32))).collect();
         let program = |pid| (world.members.processes[&pid].program.clone(), pid);
         let programs: Vec<_> = world.members.pids().into_iter().map(program).collect();
         let named = |all: &[(String, Pid)]| {
