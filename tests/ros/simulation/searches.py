@@ -71,8 +71,16 @@ def exactly_the_seeds_that_hang_or_fail_are_reported_and_their_commands_fail(t: 
         for words in search.repeats()[:1]:
             again = sim(t, *words)
             t.equal((again.status, again.schedule), (1 if fate == "fails" else 124, search.schedule), f"{words}")
-            if usual == "ends":
-                passes(t, *words[:-2], usual, usual)
+            passes(t, *words[:-2], usual, usual)
+
+
+@case()
+def a_program_that_the_end_of_the_duration_kills_passes_a_search(t: Trial) -> None:
+    command = ["--duration=5s", "python3", "-S", "-c", "import time\nwhile True: time.sleep(1)"]
+    passes(t, "--seeds=2", *command)
+    t.equal(sim(t, *command).status, 130, "the status of a single run")
+    search = sim(t, "--seeds=1", "--duration=5s", "sh", "-c", "kill -INT $$")
+    t.equal(failed_seeds(search), {1}, f"another SIGINT: {search}")
 
 
 @case()
@@ -92,7 +100,8 @@ def a_seed_that_computes_for_ever_is_ended_by_its_cpu_time(t: Trial) -> None:
 
 @case()
 def a_command_that_hangs_without_a_seed_ends_the_search(t: Trial) -> None:
-    search = sim(t, "--seeds=5", "sh", "-c", "printf unfinished; while :; do sleep 10000; done")
+    search = sim(t, "--seeds=5", "sh", "-c", "echo >> runs; printf unfinished; while :; do sleep 10000; done")
+    t.equal(Path(t.work, "runs").read_text(), "\n\n", "a line for the undisturbed run, and one for its repetition")
     t.check("status 124\n    hang: the command has not ended" in search.messages, f"the cause in {search}")
     t.check(search.status == 1 and failed_seeds(search) == {0} and "5 were left out" in search.messages, f"{search}")
     t.equal(sim(t, *search.repeats()[0]).status, 124, "the status of the printed command")

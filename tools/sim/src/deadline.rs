@@ -2,6 +2,7 @@
 
 use crate::options::Options;
 use crate::outcome::{Outcome, Reason};
+use crate::plan::Plan;
 use crate::protocol::{NEVER, SECOND, START};
 use std::time::{Duration, Instant};
 
@@ -9,25 +10,24 @@ use std::time::{Duration, Instant};
 const PERIOD: Duration = Duration::from_millis(200);
 
 /// Both times are in nanoseconds. `--timeout` and `--cpu-timeout` replace them.
-#[derive(Clone, Copy)]
+#[derive(Clone, Copy, Default)]
 pub struct Deadline {
     /// Virtual time. The time during which a delay holds a thread does not count.
-    time: u64,
-    cpu_time: u64,
+    time: Option<u64>,
+    cpu_time: Option<u64>,
 }
 
 impl Deadline {
-    pub const NONE: Self = Self { time: NEVER, cpu_time: NEVER };
-
     /// For a search, while the usual length of the command is not known.
     pub fn of_options(options: &Options) -> Self {
-        options.duration.map_or(Self { time: 24 * 3600 * SECOND, cpu_time: 600 * SECOND }, |_| Self::NONE)
+        let generous = Self { time: Some(24 * 3600 * SECOND), cpu_time: Some(600 * SECOND) };
+        options.duration.map_or(generous, |_| Self::default())
     }
 
     /// For runs that are variants of this one. They may wait for a timeout of the test, and switches are expensive.
     pub fn like(run: &Outcome) -> Self {
         let cpu_seconds = (20.0 * run.command_cpu_seconds).ceil() as u64 + 20;
-        Self { time: 5 * (run.end - START) + 120 * SECOND, cpu_time: cpu_seconds * SECOND }
+        Self { time: Some(5 * (run.end - START) + 120 * SECOND), cpu_time: Some(cpu_seconds * SECOND) }
     }
 
     /// For the seeds. A run that has failed may have ended early, so it does not show the usual length.
@@ -41,20 +41,20 @@ impl Deadline {
 
 /// Applies a deadline to one run.
 pub struct Watchdog {
-    timeout: Option<u64>,
+    pub timeout: Option<u64>,
     deadline: Deadline,
     last_reading: Instant,
 }
 
 impl Watchdog {
-    pub fn new(options: &Options, deadline: Deadline) -> Self {
-        let deadline = Deadline { cpu_time: options.cpu_timeout.unwrap_or(deadline.cpu_time), ..deadline };
-        Self { timeout: options.timeout, deadline, last_reading: Instant::now() }
+    pub fn new(options: &Options, plan: &Plan) -> Self {
+        let deadline = Deadline { cpu_time: options.cpu_timeout.or(plan.deadline.cpu_time), ..plan.deadline };
+        Self { timeout: plan.timeout.or(options.timeout), deadline, last_reading: Instant::now() }
     }
 
     /// The virtual time at which the run ends, if delays have held threads for `held` so far.
     pub fn end(&self, held: u64) -> u64 {
-        let extended = self.deadline.time.saturating_add(held).checked_next_multiple_of(SECOND);
+        let extended = self.deadline.time.and_then(|time| time.saturating_add(held).checked_next_multiple_of(SECOND));
         self.timeout.or(extended).map_or(NEVER, |length| START + length)
     }
 
@@ -63,10 +63,8 @@ impl Watchdog {
         if now >= self.end(held) {
             return Some(Reason::Timeout(self.end(held) - START));
         }
-        if self.deadline.cpu_time == NEVER || self.last_reading.elapsed() < PERIOD {
-            return None;
-        }
+        let limit = self.deadline.cpu_time.filter(|_| self.last_reading.elapsed() >= PERIOD)?;
         self.last_reading = Instant::now();
-        (cpu_time().as_nanos() >= self.deadline.cpu_time.into()).then_some(Reason::CpuTimeout(self.deadline.cpu_time))
+        (cpu_time().as_nanos() >= limit.into()).then_some(Reason::CpuTimeout(limit))
     }
 }

@@ -12,9 +12,10 @@ pub const EVENTS_FILE: &str = "events.json";
 pub const ACTIONS_FILE: &str = "actions.json";
 pub const STACKS_FILE: &str = "stacks.json";
 
-#[derive(Clone, Copy, PartialEq)]
+#[derive(Clone, Copy, Default, PartialEq)]
 pub enum Purpose {
     /// The user watches it.
+    #[default]
     Single,
     /// It leaves its output and its trace. The user watches only the first run.
     Check { is_shown: bool },
@@ -28,7 +29,7 @@ pub enum Purpose {
     Explain,
 }
 
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub struct Plan {
     pub purpose: Purpose,
     /// Decides the disturbances.
@@ -42,6 +43,8 @@ pub struct Plan {
     /// Limits the replay to one thread.
     pub replayed_thread: Option<u32>,
     pub deadline: Deadline,
+    /// Replaces `--timeout`.
+    pub timeout: Option<u64>,
     pub ignores_duration: bool,
 }
 
@@ -53,16 +56,7 @@ impl Purpose {
 
 impl Plan {
     pub fn of_seed(seed: u64, purpose: Purpose) -> Self {
-        Self {
-            purpose,
-            seed,
-            random_seed: seed,
-            delays: Vec::new(),
-            replay: HashMap::new(),
-            replayed_thread: None,
-            deadline: Deadline::NONE,
-            ignores_duration: false,
-        }
+        Self { purpose, seed, random_seed: seed, ..Self::default() }
     }
 
     pub fn of_options(options: &Options, purpose: Purpose) -> Self {

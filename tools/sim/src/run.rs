@@ -21,6 +21,8 @@ use std::cell::RefCell;
 use std::time::Duration;
 
 const OUTCOME_FILE: &str = "outcome.json";
+/// The end of a supervisor cuts this sleep short.
+pub const POLL_PERIOD: Duration = Duration::from_millis(100);
 
 pub struct Runner<'a> {
     pub options: &'a Options,
@@ -119,11 +121,6 @@ impl<'a> Runner<'a> {
         Ok(())
     }
 
-    /// Sleeps until a supervisor may have ended.
-    pub fn pause(&self) {
-        interrupts::sleep(Duration::from_millis(100));
-    }
-
     /// Makes one run, and waits for its end.
     pub fn run(&self, plan: Plan) -> Result<Trial, Error> {
         let mut run = self.start(plan)?;
@@ -131,7 +128,7 @@ impl<'a> Runner<'a> {
             if let Some(result) = self.poll(&mut run) {
                 return Ok(Trial { plan: run.plan, folders: run.folders, outcome: result? });
             }
-            self.pause();
+            interrupts::sleep(POLL_PERIOD);
         }
     }
 

@@ -9,7 +9,7 @@ use crate::linux::{interrupts, procfs};
 use crate::network::Network;
 use crate::outcome::{Outcome, Reason};
 use crate::plan::{Plan, Purpose};
-use crate::run::{Run, Runner};
+use crate::run::{Run, Runner, POLL_PERIOD};
 use crate::symptom::{Baseline, Digest, Symptom};
 use crate::terminal::{say, Progress};
 use crate::times::rounded;
@@ -83,7 +83,7 @@ fn run_undisturbed(runner: &Runner) -> Result<Trial, Error> {
     let plan = Plan { deadline: Deadline::of_options(runner.options), ..Plan::of_seed(0, Purpose::Alone) };
     let own = runner.run(plan.clone())?;
     let may_leave = matches!(*runner.network.borrow(), Network::Own { may_leave: true });
-    if own.outcome.status == 0 || !may_leave || interrupts::count() > 0 {
+    if own.outcome.status == 0 || own.outcome.is_overdue() || !may_leave || interrupts::count() > 0 {
         return Ok(own);
     }
     let own_network = runner.network.replace(Network::of_host(runner.options)?);
@@ -131,7 +131,7 @@ impl Search<'_> {
             progress.update(|| format!("{} of {count} seeds done, {} failed", self.done, self.failed()));
             let ended = running.iter_mut().enumerate().find_map(|(index, run)| Some((index, runner.poll(run)?)));
             let Some((index, result)) = ended else {
-                runner.pause();
+                interrupts::sleep(POLL_PERIOD);
                 continue;
             };
             let Run { plan, folders, .. } = running.remove(index);
@@ -140,7 +140,10 @@ impl Search<'_> {
                 Outcome { reason: Reason::Interrupt, .. } => {}
                 Outcome { status: 1.., .. } => failing.push(trial),
                 _ if may_hang(&trial.outcome, plain) => {
-                    running.push(runner.start(Plan { ignores_duration: true, ..trial.plan })?);
+                    // An endless command keeps its duration, so that the printed command ends once the bug is fixed.
+                    let ignores_duration = plain.reason == Reason::CommandEnded;
+                    let timeout = options.duration.filter(|_| !ignores_duration);
+                    running.push(runner.start(Plan { timeout, ignores_duration, ..trial.plan })?);
                 }
                 _ => {
                     self.baseline.add_usual(&trial.digest());
@@ -252,7 +255,7 @@ impl Search<'_> {
     }
 }
 
-/// Whether a seed has waited for `--duration`, unlike the undisturbed run. A run without that option has to decide.
+/// Whether a seed has waited for `--duration`, unlike the undisturbed run. A stricter run has to decide.
 fn may_hang(seed: &Outcome, plain: &Outcome) -> bool {
     let is_unusual = plain.reason == Reason::CommandEnded || (seed.has_stood_still && !plain.has_stood_still);
     seed.reason == Reason::Duration && plain.status == 0 && is_unusual

@@ -61,7 +61,7 @@ impl Trial {
         let (timeout, cpu_timeout) = match self.outcome.reason {
             Reason::Timeout(time) => (Some(time), options.cpu_timeout),
             Reason::CpuTimeout(time) => (options.timeout, Some(time)),
-            _ => (options.timeout, options.cpu_timeout),
+            _ => (self.plan.timeout.or(options.timeout), options.cpu_timeout),
         };
         let duration = options.duration.filter(|_| !ignores_duration);
         for (name, time) in [("duration", duration), ("timeout", timeout), ("cpu-timeout", cpu_timeout)] {

@@ -12,7 +12,7 @@ use crate::deadline::Watchdog;
 use crate::linux::interrupts;
 use crate::linux::procfs::{self, Activity};
 use crate::outcome::{Elapsed, Reason};
-use crate::protocol::NEVER;
+use crate::protocol::{NEVER, START};
 use crate::scheduler::{Next, ThreadId};
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
@@ -124,7 +124,7 @@ impl Course<'_> {
         self.world.page.now.fetch_max(until.min(next_search), Relaxed);
     }
 
-    /// Every thread waits without a timeout. With `--duration`, that may be how a script waits for its end.
+    /// Every thread waits without a timeout. A script may wait so for `--duration`, unless `--timeout` is the same.
     fn handle_standstill(&mut self) {
         if self.notice_outside_signals() {
             return;
@@ -133,7 +133,8 @@ impl Course<'_> {
         let has_deadlocked_node = self.server.actions.deadlocks.report(&mut self.world, 0, 0).is_some();
         let (now, waits) = (Elapsed(self.world.now()), waits::describe_waits(&self.world));
         let problem = "every thread waits, and none has a timeout";
-        if has_deadlocked_node || self.limit == NEVER {
+        let may_wait = self.limit != NEVER && self.watchdog.timeout != Some(self.limit - START);
+        if has_deadlocked_node || !may_wait {
             self.world.journal.say(format_args!("deadlock at {now}: {problem}{waits}"));
             self.end(Reason::Deadlock);
         } else {

@@ -130,7 +130,7 @@ pub fn supervise(setting: Setting) -> Result<Outcome, Error> {
         world,
         staging: Staging::new(options, host, folders.domains()),
         limit: options.duration.filter(|_| !plan.ignores_duration).map_or(NEVER, |duration| START + duration),
-        watchdog: Watchdog::new(options, plan.deadline),
+        watchdog: Watchdog::new(options, plan),
         ending: None,
         skips_shutdown: plan.purpose.is_of_shrinking(),
         has_deadlocked_node: false,
@@ -181,6 +181,7 @@ fn conclude(course: Course, setting: Setting) -> Result<Outcome, Error> {
         Reason::CommandEnded if has_deadlocked_node && command_status == 0 => Reason::Deadlock,
         reason => reason,
     };
+    let is_of_search = matches!(setting.plan.purpose, Purpose::Search | Purpose::Alone);
     let mut mistakes = staging.missed();
     mistakes.extend(server.actions.missed());
     for mistake in &mistakes {
@@ -190,6 +191,8 @@ fn conclude(course: Course, setting: Setting) -> Result<Outcome, Error> {
         (Reason::Deadlock | Reason::Timeout(_) | Reason::CpuTimeout(_), _) => HUNG,
         (Reason::Mistake, _) => FAILED,
         (_, 0) if !mistakes.is_empty() => FAILED,
+        // For a search, it is no failure to die of the SIGINT that `--duration` sends.
+        (Reason::Duration, status) if is_of_search && status == 128 + libc::SIGINT as u8 && mistakes.is_empty() => 0,
         (_, status) => status,
     };
     if status != 0 && !matches!(reason, Reason::Interrupt | Reason::Duration) && !setting.plan.purpose.is_of_shrinking()
