@@ -74,6 +74,7 @@ class Flow:
         """Each message in transit has to arrive once, or to be counted as lost."""
         received = self._received()
         copies = [received.count(number) for number in self.in_transit]
+        self.stage.say(f"copies of the messages {self.in_transit} of {self.topic}: {copies}")
         self.in_transit.clear()
         [subscription] = endpoints(self.subscriber, self.topic, "subscription", ["why", self.topic])
         counted = subscription["lost"] - self.lost

@@ -75,8 +75,8 @@ pub struct Handover {
     own: Carrier,
     /// `None`: there was no room for the file.
     logs: Option<Arc<Logs>>,
-    /// The contexts of the bridges of the other kind.
-    others: Vec<u64>,
+    /// The index and the ID of the context of each bridge of the other kind.
+    others: Vec<(u16, u64)>,
     /// Until when a message may also come through a bridge of the other kind, or may have come through it.
     shared_until: Arc<AtomicU64>,
     announced: Option<BTreeSet<u64>>,
@@ -99,7 +99,7 @@ impl Handover {
     pub fn follow(&mut self, entries: &[Detail]) {
         let is_other =
             |node: &&Detail| is_bridge_node(node) && (node.name == ZENOH_NODE) != (self.own == Carrier::Zenoh);
-        self.others = entries.iter().filter(is_other).map(|node| node.ctx_id).collect();
+        self.others = entries.iter().filter(is_other).map(|node| (node.ctx, node.ctx_id)).collect();
         if self.has_others() {
             self.shared_until.store(u64::MAX, Ordering::Relaxed);
         } else {
@@ -121,9 +121,14 @@ impl Handover {
         }
     }
 
+    /// `None` stands for a bridge that runs without a note. The note of one that has ended may be gone before the next
+    /// [`follow`](Self::follow).
     fn notes_of_others(&self) -> impl Iterator<Item = Option<Vec<u64>>> + '_ {
-        let read = |other: &u64| read_note(self.context.dir(), *other, self.own.other().note());
-        self.others.iter().map(move |other| Some(files::words(&read(other)?).collect()))
+        self.others.iter().map(|&(index, id)| match read_note(self.context.dir(), id, self.own.other().note()) {
+            Some(note) => Some(files::words(&note).collect()),
+            None if self.context.registry().context_runs(index, id) => None,
+            None => Some(Vec::new()),
+        })
     }
 
     /// What the DDS bridges have [announced](Self::announce).
@@ -207,6 +212,18 @@ mod tests {
     use super::*;
     use shoal_rmw::{graph, Node};
     use shoal_test_fixtures::{context, domain};
+
+    #[test]
+    fn a_zenoh_bridge_that_has_just_ended_is_not_taken_for_an_old_one() {
+        let domain = domain();
+        let (own, other) = (context(domain), context(domain));
+        let node = Node::new_remote(&other, ZENOH_NODE, "/", 1).expect("a node");
+        let mut dds = Handover::new(&own, Carrier::Dds);
+        dds.follow(&graph::entries(&own).expect("the graph"));
+        assert_eq!(dds.silent_sites(), None);
+        drop((node, other));
+        assert_eq!(dds.silent_sites(), Some(HashSet::new()));
+    }
 
     #[test]
     fn a_message_keeps_its_name_after_the_bridge_that_has_named_it_has_ended() {
