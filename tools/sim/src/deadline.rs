@@ -2,7 +2,6 @@
 
 use crate::options::Options;
 use crate::outcome::{Outcome, Reason};
-use crate::plan::Plan;
 use crate::protocol::{NEVER, SECOND, START};
 use std::time::{Duration, Instant};
 
@@ -47,9 +46,9 @@ pub struct Watchdog {
 }
 
 impl Watchdog {
-    pub fn new(options: &Options, plan: &Plan) -> Self {
-        let deadline = Deadline { cpu_time: options.cpu_timeout.or(plan.deadline.cpu_time), ..plan.deadline };
-        Self { timeout: plan.timeout.or(options.timeout), deadline, last_reading: Instant::now() }
+    pub fn new(options: &Options, deadline: Deadline, timeout: Option<u64>) -> Self {
+        let deadline = Deadline { cpu_time: options.cpu_timeout.or(deadline.cpu_time), ..deadline };
+        Self { timeout: timeout.or(options.timeout), deadline, last_reading: Instant::now() }
     }
 
     /// The virtual time at which the run ends, if delays have held threads for `held` so far.

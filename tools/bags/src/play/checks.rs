@@ -3,9 +3,9 @@
 use super::clock;
 use super::error::{PlayError, Result};
 use super::options::{ClockOptions, PlayOptions};
-use crate::read::bag::{folder_of, Bag};
+use crate::read::bag::Bag;
 use crate::read::embedded::Embedded;
-use crate::read::metadata::Metadata;
+use crate::read::metadata::{folder_of, Metadata};
 use crate::read::numbered::is_own;
 use crate::read::topics::{Topic, Topics};
 use crate::read::{gaps, metadata};

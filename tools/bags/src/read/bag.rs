@@ -1,10 +1,11 @@
 //! The files of a bag, and their order.
 
 use super::listing::Listing;
-use super::metadata::{self, Metadata};
+use super::metadata::{self, folder_of, Metadata};
 use super::notes;
 use super::numbered::{ends_with, is_own, name_and_number, numbered, recording_of, Recording, PACKED_ENDINGS};
-use super::unlisted::{later_files, renamed_files, state_of, State};
+use super::state::{state_of, State};
+use super::unlisted::{later_files, renamed_files};
 use crate::check::contents::Contents;
 use crate::error::{at, Error, Result};
 use crate::file::format;
@@ -216,10 +217,6 @@ pub fn files(bag: &Path) -> Result<Files> {
 
 pub(crate) fn is_empty(file: &Path) -> bool {
     file.metadata().is_ok_and(|found| found.len() == 0)
-}
-
-pub(crate) fn folder_of(file: &Path) -> &Path {
-    file.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."))
 }
 
 /// The `metadata.yaml` next to a file of `shoal record`, if it describes the same recording.

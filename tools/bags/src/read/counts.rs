@@ -1,12 +1,12 @@
 //! Finds out whether a bag lacks messages that its recorder has written.
 
-use super::bag::folder_of;
-use super::metadata::Metadata;
+use super::metadata::{folder_of, Metadata};
 use super::numbered::{name_and_number, numbered, recording_of};
-use super::unlisted::{state_of, State};
+use super::state::{state_of, State};
 use crate::check::contents::{Contents, Ending};
-use crate::check::summarize;
+use crate::check::summary;
 use std::collections::BTreeMap;
+use std::fs::File;
 use std::path::{Path, PathBuf};
 
 /// The message counts of `metadata.yaml`. The default has none.
@@ -96,9 +96,12 @@ impl Counts {
     }
 }
 
-/// Whether a later file of the same recording has messages.
+/// Whether a later file of the same recording is closed, and has messages.
 fn is_continued(file: &Path) -> bool {
     let mut later = std::iter::successors(numbered(file, 1), |file| numbered(file, 1))
         .take_while(|next| next.is_file() && recording_of(next) == recording_of(file));
-    later.any(|next| summarize(&next).is_ok_and(|contents| contents.messages() > 0))
+    later.any(|next| {
+        let index = File::open(&next).and_then(|file| summary::read(&file)).ok().flatten();
+        index.is_some_and(|index| index.times.is_some())
+    })
 }

@@ -93,3 +93,8 @@ pub(crate) fn resolve(folder: &Path, name: &str) -> PathBuf {
     let candidates = names.into_iter().flat_map(|name| name.strip_suffix(".zstd").into_iter().chain([name]));
     candidates.map(|name| folder.join(name)).find(|path| path.is_file()).unwrap_or_else(|| folder.join(name))
 }
+
+/// The folder whose `metadata.yaml` may list this file.
+pub(crate) fn folder_of(file: &Path) -> &Path {
+    file.parent().filter(|parent| *parent != Path::new("")).unwrap_or(Path::new("."))
+}

@@ -34,6 +34,7 @@ pub(crate) mod repeats;
 mod source;
 pub(crate) mod sqlite;
 mod sqlite_cut;
+mod state;
 pub(crate) mod store;
 pub(crate) mod topics;
 mod unlisted;

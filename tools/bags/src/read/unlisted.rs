@@ -2,10 +2,8 @@
 
 use super::metadata::Metadata;
 use super::numbered::{is_own, numbered};
-use crate::check::closing::footer;
 use crate::check::summarize;
-use crate::file::{lock, packed};
-use std::fs::File;
+use crate::file::packed;
 use std::path::{Path, PathBuf};
 
 /// Each listed file that is missing, with the unlisted file that has its start and its messages.
@@ -45,25 +43,4 @@ pub(super) fn later_files(folder: &Path, metadata: &Metadata, listed: &[PathBuf]
         return Vec::new();
     }
     later
-}
-
-/// Whether the recorder has finished a file.
-#[derive(Clone, Copy, PartialEq)]
-pub(super) enum State {
-    Growing,
-    /// The recorder has ended without closing the file.
-    Open,
-    Closed,
-}
-
-/// The state of a file of `shoal record`. A file that cannot be opened has no topics, so it counts as closed.
-pub(super) fn state_of(path: &Path) -> State {
-    let Ok(file) = File::open(path) else { return State::Closed };
-    if lock::is_held(&file).unwrap_or(false) {
-        State::Growing
-    } else if matches!(footer(&file), Ok(Some(_))) {
-        State::Closed
-    } else {
-        State::Open
-    }
 }

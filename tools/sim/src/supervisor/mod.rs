@@ -130,7 +130,7 @@ pub fn supervise(setting: Setting) -> Result<Outcome, Error> {
         world,
         staging: Staging::new(options, host, folders.domains()),
         limit: options.duration.filter(|_| !plan.ignores_duration).map_or(NEVER, |duration| START + duration),
-        watchdog: Watchdog::new(options, plan),
+        watchdog: Watchdog::new(options, plan.deadline, plan.timeout),
         ending: None,
         skips_shutdown: plan.purpose.is_of_shrinking(),
         has_deadlocked_node: false,
