@@ -143,11 +143,11 @@ pub fn has_abstract_socket(pid: Pid, name: &str) -> bool {
     String::from_utf8_lossy(&sockets).lines().any(|line| line.split_once(" @").is_some_and(|(_, found)| found == name))
 }
 
-/// Whether a thread that sleeps in a system call waits for a file system, and not for another thread.
+/// Whether a thread that sleeps in a system call may wait for a file system. One that runs just now shows no call.
 pub fn waits_for_files(tid: Pid, memory: &ProcessMemory) -> bool {
     let call = read_to_string(format!("/proc/{tid}/syscall")).unwrap_or_default();
     let mut fields = call.split(' ');
-    let Some(number) = fields.next().and_then(|number| number.parse().ok()) else { return false };
+    let Some(number) = fields.next().and_then(|number| number.parse().ok()) else { return true };
     let arguments: Vec<u64> = fields.filter_map(|field| u64::from_str_radix(field.get(2..)?, 16).ok()).collect();
     let [first, second, ..] = arguments[..] else { return false };
     let descriptor = format!("/proc/{tid}/fd/{}", first as i32);
