@@ -12,7 +12,7 @@ from .choices import BYTES
 from .model import Duty, Fault, Ledger, Phase, Promise
 from .readers import TOPIC, Reader, Subscription
 from .sources import Burst, Source
-from .verdicts import ARRIVE, ARRIVE_WITH_GAPS, DO_NOT_ARRIVE, Verdicts, endpoint, names_loss
+from .verdicts import ARRIVE, ARRIVE_WITH_GAPS, DO_NOT_ARRIVE, STREAM_MESSAGES, Verdicts, endpoint, names_loss
 from .world import World
 
 #: A lock-step run waits for a stopped reader, so the reader is resumed after this many seconds.
@@ -221,7 +221,10 @@ class TopicRun:
             world.wait(lambda: "_shoal_echo" not in world.shoal(host, "ls", "--json").output() and "echo is missing")
         if not combination.has_lasting_publisher:
             if not combination.bridges:
-                self.verdicts.expect(host, DO_NOT_ARRIVE, "the publisher has ended")
+                # A script may publish a few messages and end, which is no fault.
+                may_be_script = 0 < len(self.reader.arrivals()) < STREAM_MESSAGES
+                allowed = (*DO_NOT_ARRIVE, "cannot-tell") if may_be_script else DO_NOT_ARRIVE
+                self.verdicts.expect(host, allowed, "the publisher has ended")
             return
         arrived = {number for number, _ in self.reader.arrivals()}
         owed = [number for number, promise in self.ledger.promises.items() if promise.duty is not Duty.FORBIDDEN]

@@ -12,6 +12,9 @@ ARRIVE = ("yes", "yes-but")
 ARRIVE_WITH_GAPS = ("yes-but", "partly")
 DO_NOT_ARRIVE = ("no",)
 
+#: From so many messages on, `shoal why` takes them for a stream.
+STREAM_MESSAGES = 10
+
 #: The causes of the findings that report missing messages.
 LOSS_CAUSES = ("lost", "memory", "quota", "dds-bridge", "slow-reader")
 
