@@ -1,11 +1,12 @@
 """Each message of a bag is equal to the original or is counted, and the work follows what was asked for."""
 import collections
 import random
+import sys
 from pathlib import Path
 
 from . import files
 from .files import Files, Found
-from .plan import BEGIN, LENGTH, SECOND, Message, Plan, played_from
+from .plan import BEGIN, LENGTH, SECOND, Message, Plan, Topic, played_from
 from .running import Ended, Playback, play_and_record, run
 
 #: `shoal` may read and write this multiple of its job.
@@ -33,16 +34,23 @@ def bytes_of(messages: list[Message]) -> int:
     return sum(message.size + BYTES_PER_MESSAGE for message in messages)
 
 
-def bytes_to_play(bag: Files, start: int) -> int:
+def bytes_to_play(bag: Files, start: int, is_recording: bool) -> int:
     """The job of a player: the indexes, and the chunks or rows of the messages that it has to look at.
 
     These are the played ones, and those that show whether a latched message was replaced or has expired."""
-    def needed(messages: list[Message]) -> list[Message]:
-        wider = {topic: topic._replace(history=topic.history and topic.history + 1, lifespan=2 * topic.lifespan)
-                 for topic in {message.topic for message in messages}}
-        return played_from(start, [message._replace(topic=wider[message.topic]) for message in messages])
+    def widened(topic: Topic) -> Topic:
+        # A file of `shoal record` does not show which of the messages that expire have replaced others.
+        more = sys.maxsize if is_recording and topic.lifespan else 1
+        return topic._replace(history=topic.history and topic.history + more, lifespan=2 * topic.lifespan)
 
-    of_bag = needed([message for messages in bag.values() for message in messages])
+    def needed(messages: list[Message]) -> list[Message]:
+        return played_from(start, [message._replace(topic=widened(message.topic)) for message in messages])
+
+    if next(iter(bag)).with_name("metadata.yaml").exists():
+        of_bag = needed([message for messages in bag.values() for message in messages])
+    else:
+        # Nothing says that the files are one recording, so each may have a history of its own.
+        of_bag = [message for messages in bag.values() for message in needed(messages)]
     job = 0
     for path, messages in bag.items():
         if path.suffix == ".mcap":
@@ -122,7 +130,7 @@ class Judge:
         played = played_from(start, messages)
         is_played = playback.player.status == 0 and playback.player.answer["messages"] == len(played)
         self.check(is_played, f"{source.name} from {start} on has {len(played)} messages: {playback.player.text}")
-        self.check_work("play", playback.player.bytes_read, bytes_to_play(bag, start), len(bag))
+        self.check_work("play", playback.player.bytes_read, bytes_to_play(bag, start, source != self.bag), len(bag))
         recorded, published = self.read_recording(output, playback.recorder)
         owed = played
         if playback.absence:

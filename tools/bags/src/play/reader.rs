@@ -75,10 +75,10 @@ impl Prefetcher {
         topics.overrides = overrides::read(options.profiles.as_deref())?;
         let mut merge = Merge::open(&bags, topics)?;
         let Some(times) = merge.times else {
-            // Reading finds out whether the files are damaged.
+            // Reading finds out whether the files are damaged. A lost end comes last, and explains the rest.
             merge.next();
             let path = checks::named(options);
-            let damage = merge.troubles.first().map(ToString::to_string);
+            let damage = merge.troubles.last().map(ToString::to_string);
             return Err(match damage.or_else(|| bags.iter().find_map(|bag| bag.listing.counts.shortfall(0))) {
                 Some(damage) => PlayError::Unreadable { path, reason: Error::Incomplete(damage).to_string() },
                 None => PlayError::Empty { path },
