@@ -98,10 +98,13 @@ def discovery_server(stage: Stage) -> None:
     bridge = start_bridge(stage, robot, variables=variables)
     routes: list[tuple[Agent, Agent, str]] = []
     for run in range(3):
+        # The bridge shows this node before it can know of the restart.
+        local = Agent(stage, robot, f"local{run}")
+        local.do("advertise", "/early", {})
         server = stage.start(laptop, "server", line)
         stage.wait(lambda: (count := bridge.errors().count("discovery server")) < run and f"{count} warnings")
         old_routes = list(routes)
-        local, remote = Agent(stage, robot, f"local{run}"), Agent(stage, laptop, f"remote{run}", variables)
+        remote = Agent(stage, laptop, f"remote{run}", variables)
         for publisher, subscriber in ((local, remote), (remote, local)):
             topic = f"/{publisher.name}/{subscriber.name}"
             connect(publisher, subscriber, topic, {})

@@ -36,9 +36,10 @@ pub(crate) struct Report {
 pub(crate) struct Acknowledgements {
     /// For each remote writer: the last message that a reader of the bridge has got or will never get, and since when.
     passed: HashMap<Guid, (u64, Time)>,
-    /// For each peer and each participant of the bridge: since when the peer knows writers of that participant.
-    known: HashMap<(ParticipantId, ParticipantId), Time>,
-    rediscovering: HashSet<(ParticipantId, ParticipantId)>,
+    /// For each peer and each participant of the bridge: the times of the first and the last acknowledgement with which
+    /// the peer has confirmed that it knows writers of that participant.
+    known: HashMap<(ParticipantId, ParticipantId), (Time, Time)>,
+    rediscovering: HashMap<(ParticipantId, ParticipantId), Time>,
     /// By a writer of the bridge and a remote reader.
     reports: HashMap<(Guid, Guid), Report>,
     /// From where the datagrams of each peer have come, and when the last one has.
@@ -78,10 +79,10 @@ impl Acknowledgements {
 
     fn note_discovery(&mut self, now: Time, pair: (ParticipantId, ParticipantId), expected: u64) {
         if expected > 1 {
-            self.known.entry(pair).or_insert(now);
-        } else if self.known.get(&pair).is_some_and(|since| now - *since > REORDERING) {
+            self.known.entry(pair).or_insert((now, now)).1 = now;
+        } else if let Some(&(_, last)) = self.known.get(&pair).filter(|(first, _)| now - *first > REORDERING) {
             self.known.remove(&pair);
-            self.rediscovering.insert(pair);
+            self.rediscovering.insert(pair, last);
         }
     }
 
@@ -104,8 +105,8 @@ impl Acknowledgements {
     }
 
     /// Each peer that has begun to discover a participant of the bridge again, and that participant. Its lease had ended
-    /// there, or the peer has restarted with the same GUID.
-    pub(crate) fn take_rediscovering(&mut self) -> HashSet<(ParticipantId, ParticipantId)> {
+    /// there, or the peer has restarted with the same GUID. The value is when it last confirmed an announcement before.
+    pub(crate) fn take_rediscovering(&mut self) -> HashMap<(ParticipantId, ParticipantId), Time> {
         std::mem::take(&mut self.rediscovering)
     }
 
@@ -115,7 +116,7 @@ impl Acknowledgements {
         self.reports.retain(|_, report| now - report.arrived < LONGEST_EARLY);
         self.addresses.retain(|peer, (_, since)| peers.contains(peer) || now - *since < LONGEST_EARLY);
         let is_present = |peer: &ParticipantId| peers.contains(peer) || peer.is_discovery_server();
-        self.known.retain(|(peer, _), since| is_present(peer) || now - *since < LONGEST_EARLY);
+        self.known.retain(|(peer, _), (since, _)| is_present(peer) || now - *since < LONGEST_EARLY);
     }
 }
 

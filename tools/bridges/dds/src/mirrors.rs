@@ -140,10 +140,22 @@ impl Mirrors {
         self.participants.replace(place)?;
         self.nodes.forget_departed(place);
         routes.outward.forget_journals();
+        Ok(self.withdraw(&self.nodes.added_since(place, Time::default()), routes))
+    }
+
+    /// Takes the nodes that were added from this time on out of a participant. The next updates create them in another.
+    pub(crate) fn move_new_nodes(&mut self, place: usize, time: Time, routes: &mut Routes) {
+        let nodes = self.nodes.added_since(place, time);
+        self.withdraw(&nodes, routes);
+        self.nodes.forget_places(&nodes);
+    }
+
+    /// Removes the mirrors of these nodes and of their endpoints, and returns them.
+    fn withdraw(&mut self, nodes: &HashSet<Gid>, routes: &mut Routes) -> Vec<(Gid, Export)> {
         let mut moved = Vec::new();
         for (gid, Mirrored { export, .. }) in &self.mirrored {
             let node = if let Export::Endpoint { node, .. } = export { node } else { gid };
-            if self.nodes.place_of(node) == Some(place) {
+            if nodes.contains(node) {
                 moved.push((*gid, export.clone()));
             }
         }
@@ -154,7 +166,7 @@ impl Mirrors {
             }
         }
         self.has_latched_writers = false;
-        Ok(moved)
+        moved
     }
 
     fn replace(&mut self, gid: Gid, export: &Export, is_for_cyclone: bool, routes: &mut Routes) {

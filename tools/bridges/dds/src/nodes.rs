@@ -3,9 +3,9 @@
 use crate::error::Result;
 use crate::fast_dds::DdsNode;
 use crate::participants::Participants;
-use shoal_bridge_core::time::now;
+use shoal_bridge_core::time::{now, Time};
 use shoal_rmw::Gid;
-use std::collections::HashMap;
+use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Weak};
 
 /// The namespace and the name.
@@ -13,7 +13,8 @@ type Name = (String, String);
 
 #[derive(Default)]
 pub(crate) struct Nodes {
-    mirrors: HashMap<Gid, (Name, Arc<DdsNode>)>,
+    /// Each mirror with its name, and the time at which it was added.
+    mirrors: HashMap<Gid, (Name, Arc<DdsNode>, Time)>,
     /// The place of each node's participant. It outlasts a mirror whose participant is replaced.
     places: HashMap<Gid, usize>,
     /// The mirrors of nodes that have left, with their places. A writer may keep such a mirror on DDS for a while, so a
@@ -23,11 +24,22 @@ pub(crate) struct Nodes {
 
 impl Nodes {
     pub(crate) fn get(&self, gid: &Gid) -> Option<&Arc<DdsNode>> {
-        self.mirrors.get(gid).map(|(_, node)| node)
+        self.mirrors.get(gid).map(|(_, node, _)| node)
     }
 
     pub(crate) fn place_of(&self, gid: &Gid) -> Option<usize> {
         self.places.get(gid).copied()
+    }
+
+    /// The nodes of a participant that were added from this time on.
+    pub(crate) fn added_since(&self, place: usize, time: Time) -> HashSet<Gid> {
+        let added = self.mirrors.iter().filter(|(_, (_, _, added))| *added >= time);
+        added.map(|(gid, _)| *gid).filter(|gid| self.place_of(gid) == Some(place)).collect()
+    }
+
+    /// Lets the next mirror of each of these nodes choose its participant again.
+    pub(crate) fn forget_places(&mut self, nodes: &HashSet<Gid>) {
+        self.places.retain(|gid, _| !nodes.contains(gid));
     }
 
     pub(crate) fn are_in(&self, place: usize) -> bool {
@@ -47,7 +59,7 @@ impl Nodes {
             }
         };
         self.places.insert(gid, place);
-        self.mirrors.insert(gid, (key, node));
+        self.mirrors.insert(gid, (key, node, now()));
         Ok(())
     }
 
@@ -55,7 +67,7 @@ impl Nodes {
     pub(crate) fn note_departures(&mut self, is_living: impl Fn(&Gid) -> bool) {
         self.departed.retain(|_, (_, node)| node.strong_count() > 0);
         self.places.retain(|gid, place| {
-            if let Some((name, node)) = self.mirrors.get(gid).filter(|_| !is_living(gid)) {
+            if let Some((name, node, _)) = self.mirrors.get(gid).filter(|_| !is_living(gid)) {
                 self.departed.insert(name.clone(), (*place, Arc::downgrade(node)));
             }
             is_living(gid)

@@ -146,10 +146,11 @@ impl Participants {
         self.places.iter().try_for_each(|place| own_participant(&place.own_node).map(drop))
     }
 
-    /// Notes that a discovery server has forgotten a participant. Returns whether that is news.
-    pub(crate) fn note_forgotten(&mut self, id: ParticipantId) -> bool {
-        let place = self.places.iter_mut().find(|place| place.id == id);
-        place.is_some_and(|place| !std::mem::replace(&mut place.is_forgotten, true))
+    /// Notes that a discovery server has forgotten a participant. Returns its place if that is news.
+    pub(crate) fn note_forgotten(&mut self, id: ParticipantId) -> Option<usize> {
+        let index = self.places.iter().position(|place| place.id == id && !place.is_forgotten)?;
+        self.places[index].is_forgotten = true;
+        Some(index)
     }
 
     /// The places of the forgotten participants.

@@ -274,14 +274,17 @@ impl Session {
         let present = self.graph.participants();
         ACKNOWLEDGEMENTS.lock().expire(now(), &present);
         let pairs = ACKNOWLEDGEMENTS.lock().take_rediscovering();
-        self.resume_calls(&pairs.iter().map(|(peer, _)| *peer).collect());
-        for (_, own) in pairs.into_iter().filter(|(peer, _)| peer.is_discovery_server()) {
-            if self.mirrors.participants.note_forgotten(own) {
-                log::warn!(
-                    "a discovery server has forgotten the bridge, as after a restart. If the server was killed, nodes \
-                     that run now may miss new ones until they are restarted, as on Fast DDS"
-                );
-            }
+        self.resume_calls(&pairs.keys().map(|(peer, _)| *peer).collect());
+        let mut is_news = false;
+        for ((_, own), last_confirmed) in pairs.into_iter().filter(|((peer, _), _)| peer.is_discovery_server()) {
+            let Some(place) = self.mirrors.participants.note_forgotten(own) else { continue };
+            log::warn!(
+                "a discovery server has forgotten the bridge, as after a restart. If the server was killed, nodes that \
+                 ran before may miss new ones until they are restarted, as on Fast DDS"
+            );
+            // The server has passed no later node on to any peer.
+            self.mirrors.move_new_nodes(place, last_confirmed, &mut self.routes);
+            is_news = true;
         }
         let mut unused = self.mirrors.participants.forgotten();
         unused.retain(|place| !self.mirrors.is_in_use(*place));
@@ -289,7 +292,7 @@ impl Session {
             self.replace_participant(*place)?;
         }
         self.mirrors.participants.keep_one_open()?;
-        Ok(!unused.is_empty())
+        Ok(is_news || !unused.is_empty())
     }
 
     /// The lease of the bridge has ended only at these peers.
