@@ -207,7 +207,10 @@ fn lend(space: &Space, node: &Arc<Node>) {
 }
 
 fn serve(space: &Space, node: &Arc<Node>) {
-    let service = space.run("service", || Service::new(node, "/s", bytes_type(), Qos::default()));
+    // The client's context may have spare memory, which would hold the responses without a new page.
+    let context = space.run("context", || Context::new(options()));
+    let server = space.run("node", || Node::new(&context, "s", "/"));
+    let service = space.run("service", || Service::new(&server, "/s", bytes_type(), Qos::default()));
     let client = space.run("client", || Client::new(node, "/s", bytes_type(), Qos::default()));
     for size in [10, 5000, 200_000] {
         space.run("request", || client.send(&Bytes(body(1, size))));

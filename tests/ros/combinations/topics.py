@@ -223,8 +223,8 @@ class TopicRun:
             if not combination.bridges:
                 # A script may publish a few messages and end, which is no fault.
                 may_be_script = 0 < len(self.reader.arrivals()) < STREAM_MESSAGES
-                allowed = (*DO_NOT_ARRIVE, "cannot-tell") if may_be_script else DO_NOT_ARRIVE
-                self.verdicts.expect(host, allowed, "the publisher has ended")
+                ended = (*DO_NOT_ARRIVE, "cannot-tell") if may_be_script else DO_NOT_ARRIVE
+                self.verdicts.expect(host, ended, "the publisher has ended")
             return
         arrived = {number for number, _ in self.reader.arrivals()}
         owed = [number for number, promise in self.ledger.promises.items() if promise.duty is not Duty.FORBIDDEN]
