@@ -146,7 +146,7 @@ def a_deadlocked_node_is_named_and_fails_the_run(t: Trial) -> None:
 def a_likely_deadlock_is_a_warning(t: Trial) -> None:
     """The run cannot tell an `await` from a call whose caller ignores the response."""
     for roles, text in [
-        (["ticks", "sleeps_on_its_rate"], "/sleeps_on_its_rate has been waiting in its callback of /scan"),
+        (["ticks", "sleeps_on_its_rate"], "/sleeps_on_its_rate waits in or after its callback of /scan"),
         (["awaits_in_a_callback"], "/awaits_in_a_callback has called /ping"),
         (["serves_slowly", "awaits_beside_a_timer"], "/awaits_beside_a_timer has called /slow"),
     ]:
@@ -154,6 +154,15 @@ def a_likely_deadlock_is_a_warning(t: Trial) -> None:
         t.check(f"likely deadlock: {text}" in run.messages, f"{run}")
     run = passes(t, "--seeds=1", "--duration=3min", *script("awaits_in_a_callback", then=ENDING))
     t.check("seed 1: likely deadlock" in run.messages, f"{run}")
+
+
+@case()
+def the_report_of_a_deadlock_claims_no_callback_that_has_returned_and_no_node_that_is_gone(t: Trial) -> None:
+    for role in "waits_after_a_callback", "calls_after_a_callback":
+        run = sim(t, "python3", str(HERE / "nodes.py"), role)
+        claims = re.findall(r"(in or after|in) (?:its|the) callback of", run.messages)
+        t.check(run.status == 124 and set(claims) == {"in or after"}, f"{run}")
+        t.check(f"(/{role}) wait for" in run.messages, f"the nodes in {run}")
 
 
 @case()

@@ -310,6 +310,22 @@ def stops_spinning(node: Node) -> None:
     threading.Event().wait()
 
 
+def waits_after_a_callback(node: Node, wait: Callable[[], object] = threading.Event().wait) -> None:
+    """Waits for ever, when the nodes of earlier tests are gone and the callback of a timer has returned."""
+    for _ in range(2):
+        rclpy.create_node("of_an_earlier_test").destroy_node()
+    calls: list[None] = []
+    node.create_timer(1.0, lambda: calls.append(None))
+    spin_for(node, 10, lambda: calls)
+    wait()
+
+
+def calls_after_a_callback(node: Node) -> None:
+    node.create_service(Empty, "ping", lambda _, response: response)
+    client = node.create_client(Empty, "ping")
+    waits_after_a_callback(node, lambda: client.call(Empty.Request()))
+
+
 def ticks(node: Node) -> None:
     scans = node.create_publisher(String, "scan", 1)
     node.create_timer(1.0, lambda: scans.publish(String()))

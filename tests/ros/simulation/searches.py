@@ -99,6 +99,23 @@ def a_seed_that_computes_for_ever_is_ended_by_its_cpu_time(t: Trial) -> None:
 
 
 @case()
+def the_limit_of_cpu_time_includes_that_of_the_supervisor(t: Trial) -> None:
+    run = sim(t, "--cpu-timeout=1s", compiled(t, FATES, "-DUNLUCKY=0"), "polls", "polls")
+    of_command, of_supervisor = run.cpu
+    t.check(run.status == 124 and of_command < 0.99 <= of_command + of_supervisor, f"{run}")
+
+
+@case()
+def a_search_reports_that_the_command_fails_without_a_seed(t: Trial) -> None:
+    """Each seed fails in another way than the undisturbed run."""
+    script = "import os; raise SystemExit(os.urandom(4).hex().translate(str.maketrans('0123456789', 'ghijklmnop')))"
+    command = ["python3", "-S", "-c", script]
+    cause = sim(t, *command).messages.splitlines()[0]
+    search = sim(t, "--seeds=2", *command)
+    t.check(f"fails even without a seed: status 1\n    {cause}" in search.messages, f"no {cause!r} in {search}")
+
+
+@case()
 def a_command_that_hangs_without_a_seed_ends_the_search(t: Trial) -> None:
     search = sim(t, "--seeds=5", "sh", "-c", "echo >> runs; printf unfinished; while :; do sleep 10000; done")
     t.equal(Path(t.work, "runs").read_text(), "\n\n", "a line for the undisturbed run, and one for its repetition")

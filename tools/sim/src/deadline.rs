@@ -25,7 +25,7 @@ impl Deadline {
 
     /// For runs that are variants of this one. They may wait for a timeout of the test, and switches are expensive.
     pub fn like(run: &Outcome) -> Self {
-        let cpu_seconds = (20.0 * run.command_cpu_seconds).ceil() as u64 + 20;
+        let cpu_seconds = (20.0 * (run.command_cpu_seconds + run.supervisor_cpu_seconds)).ceil() as u64 + 20;
         Self { time: Some(5 * (run.end - START) + 120 * SECOND), cpu_time: Some(cpu_seconds * SECOND) }
     }
 

@@ -62,6 +62,8 @@ pub fn run(runner: &Runner, mut count: u64) -> Result<u8, Error> {
     };
     if plain.outcome.reason == Reason::Duration {
         say("even without a seed, the command runs until --duration. If it should end by itself, use --timeout");
+    } else if plain.outcome.status != 0 {
+        say(format_args!("the command fails even without a seed: {}", search.baseline.symptom_of(&plain.digest())));
     }
     if !plain.outcome.is_overdue() {
         let mut running = Vec::new();

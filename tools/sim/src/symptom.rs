@@ -250,12 +250,11 @@ impl Symptom {
     fn of(output: &Digest, usual: &BTreeSet<String>) -> Self {
         let status = output.status;
         let is_new = |line: &&String| status != 0 && !usual.contains(&pattern_of(line));
-        // unittest repeats the errors of a failed test below its name. Earlier ones may be those of any thread.
-        let is_of_unittest =
-            |line: &String| (line.starts_with("FAIL: ") || line.starts_with("ERROR: ")) && is_new(&line);
-        let report = output.alarms.iter().position(|(_, line)| is_of_unittest(line)).unwrap_or(0);
+        // unittest and pytest report the errors of a failed test at their end. Earlier ones may be those of any thread.
+        let is_of_report = |line: &String| ["FAIL: ", "ERROR: ", "E   "].iter().any(|start| line.starts_with(start));
+        let report = output.alarms.iter().position(|(_, line)| is_of_report(line) && is_new(&line)).unwrap_or(0);
         let first = |kind| {
-            let preferred = if kind == Alarm::Error { &output.alarms[report..] } else { &[] };
+            let preferred = if matches!(kind, Alarm::Error | Alarm::Detail) { &output.alarms[report..] } else { &[] };
             preferred
                 .iter()
                 .chain(&output.alarms)
@@ -411,6 +410,11 @@ mod tests {
     fn the_traceback_of_another_thread_is_not_the_error_of_a_test() {
         let output = ".FException in thread Thread-2:\nAttributeError: handle\nFAIL: test_b\nAssertionError: 0 != 1";
         assert_eq!(symptom(1, output).lines, ["FAIL: test_b", "AssertionError: 0 != 1"]);
+        let report = "E   assert 0 == 1\nt.py:8: AssertionError\nFAILED t.py::b - assert 0 == 1";
+        for other in ["AttributeError: handle", "  File \"a.py\", line 3, in f\nKeyError: 1", "a.py:3: KeyError"] {
+            assert!(symptom(1, &format!("{other}\n{report}")) == symptom(1, report), "{other} before the report");
+            assert!(symptom(1, &format!("{report}\n{other}")) == symptom(1, report), "{other} after the report");
+        }
     }
 
     #[test]

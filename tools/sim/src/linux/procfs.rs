@@ -70,10 +70,10 @@ pub fn cpu_time(tid: Pid) -> Duration {
     stat(format!("/proc/{tid}/task/{tid}/stat")).map_or(Duration::ZERO, |fields| total_time(&fields[11..13]))
 }
 
-/// The CPU time of these processes, and of the children that they or this process have waited for.
-pub fn family_cpu_time(pids: Vec<Pid>) -> Duration {
-    let of_others = pids.iter().filter_map(|pid| Some(total_time(&stat(format!("/proc/{pid}/stat"))?[11..])));
-    of_others.chain(stat("/proc/self/stat".into()).map(|fields| total_time(&fields[13..]))).sum()
+/// The CPU time of this process and of these others, with the children that they have waited for.
+pub fn family_cpu_time(others: Vec<Pid>) -> Duration {
+    let pids = others.into_iter().chain([Pid::this()]);
+    pids.filter_map(|pid| Some(total_time(&stat(format!("/proc/{pid}/stat"))?[11..]))).sum()
 }
 
 fn total_time(ticks: &[String]) -> Duration {

@@ -197,9 +197,12 @@ impl Deadlocks {
         if !is_request && service.unanswered > 0 {
             return None;
         }
-        let place = call.callback.as_ref().map_or(String::new(), |callback| format!(" in {}", callback_name(callback)));
+        let place = call.callback.as_ref().map_or(String::new(), |callback| format!(" {}", place_of(callback)));
         let advice = match call.callback {
-            Some(_) => "Let the callback return, or use another callback group and a multi-threaded executor",
+            Some(_) => {
+                "If it waits in the callback, let the callback return, or use another callback group and a \
+                 multi-threaded executor. Otherwise spin the node while it waits"
+            }
             None => "Spin the node while it waits",
         };
         let problem = if !is_request {
@@ -275,15 +278,14 @@ fn awaits_its_response(world: &World, id: ThreadId) -> bool {
     is_blocked(world, id) && thread.endeavor.call.as_ref().is_some_and(awaits)
 }
 
-/// A thread waits in a callback, and no other thread of its process can run or listens to anything. The
-/// callback may also have returned to a program that spins no more.
+/// A thread has not spun since it began a callback, and no thread of its process can run or listens to anything.
 fn stuck_callback(world: &World, thread: &Thread, callback: &Event) -> Option<String> {
     is_wholly_blocked(world, thread.pid).then(|| {
         format!(
-            "{} has been waiting in {} since {}, for something that only its own executor could do, such as finishing \
-             a future or a Rate",
+            "{} waits {}, which began at {}. If it is in the callback, it waits for something that only its own \
+             executor could do, such as finishing a future or a Rate",
             callback.point.who,
-            callback_name(&callback.point),
+            place_of(&callback.point),
             Elapsed(callback.time)
         )
     })
@@ -307,7 +309,7 @@ fn waits_in_a_circle(world: &World, id: ThreadId) -> Option<String> {
     let describe = |id: &ThreadId| {
         let thread = &world.members.threads[id];
         let callback = thread.endeavor.callback.as_ref();
-        let place = callback.map_or(String::new(), |callback| format!(" (in {})", callback_name(&callback.point)));
+        let place = callback.map_or(String::new(), |callback| format!(" ({})", place_of(&callback.point)));
         format!("thread {}{place}", thread.number)
     };
     let name = world.members.name_of(world.members.threads[&id].pid);
@@ -328,10 +330,11 @@ fn waits_in_a_circle(world: &World, id: ThreadId) -> Option<String> {
     })
 }
 
-fn callback_name(Point { action, what, .. }: &Point) -> String {
+/// The supervisor does not see a callback return. It only sees the executor wait again.
+fn place_of(Point { action, what, .. }: &Point) -> String {
     if *action == Action::Timer {
-        format!("the callback of its timer with a period of {what}")
+        format!("in or after the callback of its timer with a period of {what}")
     } else {
-        format!("its callback of {what}")
+        format!("in or after its callback of {what}")
     }
 }
