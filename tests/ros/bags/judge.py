@@ -104,6 +104,9 @@ class Judge:
             special.get(self.plan.damage, self.judge_damaged)(bag)
             return
         self.judge_info(bag)
+        lacks_checksums = self.plan.storage == "sqlite3" or not self.plan.has_chunk_checksums
+        is_admitted = "no checksums" in run("validate", next(iter(bag))).text
+        self.check(is_admitted == lacks_checksums, "validate is wrong about what it has checked")
         start = BEGIN + self.draw.choice([0, 0, self.draw.randrange(LENGTH * 9 // 10), LENGTH * 9 // 10])
         recorded = self.judge_playback(bag, start, RATE, self.plan.recorder, self.plan.options)
         times = [message.time for messages in recorded.values() for message in messages]
@@ -208,6 +211,8 @@ class Judge:
                 self.check("short copy" in said.text or is_unreadable, f"a short copy is not called that: {said.text}")
             if self.plan.storage != "sqlite3":
                 self.check_short_copy(self.bag, ["tail --timeout=10"])
+            if not is_unreadable:
+                self.check_short_copy(self.bag, [f"diff {self.bag}"])
 
     def judge_cut(self, path: Path, is_reported: bool, is_last: bool) -> None:
         """`is_reported`: `shoal validate` of the bag has found a short copy."""
@@ -243,6 +248,7 @@ class Judge:
         self.check(not files.attachments(path), "the repair keeps an altered attachment")
 
     def judge_repair(self, path: Path, messages: list[Message], spared: list[Message]) -> None:
+        is_short_copy = "short copy" in run("validate", path).text
         repaired = run("repair", self.bag)
         self.check(repaired.status == 0, f"the repair fails: {repaired.text}")
         kept = [self.original_of(found) for found in files.read(path)[0]] if path.exists() else []
@@ -256,7 +262,7 @@ class Judge:
                 self.check("also copy or delete metadata.yaml" in said.text, f"no advice on copying again: {said.text}")
         if None in kept:
             self.check(not self.plan.has_chunk_checksums, "the repair keeps messages whose checksum is wrong")
-        if None in kept or self.plan.damage in ("zeros", "bit"):
+        if None in kept or is_short_copy or self.plan.damage in ("zeros", "bit"):
             alone = path.rename(self.folder / "alone.mcap")
             self.check("is incomplete" in run("info", alone).text, "the repaired file passes as complete")
 

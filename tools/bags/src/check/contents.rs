@@ -32,6 +32,8 @@ pub struct Contents {
     pub faults: Vec<Fault>,
     /// How many faults there are.
     pub fault_count: u64,
+    /// Whether messages were found that have no checksum, so that a change of their bytes is no fault.
+    pub lacks_checksums: bool,
 }
 
 /// A topic of a file, with the number of its readable messages.
@@ -117,6 +119,7 @@ impl Contents {
             ending: Ending::Closed,
             faults: Vec::new(),
             fault_count: 0,
+            lacks_checksums: false,
         }
     }
 
@@ -126,7 +129,8 @@ impl Contents {
             _ if is_growing => Ending::Growing,
             at => Ending::Open { at: at.unwrap_or(scan.length) },
         };
-        Contents { ending, ..Contents::of_index(path, scan.length, &scan.index) }.with(scan.faults)
+        let lacks_checksums = scan.unchecked_end.is_some();
+        Contents { ending, lacks_checksums, ..Contents::of_index(path, scan.length, &scan.index) }.with(scan.faults)
     }
 
     /// Replaces the list of faults.

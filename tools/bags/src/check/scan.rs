@@ -60,7 +60,7 @@ pub(crate) struct Scan<'a> {
     chunk: Option<OpenChunk>,
     parts: VecDeque<Section>,
     /// The end of the last record with messages that have no checksum.
-    unchecked_end: Option<u64>,
+    pub(crate) unchecked_end: Option<u64>,
     pub(crate) faults: Faults,
     /// Whether the file has its closing part.
     pub(crate) is_closed: bool,

@@ -20,7 +20,7 @@ pub(super) fn sqlite(path: &Path, bytes: u64, is_thorough: bool) -> Result<Conte
         faults.add(0, what);
     }
     let ending = if database.is_cut { Ending::Open { at: bytes } } else { Ending::Closed };
-    Ok(Contents { ending, ..Contents::of_index(path, bytes, &index) }.with(faults))
+    Ok(Contents { ending, lacks_checksums: true, ..Contents::of_index(path, bytes, &index) }.with(faults))
 }
 
 /// The contents of an SQLite bag without the counts of its topics, and the number of all its messages. `None`: the

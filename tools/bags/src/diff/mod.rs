@@ -161,7 +161,10 @@ impl BagInput<'_> {
     fn open(path: &Path) -> Result<BagInput<'_>> {
         let info = info(path)?;
         if info.has_open_file {
-            return Err(DiffError::NotClosed(path.to_owned()));
+            return Err(match info.faults.into_iter().next() {
+                Some(fault) => crate::Error::Incomplete(fault).into(),
+                None => DiffError::NotClosed(path.to_owned()),
+            });
         }
         let mut totals = BTreeMap::new();
         for topic in info.topics {

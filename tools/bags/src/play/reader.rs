@@ -15,6 +15,7 @@ use crate::read::numbered::is_own;
 use crate::read::topics::Topics;
 use crate::topic::overrides;
 use shoal_rmw::Durability;
+use std::collections::HashSet;
 
 /// The most damage reports that the user sees. Further ones are only counted.
 const MAX_DAMAGE_REPORTS: usize = 10;
@@ -38,11 +39,12 @@ pub(super) struct Prefetcher {
     start: Option<u64>,
     /// The log time at which playback ends.
     until: u64,
-    /// How many topics, damage reports and messages have been queued.
+    /// How many topics and messages have been queued.
     topics: usize,
-    troubles: usize,
     messages: u64,
-    /// No round has reached the end of the bag yet. Damage is reported only in the first round.
+    /// The damage that has been found. A later round finds it again, and after a seek it may find more.
+    troubles: HashSet<String>,
+    /// No round has reached the end of the bag yet.
     is_first_round: bool,
     /// The bag says that the recorder's clock was set back, so the log times begin again in a later file.
     has_clock_resets: bool,
@@ -100,7 +102,7 @@ impl Prefetcher {
             start,
             until,
             topics: 0,
-            troubles: 0,
+            troubles: HashSet::new(),
             messages: 0,
             is_first_round: true,
             has_clock_resets: bags.iter().any(Bag::has_clock_resets),
@@ -149,7 +151,7 @@ impl Prefetcher {
             self.round(seek.or(self.start.filter(|_| skips)).unwrap_or(0))?;
             if std::mem::take(&mut self.is_first_round) {
                 self.queue_unused(!self.merge.is_described)?;
-                if let more @ 1.. = self.troubles.saturating_sub(MAX_DAMAGE_REPORTS) {
+                if let more @ 1.. = self.troubles.len().saturating_sub(MAX_DAMAGE_REPORTS) {
                     self.push(Item::Damage(format!("{more} more places are damaged")))?;
                 }
             }
@@ -299,8 +301,7 @@ impl Prefetcher {
             self.topics += 1;
         }
         for trouble in std::mem::take(&mut self.merge.troubles) {
-            self.troubles += usize::from(self.is_first_round);
-            if self.is_first_round && self.troubles <= MAX_DAMAGE_REPORTS {
+            if self.troubles.insert(trouble.to_string()) && self.troubles.len() <= MAX_DAMAGE_REPORTS {
                 self.push(Item::Damage(trouble.to_string()))?;
             }
         }

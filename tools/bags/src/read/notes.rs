@@ -11,7 +11,7 @@ use std::path::PathBuf;
 
 pub(crate) const KEY: &str = "custom_data";
 
-/// The metadata record with which a repair marks a file that had corrupted bytes.
+/// The metadata record with which a repair marks a file that had corrupted bytes, or was a short copy.
 pub(crate) const REPAIR_RECORD: &str = "shoal repair";
 
 /// The notes that files have of themselves. The files of a recording have running totals, and recordings add up.
@@ -32,7 +32,7 @@ pub(crate) fn of_files<'a>(files: impl IntoIterator<Item = &'a PathBuf>) -> Node
 /// Adds the reasons with which repairs have marked these files.
 pub(super) fn add_repairs<'a>(notes: &mut Node, files: impl Iterator<Item = &'a PathBuf>) {
     for reason in files.filter_map(|file| leading_entry(file, REPAIR_RECORD, INCOMPLETE)) {
-        add_reasons(notes, [reason.as_str()]);
+        add_reasons(notes, reason.split_terminator("; "));
     }
 }
 

@@ -1,7 +1,7 @@
 //! Repairs the files of a bag and its `metadata.yaml`. An undamaged bag is not changed.
 //!
-//! `metadata.yaml` is written before the files. So a killed repair leaves a damaged file, which makes the next repair
-//! do all of the work again.
+//! `metadata.yaml` is written after the files, because its new counts are true only of the repaired files. If the repair
+//! fails or is killed before that, each repaired file has its own mark, and the old counts still show what is missing.
 
 use super::description;
 use super::file::{repair, Repaired};
@@ -69,12 +69,11 @@ pub fn repair_bag(path: &Path, tell: &mut dyn FnMut(RepairEvent)) -> Result<()> 
     for text in checked.iter().filter_map(|file| counts.short_copy_of(file)).chain(shortfall) {
         tell(RepairEvent::ShortCopy(text));
     }
-    if failure.is_none() {
-        match bag.folder {
-            Some(_) => describe(&bag, &checked, tell)?,
-            None => around(path).map_or(Ok(()), |bag| describe(&bag, &checked, tell))?,
-        }
-    }
+    let update = match bag.folder {
+        _ if failure.is_some() => None,
+        Some(_) => describe(&bag, &checked, tell)?,
+        None => around(path).map_or(Ok(None), |bag| describe(&bag, &checked, tell))?,
+    };
     // Unlisted files are repaired, too, but are not added to `metadata.yaml`.
     for file in bag.unlisted.iter().filter(|file| file.extension().is_some_and(|end| end == "mcap")) {
         failure = failure.or(check(file, &bag).map(|contents| checked.push(contents)).err());
@@ -82,8 +81,12 @@ pub fn repair_bag(path: &Path, tell: &mut dyn FnMut(RepairEvent)) -> Result<()> 
     for Contents { path, .. } in checked.iter().filter(|file| file.is_whole()) {
         tell(RepairEvent::Whole(path.clone()));
     }
-    for Contents { path, .. } in checked.iter().filter(|file| !file.is_whole()) {
-        tell(RepairEvent::Repaired(path.clone(), Box::new(repair(path)?)));
+    for file in checked.iter().filter(|file| !file.is_whole()) {
+        let repaired = repair(&file.path, counts.short_copy_of(file).is_some())?;
+        tell(RepairEvent::Repaired(file.path.clone(), Box::new(repaired)));
+    }
+    if let Some(update) = update {
+        update.write(tell)?;
     }
     failure.map_or(Ok(()), Err)
 }
@@ -125,9 +128,30 @@ fn around(file: &Path) -> Option<Bag> {
     is_listed.then_some(bag)
 }
 
-/// Writes `metadata.yaml` if it is missing or out of date. `checked` has the files that were already validated.
-fn describe(bag: &Bag, checked: &[Contents], tell: &mut dyn FnMut(RepairEvent)) -> Result<()> {
-    let Some(folder) = &bag.folder else { return Ok(()) };
+/// A new `metadata.yaml` that is not written yet.
+struct Update {
+    path: PathBuf,
+    text: String,
+    /// Whether the present file is from `shoal record`, and needs no backup.
+    replaces_own: bool,
+    /// What is reported once the file is written.
+    remarks: Vec<RepairEvent>,
+}
+
+impl Update {
+    fn write(self, tell: &mut dyn FnMut(RepairEvent)) -> Result<()> {
+        if std::fs::read(&self.path).ok().as_deref() != Some(self.text.as_bytes()) {
+            let original = description::write(&self.path, &self.text, self.replaces_own)?;
+            tell(RepairEvent::Described { path: self.path, original });
+            self.remarks.into_iter().for_each(tell);
+        }
+        Ok(())
+    }
+}
+
+/// A new `metadata.yaml`, if it is missing or out of date. `checked` has the files that were already validated.
+fn describe(bag: &Bag, checked: &[Contents], tell: &mut dyn FnMut(RepairEvent)) -> Result<Option<Update>> {
+    let Some(folder) = &bag.folder else { return Ok(None) };
     let (left_out, files): (Vec<_>, Vec<_>) = bag.files().partition(|file| !file.exists() || is_empty(file));
     let known = |file: &Path| checked.iter().find(|known| known.path.file_name() == file.file_name()).cloned();
     let mut files =
@@ -135,39 +159,36 @@ fn describe(bag: &Bag, checked: &[Contents], tell: &mut dyn FnMut(RepairEvent)) 
     // A running recorder updates `metadata.yaml` itself. Journals and folders of mixed formats have none.
     let is_other = |file: &Contents| file.storage == Storage::Journal || file.storage != files[0].storage;
     if files.iter().any(|file| file.ending == Ending::Growing || is_other(file)) {
-        return Ok(());
+        return Ok(None);
     }
     let is_recorded = files.iter().all(|file| is_own(&file.path));
     let is_as_listed = left_out.is_empty() && bag.deviations.is_empty();
     if is_as_listed && bag.metadata.as_ref().is_some_and(|metadata| is_right(metadata, &files, is_recorded)) {
-        return Ok(());
+        return Ok(None);
     }
     // The files of `shoal record` keep their order, because its clock may have been set back between them.
     let is_one_recording = is_recorded && bag.tracks.len() == 1;
     if bag.metadata.is_none() && !is_one_recording && !follow_each_other(&mut files) {
         tell(RepairEvent::Loose(folder.clone()));
-        return Ok(());
+        return Ok(None);
     }
     for file in left_out {
         tell(RepairEvent::LeftOut(file.clone()));
     }
     let damage = damage(bag, &files);
     let text = description::text(folder, bag, &files, &damage)?;
-    let path = folder.join(metadata::NAME);
-    if std::fs::read(&path).ok().as_deref() != Some(text.as_bytes()) {
-        let original = description::write(&path, &text, is_recorded && bag.metadata.is_some())?;
-        tell(RepairEvent::Described { path, original });
-        if !damage.is_empty() {
-            tell(RepairEvent::Incomplete(damage.join("; ")));
-        }
-        let has_last_notes = |file: &Contents| {
-            file.ending == Ending::Closed && Embedded::of_path(&file.path).is_some_and(|found| found.is_update)
-        };
-        if is_recorded && bag.metadata.is_none() && !files.last().is_some_and(has_last_notes) {
-            tell(RepairEvent::LossesUnknown);
-        }
+    let mut remarks = Vec::new();
+    if !damage.is_empty() {
+        remarks.push(RepairEvent::Incomplete(damage.join("; ")));
     }
-    Ok(())
+    let has_last_notes = |file: &Contents| {
+        file.ending == Ending::Closed && Embedded::of_path(&file.path).is_some_and(|found| found.is_update)
+    };
+    if is_recorded && bag.metadata.is_none() && !files.last().is_some_and(has_last_notes) {
+        remarks.push(RepairEvent::LossesUnknown);
+    }
+    let replaces_own = is_recorded && bag.metadata.is_some();
+    Ok(Some(Update { path: folder.join(metadata::NAME), text, replaces_own, remarks }))
 }
 
 /// The damage that readers could no longer see after the repair, and how to end their warning.
@@ -190,7 +211,7 @@ fn damage(bag: &Bag, files: &[Contents]) -> Vec<String> {
             let mut later = track[index + 1..].iter().filter_map(|path| contents(path));
             let is_short = contents(path).is_some_and(|file| bag.listing.counts.short_copy_of(file).is_some());
             if is_short || is_open && (has_fewer || later.any(|file| file.messages() > 0)) {
-                found.push(format!("{} had lost its end", name(path)));
+                found.push(description::lost_end(path));
             }
         }
     }

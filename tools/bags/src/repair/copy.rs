@@ -1,6 +1,5 @@
 //! The repaired copy of a file, until the copy replaces the original.
 
-use super::description::corrupted;
 use super::rewrite::Rewrite;
 use crate::check::contents::Contents;
 use crate::check::scan::Scan;
@@ -19,8 +18,9 @@ pub(super) struct RepairedCopy<'a> {
 }
 
 impl<'a> RepairedCopy<'a> {
-    /// Writes the readable contents of `old` to the copy, and closes the copy with a summary and a footer.
-    pub(super) fn write(path: &'a Path, old: &File, is_corrupted: bool) -> Result<RepairedCopy<'a>> {
+    /// Writes the readable contents of `old` to the copy, and closes the copy with a summary and a footer. The copy
+    /// is marked as incomplete if there is `damage`.
+    pub(super) fn write(path: &'a Path, old: &File, damage: &[String]) -> Result<RepairedCopy<'a>> {
         let hidden = beside(path, ".new");
         // The caller holds the lock on `old`, so an existing copy is the leftover of a killed repair.
         let file = create_fresh(&hidden).map_err(at("create", &hidden))?;
@@ -32,8 +32,8 @@ impl<'a> RepairedCopy<'a> {
         let mut scan = scan.ok_or_else(|| format::error(path, old))?;
         let file = copy.file.try_clone().map_err(at("write", &copy.hidden))?;
         let mut rewrite = Rewrite::new(&copy.hidden, file, old, &scan.header)?;
-        if is_corrupted {
-            rewrite.mark(corrupted(path))?;
+        if !damage.is_empty() {
+            rewrite.mark(damage.join("; "))?;
         }
         while let Some(part) = scan.next().map_err(at("read", path))? {
             rewrite.add(part, &scan.index)?;

@@ -106,6 +106,11 @@ pub(super) fn corrupted(path: &Path) -> String {
     format!("{name} had corrupted bytes, so messages may be missing or altered")
 }
 
+/// The same for a file that was cut after its recorder had written it.
+pub(super) fn lost_end(path: &Path) -> String {
+    format!("{} had lost its end", path.file_name().unwrap_or_default().to_string_lossy())
+}
+
 fn set_totals(node: &mut Node, times: Option<(u64, u64)>, messages: u64) {
     let (first, last) = times.unwrap_or_default();
     node.set("duration", Node::map([("nanoseconds", Node::number(last - first))]));

@@ -1,6 +1,7 @@
 //! Repairing one MCAP file.
 
 use super::copy::RepairedCopy;
+use super::description;
 use crate::check::contents::Contents;
 use crate::check::scan::Scan;
 use crate::error::{at, Error, Result};
@@ -23,11 +24,12 @@ pub struct Repaired {
 /// Repairs and closes one MCAP file. [`repair_bag`](crate::repair_bag) also updates `metadata.yaml`.
 ///
 /// Only an incomplete record at the end of the file is removed. Damaged chunks and other unreadable bytes stay in the
-/// file, in a record that readers skip. The disk needs room for a second copy of the file.
+/// file, in a record that readers skip. Such a file is marked as incomplete, and so is a short copy. The disk needs room
+/// for a second copy of the file.
 ///
 /// # Errors
 /// The file is still being written, is not an MCAP file, or cannot be replaced. The file is then unchanged.
-pub fn repair(path: &Path) -> Result<Repaired> {
+pub fn repair(path: &Path, is_short_copy: bool) -> Result<Repaired> {
     let path = &path.canonicalize().map_err(at("open", path))?;
     if path.is_dir() {
         return Err(Error::Folder { path: path.to_owned() });
@@ -48,7 +50,14 @@ pub fn repair(path: &Path) -> Result<Repaired> {
     if before.is_whole() {
         return Ok(Repaired { after: before.clone(), before, is_changed: false });
     }
-    let copy = RepairedCopy::write(path, &old, before.fault_count > 0)?;
+    let mut damage = Vec::new();
+    if before.fault_count > 0 {
+        damage.push(description::corrupted(path));
+    }
+    if is_short_copy {
+        damage.push(description::lost_end(path));
+    }
+    let copy = RepairedCopy::write(path, &old, &damage)?;
     let after = copy.read_back(&before)?;
     // Other recorders hold no lock. If one has written meanwhile, replacing the file would lose its messages.
     if age(&old).map_err(at("read", path))? != age_before {

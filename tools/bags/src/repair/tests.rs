@@ -139,7 +139,7 @@ fn cut(folder: &Path, compression: Compression) {
         std::fs::write(&file, &whole[..length]).expect("a file");
         let said = validate(&file).expect("it can be read");
         assert!(matches!(said.ending, Ending::Open { .. }) && said.faults.is_empty(), "{length}: {said:?}");
-        let Repaired { after, is_changed, .. } = repair(&file).expect("it can be repaired");
+        let Repaired { after, is_changed, .. } = repair(&file, false).expect("it can be repaired");
         assert!(is_changed && after.is_whole() && after.topics == said.topics, "{length}: {said:?}, {after:?}");
         let found = messages(&std::fs::read(&file).expect("the file"));
         let least = ends.iter().filter(|end| **end <= length).count();
@@ -188,7 +188,7 @@ fn flip(folder: &Path, compression: Compression) -> Vec<String> {
         if follow(&file, &all).is_some_and(|found| found != all) {
             return wrong("a follower finds a clean end, and not all messages");
         }
-        let after = match repair(&file) {
+        let after = match repair(&file, false) {
             Ok(Repaired { after, .. }) => after,
             Err(error) => return wrong(&error.to_string()),
         };

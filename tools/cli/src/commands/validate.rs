@@ -99,6 +99,9 @@ fn text(contents: &Contents, bag: &Files) -> String {
     lines.extend(contents.topics.iter().map(|topic| {
         format!("  {}   {}   {}", topic.name, topic.type_name, count(topic.messages as usize, "message"))
     }));
+    if contents.lacks_checksums {
+        lines.push("  its messages have no checksums, so altered bytes may go unnoticed".into());
+    }
     lines.iter().map(|line| format!("{}\n", plain(line))).collect::<String>() + &faults(contents)
 }
 
@@ -132,5 +135,6 @@ fn as_json(contents: &Contents) -> Value {
         "topics": topics.collect::<Vec<_>>(),
         "faults": contents.faults.iter().map(|one| json!({"at": one.at, "what": one.what})).collect::<Vec<_>>(),
         "fault_count": contents.fault_count,
+        "lacks_checksums": contents.lacks_checksums,
     })
 }

@@ -109,6 +109,6 @@ pub(super) fn check(file: &Path, count: u64) -> i32 {
 pub(super) fn cut_and_repair(file: &Path, count: u64) -> i32 {
     let cut = |file: File| file.set_len(file.metadata()?.len() - IMAGE as u64);
     File::options().write(true).open(file).and_then(cut).expect("the file can be cut");
-    let found = repair(file).expect("the file can be repaired").after;
+    let found = repair(file, false).expect("the file can be repaired").after;
     i32::from(!found.is_whole() || found.messages() != count - 1)
 }

@@ -77,6 +77,26 @@ fn the_player_steps_seeks_and_stops_as_its_services_ask() {
 }
 
 #[test]
+fn the_player_reports_damage_that_it_first_reads_after_a_seek_in_a_later_round() {
+    let robot = Robot::new();
+    let early = written::file(&robot.folder.join("x/x_0.mcap"), Mode::Plain, &[("/a", HOUR, 1)]);
+    written::file(&robot.folder.join("x/x_1.mcap"), Mode::Plain, &[("/a", 2 * HOUR, 2)]);
+    let mut bytes = std::fs::read(&early).expect("the file");
+    let chunk = mcap::Summary::read(&bytes).expect("a whole summary").expect("a summary").chunk_indexes.remove(0);
+    bytes[(chunk.chunk_start_offset + chunk.chunk_length - chunk.compressed_size / 2) as usize] ^= 1;
+    std::fs::write(&early, bytes).expect("the file is changed");
+    let scans = robot.listener("/a", Qos::default());
+    let mut player = robot.start(&["play", "x", "--start-paused", "--start-offset=1800", "--loop"]);
+    let ask = |name: &str, ty: &str, request: &[u8]| call(&robot, &format!("/rosbag2_player/{name}"), ty, request);
+    ask("burst", "Burst", &2u64.to_le_bytes());
+    assert_eq!([scans.take(), scans.take()], [Some(2), Some(2)], "the second round has begun");
+    assert_eq!((ask("seek", "Seek", &3600u64.to_le_bytes()), ask("play_next", "PlayNext", &[0])), (vec![1], vec![1]));
+    ask("stop", "Stop", &[0]);
+    assert_eq!(player.wait(), Some(0), "{:#?}", player.said());
+    assert_eq!(player.said().join("\n").matches("is damaged").count(), 1, "{:#?}", player.said());
+}
+
+#[test]
 fn the_recorder_pauses_splits_and_stops_as_its_services_ask() {
     let robot = Robot::new();
     let publisher = robot.publisher("/t", Qos::default());
