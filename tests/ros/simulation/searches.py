@@ -79,6 +79,7 @@ def a_program_that_the_end_of_the_duration_kills_passes_a_search(t: Trial) -> No
     command = ["--duration=5s", "python3", "-S", "-c", "import time\nwhile True: time.sleep(1)"]
     passes(t, "--seeds=2", *command)
     t.equal(sim(t, *command).status, 130, "the status of a single run")
+    t.check("seed 1 does not fail" in sim(t, "--shrink", "--seed=1", *command).messages, "--shrink finds a failure")
     search = sim(t, "--seeds=1", "--duration=5s", "sh", "-c", "kill -INT $$")
     t.equal(failed_seeds(search), {1}, f"another SIGINT: {search}")
 
@@ -112,7 +113,7 @@ def a_search_reports_that_the_command_fails_without_a_seed(t: Trial) -> None:
     command = ["python3", "-S", "-c", script]
     cause = sim(t, *command).messages.splitlines()[0]
     search = sim(t, "--seeds=2", *command)
-    t.check(f"fails even without a seed: status 1\n    {cause}" in search.messages, f"no {cause!r} in {search}")
+    t.check(f"without a seed, has failed: status 1\n    {cause}" in search.messages, f"no {cause!r} in {search}")
 
 
 @case()

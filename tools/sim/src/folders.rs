@@ -74,8 +74,9 @@ impl Folders {
         self.disk.join("tmp")
     }
 
-    /// Call this when the run has ended.
+    /// Call this when the run has ended. A search keeps the folders of some runs for long, so this frees the memory.
     pub fn move_temporary(&mut self) {
+        let _ = remove_dir_all(&self.memory);
         self.is_temporary_moved = rename(&self.temporary, self.results()).is_ok() || !self.temporary.exists();
     }
 

@@ -62,8 +62,8 @@ pub fn run(runner: &Runner, mut count: u64) -> Result<u8, Error> {
     };
     if plain.outcome.reason == Reason::Duration {
         say("even without a seed, the command runs until --duration. If it should end by itself, use --timeout");
-    } else if plain.outcome.status != 0 {
-        say(format_args!("the command fails even without a seed: {}", search.baseline.symptom_of(&plain.digest())));
+    } else if plain.outcome.status != 0 && interrupts::count() == 0 {
+        say(format_args!("the first run, without a seed, has failed: {}", search.baseline.symptom_of(&plain.digest())));
     }
     if !plain.outcome.is_overdue() {
         let mut running = Vec::new();
@@ -96,10 +96,10 @@ fn run_undisturbed(runner: &Runner) -> Result<Trial, Error> {
         own.outcome.status != 0 && (host.outcome.status == 0 || on_host.lacks_a_failed_test(&own.digest()))
     };
     // The first run may have failed only because it was the first.
-    if !is_worse(&own) || !is_worse(&runner.run(plan)?) {
+    if host.outcome.is_overdue() || !is_worse(&own) || !is_worse(&runner.run(plan)?) {
         return Ok(own);
     }
-    say("the command fails on a network of its own, and not on the host's. So the seeds run as with --network=host");
+    say("a test fails on a network of its own, and not on the host's. So the seeds run as with --network=host");
     runner.network.replace(host_network);
     Ok(host)
 }

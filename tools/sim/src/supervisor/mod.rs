@@ -181,7 +181,7 @@ fn conclude(course: Course, setting: Setting) -> Result<Outcome, Error> {
         Reason::CommandEnded if has_deadlocked_node && command_status == 0 => Reason::Deadlock,
         reason => reason,
     };
-    let is_of_search = matches!(setting.plan.purpose, Purpose::Search | Purpose::Alone);
+    let is_of_search = !matches!(setting.plan.purpose, Purpose::Single | Purpose::Check { .. });
     let mut mistakes = staging.missed();
     mistakes.extend(server.actions.missed());
     for mistake in &mistakes {

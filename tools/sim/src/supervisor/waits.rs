@@ -83,11 +83,9 @@ pub fn describe_waits(world: &World) -> String {
             waits.entry(wait(id)).or_default().push(world.members.threads[&id].number.to_string());
         }
         let waits = waits.iter().map(|(what, numbers)| format!("{what} (thread {})", numbers.join(", ")));
-        // A test suite has destroyed most of the nodes that it has ever created.
-        let nodes = BTreeSet::from_iter(process.actor.endpoints.values().map(|endpoint| endpoint.node.as_str()));
-        let nodes = if nodes.is_empty() { String::new() } else { format!(" ({})", Vec::from_iter(nodes).join(", ")) };
-        text +=
-            &format!("\n  the threads of {}{nodes} wait for: {}", process.program, Vec::from_iter(waits).join("; "));
+        // As in all reports, the first node names the process. A test suite creates hundreds of others.
+        let node = process.actor.nodes.first().map_or(String::new(), |node| format!(" ({node})"));
+        text += &format!("\n  the threads of {}{node} wait for: {}", process.program, Vec::from_iter(waits).join("; "));
         let mut silent = BTreeSet::new();
         for endpoint in process.actor.endpoints.values() {
             let (node, name) = (&endpoint.node, &endpoint.name);
