@@ -1,6 +1,7 @@
 """A DDS node on the computer of the bridge."""
 import copy
 import signal
+from pathlib import Path
 
 from support import system
 from support.case import case
@@ -16,10 +17,11 @@ IMAGES = 5
 
 @case("dds-local-viewer")
 def local_viewer(stage: Stage) -> None:
-    """A viewer that is off the CPU when a best-effort image is published gets that image."""
-    def sent() -> int:
-        topics = [topic for status in stage.status(robot) for topic in status["topics"]]
-        return sum(topic["messages"] for topic in topics if topic["name"] == "/image")
+    """A viewer that is off the CPU when a best-effort image is published gets that image. The bridge waits for it for
+    a second, so the viewer continues as soon as its receive buffer has filled."""
+    def unread_bytes() -> int:
+        sockets = Path(f"/proc/{viewer.program.pid}/net/udp").read_text().splitlines()[1:]
+        return max(int(socket.split()[4].split(":")[1], 16) for socket in sockets)
 
     robot, _, _ = robot_and_laptop(stage)
     start_bridge(stage, robot)
@@ -33,10 +35,9 @@ def local_viewer(stage: Stage) -> None:
         return bool(received[0])
     viewer.until(has_short_message, "received", "/image")
     for count in range(1, IMAGES + 1):
-        before = sent()
         viewer.program.signal(signal.SIGSTOP)
         system.wait_for_state(viewer.program.pid, "T")
         camera.do("publish_bytes", "/image", IMAGE)
-        stage.wait(lambda: sent() == before and "the bridge has not written the image")
+        stage.wait(lambda: unread_bytes() < IMAGE / 10 and "the bridge has not begun to send the image")
         viewer.program.signal(signal.SIGCONT)
         viewer.until(lambda received: received[0].count(IMAGE) == count, "received", "/image")
