@@ -31,6 +31,12 @@ fn is_of_hang(line: &str) -> bool {
     ["shoal sim: deadlock", "shoal sim: nothing happens", "shoal sim: hang"].iter().any(|start| line.starts_with(start))
 }
 
+/// Whether unittest or pytest begins its report on a failed test with this line.
+fn is_heading(line: &str) -> bool {
+    let title = line.strip_prefix('_').and_then(|rest| rest.trim_start_matches('_').strip_prefix(' '));
+    title.is_some_and(|title| !title.starts_with('_')) || line.starts_with("FAIL: ") || line.starts_with("ERROR: ")
+}
+
 fn alarm_of(line: &str) -> Option<Alarm> {
     if line.starts_with("shoal sim: ") {
         return is_of_hang(line).then_some(Alarm::Error);
@@ -41,8 +47,8 @@ fn alarm_of(line: &str) -> Option<Alarm> {
     // The forms of googletest, `cargo test` and `pytest -v`. Elsewhere within a line, the word may be a printed value.
     let has_failed = line.contains("[  FAILED  ]") || line.ends_with("... FAILED");
     let has_failed = has_failed || (names_pytest_test(line) && line.contains(" FAILED"));
-    // A log that pytest has captured has several spaces after its level.
-    let is_named = |start: &&str| line.strip_prefix(start).is_some_and(|name| !name.starts_with(' '));
+    // A log that pytest has captured has several spaces after its level. A bracket begins pytest's progress.
+    let is_named = |start: &&str| line.strip_prefix(start).is_some_and(|name| !name.starts_with([' ', '[']));
     if has_failed || ["FAILED ", "FAILED: ", "FAIL: ", "FAIL ", "ERROR: ", "ERROR "].iter().any(is_named) {
         return Some(Alarm::Verdict);
     }
@@ -58,7 +64,8 @@ fn alarm_of(line: &str) -> Option<Alarm> {
         return Some(Alarm::Error);
     }
     let lowercase = line.to_lowercase();
-    ["error", "fail", "fatal"].iter().any(|word| lowercase.contains(word)).then_some(Alarm::Complaint)
+    let complains = ["error", "fail", "fatal"].iter().any(|word| lowercase.contains(word));
+    (complains || is_heading(line)).then_some(Alarm::Complaint)
 }
 
 /// The text without the escape sequences of a terminal.
@@ -182,7 +189,9 @@ impl Digest {
             }
             let has_room = |alarm: &Alarm| known.len() < MAX_ALARMS * if *alarm == Alarm::Complaint { 1 } else { 2 };
             if let Some(alarm) = alarm_of(line.trim_end()).filter(has_room) {
-                if known.insert(pattern_of(&line)) {
+                // The reports on two tests may have the same line.
+                let heading = digest.alarms.iter().rposition(|(_, earlier)| is_heading(earlier) && !is_heading(&line));
+                if known.insert((heading, pattern_of(&line))) {
                     digest.alarms.push((alarm, line.clone()));
                 }
             }
@@ -227,10 +236,12 @@ impl Baseline {
         Symptom::of(output, &BTreeSet::new()) == self.symptom && !self.lacks_a_failed_test(output)
     }
 
-    /// A suite may have a test that always fails, also before the one that a seed has made fail.
+    /// A suite may have tests that fail without a seed, too. They count only if no other test has failed.
     pub fn symptom_of(&self, output: &Digest) -> Symptom {
-        if self.is_like(output) {
-            return Symptom::of(output, &BTreeSet::new());
+        let whole = Symptom::of(output, &BTreeSet::new());
+        let have_failed_tests = whole.names_a_test && self.symptom.names_a_test;
+        if (have_failed_tests || whole == self.symptom) && !self.lacks_a_failed_test(output) {
+            return whole;
         }
         Symptom::of(output, &self.usual)
     }
@@ -250,17 +261,16 @@ impl Symptom {
     fn of(output: &Digest, usual: &BTreeSet<String>) -> Self {
         let status = output.status;
         let is_new = |line: &&String| status != 0 && !usual.contains(&pattern_of(line));
-        // unittest and pytest report the errors of a failed test at their end. Earlier ones may be those of any thread.
-        let is_of_report = |line: &String| ["FAIL: ", "ERROR: ", "E   "].iter().any(|start| line.starts_with(start));
-        let report = output.alarms.iter().position(|(_, line)| is_of_report(line) && is_new(&line)).unwrap_or(0);
+        // After a deadlock the command gets SIGINT. What it then prints counts only for a test that had failed before.
+        let deadlock = output.alarms.iter().position(|(_, line)| line.starts_with("shoal sim: deadlock at"));
+        let has_failed = |(kind, line): &(_, String)| *kind == Alarm::Verdict && line.contains("FAIL") && is_new(&line);
+        let end = deadlock.filter(|index| !output.alarms[..*index].iter().any(has_failed));
+        let alarms = end.map_or(&output.alarms[..], |index| &output.alarms[..=index]);
+        // Other errors than those below the heading of a newly failed test may be those of any thread or test.
+        let report = alarms.iter().skip_while(|(_, line)| !is_heading(line) || !is_new(&line));
         let first = |kind| {
-            let preferred = if matches!(kind, Alarm::Error | Alarm::Detail) { &output.alarms[report..] } else { &[] };
-            preferred
-                .iter()
-                .chain(&output.alarms)
-                .filter(|(alarm, _)| *alarm == kind)
-                .map(|(_, line)| line)
-                .find(is_new)
+            let own = report.clone().find(|(alarm, _)| *alarm == kind && matches!(kind, Alarm::Error | Alarm::Detail));
+            own.or(alarms.iter().find(|(alarm, line)| *alarm == kind && is_new(&line))).map(|(_, line)| line)
         };
         let kinds = [Alarm::Program, Alarm::Verdict, Alarm::Error, Alarm::Detail];
         let mut lines = Vec::from_iter(kinds.into_iter().filter_map(first));
@@ -410,11 +420,65 @@ mod tests {
     fn the_traceback_of_another_thread_is_not_the_error_of_a_test() {
         let output = ".FException in thread Thread-2:\nAttributeError: handle\nFAIL: test_b\nAssertionError: 0 != 1";
         assert_eq!(symptom(1, output).lines, ["FAIL: test_b", "AssertionError: 0 != 1"]);
-        let report = "E   assert 0 == 1\nt.py:8: AssertionError\nFAILED t.py::b - assert 0 == 1";
+        let report = "___ b ___\nE   assert 0 == 1\nt.py:8: AssertionError\nFAILED t.py::b - assert 0 == 1";
         for other in ["AttributeError: handle", "  File \"a.py\", line 3, in f\nKeyError: 1", "a.py:3: KeyError"] {
             assert!(symptom(1, &format!("{other}\n{report}")) == symptom(1, report), "{other} before the report");
             assert!(symptom(1, &format!("{report}\n{other}")) == symptom(1, report), "{other} after the report");
         }
+    }
+
+    #[test]
+    fn what_the_signal_after_a_deadlock_causes_is_not_the_failure() {
+        let hang = "t.py::b \nshoal sim: deadlock at 1.0 s";
+        for after in ["t.py:9: KeyboardInterrupt", "t.py::c FAILED\nE   Failed: DID NOT RAISE\nt.py:54: Failed"] {
+            assert_eq!(symptom(124, &format!("{hang}\n{after}")).lines, ["t.py::b has not ended", "deadlock at 1.0 s"]);
+        }
+        let (first, report) = ("t.py::a FAILED", "___ a ___\nE   assert 0\nt.py:3: AssertionError");
+        assert!(symptom(124, &format!("{first}\n{hang}\n{report}")) == symptom(1, &format!("{first}\n{report}")));
+    }
+
+    #[test]
+    fn each_subset_of_the_tests_that_fail_without_a_seed_is_named_by_its_first() {
+        let digest = |failing: u8, noise: &str| {
+            let tests = || (0..3).filter(move |test| failing & (1 << test) != 0);
+            let verdicts = tests().map(|test| format!("t.py::test_{test} FAILED"));
+            let reports = tests().flat_map(|test| ["E   assert 0".into(), format!("t.py:{test}: AssertionError")]);
+            Digest::of(1, verdicts.chain(reports).chain([noise.into()]))
+        };
+        let baseline = Baseline::of(&digest(0b111, "3 failed"));
+        for failing in 1..0b111_u8 {
+            let test = failing.trailing_zeros();
+            let right = format!("t.py::test_{test} FAILED\nE   assert 0\nt.py:{test}: AssertionError");
+            for noise in ["some failed, some passed", "RuntimeError: of another thread"] {
+                assert_eq!(baseline.symptom_of(&digest(failing, noise)).lines.join("\n"), right);
+            }
+        }
+    }
+
+    #[test]
+    fn a_test_gets_its_own_error_whatever_the_other_tests_print() {
+        let digest = |failures: &[(&str, &str)]| {
+            let verdicts = failures.iter().map(|(test, _)| format!("t.py::T::{test} FAILED [ 5%]"));
+            let report = |(test, error): &(&str, &str)| {
+                let frames = format!("___ T.{test} ___\n{error}.py:1: in f\n_ _ _ _");
+                Vec::from_iter(format!("{frames}\nE   {error}\n{test}.py:3: {error}").lines().map(String::from))
+            };
+            Digest::of(1, verdicts.chain(failures.iter().flat_map(report)))
+        };
+        let baseline = Baseline::of(&digest(&[("always", "KeyError")]));
+        for usual in ["KeyError", "RuntimeError"] {
+            for new in ["KeyError", "RuntimeError", "TypeError"] {
+                let right = ["t.py::T::race FAILED [ 5%]".into(), format!("E   {new}"), format!("race.py:3: {new}")];
+                for failures in [[("always", usual), ("race", new)], [("race", new), ("always", usual)]] {
+                    assert_eq!(baseline.symptom_of(&digest(&failures)).lines, right);
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_verdict_after_the_output_of_a_test_names_no_test() {
+        assert_eq!(symptom(1, "t.py::a output\nFAILED [ 11%]\nFAILED t.py::a").lines, ["FAILED t.py::a"]);
     }
 
     #[test]

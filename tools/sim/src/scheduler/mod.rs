@@ -130,6 +130,7 @@ impl Thread {
     }
 }
 
+#[derive(Default)]
 pub struct Scheduler {
     /// Sorted by ID.
     threads: Vec<Thread>,
@@ -144,15 +145,7 @@ pub struct Scheduler {
 
 impl Scheduler {
     pub fn new() -> Self {
-        Self {
-            threads: Vec::new(),
-            created: 0,
-            tickets: 0,
-            last_sweep: START,
-            has_run_since_sweep: false,
-            latest: None,
-            has_run_again: false,
-        }
+        Self { last_sweep: START, ..Self::default() }
     }
 
     /// Adds a running thread.

@@ -132,15 +132,13 @@ impl Course<'_> {
         self.server.actions.deadlocks.is_at_a_standstill = true;
         let has_deadlocked_node = self.server.actions.deadlocks.report(&mut self.world, 0, 0).is_some();
         let (now, waits) = (Elapsed(self.world.now()), waits::describe_waits(&self.world));
-        let problem = "every thread waits, and none has a timeout";
+        let problem = format!("every thread waits, and none has a timeout{waits}");
         let may_wait = self.limit != NEVER && self.watchdog.timeout != Some(self.limit - START);
         if has_deadlocked_node || !may_wait {
-            self.world.journal.say(format_args!("deadlock at {now}: {problem}{waits}"));
+            self.world.journal.say(format_args!("deadlock at {now}: {problem}"));
             self.end(Reason::Deadlock);
         } else {
-            self.world
-                .journal
-                .say(format_args!("nothing happens from {now} to the end of --duration: {problem}{waits}"));
+            self.world.journal.say(format_args!("nothing happens from {now} to the end of --duration: {problem}"));
         }
     }
 

@@ -332,9 +332,8 @@ fn waits_in_a_circle(world: &World, id: ThreadId) -> Option<String> {
 
 /// The supervisor does not see a callback return. It only sees the executor wait again.
 fn place_of(Point { action, what, .. }: &Point) -> String {
-    if *action == Action::Timer {
-        format!("in or after the callback of its timer with a period of {what}")
-    } else {
-        format!("in or after its callback of {what}")
+    match action {
+        Action::Timer => format!("in or after the callback of its timer with a period of {what}"),
+        _ => format!("in or after its callback of {what}"),
     }
 }
