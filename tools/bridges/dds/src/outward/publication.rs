@@ -398,8 +398,7 @@ impl Publication {
                     shared.counter.add(Traffic { dropped, ..Traffic::message(length) });
                 }
                 for (host, count) in skipped {
-                    let reason =
-                        format_args!("the bridge has not sent them to {host}, because earlier ones still waited");
+                    let reason = format!("the bridge has not sent them to {host}, because earlier ones still waited");
                     self.host_losses.entry(host).or_default().report(now, topic, count, reason);
                 }
                 self.review_deliveries(now, &mut **writer, relays, shared);

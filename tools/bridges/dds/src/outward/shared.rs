@@ -27,7 +27,7 @@ impl Shared {
         for Doubt { reader, is_silent } in review.doubts {
             let place = writer.host(&reader).map_or_else(|| peer_name(reader.participant()), |host| host.to_string());
             let sign = if is_silent { "does not answer" } else { "has asked for some of them again" };
-            let reason = format_args!(
+            let reason = format!(
                 "newer ones have replaced them before a reliable DDS reader at {place} acknowledged them. The reader \
                  {sign}"
             );

@@ -163,7 +163,7 @@ impl Route {
             let link = site.and_then(|site| links.to(site));
             let measured = link.and_then(|link| Some(format!(". To {}, {}", link.address, link.reading()?)));
             let measured = measured.unwrap_or_default();
-            let reason = format_args!("they were outdated before they could go to {peer}{measured}");
+            let reason = format!("they were outdated before they could go to {peer}{measured}");
             self.losses.report(now, name, count, reason);
         }
     }
