@@ -50,17 +50,26 @@ pub fn documentation(prefix: &Prefix) -> Result<Counts, Failure> {
     logged("doc", cargo)
 }
 
-/// Checks that the oldest supported Rust compiles all that users install, except the Zenoh bridge, without a warning.
+/// Checks that the oldest supported Rust compiles all that users install, without a warning.
 pub fn oldest_rust(prefix: &Prefix) -> Result<Counts, Failure> {
-    const VERSION: &str = concat!(env!("CARGO_PKG_RUST_VERSION"), ".0");
+    const ZENOH_MANIFEST: &str = include_str!("../../tools/bridges/zenoh/Cargo.toml");
+    let of_zenoh = ZENOH_MANIFEST.lines().find_map(|line| line.strip_prefix("rust-version = "));
+    let of_zenoh = of_zenoh.expect("the Zenoh bridge needs a newer Rust than the rest").trim_matches('"');
     // xtask is among them, because it builds the Debian package.
-    const PACKAGES: [&str; 4] = ["rmw_shoal", "shoal-cli", "shoal-bridge-dds", "xtask"];
-    let Some(mut cargo) = toolchain::cargo(VERSION)? else {
-        return Ok(Counts::skip("oldest-rust", &format!("rustup cannot install Rust {VERSION}")));
+    let packages = ["rmw_shoal", "shoal-cli", "shoal-bridge-dds", "xtask"];
+    let mut counts = check_with(env!("CARGO_PKG_RUST_VERSION"), &packages, prefix)?;
+    counts += check_with(of_zenoh, &["shoal-bridge"], prefix)?;
+    Ok(counts)
+}
+
+fn check_with(rust: &str, packages: &[&str], prefix: &Prefix) -> Result<Counts, Failure> {
+    let name = format!("rust-{rust}");
+    let Some(mut cargo) = toolchain::cargo(&format!("{rust}.0"))? else {
+        return Ok(Counts::skip(&name, &format!("rustup cannot install Rust {rust}")));
     };
     cargo.envs(run::UNOPTIMIZED).env("RUSTFLAGS", "-D warnings");
     cargo.args(["check", "--locked", "--target-dir"]).arg(paths::target().join("oldest-rust"));
-    cargo.args(PACKAGES.map(|name| format!("--package={name}")));
+    cargo.args(packages.iter().map(|name| format!("--package={name}")));
     plugin::with_prefix(&mut cargo, prefix)?;
-    logged("oldest-rust", cargo)
+    logged(&name, cargo)
 }
