@@ -4,6 +4,8 @@ import contextlib
 import json
 import random
 import sqlite3
+import struct
+import zlib
 from pathlib import Path
 from typing import NamedTuple
 
@@ -63,6 +65,10 @@ def write_mcap(path: Path, plan: Plan, topics: list[Topic], messages: list[Messa
         if plan.damage == "attachment":
             writer.add_attachment(0, 0, "camera.yaml", "text/yaml", ATTACHMENT)
         writer.finish()
+    # As in rosbag2, the summary has a checksum even if the chunks have none. This writer has one switch for both.
+    data = path.read_bytes()
+    (summary,) = struct.unpack_from("<Q", data, len(data) - 28)
+    path.write_bytes(data[:-12] + struct.pack("<I", zlib.crc32(data[summary:-12])) + data[-8:])
 
 
 def write_sqlite(path: Path, topics: list[Topic], messages: list[Message]) -> None:

@@ -182,11 +182,8 @@ class Judge:
         changed = files.damage(path, self.plan.damage, self.draw)
         elsewhere = [message for other in bag if other != path for message in bag[other]]
         validated = run("validate", "--strict", self.bag)
-        is_checked = self.plan.has_chunk_checksums or self.plan.damage in ("cut", "missing")
-        # The file's one checksum does not cover its summary.
-        if is_checked or changed.start < chunks[-1].chunk_start_offset + chunks[-1].chunk_length:
-            self.check(validated.status in FAILURES, f"validate passes the bytes {changed} of {path.name}")
-        if is_checked:
+        self.check(validated.status in FAILURES, f"validate passes the bytes {changed} of {path.name}")
+        if self.plan.has_chunk_checksums or self.plan.damage in ("cut", "missing"):
             self.judge_damaged_playback(elsewhere, validated)
         if self.plan.damage == "cut":
             self.judge_cut(path, "short copy" in validated.text, is_last=path == list(bag)[-1])
