@@ -1,6 +1,5 @@
-//! Faults: processes are killed, files are damaged and limits are reached, and the others go on.
+//! Faults: processes are killed, file systems are full and limits are reached, and the others go on.
 
-mod damaged_files;
 mod full_file_system;
 mod killed_lender;
 mod killed_publisher;

@@ -1,12 +1,14 @@
 //! Somebody writes over the files of a domain, or cuts them short, while contexts use them.
+//!
+//! These tests have a program of their own, because a process that has lost a page never reads ahead again.
 
 use std::fs::File;
 use std::os::unix::fs::{FileExt, PermissionsExt};
 use std::time::Duration;
 
-use crate::common::loans::{borrower, lender, send_loan, take_loan, LARGE};
-use crate::common::{self, *};
 use shoal_rmw::{graph, wait, Client, Error, History, Qos, Service, Subscription, Waitable};
+use shoal_test_fixtures::loans::{borrower, lender, send_loan, take_loan, LARGE};
+use shoal_test_fixtures::{self as common, *};
 use shoal_test_support::patience;
 
 /// Opens the files of the domain whose names contain `part`, for writing.
