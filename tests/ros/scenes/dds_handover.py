@@ -1,8 +1,13 @@
 """Two robots talk through their DDS bridges, while Zenoh bridges between them come and go."""
 import itertools
+import os
+import signal
 import time
+from typing import Any
 
+from support import system
 from support.case import case
+from support.expected_failures import EXPECTED_FAILURES
 from support.process import Process
 
 from .dds import LATCHED, Agent, connect, running_link, send, start_bridge
@@ -13,6 +18,8 @@ from .stage import PORT, Stage
 #: DDS has to take over from a silent Zenoh link within this many seconds, which is half of `--link-timeout`.
 LONGEST_SILENCE = 5
 
+UNCOUNTED_LOSS = "a handover to DDS can lose a message without counting it"
+
 MISSIONS = [7, 8, 9]
 HISTORY = LATCHED | {"depth": 10}
 
@@ -20,7 +27,7 @@ HISTORY = LATCHED | {"depth": 10}
 class Flow:
     """A topic from one robot to the other, on which each number is published once."""
 
-    def __init__(self, publisher: Agent, subscriber: Agent, topic: str) -> None:
+    def __init__(self, publisher: Agent, subscriber: Agent, topic: str, qos: dict[str, Any] | None = None) -> None:
         self.stage = publisher.stage
         self.publisher = publisher
         self.subscriber = subscriber
@@ -32,7 +39,7 @@ class Flow:
         self.settled: list[int] = []
         #: The numbers that were published during the current handover.
         self.in_transit: list[int] = []
-        connect(publisher, subscriber, topic, {})
+        connect(publisher, subscriber, topic, qos or {})
         self.send()
 
     def send(self) -> None:
@@ -46,9 +53,12 @@ class Flow:
         before = self.published
 
         def missing() -> str:
-            self.in_transit.append(self._publish())
+            self.publish_in_transit()
             return "" if max(self._received()) > before else f"nothing arrives on {self.topic}"
         self.stage.wait(missing)
+
+    def publish_in_transit(self) -> None:
+        self.in_transit.append(self._publish())
 
     def follow_handover(self, to_dds: bool) -> list[str]:
         """Keeps publishing until only the new bridge carries the topic. The next message has to arrive.
@@ -130,6 +140,36 @@ def silent_zenoh(stage: Stage) -> None:
     stage.note(f"DDS has taken over after {silence:.1f} s")
 
 
+@case("dds-late-handover")
+def late_handover(stage: Stage) -> None:
+    """A KEEP_ALL message is published after Zenoh has ended and before DDS takes over. It arrives, or is counted."""
+    def sending_bridge() -> dict[str, Any]:
+        return next(status for status in stage.status(a.host) if "dds" in status)
+
+    def overlap() -> str:
+        pose.send()
+        is_sending = any(topic["per_second"]["messages"] for topic in sending_bridge()["topics"])
+        return "DDS still carries the topic too" if is_sending else ""
+
+    a, b, link = robots_on_dds(stage)
+    pose = Flow(a, b, "/pose", {"keep_all": True})
+    bridges = stage.join(link)
+    stage.wrong += pose.follow_handover(to_dds=False)
+    stage.wait(overlap)
+    worker = sending_bridge()["worker_pid"]
+    os.kill(worker, signal.SIGSTOP)
+    system.wait_for_state(worker, "T")
+    stage.kill_bridge(bridges[1])
+    pose.publish_in_transit()
+    os.kill(worker, signal.SIGCONT)
+    stage.wrong += pose.follow_handover(to_dds=True)
+    stage.wrong = EXPECTED_FAILURES.judge("hosts dds-late-handover", stage.wrong)
+
+
+def is_known_loss(failure: str) -> bool:
+    return failure.endswith("lost and not counted") and EXPECTED_FAILURES.excuse(UNCOUNTED_LOSS)
+
+
 @case("dds-handover")
 def handover(stage: Stage) -> None:
     """A filtered Zenoh link takes nothing from DDS, and DDS takes over from a stopped and from a killed Zenoh bridge.
@@ -167,7 +207,9 @@ def handover(stage: Stage) -> None:
         bridges = stage.join(link, patience)
         check_handover([pose, battery], to_dds=False)
         end(bridges[ending])
+        earlier = len(stage.wrong)
         check_handover([pose, battery], to_dds=True)
+        stage.wrong[earlier:] = [failure for failure in stage.wrong[earlier:] if not is_known_loss(failure)]
         stop(bridges[1 - ending])
     b.do("subscribe", "/mission", HISTORY)
     b.until(lambda received: MISSIONS[-1] in received[1], "received", "/mission")
