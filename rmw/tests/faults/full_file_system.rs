@@ -351,6 +351,7 @@ fn each_call_says_how_many_bytes_a_full_file_system_lacks_and_works_once_there_i
         // SAFETY: takes no pointer.
         let page = unsafe { libc::sysconf(libc::_SC_PAGESIZE) } as u64;
         let afterwards = |pages| {
+            watchdog();
             let space = Space::new(pages * page);
             scenario(&space);
             let leftovers = (left(Path::new(ROOT)), used(Path::new(ROOT)));
