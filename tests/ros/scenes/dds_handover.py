@@ -146,10 +146,15 @@ def late_handover(stage: Stage) -> None:
     def sending_bridge() -> dict[str, Any]:
         return next(status for status in stage.status(a.host) if "dds" in status)
 
+    def sent_on_dds() -> int:
+        return sum(topic["messages"] for topic in sending_bridge()["topics"])
+
     def overlap() -> str:
+        before = sent_on_dds()
         pose.send()
-        is_sending = any(topic["per_second"]["messages"] for topic in sending_bridge()["topics"])
-        return "DDS still carries the topic too" if is_sending else ""
+        arrival = time.time()
+        stage.wait(lambda: sending_bridge()["time"] <= arrival and "the DDS bridge has written no new status")
+        return "DDS still carries the topic too" if sent_on_dds() > before else ""
 
     a, b, link = robots_on_dds(stage)
     pose = Flow(a, b, "/pose", {"keep_all": True})
