@@ -18,6 +18,9 @@ from .stage import PORT, Stage
 #: DDS has to take over from a silent Zenoh link within this many seconds, which is half of `--link-timeout`.
 LONGEST_SILENCE = 5
 
+#: When DDS takes over, it repeats no message that is older than this many seconds.
+REPEATED = 1.5
+
 UNCOUNTED_LOSS = "a handover to DDS can lose a message without counting it"
 
 MISSIONS = [7, 8, 9]
@@ -75,6 +78,9 @@ class Flow:
         self.stage.wait(missing)
         self.send()
         return self._judge_handover()
+
+    def has_newest(self) -> bool:
+        return self.published in self._received()
 
     def check_outside_handovers(self) -> None:
         received = [number for number in self._received() if number in self.settled]
@@ -142,7 +148,10 @@ def silent_zenoh(stage: Stage) -> None:
 
 @case("dds-late-handover")
 def late_handover(stage: Stage) -> None:
-    """A KEEP_ALL message is published after Zenoh has ended and before DDS takes over. It arrives, or is counted."""
+    """Messages are published after Zenoh has ended and before DDS takes over. Each arrives, or is counted as lost.
+
+    The publisher of /pose publishes two messages in that time, and each other publisher one.
+    """
     def sending_bridge() -> dict[str, Any]:
         return next(status for status in stage.status(a.host) if "dds" in status)
 
@@ -151,22 +160,40 @@ def late_handover(stage: Stage) -> None:
 
     def overlap() -> str:
         before = sent_on_dds()
-        pose.send()
+        for flow in flows:
+            flow.send()
         arrival = time.time()
         stage.wait(lambda: sending_bridge()["time"] <= arrival and "the DDS bridge has written no new status")
-        return "DDS still carries the topic too" if sent_on_dds() > before else ""
+        return "DDS still carries the topics too" if sent_on_dds() > before else ""
+
+    def repetition() -> str:
+        is_over = all(flow.has_newest() for flow in flows) or time.monotonic() > start + REPEATED
+        return "" if is_over else "DDS has not repeated the newest messages"
 
     a, b, link = robots_on_dds(stage)
-    pose = Flow(a, b, "/pose", {"keep_all": True})
+    pose = Flow(a, b, "/pose")
+    slow_flows = [Flow(a, b, "/goal"), Flow(a, b, "/order", {"keep_all": True})]
+    flows = [*slow_flows, pose]
     bridges = stage.join(link)
-    stage.wrong += pose.follow_handover(to_dds=False)
+    for flow in flows:
+        stage.wrong += flow.follow_handover(to_dds=False)
     stage.wait(overlap)
     worker = sending_bridge()["worker_pid"]
     os.kill(worker, signal.SIGSTOP)
     system.wait_for_state(worker, "T")
     stage.kill_bridge(bridges[1])
-    pose.publish_in_transit()
+    for flow in flows:
+        a.expect(0, "matched", flow.topic)
+    start = time.monotonic()
+    for flow in [*flows, pose]:
+        flow.publish_in_transit()
     os.kill(worker, signal.SIGCONT)
+    stage.wait(repetition)
+    # The newest message of /pose was published last. If it is too old as well, the machine has delayed the takeover.
+    is_late = not pose.has_newest()
+    for flow in slow_flows:
+        failures = flow.follow_handover(to_dds=True)
+        stage.wrong += [failure for failure in failures if not (is_late and is_known_loss(failure))]
     stage.wrong += pose.follow_handover(to_dds=True)
     stage.wrong = EXPECTED_FAILURES.judge("hosts dds-late-handover", stage.wrong)
 

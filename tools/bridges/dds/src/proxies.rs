@@ -231,8 +231,8 @@ fn report_handovers(before: &Imports, imports: &Imports) {
             log::warn!("{text}. Messages may be lost without being counted, or arrive again. Upgrade that robot");
         } else if is_to_dds {
             log::warn!(
-                "{text}. If a publisher has sent more than its depth meanwhile, or is KEEP_ALL, messages may be lost \
-                 without being counted. A subscription that has just started may get those of the last 1.5 s"
+                "{text}. Messages that Zenoh has not delivered may be lost without being counted. A subscription that \
+                 has just started may get messages of the last 1.5 s"
             );
         } else {
             log::info!("{text}");

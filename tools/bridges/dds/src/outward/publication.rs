@@ -126,11 +126,11 @@ impl Publication {
         }
     }
 
-    /// Makes a new publication begin with the messages since this time, as far as they are within the publisher's depth.
-    /// A latched publisher's are in the writer anyway, and a lossless stream must not repeat messages.
+    /// Makes a new publication begin with the messages since this time, as far as the publisher still has them. While
+    /// nothing reads a publisher, it keeps only its newest message. A latched publisher's are in the writer anyway.
     pub(super) fn go_back(&mut self, since: Time) {
         let qos = &self.publisher.qos;
-        if history(qos) == 0 && !is_lossless(qos) {
+        if history(qos) == 0 {
             self.since = Some(since);
             self.cursor.add_history(self.publisher.progress.head, depth(qos), false);
         }
