@@ -51,7 +51,7 @@ fn read(path: &Path, is_thorough: bool) -> Result<Contents> {
     let (storage, packing) = format::of(path, &file).unwrap_or((Storage::Mcap, None));
     let contents = match (storage, packing) {
         (Storage::Mcap, None) => mcap_file(path, &file, found.len(), is_thorough),
-        (Storage::Mcap, Some(_)) => packed::validate(path, found.len()),
+        (Storage::Mcap, Some(packing)) => packed::validate(path, &file, packing, found.len()),
         (Storage::Sqlite, _) => stored::sqlite(path, found.len(), is_thorough),
         (Storage::Journal, _) => stored::journal(path, found.len()),
     };

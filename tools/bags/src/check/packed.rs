@@ -2,15 +2,19 @@
 
 use super::contents::{Contents, Ending};
 use super::faults::Faults;
-use crate::error::Result;
+use crate::error::{at, Result};
 use crate::file::index::Index;
+use crate::file::packed::{unpacked, Packing};
 use crate::follow::follower::{Follower, Next};
+use mcap::records::op;
 use shoal_rmw::Outcome;
+use std::fs::File;
+use std::io::{self, Read};
 use std::path::Path;
 
 /// Reads the file up to the first fault. Offsets in the decompressed stream mean nothing in the compressed file, so the
 /// fault is reported at offset 0.
-pub(super) fn validate(path: &Path, bytes: u64) -> Result<Contents> {
+pub(super) fn validate(path: &Path, file: &File, packing: Packing, bytes: u64) -> Result<Contents> {
     let (mut counted, mut faults) = (Index::default(), Faults::default());
     let mut follower = Follower::open(path)?;
     let ending = loop {
@@ -25,10 +29,35 @@ pub(super) fn validate(path: &Path, bytes: u64) -> Result<Contents> {
             Err(error) => return Err(error),
         }
     };
+    let lacks_checksums = follower.messages() > 0 && !has_checksums(file, packing).map_err(at("read", path))?;
     let mut index = follower.into_topics();
     index.counts = counted.counts;
     index.times = counted.times;
-    Ok(Contents { ending, ..Contents::of_index(path, bytes, &index) }.with(faults))
+    Ok(Contents { ending, lacks_checksums, ..Contents::of_index(path, bytes, &index) }.with(faults))
+}
+
+/// Whether the compression has a checksum, or else the first chunk. Writers give a checksum to all chunks or to none.
+fn has_checksums(file: &File, packing: Packing) -> io::Result<bool> {
+    if packing.has_checksum(file)? {
+        return Ok(true);
+    }
+    let mut records = unpacked(file, packing)?;
+    let mut skipped = mcap::MAGIC.len() as u64;
+    loop {
+        io::copy(&mut records.by_ref().take(skipped), &mut io::sink())?;
+        let mut head = [0; 9];
+        records.read_exact(&mut head)?;
+        let [opcode, length @ ..] = head;
+        match opcode {
+            op::MESSAGE => return Ok(false),
+            op::CHUNK => break,
+            _ => skipped = u64::from_le_bytes(length),
+        }
+    }
+    // Two times and a size come before the checksum.
+    let mut header = [0; 28];
+    records.read_exact(&mut header)?;
+    Ok(header[24..] != [0; 4])
 }
 
 #[cfg(test)]
@@ -36,6 +65,41 @@ mod tests {
     use crate::check::validate;
     use std::io::Write;
     use std::path::Path;
+
+    fn one_message(options: mcap::WriteOptions) -> Vec<u8> {
+        let mut file = std::io::Cursor::new(Vec::new());
+        let mut writer = options.create(&mut file).expect("a writer");
+        let channel_id = writer.add_channel(0, "/topic", "cdr", &Default::default()).expect("a channel");
+        let header = mcap::records::MessageHeader { channel_id, sequence: 1, log_time: 1, publish_time: 1 };
+        writer.write_to_known_channel(&header, &[0, 1, 0, 0, 7]).expect("it is written");
+        writer.finish().expect("it is closed");
+        drop(writer);
+        file.into_inner()
+    }
+
+    #[test]
+    fn checksums_are_lacking_if_neither_the_compression_nor_the_chunks_have_one() {
+        let folder = shoal_test_support::TempDir::on_disk();
+        let path = folder.join("packed");
+        let lacks_checksums = |packed: Vec<u8>| {
+            std::fs::write(&path, packed).expect("a file");
+            validate(&path).expect("it can be read").lacks_checksums
+        };
+        for (has_chunks, chunks_have_checksums) in [(true, true), (true, false), (false, false)] {
+            let options = mcap::WriteOptions::new().use_chunks(has_chunks).calculate_chunk_crcs(chunks_have_checksums);
+            let plain = one_message(options);
+            for frame_has_checksum in [true, false] {
+                let mut packer = zstd::Encoder::new(Vec::new(), 0).expect("an encoder");
+                packer.include_checksum(frame_has_checksum).expect("a valid option");
+                packer.write_all(&plain).expect("it is packed");
+                let found = lacks_checksums(packer.finish().expect("it is packed"));
+                assert_eq!(found, !chunks_have_checksums && !frame_has_checksum, "with chunks: {has_chunks}");
+            }
+            let mut packer = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
+            packer.write_all(&plain).expect("it is packed");
+            assert!(!lacks_checksums(packer.finish().expect("it is packed")));
+        }
+    }
 
     #[test]
     fn a_file_in_gzip_is_read_in_place_and_is_not_whole_if_it_is_cut() {

@@ -9,6 +9,9 @@ use std::os::unix::fs::FileExt;
 /// The magic number of a zstd frame. A CDR message never begins with these bytes.
 const ZSTD: [u8; 4] = [0x28, 0xb5, 0x2f, 0xfd];
 
+/// This bit of the byte after the magic number shows that a zstd frame ends with a checksum.
+const ZSTD_CHECKSUM_FLAG: u8 = 1 << 2;
+
 /// The size limit for one decompressed message.
 const MAX_MESSAGE_BYTES: u64 = 1 << 30;
 
@@ -30,6 +33,16 @@ impl Packing {
             [0x1f, 0x8b, ..] => Some(Packing::Gzip),
             begin => (begin == ZSTD).then_some(Packing::Zstd),
         })
+    }
+
+    /// Whether decompressing the file finds altered bytes.
+    pub(crate) fn has_checksum(self, file: &File) -> Result<bool> {
+        if self == Packing::Gzip {
+            return Ok(true);
+        }
+        let mut flags = [0];
+        file.read_exact_at(&mut flags, ZSTD.len() as u64)?;
+        Ok(flags[0] & ZSTD_CHECKSUM_FLAG != 0)
     }
 
     /// The name of the format.
