@@ -23,7 +23,7 @@ use std::os::fd::{AsRawFd, FromRawFd, IntoRawFd, RawFd};
 use std::sync::atomic::{AtomicI32, AtomicU32, Ordering};
 use std::sync::Once;
 
-/// How many lock files one process may have open. A context has up to five lock files open.
+/// How many lock files one process may have open. A context has up to six lock files open.
 const MAX_LOCK_FILES: usize = 2560;
 
 static SLOTS: [AtomicI32; MAX_LOCK_FILES] = [const { AtomicI32::new(0) }; MAX_LOCK_FILES];
