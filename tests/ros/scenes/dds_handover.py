@@ -211,7 +211,7 @@ def handover(stage: Stage) -> None:
     a, b, link = robots_on_dds(stage)
     numbers = itertools.count(1)
     a.do("serve", "/double")
-    pose, battery = Flow(a, b, "/pose"), Flow(a, b, "/battery")
+    pose, battery = Flow(a, b, "/pose"), Flow(a, b, "/battery", {"keep_all": True})
     connect(a, b, "/mission", HISTORY)
     for mission in MISSIONS:
         send(a, b, "/mission", mission)
