@@ -1,13 +1,16 @@
 //! Notices that a publisher sends more than all its links carry. Some messages are then lost in any case, so the newest
 //! large message goes next, and not the oldest one within the depth.
 
-use crate::send_queue::PIECE;
+use crate::send_queue::{PIECE, STALE};
 use crate::writer::Congestion;
+use shoal_bridge_core::time::Time;
 
 #[derive(Default)]
 pub(super) struct Overload {
     /// Why the next message has had to wait.
     wait: Option<Congestion>,
+    /// Since when every message has had to wait.
+    waiting_since: Option<Time>,
     /// Why a message was lost. `None`: a message has not had to wait since.
     cause: Option<Congestion>,
     /// How many large messages were written since the last small one. `None`: none was small.
@@ -15,8 +18,9 @@ pub(super) struct Overload {
 }
 
 impl Overload {
-    pub(super) fn note_wait(&mut self, congestion: Congestion) {
+    pub(super) fn note_wait(&mut self, now: Time, congestion: Congestion) {
         self.wait = Some(congestion);
+        self.waiting_since.get_or_insert(now);
         // A throttled reader has lost messages already.
         if congestion == Congestion::Throttle {
             self.cause = self.wait;
@@ -35,8 +39,14 @@ impl Overload {
             *count += 1;
         }
         if self.wait.take().is_none() {
+            self.waiting_since = None;
             self.cause = None;
         }
+    }
+
+    /// Whether the messages beyond the depth may still be a [burst](STALE).
+    pub(super) fn allows_burst(&self, now: Time) -> bool {
+        self.waiting_since.is_none_or(|since| now - since <= STALE)
     }
 
     /// A publisher that mixes sizes keeps its depth, because the sizes of its waiting messages are not known.

@@ -341,7 +341,7 @@ impl Publication {
             return Limits { newest: Some(1), ..limits };
         }
         let stale = if now - mirror.created < STALE && !self.has_written { STALE_AT_START } else { STALE };
-        Limits { newest: Some(depth(writer_qos)), burst: Some(stale), ..limits }
+        Limits { newest: Some(depth(writer_qos)), burst: self.overload.allows_burst(now).then_some(stale), ..limits }
     }
 
     /// Writes or skips the next message. Returns when to try again if that is not possible now.
@@ -362,7 +362,7 @@ impl Publication {
         }
         let can_wait = |writer: &dyn Writer| readers.iter().all(|reader| writer.route(reader) != Route::SharedMemory);
         if let Some(congestion) = writer.congestion(now).filter(|_| can_wait(&**writer)) {
-            self.overload.note_wait(congestion);
+            self.overload.note_wait(now, congestion);
             return Ok(Some(now + CONGESTION_POLL));
         }
         shared.buffer.0.clear();

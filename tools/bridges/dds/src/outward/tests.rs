@@ -375,6 +375,23 @@ fn after_a_loss_on_busy_links_only_the_newest_large_message_goes_until_none_has_
 }
 
 #[test]
+fn young_messages_beyond_the_depth_are_no_burst_once_all_messages_have_had_to_wait_for_long() {
+    let mut stepped = Stepped::new(READER, depth(1));
+    let mut write_after_wait = |millis: u64, bodies: &[u8]| {
+        stepped.network.lock().is_congested = true;
+        stepped.step(millis, bodies);
+        stepped.network.lock().is_congested = false;
+        stepped.step(millis, &[]);
+        std::mem::take(&mut stepped.network.lock().written)
+    };
+    assert_eq!(write_after_wait(1000, &[1]), [1]);
+    assert_eq!(write_after_wait(1300, &[2]), [2]);
+    assert_eq!(write_after_wait(1600, &[3, 4, 5]), [5]);
+    assert_eq!(stepped.step(1700, &[6]), [6]);
+    assert_eq!(stepped.step(1800, &[7, 8]), [6, 7, 8], "the link has caught up");
+}
+
+#[test]
 fn a_slow_link_does_not_pause_a_writer_that_has_a_reader_in_shared_memory() {
     let mut stepped = Stepped::new(READER, depth(10));
     *stepped.network.lock() = Network { is_congested: true, route: Route::SharedMemory, ..Network::default() };

@@ -1,7 +1,7 @@
 //! The queued datagrams of one writer for one host.
 //!
-//! A writer waits only for its fastest host. So the flow to a slower host falls behind, until a message that has waited
-//! for [`STALE`] is no longer within the writer's depth. The flow is then *overloaded* until it is empty: each new
+//! A writer waits only for its fastest host. So the flow to a slower host falls behind, until messages have been waiting
+//! for [`STALE`] and one is no longer within the writer's depth. The flow is then *overloaded* until it is empty: each new
 //! message takes the place of those that have not begun. A message that has begun is finished, and its repairs go first.
 
 use super::receipt::Depth;
@@ -10,7 +10,8 @@ use shoal_bridge_core::time::Time;
 use std::collections::{BTreeSet, HashSet, VecDeque};
 use std::time::Duration;
 
-/// A burst is sent completely, even beyond the publisher's depth, as far as its messages wait no longer than this.
+/// A burst is sent completely, even beyond the publisher's depth, if its backlog lasts no longer than this. A longer
+/// backlog is a stream that is too fast for its link, however briefly each message has waited so far.
 pub(crate) const STALE: Duration = Duration::from_millis(500);
 
 pub(super) struct Queued {
@@ -30,7 +31,6 @@ impl Queued {
 /// A message of which no datagram has left.
 struct Waiting {
     message: u64,
-    since: Time,
     depth: Depth,
 }
 
@@ -42,6 +42,8 @@ pub(super) struct Flow {
     queue: VecDeque<Queued>,
     parts: HashSet<(u16, Part)>,
     waiting: VecDeque<Waiting>,
+    /// When `waiting` was last empty.
+    waiting_since: Time,
     is_overloaded: bool,
     /// The messages within the writer's depth that the host does not get. A reliable reader asks for them.
     skipped: BTreeSet<u64>,
@@ -58,8 +60,11 @@ impl Flow {
 
     /// Call this before the first datagram of a new message. Returns the messages that the host now misses.
     pub(super) fn make_room(&mut self, message: u64, depth: Depth, now: Time) -> Vec<u64> {
-        let is_stale = |oldest: &Waiting| message - oldest.message >= depth.of_writer && now - oldest.since > STALE;
-        self.is_overloaded |= self.waiting.front().is_some_and(is_stale);
+        if let Some(oldest) = self.waiting.front() {
+            self.is_overloaded |= message - oldest.message >= depth.of_writer && now - self.waiting_since > STALE;
+        } else {
+            self.waiting_since = now;
+        }
         let mut skipped = Vec::new();
         if self.is_overloaded {
             let is_replaced = |it: &&Waiting| message - it.message >= depth.in_overload.max(it.depth.in_overload);
@@ -75,7 +80,7 @@ impl Flow {
                 }
             }
         }
-        self.waiting.push_back(Waiting { message, since: now, depth });
+        self.waiting.push_back(Waiting { message, depth });
         skipped
     }
 

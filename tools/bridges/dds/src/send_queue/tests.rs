@@ -237,6 +237,26 @@ fn an_overloaded_host_gets_whole_and_fresh_messages_and_the_last_one_and_the_oth
 }
 
 #[test]
+fn a_stream_that_is_a_little_faster_than_its_link_does_not_count_as_a_burst() {
+    const STEPS_PER_IMAGE: usize = 103;
+    for period in [100, 97, 90, 80] {
+        let mut network = Network::new(&[5]);
+        network.depth = Some(Depth { of_writer: 1, in_overload: 1 });
+        let mut longest_delay = 0;
+        for step in 0..250 * period {
+            if step % period == 0 {
+                network.write_image(&[0], (1 + step / period) as u8, 1);
+            }
+            network.step();
+            for image in numbers(&std::mem::take(&mut network.links[0].borrow_mut().arrived)) {
+                longest_delay = longest_delay.max(step - (image as usize - 1) * period);
+            }
+        }
+        assert!((STEPS_PER_IMAGE..5 * STEPS_PER_IMAGE).contains(&longest_delay), "{longest_delay} ms at {period} ms");
+    }
+}
+
+#[test]
 fn a_large_message_replaces_no_small_one_within_the_depth_and_the_receipt_has_what_was_given_up() {
     let mut network = Network::new(&[1]);
     let mut write = |sequence, in_overload, pause| {
