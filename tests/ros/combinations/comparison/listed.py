@@ -238,14 +238,14 @@ def depth_of_keep_all(d: Difference) -> bool:
     return d.step.words.get("history") == "keep_all" and (d.field, d.dds, d.plugin) == ("depth", str(requested), "4095")
 
 
-@row("the compatibility check refuses a requested infinite duration if none is offered")
+@row("the QoS compatibility check fails if a deadline or lease is requested as infinite, and offered as the default")
 def check_of_infinite_duration(d: Difference) -> bool:
     return d.field == "verdict" and d.dds == "error" and d.plugin in ("ok", "warning") and any(
         (d.step.words.get(f"p.{policy}", "system_default"), d.step.words.get(f"s.{policy}"))
         == ("system_default", "infinite") for policy in ("deadline", "lease"))
 
 
-@row("the compatibility check takes a best-available deadline or lease for a very long one")
+@row("the QoS compatibility check treats a best-available deadline or lease as a very long one, and may fail")
 def check_of_best_available_duration(d: Difference) -> bool:
     return d.field == "verdict" and d.dds == "error" and d.plugin in ("ok", "warning") and any(
         d.step.words.get(policy) == "best_available" for policy in ("p.deadline", "p.lease", "s.deadline", "s.lease"))
