@@ -5,6 +5,7 @@ use super::faults::Faults;
 use crate::error::{at, Result};
 use crate::file::index::Index;
 use crate::file::packed::{unpacked, Packing};
+use crate::file::records::HEAD;
 use crate::follow::follower::{Follower, Next};
 use mcap::records::op;
 use shoal_rmw::Outcome;
@@ -29,23 +30,23 @@ pub(super) fn validate(path: &Path, file: &File, packing: Packing, bytes: u64) -
             Err(error) => return Err(error),
         }
     };
-    let lacks_checksums = follower.messages() > 0 && !has_checksums(file, packing).map_err(at("read", path))?;
+    // The checksum of the compression is at the end of the file.
+    let is_checked = ending == Ending::Closed && packing.has_checksum(file).map_err(at("read", path))?;
+    let lacks_checksums =
+        follower.messages() > 0 && !is_checked && !chunks_have_checksums(file, packing).map_err(at("read", path))?;
     let mut index = follower.into_topics();
     index.counts = counted.counts;
     index.times = counted.times;
     Ok(Contents { ending, lacks_checksums, ..Contents::of_index(path, bytes, &index) }.with(faults))
 }
 
-/// Whether the compression has a checksum, or else the first chunk. Writers give a checksum to all chunks or to none.
-fn has_checksums(file: &File, packing: Packing) -> io::Result<bool> {
-    if packing.has_checksum(file)? {
-        return Ok(true);
-    }
+/// Judges by the first chunk, because writers give a checksum to all chunks or to none.
+fn chunks_have_checksums(file: &File, packing: Packing) -> io::Result<bool> {
     let mut records = unpacked(file, packing)?;
     let mut skipped = mcap::MAGIC.len() as u64;
     loop {
         io::copy(&mut records.by_ref().take(skipped), &mut io::sink())?;
-        let mut head = [0; 9];
+        let mut head = [0; HEAD];
         records.read_exact(&mut head)?;
         let [opcode, length @ ..] = head;
         match opcode {
@@ -81,7 +82,7 @@ mod tests {
     fn checksums_are_lacking_if_neither_the_compression_nor_the_chunks_have_one() {
         let folder = shoal_test_support::TempDir::on_disk();
         let path = folder.join("packed");
-        let lacks_checksums = |packed: Vec<u8>| {
+        let lacks_checksums = |packed: &[u8]| {
             std::fs::write(&path, packed).expect("a file");
             validate(&path).expect("it can be read").lacks_checksums
         };
@@ -92,12 +93,16 @@ mod tests {
                 let mut packer = zstd::Encoder::new(Vec::new(), 0).expect("an encoder");
                 packer.include_checksum(frame_has_checksum).expect("a valid option");
                 packer.write_all(&plain).expect("it is packed");
-                let found = lacks_checksums(packer.finish().expect("it is packed"));
-                assert_eq!(found, !chunks_have_checksums && !frame_has_checksum, "with chunks: {has_chunks}");
+                let packed = packer.finish().expect("it is packed");
+                let is_unchecked = !chunks_have_checksums && !frame_has_checksum;
+                assert_eq!(lacks_checksums(&packed), is_unchecked, "with chunks: {has_chunks}");
             }
             let mut packer = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::default());
             packer.write_all(&plain).expect("it is packed");
-            assert!(!lacks_checksums(packer.finish().expect("it is packed")));
+            let packed = packer.finish().expect("it is packed");
+            assert!(!lacks_checksums(&packed));
+            let truncated = &packed[..packed.len() - 8];
+            assert_eq!(lacks_checksums(truncated), !chunks_have_checksums, "with chunks: {has_chunks}");
         }
     }
 
