@@ -1,4 +1,4 @@
-"""Checks the law of DESIGN.md on combinations of a source, a reader, QoS and trouble, with real processes.
+"""Checks law 8 of DESIGN.md on combinations of a source, a reader, QoS and trouble, with real processes.
 
 Without --count and --seed, it runs combinations in which every pair of choices occurs. --seed names the first
 random combination (default: 1). `cargo xtask combinations` builds the programs and runs this suite.
