@@ -88,7 +88,8 @@ mod tests {
         };
         for (has_chunks, chunks_have_checksums) in [(true, true), (true, false), (false, false)] {
             let options = mcap::WriteOptions::new().use_chunks(has_chunks).calculate_chunk_crcs(chunks_have_checksums);
-            let plain = one_message(options);
+            // Without the checksums of the chunks, the crate `mcap` would write a wrong one for the data section.
+            let plain = one_message(options.calculate_data_section_crc(chunks_have_checksums));
             for frame_has_checksum in [true, false] {
                 let mut packer = zstd::Encoder::new(Vec::new(), 0).expect("an encoder");
                 packer.include_checksum(frame_has_checksum).expect("a valid option");
