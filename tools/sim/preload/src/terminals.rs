@@ -14,6 +14,7 @@ use core::sync::atomic::Ordering::Relaxed;
 /// The real time that the worker gets where no call waits for it.
 const WORKER_TIME: u64 = 2_000_000;
 
+const FIONREAD: u32 = 0x541b;
 const ISIG: u32 = 1;
 const ICANON: u32 = 2;
 const ECHO: u32 = 8;
@@ -65,15 +66,18 @@ pub fn reading_rules(descriptor: c_int, kind: Kind) -> (bool, u8, u8) {
 /// The descriptors that were terminals when they were added to an epoll.
 pub static IN_EPOLL: DescriptorSet = DescriptorSet::new();
 
+/// The worker makes the bytes readable before it notifies epoll, and `poll` does not wait once they are readable.
+/// `FIONREAD` needs a lock that the worker holds until it has done both.
 pub fn before_epoll() {
     for descriptor in IN_EPOLL.members() {
         await_worker(descriptor);
+        // SAFETY: the request stores one `int`.
+        unsafe { call(number::IOCTL, [descriptor as usize, FIONREAD as usize, output(&mut 0_i32)]) };
     }
 }
 
 #[no_mangle]
 unsafe extern "C" fn ioctl(descriptor: c_int, command: c_ulong, argument: usize) -> c_int {
-    const FIONREAD: u32 = 0x541b;
     // SAFETY: these are the caller's arguments.
     let attempt = || unsafe { call(number::IOCTL, [descriptor as usize, command as usize, argument]) };
     if command as u32 == FIONREAD {
