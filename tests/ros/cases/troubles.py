@@ -226,6 +226,27 @@ def shoal_names_a_stopped_reader(t: Any) -> None:
     check_doctor(t, ["wrong", *words])
 
 
+@case(cores=0.2)
+def shoal_names_a_stopped_reader_whose_publisher_has_ended(t: Any) -> None:
+    def script(me: Me) -> None:
+        node = ros.start("script")
+        publisher = ros.publisher(String, "/chatter", 10)
+        me.tell("up")
+        ros.matched(publisher)
+        publisher.publish(String(data="hello"))
+        me.hear()
+        node.destroy_publisher(publisher)
+        me.tell("closed")
+        me.hear()
+
+    up, down = start(t, script, (listener, "/chatter", 10, 1))
+    up.ask()
+    check_opening(t, ["why", "/chatter"], ["Cannot tell: ", "/script closed its publisher"])
+    down.stop()
+    words = ["/listener takes nothing from /chatter: its process", "is stopped", f"kill -CONT {down.pid}"]
+    t.note(check_opening(t, ["why", "/chatter"], ["No: ", *words]))
+
+
 @case()
 def shoal_names_a_flood_of_log_messages(t: Any) -> None:
     def chatterbox(me: Me) -> None:

@@ -5,12 +5,22 @@ use super::pair::override_for;
 use super::process::{halted, how_to_inspect, ASK_THERE};
 use super::replay::held_by_run;
 use super::{losses, Cause};
-use crate::diagnosis::finding::{note, remark, wrong, Finding, Level};
-use crate::diagnosis::observe::TF_TYPE;
-use crate::diagnosis::stages::{Pairing, ReaderState, Stages, LATE};
+use crate::diagnosis::finding::{note, remark, wrong, Finding, Level, Verdict};
+use crate::diagnosis::observe::{Endpoint, TF_TYPE};
+use crate::diagnosis::stages::{Halt, Pairing, ReaderState, Stages, LATE};
 use crate::format::{count, latency, rate, span, things};
 use shoal_registry::{Durability, History, Kind};
 use shoal_rmw::tools::QosOverride;
+
+/// The finding for a reader without any sender, if its process is stopped.
+pub fn stopped(reader: Endpoint<'_>) -> Option<Finding> {
+    if !reader.is_stopped() {
+        return None;
+    }
+    let (node, name) = (reader.node(), &reader.detail.name);
+    let finding = halted(reader, Halt::Stopped, &format!("{node} takes nothing from {name}"))?;
+    Some(finding.means(Verdict::No).on(name).of([node]))
+}
 
 /// The finding for a reader, with the verdict of its state. `None`: it takes all messages, or matches no sender.
 pub fn finding(pairing: &Pairing<'_>, stages: &Stages) -> Option<Finding> {

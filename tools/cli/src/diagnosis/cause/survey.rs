@@ -1,7 +1,7 @@
 //! Collects the findings of all causes, for one topic or service and for a whole domain.
 
 use super::topic::{Topic, TopicKind};
-use super::{calls, clock, ended, logging, losses, quiet, replay, rivals, tf, Cause};
+use super::{calls, clock, delivery, ended, logging, losses, quiet, replay, rivals, tf, Cause};
 use crate::diagnosis::finding::{joined, sort_by_verdict, Finding, Verdict};
 use crate::diagnosis::observe::{Domain, Endpoint, Host, CLOCK};
 use crate::diagnosis::role::Role;
@@ -37,6 +37,9 @@ pub fn troubles(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
         found.extend(rivals::namesakes(topic.home, is_user));
         found.extend(ended::restarts(topic.home, is_user));
         found.extend(replay::idle_player(&topic.senders));
+        if topic.senders.is_empty() {
+            found.extend(topic.readers_in(Role::Node).into_iter().filter_map(delivery::stopped));
+        }
     }
     found.extend(tf::troubles(topic, is_asked));
     found.extend(rivals::of_topic(topic));
