@@ -307,6 +307,8 @@ impl DataReader {
         let state = &mut *self.state.lock();
         if self.setup.context.is_usable() {
             state.skip_replaced();
+            // The old filter decides about all samples that have arrived, also if the callback thread is late.
+            state.keep_filter_up();
         }
         state.set_filter(filter)
     }

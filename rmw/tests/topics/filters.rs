@@ -345,6 +345,21 @@ fn a_new_filter_decides_about_the_samples_that_were_not_taken() {
 }
 
 #[test]
+fn a_sample_is_judged_by_the_filter_of_its_arrival_however_soon_that_filter_is_replaced() {
+    let domain = domain();
+    let (a, b) = (context(domain), context(domain));
+    let publisher = publisher(&node(&a, "p"), "/t", depth(10));
+    let reader = subscription(&node(&b, "r"), "/t", depth(10));
+    for _ in 0..200 {
+        reader.set_filter(Some(Multiples::of(2))).expect("it takes");
+        send(&publisher, [3]);
+        send(&publisher, [6]);
+        reader.set_filter(Some(Multiples::of(3))).expect("it takes");
+        assert_eq!(take_all(&reader), [[6]]);
+    }
+}
+
+#[test]
 fn a_sample_that_passed_is_kept_after_its_publisher_left() {
     let domain = domain();
     let (a, b) = (context(domain), context(domain));
