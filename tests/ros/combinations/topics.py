@@ -150,7 +150,9 @@ class TopicRun:
         if trouble == "stopped-reader" and not combination.source.startswith("lock-step"):
             self.verdicts.expect(self.world.reader_host, DO_NOT_ARRIVE, "the reader is stopped")
         elif trouble in ("stopped-source", "killed-source"):
-            self.verdicts.expect(self.world.source_host, DO_NOT_ARRIVE, f"the trouble is {trouble}")
+            # A short-lived publisher was closed in order before the trouble, and its messages have arrived.
+            allowed = (*DO_NOT_ARRIVE, "cannot-tell") if combination.source == "short-lived" else DO_NOT_ARRIVE
+            self.verdicts.expect(self.world.source_host, allowed, f"the trouble is {trouble}")
         if trouble == "stopped-reader":
             self.reader.process.resume()
         elif trouble == "stopped-source":
