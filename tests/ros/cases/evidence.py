@@ -211,8 +211,9 @@ def shoal_names_a_client_whose_calls_time_out_in_its_own_callback(t: Trial) -> N
         me.tell("up")
         ros.spin_for_ever()
     start(t, server, caller)
-    answer = awaited(lambda answer: answer["verdict"] == "partly", "/grab")
-    t.check("until /caller takes it" in answer["answer"] and "timer" in answer["answer"], answer["answer"])
+    # If the running callback is the longest so far, the answer names that code and not its kind.
+    answer = awaited(lambda answer: answer["verdict"] == "partly" and "timer" in answer["answer"], "/grab")
+    t.check("until /caller takes it" in answer["answer"], answer["answer"])
     t.equal([why("/grab")["verdict"] for _ in range(2)], ["partly"] * 2, "the later verdicts")
     services = json.loads(run("top", "--once", "--json", "--interval", "2"))["services"]
     [grab] = (service for service in services if service["name"] == "/grab")
