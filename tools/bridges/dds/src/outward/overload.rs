@@ -9,7 +9,7 @@ use shoal_bridge_core::time::Time;
 pub(super) struct Overload {
     /// Why the next message has had to wait.
     wait: Option<Congestion>,
-    /// Since when every message has had to wait.
+    /// When the current backlog began.
     waiting_since: Option<Time>,
     /// Why a message was lost. `None`: a message has not had to wait since.
     cause: Option<Congestion>,
@@ -42,6 +42,11 @@ impl Overload {
             self.waiting_since = None;
             self.cause = None;
         }
+    }
+
+    /// Call this when no message is left to send.
+    pub(super) fn note_empty(&mut self) {
+        self.waiting_since = None;
     }
 
     /// Whether the messages beyond the depth may still be a [burst](STALE).

@@ -257,6 +257,9 @@ impl Publication {
             }
             pause = self.send_next(now, &mirror, &ring, relays, shared)?;
         }
+        if !self.is_behind() {
+            self.overload.note_empty();
+        }
         if self.backlog.has_leaked(now, &**mirror.writer.lock()) {
             self.deviations.report(now, &shared.topic, Deviation::BacklogForNewReader);
         }

@@ -375,20 +375,18 @@ fn after_a_loss_on_busy_links_only_the_newest_large_message_goes_until_none_has_
 }
 
 #[test]
-fn young_messages_beyond_the_depth_are_no_burst_once_all_messages_have_had_to_wait_for_long() {
+fn young_messages_beyond_the_depth_are_no_burst_while_an_old_backlog_lasts() {
     let mut stepped = Stepped::new(READER, depth(1));
-    let mut write_after_wait = |millis: u64, bodies: &[u8]| {
-        stepped.network.lock().is_congested = true;
+    let mut step = |millis: u64, bodies: &[u8], is_congested: bool| {
+        stepped.network.lock().is_congested = is_congested;
         stepped.step(millis, bodies);
-        stepped.network.lock().is_congested = false;
-        stepped.step(millis, &[]);
         std::mem::take(&mut stepped.network.lock().written)
     };
-    assert_eq!(write_after_wait(1000, &[1]), [1]);
-    assert_eq!(write_after_wait(1300, &[2]), [2]);
-    assert_eq!(write_after_wait(1600, &[3, 4, 5]), [5]);
-    assert_eq!(stepped.step(1700, &[6]), [6]);
-    assert_eq!(stepped.step(1800, &[7, 8]), [6, 7, 8], "the link has caught up");
+    assert!(step(1000, &[1], true).is_empty());
+    assert_eq!(step(1300, &[2], false), [1, 2]);
+    assert!(step(2000, &[3], true).is_empty());
+    assert_eq!(step(2600, &[4, 5], false), [5]);
+    assert_eq!(step(60_000, &[6, 7], false), [6, 7], "the backlog has ended with its last message");
 }
 
 #[test]
