@@ -39,6 +39,8 @@ pub(super) trait View {
     fn spun_endpoints(&self) -> Vec<SlotId>;
     /// Wakes the threads of this context that sleep on this futex word.
     fn wake_threads(&self, doorbell: DoorbellId);
+    /// Wakes each thread of this context that sleeps in a wait.
+    fn wake_all_threads(&self);
 }
 
 impl View for Registry {
@@ -68,5 +70,9 @@ impl View for Registry {
 
     fn wake_threads(&self, doorbell: DoorbellId) {
         self.doorbell().at(doorbell).wake();
+    }
+
+    fn wake_all_threads(&self) {
+        self.doorbell().wake();
     }
 }

@@ -108,6 +108,9 @@ pub(super) struct Schedule {
 impl Schedule {
     /// `threads` are the threads of the process now.
     pub(super) fn new(view: &impl View, now: Instant, run: u32, threads: &[Sighting]) -> Schedule {
+        // The first turn ends when all threads sleep. The player wakes them one by one, and can lose the CPU in
+        // between. Without this call, a thread that still sleeps in a wait from before the run would miss steps.
+        view.wake_all_threads();
         Schedule {
             run,
             threads: Vec::new(),

@@ -24,6 +24,7 @@ struct Table {
     spun: Vec<u32>,
     generation: u64,
     wake_ups: Cell<u32>,
+    has_woken_all: Cell<bool>,
 }
 
 impl View for Table {
@@ -49,6 +50,10 @@ impl View for Table {
 
     fn wake_threads(&self, _: DoorbellId) {
         self.wake_ups.set(self.wake_ups.get() + 1);
+    }
+
+    fn wake_all_threads(&self) {
+        self.has_woken_all.set(true);
     }
 }
 
@@ -129,6 +134,11 @@ impl Scene {
         scene.arrive(1, waits_for(&[A]));
         scene
     }
+}
+
+#[test]
+fn a_thread_that_the_player_has_not_woken_yet_is_woken_before_the_first_turn_can_end() {
+    assert!(Scene::first_turn(&[]).table.has_woken_all.get());
 }
 
 #[test]
