@@ -28,7 +28,7 @@ impl User {
     pub fn test(&self, command: Command, run: impl Fn(Command) -> Result<Counts, Failure>) -> Result<Counts, Failure> {
         for wrapper in self.restricted() {
             let counts = run(through(&wrapper, &command))?;
-            if !lacks_rights(&counts) {
+            if counts.failed > 0 || counts.skipped.is_empty() {
                 return Ok(counts);
             }
         }
@@ -46,7 +46,7 @@ impl User {
         for wrapper in self.restricted() {
             let skipped = std::mem::take(&mut counts.skipped);
             counts += run(through(&wrapper, &command(&skipped)?))?;
-            if !lacks_rights(&counts) {
+            if counts.skipped.is_empty() {
                 return Ok(counts);
             }
         }
@@ -71,10 +71,6 @@ impl User {
         }
         run::run(Command::new("chown").env_remove("LD_PRELOAD").args(["-R", &format!("{USER}:{USER}")]).arg(folder))
     }
-}
-
-fn lacks_rights(counts: &Counts) -> bool {
-    counts.failed == 0 && !counts.skipped.is_empty()
 }
 
 /// A running desktop. It ends when it is dropped, or with this process.
