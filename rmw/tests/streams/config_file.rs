@@ -8,7 +8,7 @@ use crate::common::queues::keep_all;
 use crate::common::*;
 use crate::memory::shortage::{film, in_small_memory};
 use shoal_rmw::filter::SampleFilter;
-use shoal_rmw::{Context, ContextOptions, Discovery, Fates, Incoming, Outcome, Publisher, Qos, Subscription};
+use shoal_rmw::{Context, ContextOptions, Discovery, Fates, Incoming, Node, Outcome, Publisher, Qos, Subscription};
 use shoal_test_support::{assert_right_or_listed, isolated, until, TempDir};
 
 fn options(domain_id: usize) -> ContextOptions {
@@ -53,12 +53,18 @@ const FIRST_STALL: &str = "the first stall of a bounded node drops the messages 
 
 const SHED: &str = "when-behind = 'shed'";
 
-/// A publisher, and a subscription of depth 10 whose configuration allows five unread messages.
-fn configured(policy: &str, qos: Qos, filter: Option<Arc<dyn SampleFilter>>) -> (Arc<Publisher>, Arc<Subscription>) {
+/// Allows five unread messages, in the contexts that are created while the returned folder exists.
+fn configure(policy: &str) -> TempDir {
     let folder = TempDir::on_disk();
     let path = folder.join("shoal.toml");
     std::fs::write(&path, format!("[topics.\"/t\"]\nmessages = 5\n{policy}\n")).expect("a file");
     std::env::set_var("SHOAL_CONFIG", &path);
+    folder
+}
+
+/// A publisher, and a subscription of depth 10 whose configuration allows five unread messages.
+fn configured(policy: &str, qos: Qos, filter: Option<Arc<dyn SampleFilter>>) -> (Arc<Publisher>, Arc<Subscription>) {
+    let _folder = configure(policy);
     let domain = domain();
     let subscription = subscription(&node(&context(domain), "s"), "/t", Qos { depth: 10, ..qos });
     subscription.set_filter(filter).expect("the context lives");
@@ -189,6 +195,24 @@ fn an_ordinary_node_gets_a_latched_message_that_is_older_than_its_bound() {
         let (publisher, subscription) = configured("when-behind = 'shed'\nage = 0.000000001", latched(1), None);
         send_each(&publisher, 1..=2);
         assert_eq!((take_all(&subscription), subscription.fates().lost), (vec![vec![2]], 1));
+    });
+}
+
+#[test]
+fn an_ordinary_node_gets_the_latched_state_of_a_dds_writer_whose_depth_is_not_known() {
+    isolated(|| {
+        for bound in ["", "bytes = 4", "age = 1e-9"] {
+            for (qos, expected) in [(latched(1), &[8][..]), (latched(3), &[6, 7, 8]), (depth(3), &[])] {
+                let _folder = configure(&format!("{SHED}\n{bound}"));
+                let domain = domain();
+                let subscription = subscription(&node(&context(domain), "s"), "/t", qos);
+                let writer = Node::new_remote(&context(domain), "far", "/", 5).expect("a node");
+                let proxy = publisher(&writer, "/t", latched(0));
+                send_each(&proxy, 1..=8);
+                assert_eq!(take_all(&subscription).concat(), expected, "{bound:?}, {qos:?}");
+                assert_eq!(subscription.fates().lost, 8 - expected.len() as u64, "{bound:?}, {qos:?}");
+            }
+        }
     });
 }
 

@@ -131,12 +131,16 @@ impl ReaderSetup {
         self.context.registry().graph().writers_generation(self.channel.topic)
     }
 
+    /// Whether both the reader and a data writer with this QoS profile are latched.
+    pub(super) fn wants_history(&self, offered: HotQos) -> bool {
+        self.start == Start::Latched && offered.durability() == Durability::TransientLocal
+    }
+
     /// Whether the reader starts at the first sample of a data writer that it joins, to find the history of each key.
     /// The caller has loaded the data writer's head.
     pub(super) fn wants_key_history(&self, writer: &HotCell) -> bool {
         let offered = writer.qos();
-        let is_latched = self.start == Start::Latched && offered.durability() == Durability::TransientLocal;
-        is_latched && self.has_key_history && offered.is_keyed() && !offered.is_journaled()
+        self.wants_history(offered) && self.has_key_history && offered.is_keyed() && !offered.is_journaled()
     }
 
     /// The last sample that the reader skips if it joins a data writer whose newest sample is `head`. The reader gets
