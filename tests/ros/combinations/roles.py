@@ -71,6 +71,9 @@ class Talker:
         self.node.destroy_publisher(self.publisher)
         self.publisher = None
 
+    def subscriptions(self) -> int:
+        return int(self.publisher.get_subscription_count())
+
     def send(self, numbers: list[int], size: int) -> list[int]:
         """Returns the numbers that were published. Without an open publisher, one lives for this call."""
         if self.publisher:

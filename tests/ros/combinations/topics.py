@@ -119,6 +119,9 @@ class TopicRun:
         sent: list[int] = []
         with self.source.lasting_publisher():
             self.world.repeat(greet, has_arrived, "no short message reaches the reader")
+            # A DDS writer can deliver before its bridge has seen the reader, but a publisher that ends at once cannot.
+            if not self.combination.has_lasting_publisher and self.combination.place == "dds":
+                self.world.wait(lambda: not self.source.node.call("subscriptions") and "the source has no subscription")
 
     def _trouble(self) -> None:
         combination = self.combination
