@@ -217,6 +217,33 @@ fn an_ordinary_node_gets_the_latched_state_of_a_dds_writer_whose_depth_is_not_kn
 }
 
 #[test]
+fn a_subscription_that_rejoins_a_dds_writer_gets_its_newest_message() {
+    isolated(|| {
+        for length in [1, 2_000, 1_000_000] {
+            for (qos, expected) in [(latched(1), &[8, 9][..]), (latched(3), &[8, 9]), (depth(3), &[9])] {
+                let _folder = configure(SHED);
+                let domain = domain();
+                let subscription = subscription(&node(&context(domain), "s"), "/t", qos);
+                assert_eq!(subscription.streams().take_event().expect("the context lives"), None);
+                let writer = Node::new_remote(&context(domain), "far", "/", 5).expect("a node");
+                let proxy = publisher(&writer, "/t", latched(0));
+                for number in 1..=8 {
+                    send(&proxy, vec![number; length]);
+                    // The subscription is shed in one of these calls, and the last messages come afterwards.
+                    subscription.has_data();
+                }
+                assert_eq!(take(&subscription), None);
+                subscription.bounds().rejoin(&proxy.gid()).expect("the proxy exists");
+                let mut taken = take_all(&subscription);
+                send(&proxy, vec![9; length]);
+                taken.extend(take_all(&subscription));
+                assert_eq!(Vec::from_iter(taken.iter().map(|message| message[0])), expected, "{length}, {qos:?}");
+            }
+        }
+    });
+}
+
+#[test]
 fn a_program_that_asks_for_stream_events_stays_shed_until_it_rejoins() {
     isolated(|| {
         let (publisher, subscription) = configured(SHED, depth(1), None);

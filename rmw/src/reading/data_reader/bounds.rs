@@ -21,7 +21,6 @@ use super::fate::{Fate, LossCause};
 use super::samples::Samples;
 use super::sources::{Overflow, SendTime, Source, SourceId, SourceStatus, Sources};
 use super::streams::{StreamEvent, Streams};
-use crate::domain::matching::rules::kept;
 use crate::values::clock::mono_ns;
 use crate::values::options::bounds::Limits;
 
@@ -188,15 +187,10 @@ fn lose(sources: &mut Sources, streams: &mut Streams, index: usize, mut last: u6
     sources.pass_live(index, last, Fate::Lost(LossCause::Bounds));
 }
 
-/// The last sample that a new reader would skip.
+/// The last sample that the reader would skip if it joined again.
 fn start_of_history(sources: &Sources, source: &Source) -> u64 {
-    let Some((cell, head)) = sources.cell(source).zip(sources.head(source)) else { return 0 };
-    let (setup, offered) = (&sources.setup, cell.qos());
-    // DDS does not announce the depth of a writer. So its proxy has none, and repeats the history for each new reader.
-    if setup.wants_history(offered) && kept(offered.history(), offered.depth()) == 0 {
-        return head.saturating_sub(sources.window.size.min(setup.depth.into()));
-    }
-    setup.start_at(offered, head, sources.window.size)
+    let newest = sources.cell(source).zip(sources.head(source));
+    newest.map_or(0, |(cell, head)| sources.setup.restart_at(cell.qos(), head, sources.window.size))
 }
 
 /// Completes each deferred shedding. From now on, a reader that is shed stays so until its user joins the publisher

@@ -33,7 +33,8 @@ impl Joiner<'_> {
         let SampleQueue { sources, samples, .. } = self.queue;
         let Some(cell) = sources.cell(&sources[index]) else { return };
         let has_key_history = sources[index].has_key_history && !sources.window.is_bounded;
-        let start = if has_key_history { 0 } else { sources.setup.start_at(cell.qos(), head, sources.window.reach()) };
+        let reach = sources.window.reach();
+        let start = if has_key_history { 0 } else { sources.setup.restart_at(cell.qos(), head, reach) };
         samples.journals.begin(sources, index, (start, head), None);
         sources.reset_count(index);
         sources.acknowledge(index);

@@ -132,7 +132,7 @@ impl ReaderSetup {
     }
 
     /// Whether both the reader and a data writer with this QoS profile are latched.
-    pub(super) fn wants_history(&self, offered: HotQos) -> bool {
+    fn wants_history(&self, offered: HotQos) -> bool {
         self.start == Start::Latched && offered.durability() == Durability::TransientLocal
     }
 
@@ -152,5 +152,16 @@ impl ReaderSetup {
             _ => 0,
         };
         head - window.min(retained).min(head)
+    }
+
+    /// Like [`start_at`](Self::start_at), for a reader that has joined the data writer before.
+    ///
+    /// DDS does not announce the depth of a writer. So its proxy has none, and repeats the history only for a new reader.
+    /// For an earlier reader, the history is what the proxy still has within that reader's own depth.
+    pub(super) fn restart_at(&self, offered: HotQos, head: u64, window: u64) -> u64 {
+        if self.wants_history(offered) && kept(offered.history(), offered.depth()) == 0 {
+            return head.saturating_sub(window.min(self.depth.into()));
+        }
+        self.start_at(offered, head, window)
     }
 }
