@@ -1,7 +1,7 @@
 //! Converts `--buffer` into the number of messages that a publisher keeps for the recorder.
 //!
 //! A publisher takes no bound in bytes. So the bound is the number of recent messages that have filled the buffer.
-//! Until that has happened, only the publisher's own share of shared memory limits its queue.
+//! Until that has happened, only the publisher's own limits for a recorder apply.
 
 use super::options::MAX_DEPTH;
 
