@@ -2,10 +2,6 @@
 
 use crate::counts::Counts;
 
-/// This text appears in the result line of a whole test program. A test that restarts its own program uses a filter, so
-/// that run prints another number.
-const UNFILTERED: &str = "; 0 filtered out";
-
 /// The reason for which the harness ignores a role. A role is the main function of a child process, not a test.
 const ROLE: &str = "role";
 
@@ -14,10 +10,17 @@ const ROLE: &str = "role";
 /// A test in Rust cannot skip itself. One that may not run here prints `skipped: ` and the reason, and returns. It
 /// counts as skipped, and so does an ignored test.
 pub fn count(output: &str) -> (Counts, Vec<(String, String)>) {
-    let (mut counts, mut successes) = (Counts::default(), Successes::default());
-    let lines: Vec<String> = output.lines().filter(|line| !successes.take(line)).map(String::from).collect();
-    for line in &lines {
-        counts += result_line(line);
+    let mut counts = Counts::default();
+    let mut successes = Successes::default();
+    let mut harness = Harness::default();
+    let mut lines = Vec::new();
+    for line in output.lines() {
+        if let Some(result) = harness.result_in(line) {
+            counts += result;
+            successes.has_begun = false;
+        } else if !successes.take(line) {
+            lines.push(line.to_owned());
+        }
     }
     counts.passed = counts.passed.saturating_sub(successes.skipped.len() as u32);
     successes.skipped.extend(lines.iter().filter_map(|line| ignored(line)));
@@ -36,7 +39,37 @@ fn ignored(line: &str) -> Option<(String, String)> {
 /// Whether the harness ran to its end. A test that calls `exit(0)` ends the harness early, and hides the remaining
 /// tests.
 pub fn is_complete(output: &str) -> bool {
-    output.lines().any(|line| line.starts_with("test result: ") && line.contains(UNFILTERED))
+    let mut harness = Harness::default();
+    output.lines().any(|line| harness.result_in(line).is_some())
+}
+
+/// Finds the result line of a test program. A test that starts its own program again can print such a line too, but
+/// that line does not add up to the number of tests that the program has announced.
+#[derive(Default)]
+struct Harness {
+    announced: Option<u32>,
+}
+
+impl Harness {
+    /// Reads the next line, and returns the counts if it is the program's result line.
+    fn result_in(&mut self, line: &str) -> Option<Counts> {
+        let Some(announced) = self.announced else {
+            self.announced = line.strip_prefix("running ").and_then(|rest| number_before(rest, " test"));
+            return None;
+        };
+        let result = line.strip_prefix("test result: ")?;
+        let passed = number_before(result, " passed")?;
+        let failed = number_before(result, " failed")?;
+        if passed + failed + number_before(result, " ignored")? != announced {
+            return None;
+        }
+        self.announced = None;
+        Some(Counts { passed, failed, ..Counts::default() })
+    }
+}
+
+fn number_before(text: &str, word: &str) -> Option<u32> {
+    text.split_once(word)?.0.rsplit(' ').next()?.parse().ok()
 }
 
 /// A parser for the output of passed tests. `--show-output` prints that output before the failures and the result line.
@@ -54,7 +87,7 @@ impl Successes {
     fn take(&mut self, line: &str) -> bool {
         if line == "successes:" {
             self.has_begun = true;
-        } else if line == "failures:" || line.contains(UNFILTERED) {
+        } else if line == "failures:" {
             self.has_begun = false;
         } else if let Some(test) = line.strip_prefix("---- ").and_then(|rest| rest.strip_suffix(" stdout ----")) {
             self.test = self.has_begun.then(|| test.into());
@@ -70,28 +103,6 @@ fn reports(lines: &[String]) -> Vec<String> {
     const LINES: usize = 8;
     let parts = lines.chunk_by(|_, next| !next.starts_with("---- ") && next != "failures:");
     parts.filter(|part| part[0].starts_with("---- ")).map(|part| part[..part.len().min(LINES)].join("\n")).collect()
-}
-
-/// The counts of a line like `test result: ok. 3 passed; 0 failed; 1 ignored; 0 measured; 0 filtered out; …`.
-///
-/// Some tests start their own program again as another process, with a filter, and this prints such a line, too. So
-/// lines with a filter are ignored.
-fn result_line(line: &str) -> Counts {
-    let mut counts = Counts::default();
-    let Some(rest) = line.strip_prefix("test result: ") else { return counts };
-    if !rest.contains(UNFILTERED) {
-        return counts;
-    }
-    let words: Vec<&str> = rest.split([' ', ';']).filter(|w| !w.is_empty()).collect();
-    for pair in words.windows(2) {
-        let Ok(n) = pair[0].parse() else { continue };
-        match pair[1] {
-            "passed" => counts.passed = n,
-            "failed" => counts.failed = n,
-            _ => {}
-        }
-    }
-    counts
 }
 
 #[cfg(test)]
@@ -117,7 +128,8 @@ mod tests {
 
     #[test]
     fn roles_count_neither_as_passed_nor_as_skipped() {
-        let output = "test a ... ok\ntest child ... ignored, role\ntest b ... ignored, takes an hour\n\
+        let output =
+            "running 3 tests\ntest a ... ok\ntest child ... ignored, role\ntest b ... ignored, takes an hour\n\
             test result: ok. 1 passed; 0 failed; 2 ignored; 0 measured; 0 filtered out; finished in 0.10s";
         let skipped = vec![("b".into(), "takes an hour".into())];
         assert_eq!(count(output), (Counts { passed: 1, ..Counts::default() }, skipped));
@@ -125,16 +137,16 @@ mod tests {
 
     #[test]
     fn a_program_that_exits_before_its_result_is_not_complete() {
-        assert!(is_complete("test result: ok. 0 passed; 0 failed; 0 ignored; 0 measured; 0 filtered out; finished"));
-        assert!(!is_complete("test a ... ok\ntest result: ok. 1 passed; 7 filtered out"));
+        assert!(is_complete("running 0 tests\ntest result: ok. 0 passed; 0 failed; 0 ignored; 0 filtered out"));
+        assert!(!is_complete(&format!("running 8 tests\ntest a ... ok\n{CHILD}")));
     }
 
+    const CHILD: &str = "running 1 test\ntest result: ok. 1 passed; 0 failed; 0 ignored; 7 filtered out";
+
     #[test]
-    fn adds_up_the_result_lines_of_cargo_test() {
-        let line = "test result: FAILED. 12 passed; 2 failed; 1 ignored; 0 measured; 4 filtered out; finished in 0.10s";
-        assert_eq!(result_line(line), Counts::default());
-        let whole = line.replace("4 filtered", "0 filtered");
-        assert_eq!(result_line(&whole), Counts { passed: 12, failed: 2, ..Counts::default() });
-        assert_eq!(result_line("test crash::a_passed ... ok"), Counts::default());
+    fn adds_up_the_results_of_several_programs_without_those_of_their_children() {
+        let result = "test result: FAILED. 12 passed; 2 failed; 1 ignored; 0 measured; 4 filtered out";
+        let output = format!("running 15 tests\n{CHILD}\n{result}\n").repeat(2);
+        assert_eq!(count(&output).0, Counts { passed: 24, failed: 4, ..Counts::default() });
     }
 }

@@ -36,22 +36,25 @@ impl User {
     }
 
     /// Like [`test`](Self::test), but only the skipped tests run again. `command` returns the command for these, or
-    /// without any for all tests.
+    /// without any for all tests. `run` also gets a suffix for its log.
     pub fn test_selectively(
         &self,
         command: impl Fn(&[Skip]) -> Result<Command, Failure>,
-        run: impl Fn(Command) -> Result<Counts, Failure>,
+        run: impl Fn(Command, &str) -> Result<Counts, Failure>,
     ) -> Result<Counts, Failure> {
         let mut counts = Counts::default();
-        for wrapper in self.restricted() {
-            let skipped = std::mem::take(&mut counts.skipped);
-            counts += run(through(&wrapper, &command(&skipped)?))?;
+        let mut wrappers = self.restricted().into_iter();
+        for suffix in ["", ".namespaces", ".root"] {
+            let command = command(&std::mem::take(&mut counts.skipped))?;
+            let Some(wrapper) = wrappers.next() else {
+                counts += run(command, suffix)?;
+                break;
+            };
+            counts += run(through(&wrapper, &command), suffix)?;
             if counts.skipped.is_empty() {
-                return Ok(counts);
+                break;
             }
         }
-        let skipped = std::mem::take(&mut counts.skipped);
-        counts += run(command(&skipped)?)?;
         Ok(counts)
     }
 
@@ -101,11 +104,10 @@ impl Desktop {
             return if status.code() == Some(77) { Ok(Err(line)) } else { Err(Failure::Status { what, status }) };
         };
         let desktop = Desktop { user: User { entry }, process };
-        // Rust tests and nextest write into these.
-        for folder in [paths::built("tmp"), paths::workspace().join("target/nextest")] {
-            at(&folder, std::fs::create_dir_all(&folder))?;
-            desktop.user.take(&folder)?;
-        }
+        // Rust tests write into this folder.
+        let folder = paths::built("tmp");
+        at(&folder, std::fs::create_dir_all(&folder))?;
+        desktop.user.take(&folder)?;
         Ok(Ok(desktop))
     }
 }

@@ -152,9 +152,9 @@ impl Capacity {
         Capacity { cores: f64::INFINITY, jobs }
     }
 
-    /// How many tests may run at a time, if this many of them keep one core busy.
-    pub fn test_threads(self, per_core: usize) -> usize {
-        self.jobs.min(per_core * self.cores as usize)
+    /// How many tests of one Rust program may run at a time. Most of them wait for half of their time.
+    pub fn test_threads(self) -> usize {
+        self.jobs.min(2 * self.cores as usize)
     }
 
     /// Whether `job` may start beside jobs that hold these cores. A job that is larger than the machine runs by itself.

@@ -108,7 +108,7 @@ fn watch(mut child: Child, limit: Duration) -> (Option<i32>, Option<f64>) {
     let pid = Pid::from_raw(child.id() as i32);
     let end = Instant::now() + limit;
     if !wait_while(pid, || Instant::now() < end && !interrupt::has_come()) {
-        // Nextest gives each test a process group of its own, and needs this chance to end them.
+        // The program may have started other process groups, and needs this chance to end them.
         let _ = killpg(pid, Signal::SIGTERM);
         let end = Instant::now() + GRACE;
         wait_while(pid, || Instant::now() < end);

@@ -33,7 +33,6 @@ mod loom;
 mod machine;
 mod mixed;
 mod needs;
-mod nextest;
 mod package;
 mod paths;
 mod plugin;

@@ -98,9 +98,9 @@ fn style(counts: &str) -> ProgressStyle {
     ProgressStyle::with_template(&template).expect("the template is valid").progress_chars("=> ")
 }
 
-/// The counts in a line of cargo's progress bar, or in a line of nextest: the first word like `12/345`.
+/// The counts in a line of cargo's progress bar: the first word like `12/345`.
 pub fn counts_in(line: &str) -> Option<(u64, u64)> {
-    line.split([' ', '(', ')', ':']).find_map(|word| {
+    line.split([' ', ':']).find_map(|word| {
         let (done, total) = word.split_once('/')?;
         Some((done.parse().ok()?, total.parse().ok()?))
     })
@@ -111,9 +111,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_counts_of_cargo_and_of_nextest_are_read() {
+    fn the_counts_of_cargo_are_read() {
         assert_eq!(counts_in("    Building [==>     ] 12/345: syn, shoal-shm(build)"), Some((12, 345)));
-        assert_eq!(counts_in("        PASS [   0.012s] (  7/1929) shoal-cli::bin/shoal a::b"), Some((7, 1929)));
         assert_eq!(counts_in("   Compiling xtask v0.4.0 (/home/a/xtask)"), None);
     }
 }

@@ -1,4 +1,4 @@
-//! The Rust tests of the workspace: under cargo-nextest if it is installed, and otherwise program by program.
+//! The Rust tests of the workspace, program by program, under the test harness that comes with Rust.
 
 use crate::counts::{Counts, Skip};
 use crate::desktop::User;
@@ -7,7 +7,7 @@ use crate::logged::{self, Ended};
 use crate::prefix::Prefix;
 use crate::run::Failure;
 use crate::test_build::{with_ros, Packages, EXTRAS};
-use crate::{counting, nextest, paths, progress, step};
+use crate::{counting, paths, progress, step};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -30,11 +30,7 @@ pub struct TestProgram {
 
 /// Builds the tests of these packages.
 pub fn build(prefix: &Prefix, packages: Packages) -> Result<Vec<TestProgram>, Failure> {
-    let programs = built_by(packages.cargo(&["build", "--tests"], prefix)?)?;
-    if nextest::is_installed() {
-        nextest::describe_build(packages.cargo(&["nextest", "list", "--tests"], prefix)?)?;
-    }
-    Ok(programs)
+    built_by(packages.cargo(&["build", "--tests"], prefix)?)
 }
 
 /// Runs a `cargo build`, and returns the programs with tests that it has built.
@@ -46,65 +42,38 @@ pub fn built_by(mut cargo: Command) -> Result<Vec<TestProgram>, Failure> {
 }
 
 /// The jobs for those of the `programs` that belong to a stage.
-pub fn jobs(
-    prefix: &Prefix,
-    stage: &'static str,
-    programs: &[TestProgram],
+pub fn jobs<'a>(
+    prefix: &'a Prefix,
+    stage: &str,
+    programs: &'a [TestProgram],
     user: &User,
-) -> Result<Vec<Job<'static>>, Failure> {
-    let capacity = Capacity::of_machine()?;
-    let threads = |per_core| format!("--test-threads={}", capacity.test_threads(per_core));
+) -> Result<Vec<Job<'a>>, Failure> {
+    let threads = Capacity::of_machine()?.test_threads();
     if !shoal_test_support::has_ample_shared_memory() {
         let folder = std::env::temp_dir();
         progress::notice(&format!("/dev/shm has less than 1 GiB, so the Rust tests map files in {}", folder.display()));
     }
     let mut jobs = Vec::new();
-    if nextest::is_installed() {
-        let (prefix, user, threads) = (prefix.clone(), user.clone(), threads(3));
-        let command = move |only: &[Skip]| {
-            let mut command = nextest::command();
-            with_ros(command.args([&threads, "--profile", stage, "-E", &filter(stage)]), &prefix)?;
-            if !only.is_empty() {
-                command.args(["--", "--exact"]).args(only.iter().filter_map(|skip| skip.test.rsplit(' ').next()));
-            }
-            Ok(command)
-        };
-        let tests = move || user.test_selectively(command, |command| nextest::run(stage, command));
-        jobs.push(Job::new(stage, tests).all_cores());
-    } else {
-        for TestProgram { name, path, package } in programs.iter().filter(|program| program.stage() == stage) {
-            let mut command = Command::new(path);
-            command.current_dir(package).env_remove("LD_PRELOAD").args([&threads(2), "--show-output"]);
-            with_ros(&mut command, prefix)?;
-            let (name, user) = (name.clone(), user.clone());
-            let tests = move || user.test(command, |command| run(&name, command));
-            // A program waits for its slowest test, and so keeps about half of the cores busy.
-            jobs.push(Job::new(stage, tests).cores(cores() as f64 / 2.0));
-        }
+    for program in programs.iter().filter(|program| program.stage() == stage) {
+        let user = user.clone();
+        let command = move |only: &[Skip]| program.command(prefix, threads, only);
+        let tests = move || user.test_selectively(command, |command, suffix| run(&program.name, suffix, command));
+        // A program waits for its slowest test, and so keeps about half of the cores busy.
+        jobs.push(Job::new(stage, tests).cores(cores() as f64 / 2.0));
     }
     Ok(jobs)
-}
-
-/// The expression with which nextest selects the tests of a stage.
-fn filter(stage: &str) -> String {
-    let extras = EXTRAS.iter().filter(|extra| stage == DEFAULT_STAGE || extra.stage == stage);
-    let packages: Vec<String> = extras.map(|extra| format!("package(={})", extra.package)).collect();
-    let packages = packages.join(" or ");
-    if stage == DEFAULT_STAGE {
-        return format!("not ({packages})");
-    }
-    packages
 }
 
 /// Compiles and runs the examples in the documentation.
 pub fn run_examples(prefix: &Prefix, packages: Packages) -> Result<Counts, Failure> {
     let mut examples = packages.cargo(&["test", "--doc", "--no-fail-fast"], prefix)?;
     examples.args(["--", "--show-output"]);
-    run("documentation", examples)
+    run("documentation", "", examples)
 }
 
-fn run(name: &str, command: Command) -> Result<Counts, Failure> {
-    let log = paths::target().join("rust-tests").join(format!("{name}.log"));
+/// `suffix` keeps the logs of one program apart, if some of its tests run again with more rights.
+fn run(name: &str, suffix: &str, command: Command) -> Result<Counts, Failure> {
+    let log = paths::target().join("rust-tests").join(format!("{name}{suffix}.log"));
     Ok(report(name, &logged::run(command, LIMIT, &log)?, &log))
 }
 
@@ -130,6 +99,16 @@ pub fn report(name: &str, ended: &Ended, log: &Path) -> Counts {
 }
 
 impl TestProgram {
+    /// The command that runs the tests in `only`, or all tests if that is empty.
+    fn command(&self, prefix: &Prefix, threads: usize, only: &[Skip]) -> Result<Command, Failure> {
+        let mut command = Command::new(&self.path);
+        command.current_dir(&self.package).env_remove("LD_PRELOAD");
+        command.args([&format!("--test-threads={threads}"), "--show-output", "--exact"]);
+        command.args(only.iter().filter_map(|skip| skip.test.rsplit(' ').next()));
+        with_ros(&mut command, prefix)?;
+        Ok(command)
+    }
+
     fn stage(&self) -> &'static str {
         let extra = EXTRAS.iter().find(|extra| self.package == paths::workspace().join(extra.folder));
         extra.map_or(DEFAULT_STAGE, |extra| extra.stage)

@@ -1,5 +1,5 @@
 name: Test as root
-description: Runs a test command as root, with cargo-nextest and cached dependencies.
+description: Runs a test command as root, with cached dependencies.
 
 inputs:
   run:
@@ -15,9 +15,6 @@ runs:
         rustup toolchain install "$(cat xtask/pins/rust-version)" --profile minimal --component clippy,rustfmt
         rustup default "$(cat xtask/pins/rust-version)"
     - uses: Swatinem/rust-cache@v2
-    - uses: taiki-e/install-action@v2
-      with:
-        tool: cargo-nextest@0.9.143
     # The tests of containers, hosts and Debian packages need root.
     - shell: bash
       env:

@@ -28,8 +28,6 @@ pub struct Selection<'a> {
     tests: Vec<&'a str>,
     /// The selected tests that the emulator skips. They are not in `tests`.
     skipped: Vec<(&'static str, &'static str)>,
-    /// How many tests and roles of the program are not in `tests`.
-    others: usize,
 }
 
 /// Asks a program for the names of its tests.
@@ -51,8 +49,7 @@ impl Listed<'_> {
         let mut tests: Vec<_> = tests.filter(is_chosen).collect();
         let skipped: Vec<_> = emulator.skipped.iter().copied().filter(|(test, _)| tests.contains(test)).collect();
         tests.retain(|test| skipped.iter().all(|(other, _)| other != test));
-        let others = self.tests.len() - tests.len();
-        (tests.len() + skipped.len() > 0).then_some(Selection { name, program: self.program, tests, skipped, others })
+        (tests.len() + skipped.len() > 0).then_some(Selection { name, program: self.program, tests, skipped })
     }
 }
 
@@ -64,12 +61,7 @@ impl Selection<'_> {
     }
 
     /// Prints a line for the program, and counts its tests.
-    pub fn report(&self, mut ended: Ended) -> Counts {
-        // Only a result line without a filter is counted. Its absence means that the harness has not run to its end.
-        let filtered = format!("; {} filtered out", self.others);
-        if let Some((before, after)) = ended.output.rsplit_once(&filtered) {
-            ended.output = format!("{before}; 0 filtered out{after}");
-        }
+    pub fn report(&self, ended: Ended) -> Counts {
         let mut counts = Counts::default();
         for (test, why) in self.skipped.iter() {
             counts += Counts::skip(&format!("{} {test}", self.name), why);
@@ -111,7 +103,7 @@ mod tests {
         let listed = Listed { program: &program, tests: vec!["slow".into()] };
         let selection = listed.select(&USER, "", "").expect("one test");
         assert!(selection.arguments().ends_with(&["--exact", ""]));
-        let output = "test result: ok. 0 passed; 0 failed; 0 ignored; 0 measured; 1 filtered out".into();
+        let output = "running 0 tests\ntest result: ok. 0 passed; 0 failed; 0 ignored; 1 filtered out".into();
         let counts = selection.report(Ended { code: Some(0), seconds: 0.1, cpu_seconds: None, output });
         assert_eq!((counts.passed, counts.failed, counts.skipped.len()), (0, 0, 1));
     }
@@ -122,7 +114,7 @@ mod tests {
         let listed = listed(&program);
         let selection = listed.select(&USER, "futex::", "").expect("two tests");
         let counted = |result: &str| {
-            let output = format!("test result: ok. {result} filtered out; finished in 0.10s");
+            let output = format!("running 2 tests\ntest result: ok. {result} filtered out; finished in 0.10s");
             let counts = selection.report(Ended { code: Some(0), seconds: 0.1, cpu_seconds: None, output });
             (counts.passed, counts.failed)
         };
