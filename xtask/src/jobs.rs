@@ -7,7 +7,6 @@ use crate::interrupt;
 use crate::progress::{self, Step};
 use crate::run::Failure;
 use std::num::NonZeroUsize;
-use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::{self, ScopedJoinHandle};
 use std::time::{Duration, Instant};
@@ -15,14 +14,13 @@ use std::time::{Duration, Instant};
 /// The environment variable that limits the number of jobs.
 const JOBS: &str = "SHOAL_TEST_JOBS";
 
-/// How often the runner checks for new jobs and free cores.
+/// How often the runner checks for free cores.
 const TICK: Duration = Duration::from_millis(10);
 
 /// One or more tests that share nothing with other jobs.
 pub struct Job<'a> {
     stage: String,
     cores: f64,
-    is_alone: bool,
     work: Box<dyn FnOnce() -> Result<Counts, Failure> + Send + 'a>,
 }
 
@@ -30,7 +28,7 @@ impl<'a> Job<'a> {
     /// Creates a job that needs one core. `stage` names its row in the table of times. If `work` returns an error, that
     /// counts as a failed test.
     pub fn new(stage: impl Into<String>, work: impl FnOnce() -> Result<Counts, Failure> + Send + 'a) -> Job<'a> {
-        Job { stage: stage.into(), cores: 1.0, is_alone: false, work: Box::new(work) }
+        Job { stage: stage.into(), cores: 1.0, work: Box::new(work) }
     }
 
     /// Declares how many cores the job keeps busy: a fraction if it waits most of the time.
@@ -38,14 +36,9 @@ impl<'a> Job<'a> {
         Job { cores, ..self }
     }
 
-    /// Declares that the job fills the machine, however large that is.
-    pub fn all_cores(self) -> Job<'a> {
-        self.cores(f64::INFINITY)
-    }
-
-    /// Declares that the job needs an idle machine: no other job, and no build.
+    /// Declares that the job fills the machine, or needs an idle one.
     pub fn alone(self) -> Job<'a> {
-        Job { is_alone: true, ..self.all_cores() }
+        self.cores(f64::INFINITY)
     }
 
     /// A job for a test that cannot run here.
@@ -158,11 +151,7 @@ impl Capacity {
     }
 
     /// Whether `job` may start beside jobs that hold these cores. A job that is larger than the machine runs by itself.
-    fn admits(self, job: &Job<'_>, held: &[f64], is_building: bool) -> bool {
-        // A user who allows only one job has no room for a build beside it.
-        if is_building && (job.is_alone || self.jobs == 1) {
-            return false;
-        }
+    fn admits(self, job: &Job<'_>, held: &[f64]) -> bool {
         held.is_empty() || (held.len() < self.jobs && held.iter().sum::<f64>() + job.cores <= self.cores)
     }
 }
@@ -184,29 +173,17 @@ fn run_and_sum_up(jobs: Vec<Job<'_>>, capacity: Capacity) -> Result<Counts, Fail
 
 /// As [`run`], without the table of times.
 pub fn run_all(jobs: Vec<Job<'_>>, capacity: Capacity) -> Result<Vec<Done>, Failure> {
-    let (sender, receiver) = mpsc::channel();
-    let _ = sender.send(jobs);
-    drop(sender);
-    run_as_built(&receiver, capacity)
+    interrupt::after(|| Ok(schedule(jobs, capacity)))
 }
 
 /// Starts the first waiting job that fits, again and again.
-fn schedule(built: &Receiver<Vec<Job<'_>>>, capacity: Capacity) -> Vec<Done> {
+fn schedule(mut waiting: Vec<Job<'_>>, capacity: Capacity) -> Vec<Done> {
     thread::scope(|scope| {
         let mut started: Vec<(ScopedJoinHandle<'_, Done>, f64)> = Vec::new();
-        let mut waiting = Vec::new();
-        let mut is_building = true;
-        while !interrupt::has_come() && (is_building || !waiting.is_empty()) {
-            match built.try_recv() {
-                Ok(jobs) => {
-                    waiting.extend(jobs);
-                    continue;
-                }
-                Err(error) => is_building = error == TryRecvError::Empty,
-            }
+        while !interrupt::has_come() && !waiting.is_empty() {
             let held: Vec<f64> =
                 started.iter().filter(|(job, _)| !job.is_finished()).map(|(_, cores)| *cores).collect();
-            let Some(next) = waiting.iter().position(|job| capacity.admits(job, &held, is_building)) else {
+            let Some(next) = waiting.iter().position(|job| capacity.admits(job, &held)) else {
                 thread::sleep(TICK);
                 continue;
             };
@@ -217,11 +194,6 @@ fn schedule(built: &Receiver<Vec<Job<'_>>>, capacity: Capacity) -> Vec<Done> {
         let ended = started.into_iter().map(|(job, _)| job.join());
         ended.map(|done| done.unwrap_or_else(|panic| std::panic::resume_unwind(panic))).collect()
     })
-}
-
-/// As [`run_all`], for jobs that arrive while others run. The builds are complete when all senders are dropped.
-pub fn run_as_built(built: &Receiver<Vec<Job<'_>>>, capacity: Capacity) -> Result<Vec<Done>, Failure> {
-    interrupt::after(|| Ok(schedule(built, capacity)))
 }
 
 /// Prints the table of times since `zero`, and adds the counts up.
@@ -310,14 +282,13 @@ mod tests {
     fn the_declared_cores_never_exceed_the_machine() {
         let machine = Capacity { cores: 2.0, jobs: 3 };
         let job = || Job::new("a stage", || Ok(Counts::default()));
-        assert!(machine.admits(&job(), &[0.5, 0.5], true));
-        assert!(!machine.admits(&job(), &[1.0, 0.25], true));
-        assert!(!machine.admits(&job().cores(0.25), &[0.25; 3], true), "the limit on jobs");
-        assert!(machine.admits(&job().cores(8.0), &[], true), "it would never run");
-        assert!(machine.admits(&job().alone(), &[], false));
-        assert!(!machine.admits(&job().alone(), &[], true), "beside a build");
-        assert!(!machine.admits(&job().alone(), &[0.25], false));
-        assert!(!machine.admits(&job().cores(0.25), &[job().alone().cores], false));
+        assert!(machine.admits(&job(), &[0.5, 0.5]));
+        assert!(!machine.admits(&job(), &[1.0, 0.25]));
+        assert!(!machine.admits(&job().cores(0.25), &[0.25; 3]), "the limit on jobs");
+        assert!(machine.admits(&job().cores(8.0), &[]), "it would never run");
+        assert!(machine.admits(&job().alone(), &[]));
+        assert!(!machine.admits(&job().alone(), &[0.25]));
+        assert!(!machine.admits(&job().cores(0.25), &[job().alone().cores]));
     }
 
     #[test]

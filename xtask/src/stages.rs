@@ -52,7 +52,7 @@ pub enum Set {
 
 /// What a stage does. The functions of all stages start together, and [`Built`] lets two of them build at a time.
 pub enum Work {
-    /// A check that compiles the source code. It runs after the other builds, because no test waits for it.
+    /// A check that compiles the source code. It runs between the other builds and the tests.
     Check(fn(&Built) -> Result<Counts, Failure>),
     /// Installs and builds what the stage needs, and returns its tests.
     Tests(fn(&Built) -> Result<Vec<Job<'_>>, Failure>),
@@ -113,7 +113,7 @@ fn rust(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
         return Ok(vec![Job::skip("rust", "some use what Humble lacks: run `cargo test` in a shell without ROS 2")]);
     }
     let mut jobs = rust_tests::jobs(&built.prefix, rust_tests::DEFAULT_STAGE, built.test_programs()?, &built.user()?)?;
-    // As a job, the examples would hold a core while cargo waits for another build.
+    // The examples run with the builds, because compiling them takes most of their time.
     let examples = built.in_turn(|| rust_tests::run_examples(&built.prefix, built.plan.packages))?;
     jobs.push(Job::new("rust", || Ok(examples)).cores(0.0));
     Ok(jobs)

@@ -51,5 +51,5 @@ pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     let mut storm = Command::new(built.debug_program("storm")?);
     with_options(&mut storm, &Choice { kills, seed: built.seed() });
     let log = paths::target().join("storm.log");
-    Ok(vec![Job::new("storm", move || run_one("storm", storm, LIMIT, &log)).all_cores()])
+    Ok(vec![Job::new("storm", move || run_one("storm", storm, LIMIT, &log)).alone()])
 }

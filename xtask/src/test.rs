@@ -3,13 +3,13 @@
 use crate::built::{Built, Plan, Size};
 use crate::counts::Counts;
 use crate::jobs::{self, Capacity, Done, Job};
-use crate::run::{self, Failure};
+use crate::run::Failure;
 use crate::stages::{Set, Stage, Work, STAGES};
 use crate::test_build::Packages;
 use crate::{allowed_skips, interrupt, needs, progress};
 use clap::builder::PossibleValuesParser;
-use std::process::Command;
-use std::sync::mpsc::{self, Sender};
+use std::collections::BTreeMap;
+use std::sync::mpsc;
 use std::time::Instant;
 
 /// Which stages to run.
@@ -101,6 +101,9 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
         // Every Rust test inherits it. No other thread runs yet.
         std::env::set_var(shoal_test_support::FULL_SIZE, "1");
     }
+    if choice.long {
+        std::env::set_var("SHOAL_TEST_LONG", "1");
+    }
     let built = Built::set_up(choice.plan())?;
     if let Some(seed) = built.seed() {
         // Every suite of tests/ros inherits it. No other thread runs yet.
@@ -117,51 +120,30 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     counts.close()
 }
 
-/// The tests of a stage start as soon as they are built. The other builds use the CPU time that the tests leave.
+/// Runs all builds, then the checks that compile, and then the tests. So no test shares the machine with a compiler of
+/// this run.
 fn build_and_test(stages: &[&Stage], built: &Built, capacity: Capacity) -> Result<Vec<Done>, Failure> {
-    let (tests, ready) = mpsc::channel();
-    std::thread::scope(|scope| {
-        let builds = scope.spawn(move || {
-            // The default stages also run beside a user's other programs, which would starve such builds.
-            if stages.iter().any(|stage| stage.set != Set::Default) {
-                lower_priority();
-            }
-            build_all(stages, built, &tests)
-        });
-        let mut done = jobs::run_as_built(&ready, capacity)?;
-        done.extend(builds.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic))?);
-        Ok(done)
-    })
-}
-
-/// Lowers the CPU priority of this thread, and of the threads and processes that it starts from now on.
-fn lower_priority() {
-    let mut renice = Command::new("renice");
-    renice.env_remove("LD_PRELOAD").args(["15", "-p", &nix::unistd::gettid().to_string()]);
-    // If this fails, the builds only slow the tests down.
-    let _ = run::output(&mut renice);
-}
-
-fn build_all<'a>(stages: &[&Stage], built: &'a Built, tests: &Sender<Vec<Job<'a>>>) -> Result<Vec<Done>, Failure> {
+    let (sender, receiver) = mpsc::channel();
     let mut builds = Vec::new();
     let mut checks = Vec::new();
-    for stage in stages {
+    for (place, stage) in stages.iter().enumerate() {
+        let sender = &sender;
         match stage.work {
             Work::Check(check) => checks.push(Job::new(stage.name, move || check(built))),
-            Work::Tests(build) => builds.push(Job::new("builds", move || {
-                let jobs = match build(built) {
-                    Ok(jobs) if !jobs.is_empty() => jobs,
-                    Ok(_) => return Ok(Counts::failure(format!("the stage {} has no tests", stage.name))),
-                    Err(_) if interrupt::has_come() => return Err(Failure::Interrupted),
-                    Err(why) => return Ok(Counts::failure(format!("build for {}: {why}", stage.name))),
-                };
-                tests.send(jobs::of_stage(stage.name, jobs)).map_err(|_| Failure::Interrupted)?;
-                Ok(Counts::default())
+            Work::Tests(build) => builds.push(Job::new("builds", move || match build(built) {
+                Ok(jobs) if jobs.is_empty() => Ok(Counts::failure(format!("the stage {} has no tests", stage.name))),
+                Ok(jobs) => sender.send((place, jobs)).map(|()| Counts::default()).map_err(|_| Failure::Interrupted),
+                Err(_) if interrupt::has_come() => Err(Failure::Interrupted),
+                Err(why) => Ok(Counts::failure(format!("build for {}: {why}", stage.name))),
             })),
         }
     }
     let mut done = jobs::run_all(builds, Capacity::of_jobs(usize::MAX))?;
     done.extend(jobs::run_all(checks, Capacity::of_jobs(2))?);
+    // The order of the tests does not depend on which build has ended first.
+    let by_stage: BTreeMap<usize, Vec<Job<'_>>> = receiver.try_iter().collect();
+    let tests = by_stage.into_iter().flat_map(|(place, jobs)| jobs::of_stage(stages[place].name, jobs));
+    done.extend(jobs::run_all(tests.collect(), capacity)?);
     Ok(done)
 }
 

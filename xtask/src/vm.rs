@@ -62,7 +62,7 @@ pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
         }
         Ok(counts)
     };
-    Ok(vec![Job::new("vm", run).all_cores()])
+    Ok(vec![Job::new("vm", run).alone()])
 }
 
 /// A command with the variables that it sets, for a shell.

@@ -81,7 +81,7 @@ pub fn address_jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     built.in_turn(|| run::run(&mut build))?;
     let tests = addresses(&built.prefix, &[])?;
     let log = paths::target().join("asan.log");
-    Ok(vec![Job::new("asan", move || run_one("asan", tests, LIMIT, &log)).all_cores()])
+    Ok(vec![Job::new("asan", move || run_one("asan", tests, LIMIT, &log)).alone()])
 }
 
 /// Checks that valgrind reports a program that loses memory. Otherwise the runs would prove nothing.
