@@ -8,7 +8,6 @@ use crate::prefix::{self, Prefix};
 use crate::run::{self, at, Failure};
 use crate::scripts;
 use crate::{bench, needs, paths};
-use std::collections::BTreeSet;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
@@ -54,25 +53,20 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 /// The scenes with this word need Kilted or newer, so the stage `kilted` runs them.
 const WITH_KEYS: &str = "keys";
 
-/// The scenes of the gate: four ordinary ones, and those that show an expected failure.
-fn sample() -> Vec<&'static str> {
-    let entries = include_str!("../../.ci/expected-failures.txt").lines();
-    let mut scenes: BTreeSet<&str> = entries.filter_map(|line| line.strip_prefix("case: hosts ")).collect();
-    scenes.extend(["answers", "killed", "dds-answers", "dds-handover"]);
-    scenes.into_iter().collect()
-}
+/// The scenes of the gate: one for each bridge.
+const SAMPLE: [&str; 2] = ["answers", "dds-answers"];
 
 /// The stage `hosts`. Only a long run has the scenes that measure something or take an hour.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     let choice = Choice { short: !built.is_long(), ..Choice::default() };
     let is_chosen = |scene: &Case| match built.plan.size {
         _ if scene.name.contains(WITH_KEYS) => false,
-        Size::Sample => sample().contains(&scene.name.as_str()),
+        Size::Sample => SAMPLE.contains(&scene.name.as_str()),
         Size::Short => !scene.is_long,
         Size::Long => true,
     };
     let jobs = scenes(built, &built.prefix, [built.plugin()?, built.dds_bridge()?], &choice, is_chosen)?;
-    built.check_sample(jobs, &sample())
+    built.check_sample(jobs, &SAMPLE)
 }
 
 /// The scenes about topics with keys, on Kilted.

@@ -33,8 +33,7 @@ pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
         if built.is_long() { built.in_release_folder(|| build(&built.prefix))? } else { built.debug_programs()? };
     let sizes = if built.is_long() { MANY } else { FEW };
     let mut jobs = Vec::new();
-    let workloads: &[&str] = if built.is_sample() { &["mixed"] } else { &WORKLOADS };
-    for &workload in workloads {
+    for workload in WORKLOADS {
         let out = paths::target().join("scale").join(workload);
         let mut scale = command(&built.prefix, built.plugin()?, &programs, &out);
         let job = Job::new("scale", move || {

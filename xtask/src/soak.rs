@@ -1,6 +1,6 @@
 //! `cargo xtask soak`: runs nodes that crash, restart, fork, lock memory and set their clocks (tests/ros/soak.py).
 
-use crate::built::{Built, Size};
+use crate::built::Built;
 use crate::cases::Suite;
 use crate::jobs::Job;
 use crate::prefix::{self, Distro, Prefix};
@@ -36,12 +36,7 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 /// The stage `soak`. A short run counts simulated days, because a busy machine has fewer of them in a minute.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     let mut suite = suite(&built.prefix, built.plugin()?)?;
-    suite.command.arg(match built.plan.size {
-        Size::Sample => "--days=3",
-        Size::Short => "--days=10",
-        Size::Long => "--minutes=10",
-    });
-    suite.command.args(built.seed().map(|seed| format!("--seed={seed}")));
+    suite.command.arg(if built.is_long() { "--minutes=10" } else { "--days=10" });
     suite.jobs("")
 }
 

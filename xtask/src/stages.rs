@@ -22,7 +22,7 @@ use crate::{
 pub struct Stage {
     pub name: &'static str,
     pub set: Set,
-    /// Whether `--gate` leaves the stage out, because it has a long build of its own.
+    /// Whether `--gate` leaves the stage out, because it tests a whole system or has a long build of its own.
     pub is_full_only: bool,
     /// What the stage installs and builds, beyond the plugin.
     pub needs: &'static [Need],
@@ -82,14 +82,14 @@ pub const STAGES: &[Stage] = &[
     tests("tools", Set::Tests, &[RUST_TESTS, ALL_CRATES], |built| extra_rust(built, "tools")),
     tests("interop", Set::Tests, &[ALL_CRATES, READERS], cases::interop_jobs),
     tests("combinations", Set::Tests, &[ALL_CRATES, NETWORKS, READERS], combinations::jobs),
-    tests("soak", Set::Tests, &[], soak::jobs),
+    tests("soak", Set::Tests, &[], soak::jobs).full_only(),
     tests("hosts", Set::Tests, &[ALL_CRATES, NETWORKS], hosts::jobs),
-    tests("systemd", Set::Tests, &[ALL_CRATES, SYSTEMD], systemd::jobs),
+    tests("systemd", Set::Tests, &[ALL_CRATES, SYSTEMD], systemd::jobs).full_only(),
     tests("sim", Set::Tests, &[RUST_TESTS, DEBUGGER, MUJOCO], sim::jobs),
     tests("storm", Set::Tests, &[RUST_TESTS], storm::jobs),
     tests("stops", Set::Tests, &[], stops::jobs),
     tests("packages", Set::Tests, &[PACKAGING, KILTED, OPTIMIZED, ALL_CRATES], packages).full_only(),
-    tests("scale", Set::Tests, &[RUST_TESTS, ALL_CRATES], scale::jobs),
+    tests("scale", Set::Tests, &[RUST_TESTS, ALL_CRATES], scale::jobs).full_only(),
     tests("mixed", Set::Tests, &[RELEASES, READERS], mixed::jobs).full_only(),
     tests("kilted", Set::Tests, &[KILTED, OPTIMIZED, ALL_CRATES, NETWORKS], kilted).full_only(),
     tests("containers", Set::Tests, &[RUST_TESTS, ALL_CRATES, DOCKER], containers::jobs),

@@ -200,6 +200,7 @@ mod tests {
             include_str!("../../.ci/run"),
             include_str!("../../.ci/full"),
             include_str!("../../.github/workflows/ci.yml"),
+            include_str!("../../.github/workflows/system.yml"),
         ];
         let mut stages = Vec::new();
         for line in scripts.iter().flat_map(|script| script.lines()) {
