@@ -136,17 +136,19 @@ impl Storm<'_> {
         Ok(())
     }
 
-    /// Pauses, kills and restarts at random.
+    /// Pauses, kills and restarts at random. A busy machine takes longer, but still acts once for each requested second.
     fn disturb(&mut self) -> Result<()> {
         let end = Instant::now() + Duration::from_secs_f64(self.options.seconds);
-        while Instant::now() < end {
+        let mut actions = 0;
+        while Instant::now() < end || f64::from(actions) < self.options.seconds {
             self.resume(Instant::now())?;
             if self.paused.len() < MAX_PAUSED_CONTAINERS {
                 self.disturb_once()?;
+                actions += 1;
             }
             std::thread::sleep(Duration::from_millis(self.random.u64(..600)));
         }
-        self.resume(end + patience())
+        self.resume(Instant::now() + patience())
     }
 
     /// Pauses, kills or restarts a container that is not paused, or kills all of those that may be killed.
@@ -202,6 +204,8 @@ impl Storm<'_> {
             }
             std::thread::sleep(TICK);
         }
+        // Otherwise a record of the witness from before this phase could pass for one from after it.
+        self.wait_for("while the memory was full", |nodes| nodes.iter().any(|node| node.starts_with("glutton_")))?;
         // Messages for the paused nodes would have to be stored, but there is no memory. The publishers may drop them.
         self.act(Verb::Pause, &["steady"])?;
         std::thread::sleep(CALM);

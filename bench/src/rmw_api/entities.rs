@@ -95,10 +95,10 @@ impl<'s> Publisher<'s> {
     /// # Errors
     /// The RMW's; or it is not rmw_shoal.
     pub fn lend(&self, message: &mut Message, size: usize) -> Result<()> {
-        let zero_copy = self.session.zero_copy()?;
-        let (message, field) = (message.for_zero_copy(zero_copy), c"data");
+        let extensions = self.session.extensions()?;
+        let (message, field) = (message.for_zero_copy(extensions), c"data");
         // SAFETY: a live handle and a message of its type, by the caller's choice of both.
-        let code = unsafe { (zero_copy.shoal_publisher_lend_array)(self.handle, message, field.as_ptr(), size) };
+        let code = unsafe { (extensions.shoal_publisher_lend_array)(self.handle, message, field.as_ptr(), size) };
         check("shoal_publisher_lend_array", code)
     }
 
@@ -117,6 +117,20 @@ impl<'s> Publisher<'s> {
         // SAFETY: a live handle, and the message that it lent.
         let code = unsafe { (api.rmw_publish_loaned_message)(self.handle, at, null_mut()) };
         check("rmw_publish_loaned_message", code)
+    }
+
+    /// Whether every reliable subscription has taken all published messages.
+    ///
+    /// # Errors
+    /// The RMW's; or it is not rmw_shoal.
+    pub fn is_flushed(&self) -> Result<bool> {
+        let flush = self.session.extensions()?.shoal_publisher_flush;
+        let no_wait = sys::rmw_time_t { sec: 0, nsec: 0 };
+        let mut lagging = 0;
+        let mut outcome = sys::SHOAL_TIMED_OUT;
+        // SAFETY: a live handle and two out-parameters. The list may be NULL, because its capacity is 0.
+        let code = unsafe { flush(self.handle, &no_wait, null_mut(), 0, &mut lagging, &mut outcome) };
+        check("shoal_publisher_flush", code).map(|()| outcome == sys::SHOAL_READY)
     }
 
     /// How many subscriptions match.
@@ -179,12 +193,12 @@ impl<'s> Subscription<'s> {
     /// # Errors
     /// The RMW's; or it is not rmw_shoal.
     pub fn take_in_place(&self, message: &mut Message) -> Result<bool> {
-        let zero_copy = self.session.zero_copy()?;
-        let (message, mut taken) = (message.for_zero_copy(zero_copy), false);
+        let extensions = self.session.extensions()?;
+        let (message, mut taken) = (message.for_zero_copy(extensions), false);
         // SAFETY: integers, for which zeros are valid; a live handle and a message of its type, by the caller's choice.
         let code = unsafe {
             let mut info: sys::rmw_message_info_t = std::mem::zeroed();
-            (zero_copy.shoal_subscription_take_in_place)(self.handle, message, &mut info, &mut taken)
+            (extensions.shoal_subscription_take_in_place)(self.handle, message, &mut info, &mut taken)
         };
         check("shoal_subscription_take_in_place", code).map(|()| taken)
     }

@@ -73,9 +73,10 @@ functions! {
 }
 
 functions! {
-    /// The addresses of the zero-copy functions, which only rmw_shoal has.
-    ZeroCopyFunctions:
+    /// The addresses of the functions that only rmw_shoal has.
+    Extensions:
     shoal_publisher_lend_array(*const rmw_publisher_t, *mut c_void, *const c_char, usize) -> rmw_ret_t;
+    shoal_publisher_flush(*const rmw_publisher_t, *const rmw_time_t, *mut shoal_reader_lag_t, usize, *mut usize, *mut shoal_outcome_t) -> rmw_ret_t;
     shoal_message_release(*mut c_void) -> rmw_ret_t;
     shoal_subscription_take_in_place(*const rmw_subscription_t, *mut c_void, *mut rmw_message_info_t, *mut bool) -> rmw_ret_t;
 }

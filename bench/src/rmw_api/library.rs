@@ -1,15 +1,15 @@
 //! The library of an RMW, loaded by path.
 
 use super::error::{Error, Result};
-use super::functions::{Functions, ZeroCopyFunctions};
+use super::functions::{Extensions, Functions};
 use libloading::Library;
 use std::path::Path;
 
 /// A loaded RMW.
 pub struct Rmw {
     pub(super) functions: Functions,
-    /// The zero-copy functions; `None` for an RMW other than rmw_shoal.
-    pub(super) zero_copy: Option<ZeroCopyFunctions>,
+    /// `None` for an RMW other than rmw_shoal.
+    pub(super) extensions: Option<Extensions>,
 }
 
 impl Rmw {
@@ -19,10 +19,10 @@ impl Rmw {
     /// The library cannot be loaded, or lacks a function of the RMW API.
     pub fn load(path: &Path) -> Result<&'static Rmw> {
         let library = open(path)?;
-        let (functions, zero_copy) = (Functions::of(&library)?, ZeroCopyFunctions::of(&library).ok());
+        let (functions, extensions) = (Functions::of(&library)?, Extensions::of(&library).ok());
         // Never unload the library: entities hold function pointers into it.
         std::mem::forget(library);
-        Ok(Box::leak(Box::new(Rmw { functions, zero_copy })))
+        Ok(Box::leak(Box::new(Rmw { functions, extensions })))
     }
 }
 

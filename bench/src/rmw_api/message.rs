@@ -1,6 +1,6 @@
 //! A C message of any type. Its first string, its first sequence of bytes and its time stamp can be set and read.
 
-use super::functions::ZeroCopyFunctions;
+use super::functions::Extensions;
 use super::types::Members;
 use super::{MessageType, Result, ServiceType};
 use rmw_shoal::sys;
@@ -73,8 +73,8 @@ impl Message {
     }
 
     /// The message's address for the zero-copy functions. From now on the message releases its zero-copy arrays.
-    pub(super) fn for_zero_copy(&mut self, zero_copy: &ZeroCopyFunctions) -> *mut c_void {
-        self.release = Some(zero_copy.shoal_message_release);
+    pub(super) fn for_zero_copy(&mut self, extensions: &Extensions) -> *mut c_void {
+        self.release = Some(extensions.shoal_message_release);
         self.at
     }
 

@@ -1,7 +1,7 @@
 //! A context with one node.
 
 use super::error::{check, failure, Error, Result};
-use super::functions::{Functions, ZeroCopyFunctions};
+use super::functions::{Extensions, Functions};
 use super::library::Rmw;
 use rmw_shoal::sys;
 use std::ffi::{CStr, CString};
@@ -107,8 +107,8 @@ impl Session {
         &self.rmw.functions
     }
 
-    pub(super) fn zero_copy(&self) -> Result<&ZeroCopyFunctions> {
-        self.rmw.zero_copy.as_ref().ok_or_else(|| Error::Argument("this RMW has no zero-copy messages".into()))
+    pub(super) fn extensions(&self) -> Result<&Extensions> {
+        self.rmw.extensions.as_ref().ok_or_else(|| Error::Argument("this RMW lacks the functions of shoal.h".into()))
     }
 
     pub(super) fn node(&self) -> *mut sys::rmw_node_t {

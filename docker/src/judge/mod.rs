@@ -201,6 +201,7 @@ impl Verdict {
         let nothing = HashMap::new();
         let got = life.got.get(topic).unwrap_or(&nothing);
         let is_beyond_budget = self.beyond_budget.contains(life.container);
+        let earlier_faults = self.faults.len();
         let mut dropped = 0;
         // How many samples of the writers that may have been dropped the records neither require nor rule out.
         let mut undecided = 0;
@@ -233,7 +234,8 @@ impl Verdict {
             }
         }
         let lost = life.lost.get(topic).copied().unwrap_or(0);
-        if !(dropped..=dropped + undecided).contains(&lost) {
+        // After a fault, `dropped` lacks the samples of that writer.
+        if self.faults.len() == earlier_faults && !(dropped..=dropped + undecided).contains(&lost) {
             self.fault(format!("{} on {topic} has missed {dropped}, but counted {lost} as lost", life.name()));
         }
         self.dropped += dropped;

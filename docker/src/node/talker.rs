@@ -3,6 +3,7 @@
 use super::channel::{got, TextReceiver, TextSender};
 use super::counters::lost_requests_and_responses;
 use super::input::Input;
+use super::witness::is_memory_short;
 use crate::note::{now, Event, RecordWriter, Span};
 use crate::problem::{Problem, Result};
 use shoal_bench::node::{service_name, StandardEntities};
@@ -30,7 +31,11 @@ const UPDATE: u64 = 10;
 /// The history depth. It exceeds the number of messages that arrive while a container is paused.
 const DEPTH: usize = 1000;
 /// The sizes of samples in bytes. The number of the node selects one.
-const SIZES: [usize; 4] = [64, 256, 1 << 10, 16 << 10];
+const SIZES: [usize; 4] = [64, 256, 1 << 10, LARGEST];
+const LARGEST: usize = 16 << 10;
+/// How many unread samples of the largest size a publisher may have. The judge allows no loss outside the phase in which
+/// the test fills the memory. Without this limit, readers that get no CPU for seconds would cause a shortage too.
+const MAX_UNREAD: u32 = 10;
 /// The index of the service that nodes call: the type description service.
 const ASKED: usize = 6;
 
@@ -51,8 +56,11 @@ pub fn run(session: &Session, input: &Input, notes: &mut RecordWriter, place: Pl
         session.wait(&all, &usual.services, &talker.client, Some(left))?;
         talker.take_all(notes)?;
         if due <= Instant::now() {
-            due += PERIOD;
-            talker.send_all(notes);
+            if talker.may_send()? {
+                talker.send_all(notes);
+            }
+            // Like a timer of rclcpp, this skips the periods that the node has missed.
+            due = Instant::now() + PERIOD;
         }
     }
     notes.write(Event::Leaving { at: now() });
@@ -110,6 +118,8 @@ struct Talker<'a> {
     /// The responses to each process that has called this node.
     answers: HashMap<u64, TextSender>,
     rounds: u64,
+    /// How many samples the node has published since its readers last had taken all.
+    unread: u32,
 }
 
 impl<'a> Talker<'a> {
@@ -148,6 +158,7 @@ impl<'a> Talker<'a> {
             question,
             answers: HashMap::new(),
             rounds: 0,
+            unread: 0,
         })
     }
 
@@ -179,9 +190,25 @@ impl<'a> Talker<'a> {
         Ok(())
     }
 
+    fn size(&self) -> usize {
+        SIZES[self.place.node % SIZES.len()]
+    }
+
+    /// Applies [`MAX_UNREAD`], except in a shortage, where the test wants publishers to drop samples.
+    fn may_send(&mut self) -> Result<bool> {
+        if self.size() < LARGEST {
+            return Ok(true);
+        }
+        if self.flow.0.is_flushed()? {
+            self.unread = 0;
+        }
+        Ok(self.unread < MAX_UNREAD || is_memory_short()?)
+    }
+
     fn send_all(&mut self, notes: &mut RecordWriter) {
         self.rounds += 1;
-        let size = SIZES[self.place.node % SIZES.len()];
+        self.unread += 1;
+        let size = self.size();
         let Talker { flow: (flow, texts), latched: (latched, kept), .. } = self;
         texts.send(size, notes, |text| flow.publish(text));
         if self.rounds == 1 {

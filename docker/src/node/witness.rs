@@ -10,13 +10,18 @@ use std::time::Duration;
 /// How often the witness checks the memory while that is short.
 const TICK: Duration = Duration::from_millis(20);
 
+/// Whether less than a quarter of `/dev/shm` is free.
+pub fn is_memory_short() -> Result<bool> {
+    let space = at("/dev/shm", statvfs("/dev/shm"))?;
+    Ok(space.blocks_free() < space.blocks() / 4)
+}
+
 pub fn run(session: &Session, input: &Input, notes: &mut RecordWriter) -> Result<()> {
     let mut before = (Vec::new(), false);
     while !input.has_ended() {
         let mut nodes = session.node_names()?;
         nodes.sort_unstable();
-        let space = at("/dev/shm", statvfs("/dev/shm"))?;
-        let is_memory_short = space.blocks_free() < space.blocks() / 4;
+        let is_memory_short = is_memory_short()?;
         if nodes != before.0 || is_memory_short != before.1 {
             notes.write(Event::Graph { at: now(), nodes: nodes.clone(), is_memory_short });
             notes.keep();
