@@ -3,7 +3,7 @@
 use std::sync::mpsc::channel;
 
 use shoal_rmw::{wait, Waitable};
-use shoal_test_support::{patience, sized, until, Rng};
+use shoal_test_support::{patience, rounds, sized, until, Rng};
 
 use super::scene::{root, Scene};
 use super::victim::{Stage, Victim};
@@ -47,7 +47,6 @@ fn a_publisher_that_dies_or_stops_inside_a_long_publish_delivers_nothing_and_del
     if !can_read_ahead() {
         return;
     }
-    let rounds = std::env::var("SHOAL_ROUNDS").map_or(sized(12, 60), |rounds| rounds.parse().expect("a number"));
     let (scene, mut random) = (Scene::new(), Rng::with_seed(1));
     let other = publisher(&scene.node, "/t", depth(10));
     let viewer = subscription(&scene.node, "/t", depth(10));
@@ -63,7 +62,7 @@ fn a_publisher_that_dies_or_stops_inside_a_long_publish_delivers_nothing_and_del
             }
         }
     });
-    for number in 1..=rounds {
+    for number in 1..=rounds(sized(12, 60)) {
         crate::common::watchdog();
         let (step, pass) =
             if number % 4 == 0 { ("ahead.opened", 1) } else { ("ahead.advanced", random.u32(1..=BLOCKS)) };

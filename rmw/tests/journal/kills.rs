@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use std::time::Duration;
 
 use shoal_rmw::{wait, Subscription, Waitable};
-use shoal_test_support::{parameter, say, Process, Rng};
+use shoal_test_support::{parameter, rounds, say, Process, Rng};
 
 use crate::common::*;
 use crate::disk::{everything, everything_new, member, new_domain, reader, BOUND};
@@ -16,15 +16,6 @@ const SIZES: [u64; 2] = [56, 200];
 /// How many messages the journal keeps at least: a file goes when there is more than the bound, and no file has more
 /// than a quarter of it.
 const KEPT: u64 = BOUND * 3 / 4 / SIZES[1];
-
-fn rounds() -> u32 {
-    std::env::var("SHOAL_ROUNDS").map_or(20, |rounds| rounds.parse().expect("a number"))
-}
-
-/// Without a seed, because the scheduler decides as much about a run as these numbers do.
-fn random(below: u64) -> u64 {
-    Rng::new().u64(..below)
-}
 
 /// A message: who sent it, and which of that publisher's messages it is.
 fn message(publisher: u64, count: u64) -> String {
@@ -38,11 +29,12 @@ fn publish() {
     let (_context, node) = member(parent_domain());
     let publisher = publisher(&node, TOPIC, everything());
     // Process ids come again.
-    let own = random(u64::MAX);
+    let own = Rng::new().u64(..);
+    let mut random = Rng::with_seed(1);
     for count in 1.. {
         let number = send(&publisher, message(own, count));
         say(format!("{number} {}", message(own, count)));
-        std::thread::sleep(Duration::from_micros(random(100)));
+        std::thread::sleep(Duration::from_micros(random.u64(..100)));
     }
 }
 
@@ -133,20 +125,20 @@ fn each_number_comes_once_and_in_order_while_publishers_and_joiners_are_killed()
     let (mut publisher, mut joiner) = (None, None);
     let mut published = HashMap::new();
     let mut known = 0;
-    let rounds = rounds();
+    let (rounds, mut random) = (rounds(20), Rng::with_seed(1));
     for _ in 0..rounds {
         watchdog();
         let sender = publisher.get_or_insert_with(|| Doomed::start("kills::publish", domain, known));
         joiner.get_or_insert_with(|| Doomed::start("kills::join", domain, known));
         // Half of them are killed while they begin, and half while they publish.
-        if random(2) == 0 {
+        if random.u64(..2) == 0 {
             sender.begins();
         }
-        std::thread::sleep(Duration::from_micros(random(20_000)));
-        if random(3) > 0 {
+        std::thread::sleep(Duration::from_micros(random.u64(..20_000)));
+        if random.u64(..3) > 0 {
             published.extend(publisher.take().into_iter().flat_map(Doomed::die));
         }
-        if random(3) > 0 {
+        if random.u64(..3) > 0 {
             joiner.take().map(Doomed::die);
         }
         for (seen, subscription) in seen.iter_mut().zip(&subscriptions) {

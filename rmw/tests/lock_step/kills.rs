@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use shoal_client::{StepError, StepOptions};
-use shoal_test_support::{say, Rng};
+use shoal_test_support::{rounds, say, Rng};
 
 use super::nodes::{start, Player};
 use crate::common::{domain, parent_domain, start_child, watchdog};
@@ -27,11 +27,10 @@ fn play() {
 /// `SHOAL_TEST_SCALE=25` makes 1,000 kills.
 #[test]
 fn no_node_stays_blocked_after_the_player_or_another_node_is_killed() {
-    let scale = std::env::var("SHOAL_TEST_SCALE").map_or(1.0, |scale| scale.parse::<f64>().expect("a number"));
     let (domain, mut random) = (domain(), Rng::with_seed(36));
     let mut nodes = NODES.map(|(name, kind)| start(domain, name, kind));
     let probe = Player::new(domain);
-    for round in 0..(40.0 * scale).ceil() as u32 {
+    for round in 0..rounds(40) {
         watchdog();
         let mut player = start_child("kills::play", domain);
         player.hears("playing");

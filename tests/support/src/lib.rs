@@ -9,7 +9,8 @@
 //! | a test that changes its whole process | [`isolated`]; [`privileged`] if it mounts or makes namespaces |
 //! | something that a system may refuse | [`may`] |
 //! | what `shoal` finds in `/proc`, `/etc` and `/run` | [`Machine`] |
-//! | a loop or a flood that takes seconds | [`sized`] |
+//! | a loop or a flood that takes seconds | [`sized`], [`rounds`] |
+//! | a limit for a duration or a rate | [`is_long_run`] |
 //! | a known fault of the product | [`assert_right_or_listed`], [`excuse`] |
 //! | random numbers | [`Rng::with_seed`], so that a failure can be repeated |
 //!
@@ -35,5 +36,5 @@ pub use machine::Machine;
 pub use process::{children_of, run, through, Process};
 pub use rights::{may, privileged, Right};
 pub use role::{isolated, isolated_with, listen, parameter, role, say};
-pub use size::{sized, FULL_SIZE};
+pub use size::{is_long_run, rounds, sized, tries_every_byte, FULL_SIZE};
 pub use time_limit::{patience, slowdown, slowed, until, watchdog};

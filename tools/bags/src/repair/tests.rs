@@ -14,7 +14,7 @@ use crate::topic::Topic;
 use mcap::sans_io::linear_reader::{LinearReadEvent, LinearReader, LinearReaderOptions};
 use mcap::Summary;
 use shoal_rmw::Outcome;
-use shoal_test_support::{isolated_with, sized, through, Rng, TempDir};
+use shoal_test_support::{isolated_with, sized, through, tries_every_byte, Rng, TempDir};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -103,7 +103,7 @@ fn ends(whole: &[u8], compression: Compression) -> Vec<usize> {
 }
 
 fn tries() -> u64 {
-    if std::env::var_os("SHOAL_EVERY_BYTE").is_some() {
+    if tries_every_byte() {
         500
     } else {
         sized(10, 50)

@@ -19,7 +19,7 @@ use domain::Publisher;
 use network::LinkFaults;
 use shoal_bridge_core::time::{least, Time};
 use shoal_rmw::{Durability, History, Qos, Reliability};
-use shoal_test_support::Rng;
+use shoal_test_support::{rounds, Rng};
 use site::Site;
 use std::time::Duration;
 
@@ -105,9 +105,8 @@ fn stormy_run(seed: u64) {
 
 #[test]
 fn feeds_keep_the_promises_of_their_qos_through_any_faults() {
-    let scale = std::env::var("SHOAL_TEST_SCALE").map_or(1, |scale| scale.parse().expect("a number"));
     let fails = |seed: &u64| std::panic::catch_unwind(|| stormy_run(*seed)).is_err();
-    let failed: Vec<_> = RARE.into_iter().chain(0..RUNS * scale).filter(fails).take(10).collect();
+    let failed: Vec<_> = RARE.into_iter().chain(0..rounds(RUNS)).filter(fails).take(10).collect();
     assert!(failed.is_empty(), "with the seeds {failed:?}");
 }
 
