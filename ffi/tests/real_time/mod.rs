@@ -41,12 +41,14 @@ impl Policy {
     /// Runs `f` with this policy, unless this user may not.
     fn during(self, f: impl FnOnce()) {
         // SAFETY: a plain structure that lives through the call. 0 is the calling thread.
-        let set = |policy: Policy| unsafe { libc::syscall(libc::SYS_sched_setattr, 0, &policy, 0) == 0 };
-        if !set(self) {
+        let set = |policy: &Policy| unsafe { libc::syscall(libc::SYS_sched_setattr, 0, policy, 0) == 0 };
+        if !set(&self) {
+            let error = std::io::Error::last_os_error();
+            assert_eq!(error.raw_os_error(), Some(libc::EPERM), "{error}");
             return println!("skipped: this user may not have such real-time threads");
         }
         f();
-        set(Policy::default());
+        assert!(set(&Policy::default()));
     }
 }
 

@@ -216,7 +216,7 @@ fn blocks(path: &Path) -> u64 {
 
 #[test]
 fn a_segment_takes_space_where_it_is_reserved_until_it_is_punched() {
-    let scratch = TempDir::in_shared_memory();
+    let scratch = TempDir::in_tmpfs();
     let dir = open(scratch.path()).unwrap();
     let segment = Segment::create_growing(&dir, "a", 1 << 20).unwrap();
     let path = dir.path_of("a");
@@ -228,10 +228,7 @@ fn a_segment_takes_space_where_it_is_reserved_until_it_is_punched() {
     assert_eq!(segment.words(page, 1).unwrap()[0].load(Ordering::Relaxed), 7, "reserving again keeps the content");
     let before = blocks(&path);
     assert!(before >= 4 * page as u64);
-    if !segment.punch(1, 2 * page) {
-        println!("skipped: this file system cannot punch holes");
-        return;
-    }
+    assert!(segment.punch(1, 2 * page));
     assert_eq!(before - blocks(&path), page as u64, "only the whole page inside is given back");
 }
 
