@@ -16,7 +16,7 @@ use shoal_rmw::{
     WhenBehind,
 };
 use shoal_test_fixtures as common;
-use shoal_test_support::{patience, say};
+use shoal_test_support::say;
 
 const HALF_AN_HOUR: Duration = Duration::from_secs(1800);
 const MOMENT: Duration = Duration::from_millis(20);
@@ -198,17 +198,17 @@ fn short_periods_end_in_time_when_the_clock_is_set() {
         pair.other.ask("send /any 1");
         pair.other.ask("send /moment 1");
         pair.in_the_middle();
-        assert!(comes(&pair.context, deadline, patience()), "the deadline");
+        assert!(comes(&pair.context, deadline, A_DAY), "the deadline");
         assert_eq!(take(&reader).map(|(body, _)| body), None, "the lifespan");
-        assert_eq!(wait_for(&pair.context, &bounded, patience()), Outcome::Shed, "the bound of age");
+        assert_eq!(wait_for(&pair.context, &bounded, A_DAY), Outcome::Shed, "the bound of age");
         loop {
-            assert!(comes(&pair.context, liveliness, patience()), "the lease");
+            assert!(comes(&pair.context, liveliness, A_DAY), "the lease");
             let Status::Liveliness(found) = liveliness.take().expect("a status") else { panic!("liveliness") };
             if found.not_alive == 1 {
                 break;
             }
         }
-        let fails = format!("fails /moment {}", patience().as_secs());
+        let fails = format!("fails /moment {}", A_DAY.as_secs());
         assert_eq!(pair.other.ask(&fails), "[true, true]", "the publisher's deadline and lease");
     });
 }
@@ -227,7 +227,7 @@ fn claimed_work_goes_to_another_worker_when_its_lease_is_over_and_not_before() {
         send(&short, [2]);
         assert_eq!(pair.other.ask("claim"), "Some([2])");
         pair.set_clocks();
-        assert_eq!(wait_for(&pair.context, &worker, patience()), Outcome::Ready);
+        assert_eq!(wait_for(&pair.context, &worker, A_DAY), Outcome::Ready);
         assert_eq!(claim(&worker).map(|(body, _)| body), Some(vec![2]));
     });
 }

@@ -5,7 +5,7 @@ use std::ptr::{null_mut, NonNull};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::common::{default_profile, soon, string_type, take_error, Text, World};
+use crate::common::{a_day, default_profile, string_type, take_error, Text, World};
 use rmw_shoal::sys;
 use shoal_test_support::patience;
 
@@ -160,7 +160,7 @@ fn a_match_is_reported_by_a_wait_until_it_is_taken() {
         pair.subscription_event(sys::RMW_EVENT_LIVELINESS_CHANGED),
         pair.publisher_event(sys::RMW_EVENT_LIVELINESS_LOST),
     ];
-    assert_eq!(pair.wait(&mut events, soon()), [true, true, false, true, false]);
+    assert_eq!(pair.wait(&mut events, a_day()), [true, true, false, true, false]);
     assert_eq!(pair.wait(&mut events, NOW), [true, true, false, true, false], "reporting takes nothing");
     for (event, change) in [(&events[0], 1), (&events[1], 1), (&events[0], 0)] {
         let matched: sys::rmw_matched_status_t = take(event);
@@ -185,7 +185,7 @@ fn a_mismatch_names_its_policy_on_both_sides() {
         pair.publisher_event(sys::RMW_EVENT_OFFERED_QOS_INCOMPATIBLE),
         pair.subscription_event(sys::RMW_EVENT_REQUESTED_QOS_INCOMPATIBLE),
     ];
-    assert_eq!(pair.wait(&mut events, soon()), [true, true]);
+    assert_eq!(pair.wait(&mut events, a_day()), [true, true]);
     for event in &events {
         let status: sys::rmw_qos_incompatible_event_status_t = take(event);
         assert_eq!((status.total_count, status.total_count_change), (1, 1));
@@ -222,7 +222,7 @@ fn silence_of_a_manual_publisher_is_told_to_both_sides() {
     assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
     // The lease starts before the message is written, and the deadline afterwards.
     let two_deadlines_later = Instant::now() + Duration::from_millis(100);
-    while pair.wait(&mut events, soon()) != [true; 3] || Instant::now() < two_deadlines_later {}
+    while pair.wait(&mut events, a_day()) != [true; 3] || Instant::now() < two_deadlines_later {}
     assert_eq!(counts(&events[0]), (1, 1));
     for event in &events[1..] {
         let (total, change) = counts(event);

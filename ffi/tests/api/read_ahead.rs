@@ -7,7 +7,7 @@ use rmw_shoal::sys;
 use shoal_test_support::until;
 
 use crate::common::arrays::{ok, Message, Pair, Type, LANGUAGES};
-use crate::common::{soon, World};
+use crate::common::{a_day, World};
 
 const BYTES: usize = 8 << 20;
 
@@ -18,7 +18,7 @@ fn wait(context: *mut sys::rmw_context_t, subscription: *mut sys::rmw_subscripti
         let set = sys::rmw_create_wait_set(context, 1);
         let mut entry = [(*subscription).data];
         let mut subscriptions = sys::rmw_subscriptions_t { subscriber_count: 1, subscribers: entry.as_mut_ptr() };
-        ok(sys::rmw_wait(&mut subscriptions, null_mut(), null_mut(), null_mut(), null_mut(), set, &soon()));
+        ok(sys::rmw_wait(&mut subscriptions, null_mut(), null_mut(), null_mut(), null_mut(), set, &a_day()));
         ok(sys::rmw_destroy_wait_set(set));
     }
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
-use crate::common::{options_of_role, soon, World};
+use crate::common::{a_day, options_of_role, World};
 use rmw_shoal::sys;
 use shoal_client::Deaths;
 use shoal_rmw::{Context, ContextOptions, Discovery};
@@ -48,7 +48,7 @@ fn wait_until_shutdown(rest: impl FnOnce() + Send, after_wait: impl FnOnce()) {
         let mut readers = [(*subscription).data];
         let mut array = sys::rmw_subscriptions_t { subscriber_count: 1, subscribers: readers.as_mut_ptr() };
         let set = sys::rmw_create_wait_set(context.load(Ordering::Relaxed), 0);
-        let code = sys::rmw_wait(&mut array, null_mut(), null_mut(), null_mut(), null_mut(), set, &soon());
+        let code = sys::rmw_wait(&mut array, null_mut(), null_mut(), null_mut(), null_mut(), set, &a_day());
         after_wait();
         assert_eq!(code, sys::RMW_RET_TIMEOUT);
         assert_eq!(sys::rmw_destroy_wait_set(set), sys::RMW_RET_OK);

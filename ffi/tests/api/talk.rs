@@ -3,7 +3,7 @@
 use std::ffi::c_void;
 use std::ptr::{null, null_mut};
 
-use crate::common::{default_profile, set_bool_type, soon, string_type, take_error, Text, World};
+use crate::common::{a_day, default_profile, set_bool_type, string_type, take_error, Text, World};
 use rmw_shoal::sys;
 
 const NOW: sys::rmw_time_t = sys::rmw_time_t { sec: 0, nsec: 0 };
@@ -221,7 +221,7 @@ fn a_wait_keeps_only_the_entries_that_are_ready() {
     assert_eq!(wait(&pair.world, pair.subscription, guard, &NOW), (sys::RMW_RET_TIMEOUT, false, false));
     assert_eq!(take_error(), "", "the end of the time is no error");
     publish(pair.publisher, "x");
-    assert_eq!(wait(&pair.world, pair.subscription, guard, &soon()), (sys::RMW_RET_OK, true, false));
+    assert_eq!(wait(&pair.world, pair.subscription, guard, &a_day()), (sys::RMW_RET_OK, true, false));
     assert_eq!(wait(&pair.world, pair.subscription, guard, null()), (sys::RMW_RET_OK, true, false));
     assert!(take(pair.subscription).is_some());
     // SAFETY: as above.
@@ -246,7 +246,7 @@ fn a_guard_condition_wakes_a_waiter_in_another_thread() {
             let code = unsafe { sys::rmw_trigger_guard_condition(address as *const _) };
             assert_eq!(code, sys::RMW_RET_OK);
         });
-        assert_eq!(wait(&pair.world, pair.subscription, guard, &soon()), (sys::RMW_RET_OK, false, true));
+        assert_eq!(wait(&pair.world, pair.subscription, guard, &a_day()), (sys::RMW_RET_OK, false, true));
     });
     // SAFETY: as above.
     assert_eq!(unsafe { sys::rmw_destroy_guard_condition(guard) }, sys::RMW_RET_OK);

@@ -5,7 +5,7 @@ use std::ptr::null_mut;
 use std::sync::atomic::AtomicPtr;
 use std::sync::atomic::Ordering::Relaxed;
 
-use crate::common::{soon, take_error, Text, World};
+use crate::common::{a_day, take_error, Text, World};
 use rmw_shoal::sys;
 use shoal_test_fixtures::when_asleep;
 use shoal_test_support::isolated;
@@ -99,7 +99,7 @@ fn idle_entries_may_be_destroyed_during_a_wait_and_their_successors_are_not_repo
         publish(world, 0);
         successors
     };
-    let (ready, successors) = when_asleep(|| wait(&world, &shared.1, &shared.2, soon()), replace_all_but_the_first);
+    let (ready, successors) = when_asleep(|| wait(&world, &shared.1, &shared.2, a_day()), replace_all_but_the_first);
     assert_eq!(ready, [vec![0], vec![]]);
     for subscription in successors.into_iter().map(AtomicPtr::into_inner).chain([shared.1[0]]) {
         destroy(&world, subscription);
@@ -140,7 +140,7 @@ fn a_wait_for_a_destroyed_guard_condition_does_not_take_the_trigger_of_its_succe
         }
         successor
     };
-    let (ready, successor) = when_asleep(|| wait(&[&old, &stop], soon()), replace_and_trigger);
+    let (ready, successor) = when_asleep(|| wait(&[&old, &stop], a_day()), replace_and_trigger);
     assert_eq!((ready, wait(&[&successor], NOW)), (vec![false, true], vec![true]));
     destroy(&successor);
     destroy(&stop);

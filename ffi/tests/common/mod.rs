@@ -28,9 +28,9 @@ pub fn watchdog() {
     shoal_test_support::watchdog(60);
 }
 
-/// The timeout of a wait that has to succeed.
-pub fn soon() -> sys::rmw_time_t {
-    sys::rmw_time_t { sec: shoal_test_support::patience().as_secs(), nsec: 0 }
+/// The time-out of a wait that has to be woken. See [`shoal_test_fixtures::A_DAY`].
+pub fn a_day() -> sys::rmw_time_t {
+    sys::rmw_time_t { sec: shoal_test_fixtures::A_DAY.as_secs(), nsec: 0 }
 }
 
 /// The functions of the rmw headers that the plugin exports, sorted. A header after a name in the list says that only

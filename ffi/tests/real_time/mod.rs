@@ -12,7 +12,7 @@ use shoal_rmw::ForkSafe;
 use crate::common::{Text, World};
 use crate::system_calls::Calls;
 use crate::{Topic, ALLOCATIONS, WARM_UP};
-use shoal_test_support::patience;
+use shoal_test_fixtures::A_DAY;
 
 /// The first version of the kernel's `sched_attr`.
 #[repr(C)]
@@ -127,7 +127,7 @@ fn a_real_time_wait_does_not_wait_for_the_thread_that_has_triggered_it() {
         });
         let mut round = || {
             asked.fetch_add(1, Ordering::Relaxed);
-            guards.wait(patience().as_secs())
+            guards.wait(A_DAY.as_secs())
         };
         let mut found = (None, true);
         Policy::fifo().during(|| {

@@ -7,8 +7,7 @@ use shoal_rmw::{wait_in, History, InterruptMode, Outcome, Publisher, Qos, Subscr
 
 use super::scene::Scene;
 use super::victim::Stage;
-use crate::common::{context, node, publisher, send, subscription};
-use shoal_test_support::patience;
+use crate::common::{context, node, publisher, send, subscription, A_DAY};
 
 /// Longer than any test.
 const LEASE: Duration = Duration::from_secs(3600);
@@ -69,7 +68,7 @@ pub fn acknowledge(stage: &Stage) {
 
 fn wait_for(scene: &Scene, worker: &Subscription) -> Outcome {
     let items = [Waitable::Subscription(worker)];
-    wait_in(InterruptMode::UntilResumed, &scene.context, &items, &mut [false], Some(patience())).expect("waiting works")
+    wait_in(InterruptMode::UntilResumed, &scene.context, &items, &mut [false], Some(A_DAY)).expect("waiting works")
 }
 
 #[test]

@@ -19,7 +19,7 @@ use shoal_rmw::{
     Node, Offered, Outcome, Publisher, Qos, Result, Service, Status, Stream, Subscription, SubscriptionOptions,
     Waitable,
 };
-use shoal_test_support::{mount, patience, privileged, sized, until};
+use shoal_test_support::{mount, privileged, sized, until};
 
 const ROOT: &str = "/dev/shm";
 const PLENTY: u64 = 256 << 20;
@@ -327,7 +327,7 @@ fn a_consumer_that_had_no_room_to_report_what_it_consumed_does_so_once_there_is_
         std::thread::scope(|scope| {
             scope.spawn(|| wait(&b, &[Waitable::Subscription(&consumer)], &mut [false], None));
             let credit = [Waitable::Guard(stream.credit())];
-            let waited = wait(&a, &credit, &mut [false], Some(patience()));
+            let waited = wait(&a, &credit, &mut [false], Some(A_DAY));
             // Ends the other wait, too.
             let sent = stream.offer(&[3]);
             b.shutdown().expect("it lives");

@@ -10,7 +10,7 @@ use shoal_rmw::{
     wait_in, Context, Gid, History, InterruptMode, LagBounds, Outcome, Publisher, Qos, StreamEvent, Subscription,
     Waitable, WhenBehind,
 };
-use shoal_test_support::{patience, sized, until};
+use shoal_test_support::{sized, until};
 
 const CHUNK: usize = 64 << 10;
 
@@ -52,7 +52,7 @@ impl Scene {
 
     /// The subscription was shed after it had taken sample `last`, and is told so once.
     fn is_shed_behind(&self, last: u64) {
-        assert_eq!(self.waited(patience()), Outcome::Shed);
+        assert_eq!(self.waited(A_DAY), Outcome::Shed);
         assert_eq!(take_all(&self.slow), Vec::<Vec<u8>>::new(), "what it has not taken is given up");
         let next = || self.slow.streams().take_event().expect("the context lives");
         let publisher = Some(self.publisher.gid());
@@ -72,7 +72,7 @@ fn a_reader_within_its_bound_gets_everything() {
     scene.send(1..=5);
     assert_eq!(take_all(&scene.slow), [[1], [2], [3], [4], [5]], "the bound counts, not the depth");
     scene.send(6..=10);
-    assert_eq!(scene.waited(patience()), Outcome::Ready);
+    assert_eq!(scene.waited(A_DAY), Outcome::Ready);
     assert_eq!(take_all(&scene.slow).len(), 5);
 }
 
@@ -89,7 +89,7 @@ fn a_reader_beyond_its_bound_is_shed_and_can_join_again() {
     assert_eq!(scene.waited(Duration::ZERO), Outcome::TimedOut, "it is not read any more");
     assert_eq!(scene.rejoin(), 9);
     scene.send(10..=11);
-    assert_eq!(scene.waited(patience()), Outcome::Ready);
+    assert_eq!(scene.waited(A_DAY), Outcome::Ready);
     assert_eq!(take_all(&scene.slow), [[10], [11]]);
     scene.send(12..=17);
     scene.is_shed_behind(11);
@@ -172,7 +172,7 @@ fn publishers_wait_for_a_slow_reader_that_keeps_taking() {
             }
         });
         for number in 1..=count {
-            let outcome = scene.waited(patience());
+            let outcome = scene.waited(A_DAY);
             if outcome == Outcome::Shed {
                 // A busy machine can keep this thread from its CPU for longer than a publisher waits.
                 until("a publish that has waited for its full time", || has_waited_in_vain.load(Ordering::Relaxed));
@@ -204,7 +204,7 @@ fn a_bound_in_bytes_counts_the_samples_that_were_not_taken() {
     for _ in 0..3 {
         assert!(send(&scene.publisher, vec![1; 1000]) > 0);
     }
-    assert_eq!(scene.waited(patience()), Outcome::Ready);
+    assert_eq!(scene.waited(A_DAY), Outcome::Ready);
     let lag = scene.slow.bounds().lag().expect("the context lives");
     assert_eq!((lag[0].messages, lag[0].bytes, lag[0].shed), (3, 3000, false));
     assert_eq!(take(&scene.slow).expect("a sample").0.len(), 1000);

@@ -8,7 +8,7 @@ use shoal_rmw::{
     wait_in, Context, Error, ErrorKind, History, InterruptMode, Offered, Outcome, Publisher, Qos, Stream, Subscription,
     Waitable,
 };
-use shoal_test_support::{patience, say, sized, Process};
+use shoal_test_support::{say, sized, Process};
 
 const WINDOW: usize = 4;
 const CHUNK: usize = 64 << 10;
@@ -145,7 +145,7 @@ fn a_stream_is_over_when_it_is_finished_or_its_last_consumer_leaves() {
     drop(first);
     assert_eq!(offer(&deserted, 2), Offered::Sent, "one is left");
     drop(last);
-    assert_eq!(wait_for_credit(&a, &deserted, patience()), Outcome::Ready, "nobody waits for what cannot come");
+    assert_eq!(wait_for_credit(&a, &deserted, A_DAY), Outcome::Ready, "nobody waits for what cannot come");
     assert_eq!(offer(&deserted, 3), Offered::Finished);
     let late = consumer(&b);
     assert_eq!(offer(&deserted, 3), Offered::Finished, "it would miss the middle");
@@ -210,7 +210,7 @@ fn credit_wakes_a_waiting_producer_and_nothing_is_lost() {
             scope.spawn(|| {
                 for number in 0..count {
                     while stream.offer(&number.to_le_bytes()).expect("it lives") == Offered::Full {
-                        assert_eq!(wait_for_credit(&a, &stream, patience()), Outcome::Ready, "chunk {number}");
+                        assert_eq!(wait_for_credit(&a, &stream, A_DAY), Outcome::Ready, "chunk {number}");
                     }
                 }
                 stream.finish().expect("it finishes");
@@ -218,7 +218,7 @@ fn credit_wakes_a_waiting_producer_and_nothing_is_lost() {
             let mut next = 0;
             loop {
                 let items = [Waitable::Subscription(&consumer)];
-                match wait_in(InterruptMode::UntilResumed, &b, &items, &mut [false], Some(patience()))
+                match wait_in(InterruptMode::UntilResumed, &b, &items, &mut [false], Some(A_DAY))
                     .expect("waiting works")
                 {
                     Outcome::Ready => {
@@ -285,6 +285,6 @@ fn a_killed_consumer_holds_up_nobody() {
     alive.streams().consumed(4).expect("they were taken");
     assert_eq!(offer(&stream, 5), Offered::Full, "the other one has not");
     child.kill();
-    assert_eq!(wait_for_credit(&a, &stream, patience()), Outcome::Ready);
+    assert_eq!(wait_for_credit(&a, &stream, A_DAY), Outcome::Ready);
     assert_eq!(credit(&stream), (4, 0));
 }

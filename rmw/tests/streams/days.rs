@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use crate::common::*;
 use shoal_rmw::{wait_in, Context, Error, InterruptMode, Outcome, Publisher, StreamEvent, Subscription, Waitable};
-use shoal_test_support::{patience, sized};
+use shoal_test_support::sized;
 
 fn waited(context: &Arc<Context>, subscription: &Subscription, mode: InterruptMode, timeout: Duration) -> Outcome {
     let items = [Waitable::Subscription(subscription)];
@@ -68,9 +68,8 @@ fn a_sleeping_reader_is_woken_by_the_end_of_a_day_in_races() {
                 publisher.stream().end_of_day().expect("it ends");
                 send(&publisher, [2]);
             });
-            let until = |outcome| {
-                assert_eq!(waited(&b, &subscription, InterruptMode::UntilResumed, patience()), outcome, "{round}")
-            };
+            let until =
+                |outcome| assert_eq!(waited(&b, &subscription, InterruptMode::UntilResumed, A_DAY), outcome, "{round}");
             until(Outcome::Ready);
             assert_eq!(take(&subscription).expect("the sample before").0, [1]);
             until(Outcome::EndOfDay);
@@ -164,7 +163,7 @@ fn an_ordinary_wait_is_ready_once_for_each_end_of_a_day() {
     let subscription = subscription(&node(&b, "s"), "/t", depth(10));
     assert_eq!(next(&subscription), None);
     publisher.stream().end_of_day().expect("it ends");
-    assert_eq!(waited(&b, &subscription, InterruptMode::Once, patience()), Outcome::Ready);
+    assert_eq!(waited(&b, &subscription, InterruptMode::Once, A_DAY), Outcome::Ready);
     assert_eq!(waited(&b, &subscription, InterruptMode::Once, Duration::ZERO), Outcome::TimedOut, "nobody spins");
     send(&publisher, [1]);
     assert_eq!(take_all(&subscription), [[1]], "whoever only takes goes on");

@@ -7,7 +7,7 @@ use crate::common::{self, *};
 use shoal_rmw::{
     graph, wait, wait_in, Context, Error, InterruptMode, Outcome, Publisher, StreamEvent, Subscription, Waitable,
 };
-use shoal_test_support::{patience, say, sized, Process};
+use shoal_test_support::{say, sized, Process};
 
 fn ended(outcome: Outcome, publisher: &Publisher, last_sequence: u64) -> StreamEvent {
     StreamEvent { outcome, publisher: Some(publisher.gid()), last_sequence }
@@ -27,7 +27,7 @@ fn wait_for(context: &Arc<Context>, subscription: &Subscription, mode: Interrupt
 }
 
 fn until_resumed(context: &Arc<Context>, subscription: &Subscription) -> Outcome {
-    wait_for(context, subscription, InterruptMode::UntilResumed, patience())
+    wait_for(context, subscription, InterruptMode::UntilResumed, A_DAY)
 }
 
 #[test]
@@ -111,7 +111,7 @@ fn an_ordinary_wait_is_ready_once_for_each_end_of_a_stream() {
     let once = |timeout| wait_for(&b, &subscription, InterruptMode::Once, timeout);
     assert_eq!(next(&subscription), None);
     publisher.stream().finish().expect("it finishes");
-    assert_eq!(once(patience()), Outcome::Ready);
+    assert_eq!(once(A_DAY), Outcome::Ready);
     assert_eq!(once(Duration::from_millis(20)), Outcome::TimedOut, "nobody takes it, and nobody spins");
     assert_eq!(next(&subscription), Some(ended(Outcome::EndOfStream, &publisher, 0)));
 }

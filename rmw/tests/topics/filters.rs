@@ -13,7 +13,7 @@ use shoal_rmw::{
     wait, Callback, Context, ErrorKind, EventKind, History, Incoming, Node, Outcome, Publisher, Qos, Reliability,
     Status, Subscription, SubscriptionOptions, Waitable,
 };
-use shoal_test_support::{patience, sized, until};
+use shoal_test_support::{sized, until};
 
 /// A filter that accepts bodies whose first byte is a multiple of a number. It counts how often it is asked.
 #[derive(Debug)]
@@ -89,7 +89,7 @@ fn a_waiting_reader_sleeps_until_a_sample_passes() {
         }
         publisher
     });
-    assert!(is_ready(&b, &reader, patience()));
+    assert!(is_ready(&b, &reader, A_DAY));
     assert_eq!(take_all(&reader), [[10]]);
     drop(sender.join());
     assert!(!reader.has_data());
@@ -118,7 +118,7 @@ fn a_flood_of_samples_that_do_not_pass_neither_ends_a_wait_nor_makes_it_late() {
     let ready = is_ready(&b, &reader, Duration::from_millis(300));
     running.store(false, Ordering::Relaxed);
     assert!(!ready);
-    assert!(is_ready(&b, &reader, patience()), "what passes after the flood is found");
+    assert!(is_ready(&b, &reader, A_DAY), "what passes after the flood is found");
     let publishers: Vec<_> = senders.into_iter().map(|sender| sender.join().expect("no panic")).collect();
     assert_eq!(take_all(&reader), [[2], [2]]);
     drop(publishers);
@@ -156,7 +156,7 @@ fn a_wait_does_not_sleep_through_samples_that_come_while_it_filters() {
     for length in 1..20 {
         reader.set_filter(Some(Arc::new(Chain { publisher: publisher.clone(), length }))).expect("it takes");
         send(&publisher, [0]);
-        assert!(is_ready(&b, &reader, patience()), "{length}");
+        assert!(is_ready(&b, &reader, A_DAY), "{length}");
         assert_eq!(take_all(&reader), [[length]]);
     }
 }
@@ -404,7 +404,7 @@ fn a_lossless_reader_gets_every_sample_that_passes_from_several_writers() {
     let mut got = [Vec::new(), Vec::new()];
     let wanted: Vec<u32> = (0..sent).filter(|number| number % 251 % 7 == 0).collect();
     while got.iter().any(|got| got.len() < wanted.len()) {
-        assert!(is_ready(&b, &reader, patience()), "{} and {} came", got[0].len(), got[1].len());
+        assert!(is_ready(&b, &reader, A_DAY), "{} and {} came", got[0].len(), got[1].len());
         let (body, _) = take(&reader).expect("what was reported ready can be taken");
         got[usize::from(body[1])].push(u32::from_le_bytes([body[2], body[3], body[4], 0]));
     }

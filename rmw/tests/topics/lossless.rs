@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use crate::common::periods::{with_growing_period, within};
 use crate::common::*;
 use shoal_rmw::{wait, Durability, ErrorKind, History, Qos, Reliability, Waitable};
-use shoal_test_support::{patience, sized};
+use shoal_test_support::sized;
 
 fn keep_all() -> Qos {
     Qos { history: History::KeepAll, ..Qos::default() }
@@ -38,7 +38,7 @@ fn a_fast_writer_waits_for_its_reader_and_nothing_is_lost() {
         }
         let mut next = [0u32; 2];
         while next != [count; 2] {
-            let _ = wait(&b, &[Waitable::Subscription(&reader)], &mut [false], Some(patience()));
+            let _ = wait(&b, &[Waitable::Subscription(&reader)], &mut [false], Some(A_DAY));
             let (body, _) = take(&reader).unwrap_or_else(|| panic!("lost after {next:?}"));
             let word = |at: usize| u32::from_le_bytes(body[at..at + 4].try_into().expect("4 bytes"));
             let index = word(0) as usize;

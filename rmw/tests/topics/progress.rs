@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use crate::common::{self, *};
 use shoal_rmw::{Error, Gid, History, Outcome, Publisher, Qos, Reliability};
-use shoal_test_support::patience;
 
 const AT_ONCE: Option<Duration> = Some(Duration::ZERO);
 
@@ -58,7 +57,7 @@ fn a_flush_ends_when_every_reliable_reader_has_taken_everything() {
     assert_eq!(flush(&publisher, AT_ONCE), (Outcome::TimedOut, 1));
     std::thread::scope(|scope| {
         scope.spawn(|| assert_eq!(take_all(&readers[1]).len(), 5));
-        assert_eq!(flush(&publisher, Some(patience())), (Outcome::Ready, 0));
+        assert_eq!(flush(&publisher, Some(A_DAY)), (Outcome::Ready, 0));
     });
 }
 

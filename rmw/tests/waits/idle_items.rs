@@ -80,7 +80,7 @@ impl<'a> Executor<'a> {
     }
 
     fn woken_by<R: Send>(&self, cause: impl FnOnce() -> R + Send) -> (Vec<usize>, R) {
-        when_asleep(|| self.wait(patience()), cause)
+        when_asleep(|| self.wait(A_DAY), cause)
     }
 
     /// Sends and takes until a wait finds the message of its first entry by the watermarks. That needs two rounds, or
@@ -88,7 +88,7 @@ impl<'a> Executor<'a> {
     fn warm_up(&self, subscription: &Subscription, send: impl Fn()) {
         for _ in 0..1000 {
             send();
-            assert_eq!(self.wait(patience()), [0]);
+            assert_eq!(self.wait(A_DAY), [0]);
             assert!(take(subscription).is_some());
             if self.touched() == 0 {
                 return;
@@ -123,11 +123,11 @@ fn a_wait_touches_only_the_items_that_have_something() {
     for position in [99, 0, 42] {
         send(&publishers[position], [2]);
     }
-    assert_eq!((executor.wait(patience()), executor.touched()), (vec![0, 42, 99], 3));
+    assert_eq!((executor.wait(A_DAY), executor.touched()), (vec![0, 42, 99], 3));
     for position in [0, 42, 99] {
         assert!(take(&subscriptions[position]).is_some());
     }
-    assert_eq!(executor.wait(patience()), [42], "one of its two messages is left");
+    assert_eq!(executor.wait(A_DAY), [42], "one of its two messages is left");
 }
 
 #[test]
@@ -139,8 +139,8 @@ fn a_skipped_service_gets_its_request_and_a_skipped_client_its_response() {
         Executor::new(&context, [Entry::new(&service, Wanted::Request), Entry::new(&client, Wanted::Response)]);
     assert_eq!(executor.woken_by(|| client.send(&Bytes(vec![1])).expect("a request")).0, [0]);
     assert_eq!(echo(&service), 1);
-    assert_eq!(executor.wait(patience()), [1]);
-    assert_eq!(executor.wait(patience()), [1], "the response was not taken");
+    assert_eq!(executor.wait(A_DAY), [1]);
+    assert_eq!(executor.wait(A_DAY), [1], "the response was not taken");
     assert!(response(&client).is_some());
     assert_eq!(executor.wait(Duration::ZERO), []);
 }
@@ -322,7 +322,7 @@ fn no_trigger_of_a_skipped_guard_condition_is_lost_in_races_against_parking() {
     let context = context(domain());
     let guard = GuardCondition::new(&context);
     let executor = Executor { guards: vec![guard.clone()], ..Executor::new(&context, []) };
-    race(|| guard.trigger(), || assert_eq!((executor.wait(patience()), executor.touched()), (vec![0], 0)));
+    race(|| guard.trigger(), || assert_eq!((executor.wait(A_DAY), executor.touched()), (vec![0], 0)));
 }
 
 #[test]
@@ -338,7 +338,7 @@ fn no_sample_of_a_skipped_subscription_is_lost_in_races_against_parking() {
             send(&publisher, [1]);
         },
         || {
-            assert_eq!(executor.wait(patience()), [7]);
+            assert_eq!(executor.wait(A_DAY), [7]);
             assert!(take(&subscriptions[7]).is_some());
         },
     );

@@ -6,7 +6,6 @@ use crate::common::events::*;
 use crate::common::periods::{with_growing_period, within};
 use crate::common::*;
 use shoal_rmw::{EventKind, Liveliness, LivelinessStatus, Outcome, Qos, Status};
-use shoal_test_support::patience;
 
 #[test]
 fn requested_deadlines_are_missed_only_after_a_sample() {
@@ -23,7 +22,7 @@ fn requested_deadlines_are_missed_only_after_a_sample() {
     let start = Instant::now();
     let mut seen = 0;
     while seen < 5 {
-        assert_eq!(wait_for(&a, event, patience()), Outcome::Ready);
+        assert_eq!(wait_for(&a, event, A_DAY), Outcome::Ready);
         let Status::Counted(now) = event.take().unwrap() else { panic!("a count") };
         assert!(now.change >= 1 && now.total == seen + now.change, "{now:?} after {seen}");
         seen = now.total;
@@ -33,7 +32,7 @@ fn requested_deadlines_are_missed_only_after_a_sample() {
     assert_eq!(take_all(&reader), [b"x"], "the event took no sample");
     drop(writer);
     event.take().unwrap();
-    assert_eq!(wait_for(&a, event, patience()), Outcome::Ready, "a watchdog notices that its publisher has ended");
+    assert_eq!(wait_for(&a, event, A_DAY), Outcome::Ready, "a watchdog notices that its publisher has ended");
 }
 
 #[test]
@@ -46,7 +45,7 @@ fn a_deadline_is_missed_after_a_publisher_that_was_gone_before_the_first_check()
     send(&writer, *b"x");
     assert_eq!(take_all(&reader), [b"x"]);
     drop(writer);
-    assert_eq!(wait_for(&own, reader.event(EventKind::DeadlineMissed), patience()), Outcome::Ready);
+    assert_eq!(wait_for(&own, reader.event(EventKind::DeadlineMissed), A_DAY), Outcome::Ready);
 }
 
 #[test]
@@ -158,7 +157,7 @@ fn manual_publishers_are_alive_for_a_lease_after_each_assertion() {
         let (changed, lost) = (reader.event(EventKind::Liveliness), writer.event(EventKind::Liveliness));
         assert_eq!(wait_for(&a, changed, Duration::from_millis(150)), Outcome::TimedOut, "it has not said anything");
         woken_by(&a, changed, || writer.assert_liveliness().unwrap());
-        assert_eq!(wait_for(&b, lost, patience()), Outcome::Ready, "the end of the lease wakes the publisher");
+        assert_eq!(wait_for(&b, lost, A_DAY), Outcome::Ready, "the end of the lease wakes the publisher");
         assert_eq!(lost.take().unwrap(), Status::Counted(totals(1, 1)));
         assert_eq!(changed.take().unwrap(), liveliness((0, 0), (1, 1)), "alive and not any more since the last take");
         // A sample asserts liveliness too.
@@ -168,9 +167,9 @@ fn manual_publishers_are_alive_for_a_lease_after_each_assertion() {
             (outcome, changed.take().unwrap())
         })?;
         assert_eq!(woken, (Outcome::Ready, liveliness((1, 1), (0, -1))));
-        assert_eq!(wait_for(&a, changed, patience()), Outcome::Ready, "the end of the lease wakes the subscription");
+        assert_eq!(wait_for(&a, changed, A_DAY), Outcome::Ready, "the end of the lease wakes the subscription");
         assert_eq!(changed.take().unwrap(), liveliness((0, -1), (1, 1)));
-        assert_eq!(wait_for(&b, lost, patience()), Outcome::Ready);
+        assert_eq!(wait_for(&b, lost, A_DAY), Outcome::Ready);
         assert_eq!(lost.take().unwrap(), Status::Counted(totals(2, 1)));
         assert_eq!(wait_for(&b, lost, lease * 7 / 5), Outcome::TimedOut, "staying silent is no new loss");
         woken_by(&a, changed, || drop(writer));

@@ -84,7 +84,7 @@ fn items_of_another_context_end_a_wait_too() {
     let (own, foreign) = (GuardCondition::new(&a), GuardCondition::new(&b));
     let mut ready = [false, false];
     let items = [Waitable::Guard(&own), Waitable::Guard(&foreign)];
-    let (outcome, ()) = when_asleep(|| wait(&a, &items, &mut ready, Some(patience())), || foreign.trigger());
+    let (outcome, ()) = when_asleep(|| wait(&a, &items, &mut ready, Some(A_DAY)), || foreign.trigger());
     assert_eq!((outcome.expect("waiting works"), ready), (Outcome::Ready, [false, true]));
 }
 
@@ -115,17 +115,17 @@ fn graph_changes_end_a_wait_on_the_graph() {
                 }
             }
         });
-        let _ = wait_for(&a, graph, Some(patience()));
+        let _ = wait_for(&a, graph, Some(A_DAY));
         for step in 1..=10 {
             stage.store(step, Ordering::Release);
-            assert_eq!(wait_for(&a, graph, Some(patience())), Outcome::Ready, "step {step}");
+            assert_eq!(wait_for(&a, graph, Some(A_DAY)), Outcome::Ready, "step {step}");
             while wait_for(&a, graph, Some(Duration::from_millis(20))) == Outcome::Ready {}
         }
     });
 }
 
 /// A sender and a waiting thread take turns, so that each sample arrives while the thread falls asleep. A lost wake-up
-/// shows as a time-out.
+/// meets the watchdog.
 pub(super) fn race(send: impl Fn() + Sync, mut receive: impl FnMut()) {
     let rounds: u32 = sized(2_000, 100_000);
     let (turn, failed) = (AtomicU32::new(0), AtomicBool::new(false));
@@ -146,6 +146,7 @@ pub(super) fn race(send: impl Fn() + Sync, mut receive: impl FnMut()) {
         sleep_at_once();
         let outcome = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
             for round in 1..=rounds {
+                watchdog();
                 turn.store(round, Ordering::Release);
                 receive();
             }
@@ -163,7 +164,7 @@ fn no_trigger_is_lost_in_races_against_parking() {
     race(
         || guard.trigger(),
         || {
-            assert_eq!(wait_for(&context, Waitable::Guard(&guard), Some(patience())), Outcome::Ready);
+            assert_eq!(wait_for(&context, Waitable::Guard(&guard), Some(A_DAY)), Outcome::Ready);
         },
     );
 }
@@ -182,7 +183,7 @@ fn no_sample_is_lost_in_races_against_parking() {
             send(&publisher, [1]);
         },
         || {
-            assert_eq!(wait(&b, &items, &mut ready, Some(patience())).expect("waiting works"), Outcome::Ready);
+            assert_eq!(wait(&b, &items, &mut ready, Some(A_DAY)).expect("waiting works"), Outcome::Ready);
             assert_eq!(ready.iter().filter(|ready| **ready).count(), 1);
             assert!(take(&reader).is_some());
         },
@@ -209,7 +210,7 @@ fn no_graph_change_is_lost_in_races_against_parking() {
                 Some(_) => None,
             };
         },
-        || assert_eq!(wait_for(&a, graph, Some(patience())), Outcome::Ready),
+        || assert_eq!(wait_for(&a, graph, Some(A_DAY)), Outcome::Ready),
     );
 }
 
@@ -218,26 +219,26 @@ fn no_request_or_response_is_lost_in_races_against_parking() {
     let domain = domain();
     let (a, b) = (context(domain), context(domain));
     let (service, client) = (service(&node(&a, "s"), "/s"), client(&node(&b, "c"), "/s"));
-    let stop = AtomicBool::new(false);
+    let rounds = sized(2_000_u32, 100_000);
     std::thread::scope(|scope| {
         sleep_at_once();
         scope.spawn(|| {
             sleep_at_once();
-            while !stop.load(Ordering::Acquire) {
-                let _ = wait_for(&a, Waitable::Service(&service), Some(Duration::from_millis(100)));
+            for _ in 0..rounds {
+                assert_eq!(wait_for(&a, Waitable::Service(&service), Some(A_DAY)), Outcome::Ready);
                 let mut body = Vec::new();
                 let taken = service.take(&mut |incoming| {
                     body = bytes(incoming);
                     Ok(())
                 });
-                if let Some(info) = taken.expect("taking works") {
-                    service.respond(info.client, info.sequence, &Bytes(body)).expect("responding works");
-                }
+                let info = taken.expect("taking works").expect("a request");
+                service.respond(info.client, info.sequence, &Bytes(body)).expect("responding works");
             }
         });
-        for round in 0..sized(2_000_u32, 100_000) {
+        for round in 0..rounds {
+            watchdog();
             client.send(&Bytes(round.to_le_bytes().to_vec())).expect("sending works");
-            assert_eq!(wait_for(&b, Waitable::Client(&client), Some(patience())), Outcome::Ready, "round {round}");
+            assert_eq!(wait_for(&b, Waitable::Client(&client), Some(A_DAY)), Outcome::Ready, "round {round}");
             let mut answer = Vec::new();
             let taken = client.take(&mut |incoming| {
                 answer = bytes(incoming);
@@ -246,7 +247,6 @@ fn no_request_or_response_is_lost_in_races_against_parking() {
             assert_eq!(taken.expect("taking works").map(|info| info.sequence), Some(i64::from(round) + 1));
             assert_eq!(answer, round.to_le_bytes());
         }
-        stop.store(true, Ordering::Release);
     });
 }
 
@@ -256,6 +256,7 @@ fn a_reader_that_joins_while_a_publisher_sends_gets_each_sample_once() {
     let (a, b) = (context(domain), context(domain));
     let (pub_node, sub_node) = (node(&a, "p"), node(&b, "r"));
     for round in 0..sized(100_u32, 1_000) {
+        watchdog();
         let go = AtomicU32::new(0);
         let topic = format!("/join_{}", round % 7);
         std::thread::scope(|scope| {
@@ -280,10 +281,8 @@ fn a_reader_that_joins_while_a_publisher_sends_gets_each_sample_once() {
             }
             let reader = subscription(&sub_node, &topic, latched(10));
             let mut got = Vec::new();
-            let end = Instant::now() + patience();
             while got.len() < 10 {
-                assert!(Instant::now() < end, "round {round}: only {got:?} arrived");
-                let _ = wait_for(&b, Waitable::Subscription(&reader), Some(patience()));
+                let _ = wait_for(&b, Waitable::Subscription(&reader), Some(A_DAY));
                 got.extend(take_all(&reader).into_iter().flatten());
             }
             let publisher = sender.join().expect("the sender works");
@@ -312,7 +311,7 @@ fn an_event_ends_a_wait_once_its_callback_has_returned() {
     enters.recv_timeout(patience()).expect("the callback is called");
     assert_eq!(wait_for(&context, Waitable::Event(event), Some(Duration::ZERO)), Outcome::TimedOut);
     let open = std::thread::spawn(move || gate.wait());
-    assert_eq!(wait_for(&context, Waitable::Event(event), Some(patience())), Outcome::Ready);
+    assert_eq!(wait_for(&context, Waitable::Event(event), Some(A_DAY)), Outcome::Ready);
     open.join().expect("the callback went on");
     // The end of the publisher is another change, and nobody would open the gate for that call.
     event.on_new(None).expect("it can be cleared");

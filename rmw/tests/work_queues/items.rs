@@ -7,7 +7,6 @@ use crate::common::queues::*;
 use crate::common::*;
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{Error, ErrorKind, Incoming, Outcome};
-use shoal_test_support::patience;
 
 #[test]
 fn each_item_goes_to_one_worker_and_is_acknowledged_once() {
@@ -56,7 +55,7 @@ fn an_item_goes_to_another_worker_when_it_is_given_back_or_its_worker_leaves() {
     let (_, item) = claim(&first).expect("an item");
     assert!(!second.has_data());
     std::thread::scope(|scope| {
-        let waiting = scope.spawn(|| wait_for(&c, &second, patience()));
+        let waiting = scope.spawn(|| wait_for(&c, &second, A_DAY));
         assert!(first.work_queue().give_back(&item).expect("the context lives"));
         assert_eq!(waiting.join().expect("it ends"), Outcome::Ready, "it is told");
     });
@@ -66,7 +65,7 @@ fn an_item_goes_to_another_worker_when_it_is_given_back_or_its_worker_leaves() {
         "it has lost it"
     );
     drop(second);
-    assert_eq!(wait_for(&b, &first, patience()), Outcome::Ready);
+    assert_eq!(wait_for(&b, &first, A_DAY), Outcome::Ready);
     let (body, item) = claim(&first).expect("the same item");
     assert_eq!((&body[..], again.sequence), (&[1][..], 1));
     assert!(acknowledge(&first, &item));
@@ -80,7 +79,7 @@ fn an_item_whose_lease_runs_out_goes_to_another_worker_and_the_slow_one_has_lost
     let (slow, next) = (worker(&b), worker(&c));
     send(&queue, [1]);
     let (_, lost) = claim(&slow).expect("an item");
-    assert_eq!(wait_for(&c, &next, patience()), Outcome::Ready, "nobody rings for that");
+    assert_eq!(wait_for(&c, &next, A_DAY), Outcome::Ready, "nobody rings for that");
     let (_, item) = claim(&next).expect("the same item");
     assert!(!acknowledge(&slow, &lost));
     assert!(acknowledge(&next, &item), "late or not, nobody else has claimed it");
@@ -102,11 +101,11 @@ fn all_workers_are_told_of_the_end_after_the_last_acknowledgement() {
     }
     assert!(acknowledge(&workers[0], &items[0]));
     std::thread::scope(|scope| {
-        let waiting = scope.spawn(|| wait_for(&b, &workers[0], patience()));
+        let waiting = scope.spawn(|| wait_for(&b, &workers[0], A_DAY));
         assert!(acknowledge(&workers[1], &items[1]));
         assert_eq!(waiting.join().expect("it ends"), Outcome::EndOfStream, "it is told");
     });
-    assert_eq!(wait_for(&c, &workers[1], patience()), Outcome::EndOfStream);
+    assert_eq!(wait_for(&c, &workers[1], A_DAY), Outcome::EndOfStream);
     for worker in &workers {
         let event = worker.streams().take_event().expect("it lives").expect("an end");
         assert_eq!((event.outcome, event.last_sequence), (Outcome::EndOfStream, 2));
@@ -129,7 +128,7 @@ fn items_can_be_done_after_their_producer_has_left() {
         assert_eq!(body, [number]);
         assert!(acknowledge(&worker, &item));
     }
-    assert_eq!(wait_for(&b, &worker, patience()), Outcome::EndOfStream);
+    assert_eq!(wait_for(&b, &worker, A_DAY), Outcome::EndOfStream);
     drop((worker, a));
     assert!(files(domain).iter().all(|name| !name.contains("queue")), "{:?}", files(domain));
 }
@@ -216,10 +215,10 @@ fn the_item_of_a_killed_worker_goes_to_another_one() {
     assert_eq!(body, [2]);
     assert!(claim(&worker).is_none(), "the other one lives");
     victim.dies();
-    assert_eq!(wait_for(&b, &worker, patience()), Outcome::Ready);
+    assert_eq!(wait_for(&b, &worker, A_DAY), Outcome::Ready);
     let (body, first) = claim(&worker).expect("the dead one's");
     assert_eq!(body, [1]);
     assert!(acknowledge(&worker, &first) && acknowledge(&worker, &second));
     queue.stream().finish().expect("it finishes");
-    assert_eq!(wait_for(&b, &worker, patience()), Outcome::EndOfStream);
+    assert_eq!(wait_for(&b, &worker, A_DAY), Outcome::EndOfStream);
 }

@@ -116,7 +116,7 @@ fn a_waiting_worker_sleeps_while_there_is_no_work() {
         let (b, worker) = (&b, &worker);
         scope.spawn(move || {
             told.send(this_thread()).expect("somebody wants to know");
-            wait(b, &[Waitable::Subscription(worker)], &mut [false], Some(patience())).expect("waiting works")
+            wait(b, &[Waitable::Subscription(worker)], &mut [false], Some(A_DAY)).expect("waiting works")
         });
         let waiter = threads.recv().expect("it says so");
         let idle = stays_asleep(waiter) && stays_asleep(caller);
