@@ -109,41 +109,44 @@ fn idle_entries_may_be_destroyed_during_a_wait_and_their_successors_are_not_repo
 /// rclcpp does this with the guard condition of a component that is unloaded while its executor waits.
 #[test]
 fn a_wait_for_a_destroyed_guard_condition_does_not_take_the_trigger_of_its_successor() {
-    let world = World::new();
-    // SAFETY: the context of a live node.
-    let context = AtomicPtr::new(unsafe { world.node.read().context });
-    // SAFETY: a live context.
-    let create = || AtomicPtr::new(unsafe { sys::rmw_create_guard_condition(context.load(Relaxed)) });
-    let destroy = |guard: &AtomicPtr<sys::rmw_guard_condition_t>| {
-        // SAFETY: a live guard condition, which is destroyed once.
-        assert_eq!(unsafe { sys::rmw_destroy_guard_condition(guard.load(Relaxed)) }, sys::RMW_RET_OK);
-    };
-    // SAFETY: live handles, and an array that lives across the call; absent arrays are NULL.
-    let wait = |guards: &[&AtomicPtr<sys::rmw_guard_condition_t>], timeout| unsafe {
-        let mut entries: Vec<_> = guards.iter().map(|guard| (*guard.load(Relaxed)).data).collect();
-        let mut array = sys::rmw_guard_conditions_t {
-            guard_condition_count: entries.len(),
-            guard_conditions: entries.as_mut_ptr(),
+    // Another test of this process could get the memory of the destroyed guard condition.
+    isolated(|| {
+        let world = World::new();
+        // SAFETY: the context of a live node.
+        let context = AtomicPtr::new(unsafe { world.node.read().context });
+        // SAFETY: a live context.
+        let create = || AtomicPtr::new(unsafe { sys::rmw_create_guard_condition(context.load(Relaxed)) });
+        let destroy = |guard: &AtomicPtr<sys::rmw_guard_condition_t>| {
+            // SAFETY: a live guard condition, which is destroyed once.
+            assert_eq!(unsafe { sys::rmw_destroy_guard_condition(guard.load(Relaxed)) }, sys::RMW_RET_OK);
         };
-        let set = sys::rmw_create_wait_set(context.load(Relaxed), 0);
-        sys::rmw_wait(null_mut(), &mut array, null_mut(), null_mut(), null_mut(), set, &timeout);
-        assert_eq!(sys::rmw_destroy_wait_set(set), sys::RMW_RET_OK);
-        entries.iter().map(|entry| !entry.is_null()).collect::<Vec<_>>()
-    };
-    let (old, stop) = (create(), create());
-    let replace_and_trigger = || {
-        destroy(&old);
-        let successor = create();
-        for guard in [&successor, &stop] {
-            // SAFETY: a live guard condition.
-            assert_eq!(unsafe { sys::rmw_trigger_guard_condition(guard.load(Relaxed)) }, sys::RMW_RET_OK);
-        }
-        successor
-    };
-    let (ready, successor) = when_asleep(|| wait(&[&old, &stop], a_day()), replace_and_trigger);
-    assert_eq!((ready, wait(&[&successor], NOW)), (vec![false, true], vec![true]));
-    destroy(&successor);
-    destroy(&stop);
+        // SAFETY: live handles, and an array that lives across the call; absent arrays are NULL.
+        let wait = |guards: &[&AtomicPtr<sys::rmw_guard_condition_t>], timeout| unsafe {
+            let mut entries: Vec<_> = guards.iter().map(|guard| (*guard.load(Relaxed)).data).collect();
+            let mut array = sys::rmw_guard_conditions_t {
+                guard_condition_count: entries.len(),
+                guard_conditions: entries.as_mut_ptr(),
+            };
+            let set = sys::rmw_create_wait_set(context.load(Relaxed), 0);
+            sys::rmw_wait(null_mut(), &mut array, null_mut(), null_mut(), null_mut(), set, &timeout);
+            assert_eq!(sys::rmw_destroy_wait_set(set), sys::RMW_RET_OK);
+            entries.iter().map(|entry| !entry.is_null()).collect::<Vec<_>>()
+        };
+        let (old, stop) = (create(), create());
+        let replace_and_trigger = || {
+            destroy(&old);
+            let successor = create();
+            for guard in [&successor, &stop] {
+                // SAFETY: a live guard condition.
+                assert_eq!(unsafe { sys::rmw_trigger_guard_condition(guard.load(Relaxed)) }, sys::RMW_RET_OK);
+            }
+            successor
+        };
+        let (ready, successor) = when_asleep(|| wait(&[&old, &stop], a_day()), replace_and_trigger);
+        assert_eq!((ready, wait(&[&successor], NOW)), (vec![false, true], vec![true]));
+        destroy(&successor);
+        destroy(&stop);
+    });
 }
 
 /// A program with a static rclcpp has no library by which to know it. Its graph listener aborts after a time-out.

@@ -8,7 +8,7 @@ use shoal_test_support::{may, mount, privileged, sized, through, Process, Right,
 use std::path::Path;
 use std::process::Stdio;
 use std::sync::atomic::Ordering::SeqCst;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 #[test]
 fn a_publisher_whose_process_died_is_told_from_one_that_was_deleted() {
@@ -43,16 +43,15 @@ fn churning_processes_killed_at_random_never_wipe_each_other() {
     let root = Root::new();
     let mut rng = Rng::with_seed(1);
     let mut peers: Vec<Process> = (0..5).map(|_| start_peer(&root, "churn")).collect();
-    let end = Instant::now() + Duration::from_secs(sized(1, 6));
-    let mut kills = 0;
-    while Instant::now() < end {
+    let kills = sized(20, 120);
+    for _ in 0..kills {
+        watchdog(120);
         let i = rng.usize(..5);
         assert_eq!(peers[i].hear().as_deref(), Some("ready"), "a child failed");
         // Nothing depends on this pause. It spreads the kills over the children's rounds.
         std::thread::sleep(Duration::from_micros(rng.u64(..60_000)));
         assert!(peers[i].try_wait().is_none(), "a child ended by itself");
         peers[i].kill();
-        kills += 1;
         peers[i] = start_peer(&root, "churn");
     }
     let mut rounds = 0;
@@ -123,7 +122,6 @@ fn a_stopped_process_blocks_nobody_and_stays_in_the_graph() {
     let mut peer = start_peer(&root, "live");
     peer.hear().expect("ready");
     peer.signal(libc::SIGSTOP);
-    assert!(peer.stops());
     // The peer never continues. A join that waits for it fails as busy, and any other wait meets the watchdog.
     let other = root.join();
     enter(&other, Kind::Node, "n", 0);

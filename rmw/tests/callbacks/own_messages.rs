@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, OnceLock};
 use crate::common::callbacks::*;
 use crate::common::{self, *};
 use shoal_rmw::{Callback, Context, EventKind, Subscription};
-use shoal_test_support::patience;
+use shoal_test_support::{isolated, patience};
 
 /// Counts its calls, which have to come from the thread that creates it.
 fn counter() -> (Arc<Sum>, Option<Callback>) {
@@ -160,38 +160,41 @@ fn a_callback_may_end_its_subscription_the_publisher_and_their_context() {
 
 #[test]
 fn a_callback_may_fork_and_return_in_the_child() {
-    let context = context(domain());
-    let node = node(&context, "n");
-    let (subscription, publisher) = (subscription(&node, "/t", depth(10)), publisher(&node, "/t", depth(10)));
-    let child = Arc::new(OnceLock::new());
-    let (inside, here) = (child.clone(), this_thread());
-    let fork = move |_| {
-        // The context's thread makes the call if it is looking at that moment.
-        if this_thread() == here {
-            // SAFETY: the child returns from the callback and ends. On its way it must not wait for threads that it
-            // does not have.
-            inside.set(unsafe { libc::fork() }).expect("one call");
+    // The child would inherit the locks and mappings of other tests.
+    isolated(|| {
+        let context = context(domain());
+        let node = node(&context, "n");
+        let (subscription, publisher) = (subscription(&node, "/t", depth(10)), publisher(&node, "/t", depth(10)));
+        let child = Arc::new(OnceLock::new());
+        let (inside, here) = (child.clone(), this_thread());
+        let fork = move |_| {
+            // The context's thread makes the call if it is looking at that moment.
+            if this_thread() == here {
+                // SAFETY: the child returns from the callback and ends. On its way it must not wait for threads that it
+                // does not have.
+                inside.set(unsafe { libc::fork() }).expect("one call");
+            }
+        };
+        set(&subscription, Some(Arc::new(fork)));
+        until("a call by this thread", || {
+            send(&publisher, *b"x");
+            child.get().is_some()
+        });
+        let child = *child.get().expect("a call");
+        if child == 0 {
+            // SAFETY: ends the child at once.
+            unsafe { libc::_exit(7) };
         }
-    };
-    set(&subscription, Some(Arc::new(fork)));
-    until("a call by this thread", || {
+        let mut ended = 0;
+        // SAFETY: the child just made.
+        assert_eq!(unsafe { libc::waitpid(child, &mut ended, 0) }, child);
+        assert_eq!(libc::WEXITSTATUS(ended), 7);
+        let sum = Sum::new();
+        set(&subscription, sum.callback());
         send(&publisher, *b"x");
-        child.get().is_some()
+        // The parent goes on.
+        sum.reaches(1);
     });
-    let child = *child.get().expect("a call");
-    if child == 0 {
-        // SAFETY: ends the child at once.
-        unsafe { libc::_exit(7) };
-    }
-    let mut ended = 0;
-    // SAFETY: the child just made.
-    assert_eq!(unsafe { libc::waitpid(child, &mut ended, 0) }, child);
-    assert_eq!(libc::WEXITSTATUS(ended), 7);
-    let sum = Sum::new();
-    set(&subscription, sum.callback());
-    send(&publisher, *b"x");
-    // The parent goes on.
-    sum.reaches(1);
 }
 
 #[test]

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use crate::common::callbacks::*;
 use crate::common::*;
 use shoal_rmw::{EventKind, Subscription};
-use shoal_test_support::sized;
+use shoal_test_support::{isolated, sized};
 
 /// Sets a callback that notes which thread calls it.
 fn caller(subscription: &Subscription) -> Arc<OnceLock<i32>> {
@@ -115,32 +115,35 @@ fn the_callback_thread_takes_its_own_faults_although_its_starter_blocks_all_sign
 
 #[test]
 fn a_forked_child_refuses_callbacks_and_cleans_up_without_the_callback_thread() {
-    let domain = domain();
-    let (a, b) = (context(domain), context(domain));
-    let publisher = publisher(&node(&b, "p"), "/t", depth(10));
-    let subscription = subscription(&node(&a, "s"), "/t", depth(10));
-    let sum = Sum::new();
-    set(&subscription, sum.callback());
-    let mut sent = 0;
-    for _ in 0..20 {
-        // The fork then happens while the thread is at work, perhaps with one of our locks.
-        burst(&publisher, 10);
-        sent += 10;
-        // SAFETY: the child touches what a forked child may: it calls in here, which must refuse, and ends.
-        let child = unsafe { libc::fork() };
-        if child == 0 {
-            // SAFETY: arms the default action, which ends a child that blocks.
-            unsafe { libc::alarm(20) };
-            let refused =
-                subscription.on_new_message(None).is_err() && subscription.on_new_message(sum.callback()).is_err();
-            drop((subscription, publisher, a, b));
-            // SAFETY: ends the child at once.
-            unsafe { libc::_exit(if refused { 0 } else { 1 }) };
+    // The child would inherit the locks and mappings of other tests.
+    isolated(|| {
+        let domain = domain();
+        let (a, b) = (context(domain), context(domain));
+        let publisher = publisher(&node(&b, "p"), "/t", depth(10));
+        let subscription = subscription(&node(&a, "s"), "/t", depth(10));
+        let sum = Sum::new();
+        set(&subscription, sum.callback());
+        let mut sent = 0;
+        for _ in 0..20 {
+            // The fork then happens while the thread is at work, perhaps with one of our locks.
+            burst(&publisher, 10);
+            sent += 10;
+            // SAFETY: the child touches what a forked child may: it calls in here, which must refuse, and ends.
+            let child = unsafe { libc::fork() };
+            if child == 0 {
+                // SAFETY: arms the default action, which ends a child that blocks.
+                unsafe { libc::alarm(20) };
+                let refused =
+                    subscription.on_new_message(None).is_err() && subscription.on_new_message(sum.callback()).is_err();
+                drop((subscription, publisher, a, b));
+                // SAFETY: ends the child at once.
+                unsafe { libc::_exit(if refused { 0 } else { 1 }) };
+            }
+            let mut ended = 0;
+            // SAFETY: the child just made.
+            assert_eq!(unsafe { libc::waitpid(child, &mut ended, 0) }, child);
+            assert_eq!(ended, 0, "the child's end");
         }
-        let mut ended = 0;
-        // SAFETY: the child just made.
-        assert_eq!(unsafe { libc::waitpid(child, &mut ended, 0) }, child);
-        assert_eq!(ended, 0, "the child's end");
-    }
-    sum.reaches(sent);
+        sum.reaches(sent);
+    });
 }

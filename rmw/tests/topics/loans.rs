@@ -327,17 +327,15 @@ fn a_filter_chooses_among_loaned_messages_too() {
 }
 
 /// Takes loans until told to stop. It holds the last 20 and checks that they do not change.
-fn hold_some(subscription: &Subscription, stop: &AtomicBool) -> usize {
+fn hold_some(subscription: &Subscription, stop: &AtomicBool) {
     let mut held: VecDeque<Held> = VecDeque::new();
-    let mut taken = 0;
-    while !stop.load(Ordering::Relaxed) {
+    while held.is_empty() || !stop.load(Ordering::Relaxed) {
         let Some(next) = take_loan(subscription, 4096) else {
             std::thread::yield_now();
             continue;
         };
         assert_eq!(next.then, body(next.then[0], 4096), "a message of two halves");
         held.push_back(next);
-        taken += 1;
         if held.len() > 20 {
             let oldest = held.pop_front().expect("one of them");
             assert!(oldest.is_unchanged());
@@ -345,7 +343,6 @@ fn hold_some(subscription: &Subscription, stop: &AtomicBool) -> usize {
         }
     }
     assert!(held.iter().all(Held::is_unchanged));
-    taken
 }
 
 #[test]
@@ -369,7 +366,7 @@ fn messages_that_many_threads_hold_do_not_change_while_their_publisher_sends() {
         }
         stop.store(true, Ordering::Relaxed);
         for thread in threads {
-            assert!(thread.join().expect("no loan changed") > 0);
+            thread.join().expect("no loan changed");
         }
     });
     assert!(usage(domain) < 4 << 20, "{} bytes are used", usage(domain));

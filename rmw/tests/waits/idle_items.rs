@@ -14,7 +14,7 @@ use shoal_rmw::{
     Anchor, Context, EventKind, GuardCondition, InterruptMode, Outcome, Qos, Reliability, Subscription, WaitCache,
     WaitCounts, Wanted,
 };
-use shoal_test_support::patience;
+use shoal_test_support::{isolated, patience, until};
 
 thread_local! {
     static CACHE: RefCell<WaitCache> = RefCell::default();
@@ -75,6 +75,7 @@ impl<'a> Executor<'a> {
         Ok(wait.ready().to_vec())
     }
 
+    /// The end of any handle outdates all caches of its process, so a test that asserts this count is [`isolated`].
     fn touched(&self) -> usize {
         self.touched.load(Ordering::Relaxed)
     }
@@ -86,15 +87,12 @@ impl<'a> Executor<'a> {
     /// Sends and takes until a wait finds the message of its first entry by the watermarks. That needs two rounds, or
     /// more if other tests of this process outdate the cache.
     fn warm_up(&self, subscription: &Subscription, send: impl Fn()) {
-        for _ in 0..1000 {
+        until("a wait that does not ask the subscription", || {
             send();
             assert_eq!(self.wait(A_DAY), [0]);
             assert!(take(subscription).is_some());
-            if self.touched() == 0 {
-                return;
-            }
-        }
-        panic!("each wait has asked the subscription");
+            self.touched() == 0
+        });
     }
 }
 
@@ -108,26 +106,28 @@ fn readers(subscriptions: &[Arc<Subscription>]) -> impl Iterator<Item = Entry> +
 
 #[test]
 fn a_wait_touches_only_the_items_that_have_something() {
-    let context = context(domain());
-    let node = node(&context, "n");
-    let topics = (0..100).map(|number| format!("/t{number}"));
-    let (publishers, subscriptions): (Vec<_>, Vec<_>) =
-        topics.map(|topic| (publisher(&node, &topic, depth(5)), subscription(&node, &topic, depth(5)))).unzip();
-    let kinds = [EventKind::IncompatibleQos, EventKind::IncompatibleType];
-    let events =
-        subscriptions.iter().flat_map(|one| kinds.map(|kind| Entry::new(one, Wanted::SubscriptionEvent(kind))));
-    let executor = Executor::new(&context, readers(&subscriptions).chain(events));
-    assert_eq!((executor.wait(Duration::from_millis(1)), executor.touched()), (vec![], 0));
+    isolated(|| {
+        let context = context(domain());
+        let node = node(&context, "n");
+        let topics = (0..100).map(|number| format!("/t{number}"));
+        let (publishers, subscriptions): (Vec<_>, Vec<_>) =
+            topics.map(|topic| (publisher(&node, &topic, depth(5)), subscription(&node, &topic, depth(5)))).unzip();
+        let kinds = [EventKind::IncompatibleQos, EventKind::IncompatibleType];
+        let events =
+            subscriptions.iter().flat_map(|one| kinds.map(|kind| Entry::new(one, Wanted::SubscriptionEvent(kind))));
+        let executor = Executor::new(&context, readers(&subscriptions).chain(events));
+        assert_eq!((executor.wait(Duration::from_millis(1)), executor.touched()), (vec![], 0));
 
-    assert_eq!((executor.woken_by(|| send(&publishers[42], [1])).0, executor.touched()), (vec![42], 1));
-    for position in [99, 0, 42] {
-        send(&publishers[position], [2]);
-    }
-    assert_eq!((executor.wait(A_DAY), executor.touched()), (vec![0, 42, 99], 3));
-    for position in [0, 42, 99] {
-        assert!(take(&subscriptions[position]).is_some());
-    }
-    assert_eq!(executor.wait(A_DAY), [42], "one of its two messages is left");
+        assert_eq!((executor.woken_by(|| send(&publishers[42], [1])).0, executor.touched()), (vec![42], 1));
+        for position in [99, 0, 42] {
+            send(&publishers[position], [2]);
+        }
+        assert_eq!((executor.wait(A_DAY), executor.touched()), (vec![0, 42, 99], 3));
+        for position in [0, 42, 99] {
+            assert!(take(&subscriptions[position]).is_some());
+        }
+        assert_eq!(executor.wait(A_DAY), [42], "one of its two messages is left");
+    });
 }
 
 #[test]
@@ -176,7 +176,7 @@ fn an_incompatible_peer_is_reported_before_a_wait_and_during_one_until_the_event
 
 #[test]
 fn a_change_of_another_topic_makes_a_wait_touch_nothing() {
-    shoal_test_support::isolated(|| {
+    isolated(|| {
         let context = context(domain());
         let node = node(&context, "n");
         let subscription = subscription(&node, "/t", depth(1));
@@ -189,22 +189,24 @@ fn a_change_of_another_topic_makes_a_wait_touch_nothing() {
 
 #[test]
 fn a_subscription_that_begins_to_watch_streams_or_to_share_work_is_skipped_no_longer() {
-    let context = context(domain());
-    let node = node(&context, "n");
-    let keep_all = Qos { history: shoal_rmw::History::KeepAll, ..Qos::default() };
-    let subscriptions = ["/stream", "/work"].map(|topic| subscription(&node, topic, keep_all));
-    let executor = Executor::new(&context, readers(&subscriptions));
-    let touched_when_settled = || {
-        for _ in 0..2 {
-            assert_eq!(executor.wait(Duration::ZERO), []);
-        }
-        executor.touched()
-    };
-    assert_eq!(touched_when_settled(), 0);
-    subscriptions[0].streams().watch();
-    assert_eq!(touched_when_settled(), 1);
-    subscriptions[1].work_queue().share().expect("a lossless subscription");
-    assert_eq!(touched_when_settled(), 2);
+    isolated(|| {
+        let context = context(domain());
+        let node = node(&context, "n");
+        let keep_all = Qos { history: shoal_rmw::History::KeepAll, ..Qos::default() };
+        let subscriptions = ["/stream", "/work"].map(|topic| subscription(&node, topic, keep_all));
+        let executor = Executor::new(&context, readers(&subscriptions));
+        let touched_when_settled = || {
+            for _ in 0..2 {
+                assert_eq!(executor.wait(Duration::ZERO), []);
+            }
+            executor.touched()
+        };
+        assert_eq!(touched_when_settled(), 0);
+        subscriptions[0].streams().watch();
+        assert_eq!(touched_when_settled(), 1);
+        subscriptions[1].work_queue().share().expect("a lossless subscription");
+        assert_eq!(touched_when_settled(), 2);
+    });
 }
 
 #[test]
@@ -319,10 +321,12 @@ fn a_wait_reports_the_right_positions_however_its_entries_change() {
 
 #[test]
 fn no_trigger_of_a_skipped_guard_condition_is_lost_in_races_against_parking() {
-    let context = context(domain());
-    let guard = GuardCondition::new(&context);
-    let executor = Executor { guards: vec![guard.clone()], ..Executor::new(&context, []) };
-    race(|| guard.trigger(), || assert_eq!((executor.wait(A_DAY), executor.touched()), (vec![0], 0)));
+    isolated(|| {
+        let context = context(domain());
+        let guard = GuardCondition::new(&context);
+        let executor = Executor { guards: vec![guard.clone()], ..Executor::new(&context, []) };
+        race(|| guard.trigger(), || assert_eq!((executor.wait(A_DAY), executor.touched()), (vec![0], 0)));
+    });
 }
 
 #[test]

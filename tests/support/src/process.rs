@@ -136,24 +136,25 @@ impl Process {
         String::from_utf8_lossy(&bytes).into_owned()
     }
 
-    /// Sends a signal such as `libc::SIGSTOP`.
+    /// Sends a signal. After `libc::SIGSTOP`, waits until all threads of the process have stopped.
     pub fn signal(&self, signal: libc::c_int) {
         assert!(!self.is_reaped, "the id {} may belong to another process by now", self.id());
         // SAFETY: takes no pointer.
         assert_eq!(unsafe { libc::kill(self.id() as libc::pid_t, signal) }, 0);
+        if signal == libc::SIGSTOP {
+            assert!(self.stops(), "process {} has ended", self.id());
+        }
     }
 
     /// Waits until the process is stopped. Returns false if it ends instead.
-    pub fn stops(&mut self) -> bool {
-        let stat = format!("/proc/{}/stat", self.id());
-        while self.try_wait().is_none() {
-            let text = std::fs::read_to_string(&stat).expect("a child that was not waited for has a state");
-            if text.rsplit(')').next().is_some_and(|rest| rest.starts_with(" T")) {
-                return true;
-            }
-            std::thread::yield_now();
+    pub fn stops(&self) -> bool {
+        let events = libc::WSTOPPED | libc::WEXITED | libc::WNOWAIT;
+        // SAFETY: zeros are a valid `siginfo_t`, which lives through the call.
+        unsafe {
+            let mut info: libc::siginfo_t = std::mem::zeroed();
+            assert_eq!(libc::waitid(libc::P_PID, self.id(), &mut info, events), 0);
+            info.si_code == libc::CLD_STOPPED
         }
-        false
     }
 
     /// The exit status, if the process has ended.

@@ -24,7 +24,6 @@ fn untidy() {
         say(format!("/proc/{}", child.line().expect("the id of the grandchild")));
     }
     children[1].signal(libc::SIGSTOP);
-    assert!(children[1].stops());
     std::mem::forget((folders, children));
     say("ready");
     if listen().is_some() {

@@ -14,7 +14,6 @@ use std::time::{Duration, Instant};
 /// Runs `work` while the recorder is stopped.
 fn while_stopped(recorder: &mut Commanded, work: impl FnOnce()) {
     recorder.0.signal(Signal::SIGSTOP as i32);
-    assert!(recorder.0.stops());
     work();
     recorder.0.signal(Signal::SIGCONT as i32);
 }

@@ -8,7 +8,6 @@ use shoal_rmw::{Publisher, Qos};
 /// Publishes more than the stopped recorder has room for, and waits until the recorder has counted the loss.
 fn lose(recorder: &mut Commanded, publisher: &Publisher) -> u64 {
     recorder.0.signal(Signal::SIGSTOP as i32);
-    assert!(recorder.0.stops());
     for number in 0..100 {
         publisher.publish(&Number(number, 100_000)).expect("publishing works");
     }

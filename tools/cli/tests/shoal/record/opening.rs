@@ -182,7 +182,6 @@ fn tail_fails_if_the_next_file_was_deleted_before_its_turn() {
     recorder.flush();
     tail.line_with("/scan");
     tail.signal(Signal::SIGSTOP as i32);
-    assert!(tail.stops());
     for number in 1..3 {
         recorder.ask("split");
         publish(&scan, number..number + 1);

@@ -18,7 +18,6 @@ fn a_topic_that_appears_is_recorded_from_its_first_message() {
     publish(&old, 0..3);
     let mut recorder = robot.record_on_command(&["-a"]);
     recorder.0.signal(Signal::SIGSTOP as i32);
-    assert!(recorder.0.stops());
     let new = [("/live", Qos::default()), ("/map", latched(1))].map(|(topic, qos)| robot.publisher(topic, qos));
     for publisher in new.iter().chain([&old]) {
         publish(publisher, 3..100);
@@ -35,7 +34,6 @@ fn a_recorder_of_named_topics_has_only_their_publishers_keep_first_messages() {
     let robot = Robot::new();
     let mut recorder = robot.record_on_command(&["named"]);
     recorder.0.signal(Signal::SIGSTOP as i32);
-    assert!(recorder.0.stops());
     let publishers = ["/named", "/other"].map(|topic| robot.publisher(topic, Qos::default()));
     for publisher in &publishers {
         publish(publisher, 0..100);
@@ -54,7 +52,6 @@ fn first_messages_that_a_publisher_could_not_keep_are_counted_as_lost() {
     let robot = Robot::new();
     let mut recorder = robot.record_on_command(&["-a"]);
     recorder.0.signal(Signal::SIGSTOP as i32);
-    assert!(recorder.0.stops());
     let publisher = robot.publisher("/t", Qos::default());
     publish(&publisher, 0..5000);
     recorder.0.signal(Signal::SIGCONT as i32);
@@ -71,7 +68,6 @@ fn the_first_burst_of_a_known_publisher_is_limited_only_by_the_buffer() {
     let mut recorder = robot.record_on_command(&["/t"]);
     recorder.flush();
     recorder.0.signal(Signal::SIGSTOP as i32);
-    assert!(recorder.0.stops());
     publish(&publisher, 0..5000);
     recorder.0.signal(Signal::SIGCONT as i32);
     recorder.finish();
@@ -105,7 +101,6 @@ fn in_simulated_time_a_message_has_the_time_that_the_clock_had_when_it_was_sent(
     }
     // The recorder takes all of these in one round.
     recorder.0.signal(Signal::SIGSTOP as i32);
-    assert!(recorder.0.stops());
     for second in 100..103 {
         for publisher in [&time, &scan] {
             publish(publisher, second..second + 1);

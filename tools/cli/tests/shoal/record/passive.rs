@@ -71,7 +71,6 @@ fn a_passive_recorder_records_a_lock_step_run_without_taking_part() {
     let bag = robot.bag();
     let mut recorder = other.record_on_command(&["/t", "--passive"]);
     recorder.0.signal(Signal::SIGSTOP as i32);
-    assert!(recorder.0.stops());
     other.says(&["play", bag.to_str().expect("a plain name"), "--lock-step", "--leave-out", "/robot"]);
     recorder.0.signal(Signal::SIGCONT as i32);
     recorder.finish();

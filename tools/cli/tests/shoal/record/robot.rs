@@ -202,7 +202,6 @@ impl Recording {
     /// Sends SIGSTOP, and waits until the process has stopped.
     pub fn freeze(&mut self) {
         self.signal(Signal::SIGSTOP);
-        assert!(self.0.stops());
     }
 
     /// Sends a signal to the one child of the process.
