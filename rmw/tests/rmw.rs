@@ -14,3 +14,5 @@ mod waits;
 mod work_queues;
 
 use shoal_test_fixtures as common;
+
+common::replace_clock_gettime!();

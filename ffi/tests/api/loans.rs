@@ -322,6 +322,9 @@ fn fastest_round(world: &World, size: usize) -> Duration {
 fn a_loan_costs_the_same_whatever_its_size() {
     let world = World::new();
     let [small, medium, large] = [64, 64 << 10, 8 << 20].map(|size| fastest_round(&world, size));
+    if !shoal_test_support::is_long_run() {
+        return;
+    }
     let mut bytes = vec![1_u8; 8 << 20];
     let clear = |_| {
         let start = cpu_time();

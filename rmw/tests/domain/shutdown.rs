@@ -2,8 +2,9 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use crate::common::clock::in_simulated_time;
 use crate::common::{self, *};
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{
@@ -123,33 +124,33 @@ fn a_shutdown_ends_an_endless_wait() {
 /// After a shutdown, an executor is told by a guard condition. It takes any other end of an endless wait for an error.
 #[test]
 fn a_shutdown_leaves_the_end_of_a_wait_to_its_guard_condition() {
-    for _ in 0..200 {
-        let context = context(domain());
-        let subscription = subscription(&node(&context, "n"), "/t", depth(1));
-        let guard = GuardCondition::new(&context);
-        let (waiting, triggered) = (AtomicBool::new(false), AtomicBool::new(false));
-        std::thread::scope(|scope| {
-            let waiter = scope.spawn(|| {
-                let mut ready = [false; 2];
-                let items = [Waitable::Subscription(&subscription), Waitable::Guard(&guard)];
-                waiting.store(true, Ordering::Release);
-                let outcome = wait(&context, &items, &mut ready, None).expect("without an error");
-                (outcome, ready, triggered.load(Ordering::Acquire))
+    // In real time, the wait would also end a second after the shutdown.
+    in_simulated_time(|| {
+        for _ in 0..200 {
+            let context = context(domain());
+            let subscription = subscription(&node(&context, "n"), "/t", depth(1));
+            let guard = GuardCondition::new(&context);
+            let (waiting, triggered) = (AtomicBool::new(false), AtomicBool::new(false));
+            std::thread::scope(|scope| {
+                let waiter = scope.spawn(|| {
+                    let mut ready = [false; 2];
+                    let items = [Waitable::Subscription(&subscription), Waitable::Guard(&guard)];
+                    waiting.store(true, Ordering::Release);
+                    let outcome = wait(&context, &items, &mut ready, None).expect("without an error");
+                    (outcome, ready, triggered.load(Ordering::Acquire))
+                });
+                while !waiting.load(Ordering::Acquire) {
+                    std::thread::yield_now();
+                }
+                context.shutdown().expect("a shutdown works");
+                // Long enough to notice, most times, a wait that the shutdown ends.
+                std::thread::sleep(Duration::from_micros(500));
+                triggered.store(true, Ordering::Release);
+                guard.trigger();
+                assert_eq!(waiter.join().expect("the wait ends"), (Outcome::Ready, [false, true], true));
             });
-            while !waiting.load(Ordering::Acquire) {
-                std::thread::yield_now();
-            }
-            context.shutdown().expect("a shutdown works");
-            // Long enough to notice, most times, a wait that the shutdown ends. Each yield may take long.
-            let end = Instant::now() + Duration::from_micros(500);
-            while Instant::now() < end {
-                std::thread::yield_now();
-            }
-            triggered.store(true, Ordering::Release);
-            guard.trigger();
-            assert_eq!(waiter.join().expect("the wait ends"), (Outcome::Ready, [false, true], true));
-        });
-    }
+        }
+    });
 }
 
 #[test]

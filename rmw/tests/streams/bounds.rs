@@ -1,16 +1,17 @@
 //! Bounds of slow subscriptions: one that falls too far behind is told so, costs no more than its bound, and may join
 //! again.
 
-use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::Arc;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use crate::common::clock::in_simulated_time;
 use crate::common::*;
 use shoal_rmw::{
     wait_in, Context, Gid, History, InterruptMode, LagBounds, Outcome, Publisher, Qos, StreamEvent, Subscription,
     Waitable, WhenBehind,
 };
-use shoal_test_support::{sized, until};
+use shoal_test_support::sized;
 
 const CHUNK: usize = 64 << 10;
 
@@ -155,32 +156,24 @@ fn waited_for_at(messages: u32) -> LagBounds {
     LagBounds { when_behind: WhenBehind::Wait, ..shed_at(messages) }
 }
 
-/// How long a publisher waits for a reader.
-const MAX_BLOCKING: Duration = Duration::from_millis(100);
-
+/// In simulated time the publisher never gives up, and only a wake-up ends the sleep of either side.
 #[test]
 fn publishers_wait_for_a_slow_reader_that_keeps_taking() {
-    let count: u64 = sized(2_000, 20_000);
-    let scene = scene(depth(1), depth(1), waited_for_at(4));
-    let has_waited_in_vain = AtomicBool::new(false);
-    std::thread::scope(|scope| {
-        scope.spawn(|| {
+    in_simulated_time(|| {
+        let count: u64 = sized(2_000, 20_000);
+        let scene = scene(depth(1), depth(1), waited_for_at(4));
+        std::thread::scope(|scope| {
+            scope.spawn(|| {
+                for number in 1..=count {
+                    assert_eq!(send(&scene.publisher, [1]), number);
+                }
+            });
             for number in 1..=count {
-                let began = Instant::now();
-                assert_eq!(send(&scene.publisher, [1]), number);
-                has_waited_in_vain.fetch_or(began.elapsed() >= MAX_BLOCKING, Ordering::Relaxed);
+                watchdog();
+                assert_eq!(scene.waited(A_DAY), Outcome::Ready, "sample {number}");
+                assert_eq!(take(&scene.slow).expect("a sample").1.publication_sequence, number);
             }
         });
-        for number in 1..=count {
-            let outcome = scene.waited(A_DAY);
-            if outcome == Outcome::Shed {
-                // A busy machine can keep this thread from its CPU for longer than a publisher waits.
-                until("a publish that has waited for its full time", || has_waited_in_vain.load(Ordering::Relaxed));
-                return;
-            }
-            assert_eq!(outcome, Outcome::Ready, "sample {number}");
-            assert_eq!(take(&scene.slow).expect("a sample").1.publication_sequence, number);
-        }
     });
 }
 

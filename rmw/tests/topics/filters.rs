@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use super::undecodable::lost;
-use crate::common::periods::{with_growing_period, within};
+use crate::common::clock::{advance, in_simulated_time};
 use crate::common::queues::keep_all;
 use crate::common::*;
 use shoal_rmw::filter::SampleFilter;
@@ -416,27 +416,18 @@ fn a_lossless_reader_gets_every_sample_that_passes_from_several_writers() {
 
 #[test]
 fn samples_past_their_lifespan_are_neither_ready_nor_taken() {
-    with_growing_period(Duration::from_millis(50), |lifespan| {
+    in_simulated_time(|| {
         let domain = domain();
         let (a, b) = (context(domain), context(domain));
-        let short = Qos { lifespan: lifespan.as_nanos() as i64, ..depth(5) };
-        let publisher = publisher(&node(&a, "p"), "/t", short);
+        let publisher = publisher(&node(&a, "p"), "/t", Qos { lifespan: 50_000_000, ..depth(5) });
         let reader = filtered(&node(&b, "r"), depth(5), &Multiples::of(2));
-        let start = Instant::now();
-        let has_data = within(lifespan, || {
-            send(&publisher, [2]);
-            reader.has_data()
-        })?;
-        assert!(has_data, "it has passed and waits");
-        until("the end of the lifespan", || !reader.has_data());
-        assert!(start.elapsed() >= lifespan, "not early");
-        assert!(take(&reader).is_none());
-        let taken = within(lifespan, || {
-            send(&publisher, [4]);
-            take_all(&reader)
-        })?;
-        assert_eq!(taken, [[4]]);
-        Some(())
+        send(&publisher, [2]);
+        advance(Duration::from_millis(49));
+        assert!(reader.has_data(), "it has passed and waits");
+        advance(Duration::from_millis(1));
+        assert!(!reader.has_data() && take(&reader).is_none());
+        send(&publisher, [4]);
+        assert_eq!(take_all(&reader), [[4]]);
     });
 }
 

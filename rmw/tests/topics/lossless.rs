@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::common::periods::{with_growing_period, within};
+use crate::common::clock::{advance, in_simulated_time};
 use crate::common::*;
 use shoal_rmw::{wait, Durability, ErrorKind, History, Qos, Reliability, Waitable};
 use shoal_test_support::sized;
@@ -119,27 +119,20 @@ fn a_blocked_writer_goes_on_when_its_reader_takes() {
 
 #[test]
 fn samples_older_than_their_lifespan_are_not_delivered() {
-    with_growing_period(Duration::from_millis(300), |period| {
+    in_simulated_time(|| {
         let domain = domain();
         let (a, b) = (context(domain), context(domain));
-        let lifespan = period.as_nanos() as i64;
-        let offered = Qos { durability: Durability::TransientLocal, lifespan, ..Qos::default() };
+        let offered = Qos { durability: Durability::TransientLocal, lifespan: 300_000_000, ..Qos::default() };
         let publisher = publisher(&node(&a, "p"), "/t", offered);
         let reader = subscription(&node(&b, "r"), "/t", Qos::default());
-        let has_data = within(period, || {
-            send(&publisher, [1]);
-            reader.has_data()
-        })?;
-        assert!(has_data);
-        std::thread::sleep(period + Duration::from_millis(1));
+        send(&publisher, [1]);
+        advance(Duration::from_millis(299));
+        assert!(reader.has_data());
+        advance(Duration::from_millis(1));
         assert!(!reader.has_data());
         let late = subscription(&node(&b, "late"), "/t", latched(10));
         assert_eq!(take_all(&late), Vec::<Vec<u8>>::new());
-        let taken = within(period, || {
-            send(&publisher, [2]);
-            (take_all(&reader), take_all(&late))
-        })?;
-        assert_eq!(taken, (vec![vec![2]], vec![vec![2]]));
-        Some(())
+        send(&publisher, [2]);
+        assert_eq!([take_all(&reader), take_all(&late)], [[[2]]; 2]);
     });
 }

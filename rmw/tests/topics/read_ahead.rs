@@ -1,4 +1,6 @@
 //! A subscription copies a long array while its publisher writes it, and its take moves the copy into the message.
+//!
+//! A subscription frees a buffer that was idle for a second. So the tests that expect a move run in simulated time.
 
 use std::cell::Cell;
 use std::collections::VecDeque;
@@ -10,6 +12,7 @@ use shoal_rmw::{wait, Context, Publisher, Subscription, Waitable};
 use shoal_test_support::{sized, until, Rng};
 
 use crate::common::callbacks::{set, Sum};
+use crate::common::clock::in_simulated_time;
 use crate::common::frames::{can_read_ahead, read_ahead, Frame, HEAP_CALLS, MIB};
 use crate::common::*;
 
@@ -52,55 +55,65 @@ fn camera_and_viewer() -> Option<(Arc<Publisher>, Viewer)> {
 
 #[test]
 fn each_message_is_read_ahead_and_its_take_neither_allocates_nor_frees() {
-    let Some((camera, mut viewer)) = camera_and_viewer() else { return };
-    for (number, bytes) in [1, MIB / 2, MIB, 1].into_iter().enumerate() {
-        assert!(viewer.watch(&camera, &Frame::new(number as u64 + 1, MIB), bytes));
-        let before = HEAP_CALLS.get();
-        assert_eq!((viewer.take(), viewer.frame.number), (Some(BufferUse::Moved), number as u64 + 1));
-        assert_eq!(HEAP_CALLS.get(), before);
-    }
+    in_simulated_time(|| {
+        let Some((camera, mut viewer)) = camera_and_viewer() else { return };
+        for (number, bytes) in [1, MIB / 2, MIB, 1].into_iter().enumerate() {
+            assert!(viewer.watch(&camera, &Frame::new(number as u64 + 1, MIB), bytes));
+            let before = HEAP_CALLS.get();
+            assert_eq!((viewer.take(), viewer.frame.number), (Some(BufferUse::Moved), number as u64 + 1));
+            assert_eq!(HEAP_CALLS.get(), before);
+        }
+    });
 }
 
 #[test]
 fn nothing_is_ready_before_the_commit_and_a_take_does_not_wait_for_it() {
-    let Some((camera, mut viewer)) = camera_and_viewer() else { return };
-    let try_to_take = || {
-        read_ahead(&viewer.context, &viewer.subscription);
-        let mut frame = Frame::empty();
-        assert_eq!((viewer.subscription.has_data(), frame.take(&viewer.subscription)), (false, None));
-        assert_eq!(frame.bytes(), []);
-    };
-    assert!(Frame::new(1, MIB).publish_with_pause(&camera, MIB, try_to_take));
-    assert_eq!(viewer.take(), Some(BufferUse::Moved));
+    in_simulated_time(|| {
+        let Some((camera, mut viewer)) = camera_and_viewer() else { return };
+        let try_to_take = || {
+            read_ahead(&viewer.context, &viewer.subscription);
+            let mut frame = Frame::empty();
+            assert_eq!((viewer.subscription.has_data(), frame.take(&viewer.subscription)), (false, None));
+            assert_eq!(frame.bytes(), []);
+        };
+        assert!(Frame::new(1, MIB).publish_with_pause(&camera, MIB, try_to_take));
+        assert_eq!(viewer.take(), Some(BufferUse::Moved));
+    });
 }
 
 #[test]
 fn a_message_keeps_the_memory_that_its_user_has_prepared() {
-    let Some((camera, mut viewer)) = camera_and_viewer() else { return };
-    viewer.frame = Frame::new(0, MIB);
-    let address = viewer.frame.bytes().as_ptr();
-    for (number, is_invited) in [(1, true), (2, false)] {
-        assert_eq!(viewer.watch(&camera, &Frame::new(number, MIB), MIB), is_invited);
-        assert_eq!((viewer.take(), viewer.frame.bytes().as_ptr()), (Some(BufferUse::Useless), address));
-    }
+    in_simulated_time(|| {
+        let Some((camera, mut viewer)) = camera_and_viewer() else { return };
+        viewer.frame = Frame::new(0, MIB);
+        let address = viewer.frame.bytes().as_ptr();
+        for (number, is_invited) in [(1, true), (2, false)] {
+            assert_eq!(viewer.watch(&camera, &Frame::new(number, MIB), MIB), is_invited);
+            assert_eq!((viewer.take(), viewer.frame.bytes().as_ptr()), (Some(BufferUse::Useless), address));
+        }
+    });
 }
 
 #[test]
 fn memory_of_the_user_stays_also_at_the_address_that_the_buffer_had() {
-    let Some((camera, mut viewer)) = camera_and_viewer() else { return };
-    viewer.watch(&camera, &Frame::new(1, MIB), MIB);
-    assert_eq!(viewer.take(), Some(BufferUse::Moved));
-    viewer.frame.reallocate(MIB);
-    let address = viewer.frame.bytes().as_ptr();
-    viewer.watch(&camera, &Frame::new(2, MIB), MIB);
-    assert_eq!((viewer.take(), viewer.frame.bytes().as_ptr()), (Some(BufferUse::Useless), address));
+    in_simulated_time(|| {
+        let Some((camera, mut viewer)) = camera_and_viewer() else { return };
+        viewer.watch(&camera, &Frame::new(1, MIB), MIB);
+        assert_eq!(viewer.take(), Some(BufferUse::Moved));
+        viewer.frame.reallocate(MIB);
+        let address = viewer.frame.bytes().as_ptr();
+        viewer.watch(&camera, &Frame::new(2, MIB), MIB);
+        assert_eq!((viewer.take(), viewer.frame.bytes().as_ptr()), (Some(BufferUse::Useless), address));
+    });
 }
 
 #[test]
 fn an_idle_subscription_frees_its_buffer() {
     let Some((camera, mut viewer)) = camera_and_viewer() else { return };
-    viewer.watch(&camera, &Frame::new(1, MIB), MIB);
-    assert_eq!(viewer.take(), Some(BufferUse::Moved));
+    until("a frame is read ahead", || {
+        viewer.watch(&camera, &Frame::new(1, MIB), MIB);
+        viewer.take() == Some(BufferUse::Moved)
+    });
     let (_, freed) = HEAP_CALLS.get();
     until("the buffer is freed", || {
         let items = [Waitable::Subscription(&viewer.subscription)];
@@ -136,52 +149,54 @@ fn the_callback_thread_reads_ahead() {
 /// progress, and the viewer reads ahead, takes late, and changes its message. `Frame::take` checks each byte.
 #[test]
 fn whatever_happens_between_the_first_block_and_the_take_each_frame_arrives_intact() {
-    if !can_read_ahead() {
-        return;
-    }
-    let mut moved = 0;
-    for seed in 0..sized(5, 40) {
-        let (domain, mut random) = (domain(), Rng::with_seed(seed));
-        let cameras = [camera(domain), camera(domain)];
-        let mut viewer = Viewer::new(domain, &cameras[0]);
-        let mut due = VecDeque::new();
-        for number in 1..40 {
-            let len = [MIN_ARRAY_BYTES - 1, MIN_ARRAY_BYTES, MIB / 2 + 3, MIB / 2 + 3, MIB][random.usize(..5)];
-            let (frame, which, bytes) = (Frame::new(number, len), random.usize(..2), random.usize(..=len));
-            match random.u8(..8) {
-                0 | 1 => {
-                    let is_read = Cell::new(false);
-                    let fail = |written| {
-                        if written >= bytes && !is_read.replace(true) {
-                            read_ahead(&viewer.context, &viewer.subscription);
+    in_simulated_time(|| {
+        if !can_read_ahead() {
+            return;
+        }
+        let mut moved = 0;
+        for seed in 0..sized(5, 40) {
+            let (domain, mut random) = (domain(), Rng::with_seed(seed));
+            let cameras = [camera(domain), camera(domain)];
+            let mut viewer = Viewer::new(domain, &cameras[0]);
+            let mut due = VecDeque::new();
+            for number in 1..40 {
+                let len = [MIN_ARRAY_BYTES - 1, MIN_ARRAY_BYTES, MIB / 2 + 3, MIB / 2 + 3, MIB][random.usize(..5)];
+                let (frame, which, bytes) = (Frame::new(number, len), random.usize(..2), random.usize(..=len));
+                match random.u8(..8) {
+                    0 | 1 => {
+                        let is_read = Cell::new(false);
+                        let fail = |written| {
+                            if written >= bytes && !is_read.replace(true) {
+                                read_ahead(&viewer.context, &viewer.subscription);
+                            }
+                            false
+                        };
+                        if cameras[which].publish(&Frame::new(1000 + number, len).paced(&fail)).is_ok() {
+                            due.push_back(1000 + number);
                         }
-                        false
-                    };
-                    if cameras[which].publish(&Frame::new(1000 + number, len).paced(&fail)).is_ok() {
-                        due.push_back(1000 + number);
+                        cameras[which].publish(&frame).expect("publishing works");
                     }
-                    cameras[which].publish(&frame).expect("publishing works");
-                }
-                2 => {
-                    let overtake = || {
-                        read_ahead(&viewer.context, &viewer.subscription);
-                        cameras[1 - which].publish(&Frame::new(2000 + number, len)).expect("publishing works");
-                    };
-                    if frame.publish_with_pause(&cameras[which], bytes, overtake) {
-                        due.push_back(2000 + number);
+                    2 => {
+                        let overtake = || {
+                            read_ahead(&viewer.context, &viewer.subscription);
+                            cameras[1 - which].publish(&Frame::new(2000 + number, len)).expect("publishing works");
+                        };
+                        if frame.publish_with_pause(&cameras[which], bytes, overtake) {
+                            due.push_back(2000 + number);
+                        }
                     }
+                    _ => _ = viewer.watch(&cameras[which], &frame, bytes),
                 }
-                _ => _ = viewer.watch(&cameras[which], &frame, bytes),
-            }
-            due.push_back(number);
-            while !due.is_empty() && random.u8(..8) > 0 {
-                if random.u8(..4) == 0 {
-                    viewer.frame = Frame::empty();
+                due.push_back(number);
+                while !due.is_empty() && random.u8(..8) > 0 {
+                    if random.u8(..4) == 0 {
+                        viewer.frame = Frame::empty();
+                    }
+                    moved += usize::from(viewer.take().expect("a frame is due") == BufferUse::Moved);
+                    assert_eq!(Some(viewer.frame.number), due.pop_front(), "seed {seed}");
                 }
-                moved += usize::from(viewer.take().expect("a frame is due") == BufferUse::Moved);
-                assert_eq!(Some(viewer.frame.number), due.pop_front(), "seed {seed}");
             }
         }
-    }
-    assert!(moved >= 10, "only {moved} frames were read ahead");
+        assert!(moved >= 10, "only {moved} frames were read ahead");
+    });
 }

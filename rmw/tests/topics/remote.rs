@@ -1,5 +1,6 @@
 //! Nodes of other computers: a process stands for them, and passes on what they send.
 
+use crate::common::clock::in_simulated_time;
 use crate::common::*;
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::tools::{remote_identity, Relayed};
@@ -164,15 +165,17 @@ fn endpoints_of_other_computers_do_not_meet_here() {
 
 #[test]
 fn a_message_that_arrives_expired_does_not_hide_the_history_before_it() {
-    const LIFESPAN: Duration = Duration::from_secs(20);
-    let context = context(domain());
-    let qos = Qos { lifespan: LIFESPAN.as_nanos() as i64, ..latched(7) };
-    let writer = publisher(&remote(&context), "/map", qos);
-    let reader = subscription(&node(&context, "r"), "/map", latched(7));
-    for sequence in 1..=10 {
-        let relayed = Relayed { origin: 9, sequence, is_history: false, source_timestamp: 77 };
-        let age = if sequence == 6 { LIFESPAN } else { Duration::ZERO };
-        writer.publish(&Passed(relayed, age)).expect("publishing works");
-    }
-    assert_eq!(numbers(&reader), [4, 5, 7, 8, 9, 10]);
+    in_simulated_time(|| {
+        const LIFESPAN: Duration = Duration::from_secs(20);
+        let context = context(domain());
+        let qos = Qos { lifespan: LIFESPAN.as_nanos() as i64, ..latched(7) };
+        let writer = publisher(&remote(&context), "/map", qos);
+        let reader = subscription(&node(&context, "r"), "/map", latched(7));
+        for sequence in 1..=10 {
+            let relayed = Relayed { origin: 9, sequence, is_history: false, source_timestamp: 77 };
+            let age = if sequence == 6 { LIFESPAN } else { Duration::ZERO };
+            writer.publish(&Passed(relayed, age)).expect("publishing works");
+        }
+        assert_eq!(numbers(&reader), [4, 5, 7, 8, 9, 10]);
+    });
 }

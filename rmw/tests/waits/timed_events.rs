@@ -2,6 +2,7 @@
 
 use std::time::{Duration, Instant};
 
+use crate::common::clock::{advance, in_simulated_time};
 use crate::common::events::*;
 use crate::common::periods::{with_growing_period, within};
 use crate::common::*;
@@ -18,8 +19,8 @@ fn requested_deadlines_are_missed_only_after_a_sample() {
     assert_eq!(wait_for(&a, event, Duration::from_millis(150)), Outcome::TimedOut, "no publisher");
     let writer = publisher(&far, "/t", deadline);
     assert_eq!(wait_for(&a, event, Duration::from_millis(150)), Outcome::TimedOut, "no sample");
-    send(&writer, *b"x");
     let start = Instant::now();
+    send(&writer, *b"x");
     let mut seen = 0;
     while seen < 5 {
         assert_eq!(wait_for(&a, event, A_DAY), Outcome::Ready);
@@ -28,7 +29,7 @@ fn requested_deadlines_are_missed_only_after_a_sample() {
         seen = now.total;
     }
     let elapsed = start.elapsed().as_millis() as u64;
-    assert!(elapsed >= (seen - 1) * 40, "{seen} periods in {elapsed} ms");
+    assert!(elapsed >= seen * 40, "{seen} periods in {elapsed} ms");
     assert_eq!(take_all(&reader), [b"x"], "the event took no sample");
     drop(writer);
     event.take().unwrap();
@@ -50,57 +51,39 @@ fn a_deadline_is_missed_after_a_publisher_that_was_gone_before_the_first_check()
 
 #[test]
 fn samples_in_time_miss_no_deadline_however_late_the_event_is_taken() {
-    const DEADLINE: Duration = Duration::from_millis(400);
-    let context = context(domain());
-    let node = node(&context, "n");
-    let deadline = Qos { deadline: DEADLINE.as_nanos() as i64, ..Qos::default() };
-    // A busy machine may send too late. Then this round proves nothing.
-    loop {
+    in_simulated_time(|| {
+        let node = node(&context(domain()), "n");
+        let deadline = Qos { deadline: 400 * MS, ..Qos::default() };
         let (reader, writer) = (subscription(&node, "/t", deadline), publisher(&node, "/t", deadline));
         let (requested, offered) = (reader.event(EventKind::DeadlineMissed), writer.event(EventKind::DeadlineMissed));
-        let (mut longest, mut start) = (Duration::ZERO, Instant::now());
         for _ in 0..8 {
             send(&writer, *b"x");
-            std::thread::sleep(Duration::from_millis(100));
-            longest = longest.max(std::mem::replace(&mut start, Instant::now()).elapsed());
+            advance(Duration::from_millis(100));
         }
-        let counts = [offered.take().unwrap(), requested.take().unwrap()];
-        if longest.max(start.elapsed()) < DEADLINE / 2 {
-            assert_eq!(counts, [Status::Counted(totals(0, 0)); 2]);
-            return;
-        }
-    }
+        assert_eq!([offered.take().unwrap(), requested.take().unwrap()], [Status::Counted(totals(0, 0)); 2]);
+    });
 }
 
 /// The fast publisher keeps only its newest samples, so the gaps between those of the slow one prove nothing.
 #[test]
 fn gaps_of_one_publisher_are_no_misses_while_the_times_of_another_are_unknown() {
-    const DEADLINE: Duration = Duration::from_millis(400);
-    let context = context(domain());
-    let node = node(&context, "n");
-    let deadline = Qos { deadline: DEADLINE.as_nanos() as i64, ..Qos::default() };
-    // A busy machine may send too late. Then this round proves nothing.
-    loop {
+    in_simulated_time(|| {
+        let node = node(&context(domain()), "n");
+        let deadline = Qos { deadline: 400 * MS, ..Qos::default() };
         let reader = subscription(&node, "/t", deadline);
         let (slow, fast) = (publisher(&node, "/t", deadline), publisher(&node, "/t", deadline));
         let requested = reader.event(EventKind::DeadlineMissed);
         send(&slow, *b"x");
-        let start = Instant::now();
-        while start.elapsed() < DEADLINE {
+        for _ in 0..41 {
             send(&fast, *b"x");
-            std::thread::sleep(Duration::from_millis(10));
+            advance(Duration::from_millis(10));
         }
         send(&slow, *b"x");
-        let burst = Instant::now();
         for _ in 0..100 {
             send(&fast, *b"x");
         }
-        let count = requested.take().unwrap();
-        if burst.elapsed() < DEADLINE / 2 {
-            assert_eq!(count, Status::Counted(totals(0, 0)));
-            return;
-        }
-    }
+        assert_eq!(requested.take().unwrap(), Status::Counted(totals(0, 0)));
+    });
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::cell::OnceCell;
 use std::io::Write;
 use std::sync::{Arc, Mutex, OnceLock};
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// How long a test waits for one condition or one line of a child, even on a busy machine.
 pub fn patience() -> Duration {
@@ -29,23 +29,31 @@ pub fn slowdown() -> Result<f64, String> {
     factor.ok_or_else(|| format!("SHOAL_TEST_SLOWDOWN is '{text}': set it to a factor from 1 to 1000, or unset it"))
 }
 
+/// The time of a clock that no test simulates.
+fn now() -> Duration {
+    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
+    // SAFETY: every Linux has this clock, and `time` lives through the call.
+    unsafe { libc::clock_gettime(libc::CLOCK_MONOTONIC_RAW, &mut time) };
+    Duration::new(time.tv_sec as u64, time.tv_nsec as u32)
+}
+
 /// Aborts the process unless the calling thread ends, or calls this again, within `seconds`. Each test has a thread of
 /// its own, so one call at its start limits the whole test.
 pub fn watchdog(seconds: u64) {
     thread_local! {
-        static DEADLINE: OnceCell<Arc<Mutex<Instant>>> = const { OnceCell::new() };
+        static DEADLINE: OnceCell<Arc<Mutex<Duration>>> = const { OnceCell::new() };
     }
-    let end = Instant::now() + slowed(Duration::from_secs(seconds));
+    let end = now() + slowed(Duration::from_secs(seconds));
     DEADLINE.with(|deadline| *deadline.get_or_init(|| watch(end)).lock().expect("no holder panics") = end);
 }
 
 /// Starts a thread that checks the returned deadline until the deadline is dropped.
-fn watch(end: Instant) -> Arc<Mutex<Instant>> {
+fn watch(end: Duration) -> Arc<Mutex<Duration>> {
     let deadline = Arc::new(Mutex::new(end));
     let (watched, test) = (Arc::downgrade(&deadline), std::thread::current());
     std::thread::spawn(move || {
         while let Some(end) = watched.upgrade().map(|deadline| *deadline.lock().expect("no holder panics")) {
-            if end < Instant::now() {
+            if end < now() {
                 // The test harness would capture the text of `eprintln!`, and lose it at the abort.
                 let _ = writeln!(std::io::stderr(), "watchdog: {} hangs", test.name().unwrap_or("a thread"));
                 std::process::abort();
@@ -62,9 +70,9 @@ fn watch(end: Instant) -> Arc<Mutex<Instant>> {
 /// That has not happened after a minute. The message names `what`.
 #[track_caller]
 pub fn until(what: &str, mut is_true: impl FnMut() -> bool) {
-    let end = Instant::now() + patience();
+    let end = now() + patience();
     while !is_true() {
-        assert!(Instant::now() < end, "waited {:?} for {what}", patience());
+        assert!(now() < end, "waited {:?} for {what}", patience());
         std::thread::sleep(Duration::from_millis(2));
     }
 }
