@@ -14,3 +14,5 @@ mod slow;
 mod terminal;
 mod verdicts;
 mod why;
+
+shoal_test_fixtures::replace_clock_gettime!();

@@ -1,11 +1,14 @@
 //! Sets up a directory for domains, starts nodes in other processes, and runs `shoal`.
 
 use crate::plan;
+use nix::sys::signal::{kill, Signal};
+use nix::unistd::Pid;
 use serde_json::Value;
 use shoal_rmw::{Encapsulation, Outgoing, CDR_LITTLE_ENDIAN};
-use shoal_test_support::{listen, parameter, say, supervised, Machine, Process, TempDir};
+use shoal_test_support::{listen, parameter, say, supervised, watchdog, Machine, Process, TempDir};
 use std::path::{Path, PathBuf};
-use std::process::{Command, Output};
+use std::process::{Command, Output, Stdio};
+use std::time::Duration;
 
 const ROLE: &str = "SHOAL_CLI_TEST_ROLE";
 const USER: &str = "SHOAL_CLI_TEST_USER";
@@ -69,6 +72,24 @@ impl Root {
         command
     }
 
+    /// The output of a command that measures rates. All of `traffic` happens between its two measurements.
+    pub fn measure(&self, arguments: &[&str], traffic: impl FnOnce()) -> String {
+        watchdog(60);
+        let start = || Process::start(self.command("0", arguments).stdout(Stdio::piped()));
+        let mut shoal = start();
+        while !stop_if_asleep(&shoal) {
+            if shoal.try_wait().is_some() {
+                shoal.finish();
+                shoal = start();
+            }
+            std::thread::sleep(Duration::from_millis(2));
+        }
+        traffic();
+        shoal.signal(Signal::SIGCONT as i32);
+        shoal.finish();
+        std::iter::from_fn(|| shoal.line()).collect::<Vec<_>>().join("\n")
+    }
+
     /// The output of a run, which has to succeed. No line may be wider than a terminal.
     pub fn lines(&self, arguments: &[&str]) -> Vec<String> {
         let out = self.shoal(arguments);
@@ -98,6 +119,21 @@ impl Root {
         names.sort();
         names
     }
+}
+
+/// Stops `shoal` if it sleeps, which it does only between two measurements. Returns whether it is stopped.
+fn stop_if_asleep(shoal: &Process) -> bool {
+    let pid = Pid::from_raw(shoal.id() as i32);
+    kill(pid, Signal::SIGSTOP).expect("our child");
+    if !shoal.stops() {
+        return false;
+    }
+    let call = std::fs::read_to_string(format!("/proc/{pid}/syscall")).expect("a parent may read this");
+    let is_asleep = call.starts_with(&format!("{} ", nix::libc::SYS_clock_nanosleep));
+    if !is_asleep {
+        shoal.signal(Signal::SIGCONT as i32);
+    }
+    is_asleep
 }
 
 /// A node in a process of its own. Killed on drop.
@@ -138,6 +174,11 @@ impl Peer {
         self.0.ask("take");
     }
 
+    /// Advances the simulated clock of the peer by 50 ms.
+    pub fn tick(&mut self) {
+        self.0.ask("tick");
+    }
+
     pub fn kill(&mut self) {
         self.0.kill();
     }
@@ -175,7 +216,9 @@ fn child() {
     say("done");
     let mut requests = Vec::new();
     while let Some(word) = listen() {
-        if word == "take" {
+        if word == "tick" {
+            shoal_test_fixtures::clock::advance(Duration::from_millis(50));
+        } else if word == "take" {
             for subscription in &made.subscriptions {
                 subscription.take(&mut |_| Ok(())).expect("take");
             }

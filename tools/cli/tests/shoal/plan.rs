@@ -1,14 +1,17 @@
 //! The plan of a peer: its node and endpoints, written in one line.
 //!
 //! `lidar domain=5; pub /scan best_effort; sub /cmd type=Twist` is the node `/lidar` in domain 5 with two endpoints.
-//! The roles `talker`, `listener` and `detector` are short for the plans that most tests need.
+//! The roles `talker`, `listener` and `detector` are short for the plans that most tests need. With `clock_ns=`
+//! after its name, a peer has a simulated clock that begins at that time.
 
 use crate::peer::Bytes;
 use shoal_rmw::{
     Client, Context, ContextOptions, Discovery, Durability, History, Node, Publisher, Qos, Reliability, Service,
     Subscription, SubscriptionOptions, TypeHash, TypeInfo,
 };
+use shoal_test_fixtures::clock;
 use std::sync::Arc;
+use std::time::Duration;
 
 /// Everything that a peer has.
 #[derive(Default)]
@@ -29,6 +32,9 @@ pub fn carry_out(role: &str) -> Endpoints {
     };
     let mut parts = plan.split(';').map(|part| part.split_whitespace().collect::<Vec<_>>());
     let first = parts.next().expect("a name");
+    if let Some(ns) = value(&first, "clock_ns") {
+        clock::simulate_from(Duration::from_nanos(ns.parse().expect("a number")));
+    }
     let node = Node::new(&context(&first[1..]), first[0].rsplit('/').next().unwrap_or(""), namespace(first[0]));
     let node = node.expect("a node");
     let mut made = Endpoints::default();
@@ -45,6 +51,8 @@ pub fn carry_out(role: &str) -> Endpoints {
             "srv" => made.services.push(Service::new(&node, name, ty, qos).expect("a service")),
             "cli" => made.clients.push(Client::new(&node, name, ty, qos).expect("a client")),
             "tf" | "scan" => {
+                // No time may pass between the stamp and the publish, because `shoal` judges their difference.
+                clock::simulate_from(clock::now());
                 let (type_name, body) = framed_message(&words);
                 let publisher = Publisher::new(&node, name, TypeInfo { name: type_name.into(), ..ty }, qos);
                 let publisher = publisher.expect("a publisher");
@@ -64,7 +72,7 @@ pub fn carry_out(role: &str) -> Endpoints {
 fn framed_message(words: &[&str]) -> (&'static str, Vec<u8>) {
     let is_tf = words[0] == "tf";
     let mut body = if is_tf { 1u32.to_le_bytes().to_vec() } else { Vec::new() };
-    let now = std::time::UNIX_EPOCH.elapsed().expect("a time after 1970");
+    let now = Duration::from_nanos(shoal_rmw::tools::wall_at(clock::now().as_nanos() as u64) as u64);
     let number = |key| value(words, key).map(|text| text.parse::<u32>().expect("a number"));
     // Without an age, the stamp is a second ahead, as that of a localizer.
     let seconds = number("age").map_or(now.as_secs() as u32 + 1, |age| now.as_secs() as u32 - age);

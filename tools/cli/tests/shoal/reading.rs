@@ -3,7 +3,6 @@
 use crate::peer::{Peer, Root};
 use shoal_test_support::{may, Right};
 use std::os::unix::fs::{FileExt, PermissionsExt};
-use std::sync::mpsc::TryRecvError;
 
 #[test]
 fn ls_shows_nodes_topics_and_profiles() {
@@ -107,34 +106,20 @@ fn top_counts_samples_and_says_who_is_behind() {
     let root = Root::new();
     let mut talker = Peer::start(&root, "talker");
     let _listener = Peer::start(&root, "listener");
-    let top = || root.json(&["top", "--once", "--interval", "0.3", "--json"]);
+    let arguments = ["top", "--once", "--interval", "0.3", "--json"];
+    let top = || root.json(&arguments);
     let topic = |top: &serde_json::Value, name: &str| {
         top["topics"].as_array().and_then(|all| all.iter().find(|t| t["name"] == name)).cloned().expect("the topic")
     };
     let idle = top();
     assert_eq!(topic(&idle, "/chatter")["per_second"], 0.0);
     assert_eq!(topic(&idle, "/all")["lag"], 0);
-    let counted = std::thread::scope(|scope| {
-        let (stop, stopped) = std::sync::mpsc::channel::<()>();
-        let publishing = scope.spawn(move || {
-            let mut n = 0;
-            while stopped.try_recv() == Err(TryRecvError::Empty) {
-                talker.publish();
-                n += 1;
-                // Without a pause the KEEP_ALL publisher would soon reach its limit of unread samples.
-                std::thread::sleep(std::time::Duration::from_millis(1));
-            }
-            (talker, n)
-        });
-        let busy = top();
-        drop(stop);
-        let (talker, n) = publishing.join().expect("publishing");
-        assert!(topic(&busy, "/chatter")["per_second"].as_f64().is_some_and(|rate| rate > 0.0), "{busy}");
-        assert_eq!(topic(&busy, "/chatter")["bytes"], 100);
-        (talker, n)
-    });
+    let busy = serde_json::from_str(&root.measure(&arguments, || talker.burst())).expect("JSON");
+    let counted = topic(&busy, "/chatter")["per_second"].as_f64().zip(busy["seconds"].as_f64());
+    assert_eq!(counted.map(|(rate, seconds)| (rate * seconds).round()), Some(100.0), "{busy}");
+    assert_eq!(topic(&busy, "/chatter")["bytes"], 100);
     let quiet = top();
-    assert_eq!(topic(&quiet, "/all")["lag"], counted.1, "the listener has taken nothing");
+    assert_eq!(topic(&quiet, "/all")["lag"], 100, "the listener has taken nothing");
     assert_eq!(topic(&quiet, "/chatter")["lag"], "some");
     assert_eq!(topic(&quiet, "/chatter")["readers_behind"], 1);
     root.lines(&["top", "--once", "--interval", "0.01"]);

@@ -12,19 +12,17 @@ fn beside_a_slow_detector(arguments: &[&str]) -> String {
 pub fn beside(plans: [&str; 2], arguments: &[&str]) -> String {
     let root = Root::new();
     let (mut talker, mut detector) = (Peer::start(&root, plans[0]), Peer::start(&root, plans[1]));
-    let output = std::thread::scope(|scope| {
-        let shoal = scope.spawn(|| root.shoal(arguments));
-        while !shoal.is_finished() {
+    let mut exchange = |rounds| {
+        for _ in 0..rounds {
             for _ in 0..5 {
                 talker.publish();
             }
             detector.take();
-            std::thread::sleep(std::time::Duration::from_millis(2));
         }
-        shoal.join().expect("shoal")
-    });
-    assert!(output.status.success(), "{output:?}");
-    String::from_utf8(output.stdout).expect("UTF-8")
+    };
+    // The reader has a backlog at both measurements.
+    exchange(1);
+    root.measure(arguments, || exchange(20))
 }
 
 #[test]
@@ -50,7 +48,7 @@ fn json_has_the_same_facts() {
     let reader = &topic["readers"][0];
     let rate = |name: &str| reader[name].as_f64().expect("a rate");
     let (taken, missed) = (rate("taken_per_second"), rate("missed_per_second"));
-    assert!(reader["node"] == "/detector" && taken > 0.0 && (3.0..5.0).contains(&(missed / taken)), "{reader}");
+    assert!(reader["node"] == "/detector" && taken > 0.0 && (missed / taken - 4.0).abs() < 0.01, "{reader}");
     assert_eq!(top["troubles"].as_array().map(Vec::len), Some(1));
     assert_eq!(top["troubles"][0], reader["trouble"]);
 }

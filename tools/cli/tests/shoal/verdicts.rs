@@ -4,7 +4,7 @@ use crate::peer::{Peer, Root};
 use crate::why::why;
 use serde_json::Value;
 use shoal_test_support::until;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 /// The verdict, and the cause of the first finding.
 fn outcome(answer: &Value) -> (&str, &str) {
@@ -99,21 +99,25 @@ fn sensor_data_that_have_stopped_do_not_arrive_but_may_have_been_switched_off() 
 
 fn stopped_stream(ty: &str, qos: &str, verdict: &str, level: &str) {
     let root = Root::new();
-    let start = Instant::now();
-    let plans =
-        [&format!("lidar; pub /scan {ty} {qos}"), &format!("filter; sub /scan {ty}; pub /clean"), "mapper; sub /clean"];
-    let [mut lidar, mut filter, mut mapper] = plans.map(|plan| Peer::start(&root, plan));
-    // The stream lasts longer than the start of the peers, however slow that was.
-    let end = 4 * start.elapsed() + Duration::from_secs(2);
-    while start.elapsed() < end {
-        std::thread::sleep(Duration::from_millis(50));
+    // The stream has lasted for two seconds, and has ended three seconds ago.
+    let start = (shoal_test_fixtures::clock::now() - Duration::from_secs(5)).as_nanos();
+    let plans = [
+        format!("lidar clock_ns={start}; pub /scan {ty} {qos}"),
+        format!("filter clock_ns={start}; sub /scan {ty}; pub /clean"),
+        format!("mapper clock_ns={start}; sub /clean"),
+    ];
+    let mut peers = plans.map(|plan| Peer::start(&root, &plan));
+    for _ in 0..40 {
+        peers.iter_mut().for_each(Peer::tick);
+        let [lidar, filter, mapper] = &mut peers;
         lidar.publish();
         filter.take();
         filter.publish();
         mapper.take();
     }
-    awaited(&root, &["/scan"], if verdict == "no" { "overdue" } else { "quiet" });
-    let answer = awaited(&root, &["/clean"], "quiet");
+    assert_eq!(outcome(&why(&root, &["/scan"])).1, if verdict == "no" { "overdue" } else { "quiet" });
+    let answer = why(&root, &["/clean"]);
+    assert_eq!(outcome(&answer).1, "quiet", "{answer:#}");
     assert_eq!((&answer["verdict"], &answer["findings"][1]["name"]), (&verdict.into(), &"/scan".into()), "{answer:#}");
     let scan = doctor(&root).into_iter().find(|finding| finding["name"] == "/scan").expect("a finding");
     assert_eq!(scan["level"], level);
@@ -304,6 +308,8 @@ fn transforms_that_do_not_reach_the_listener_are_named_with_the_tree() {
         let ty = "type=tf2_msgs/msg/TFMessage";
         let listener = format!("mapper; sub /tf {ty}; sub /tf_static {ty} transient_local");
         let mut peers = [&listener, "a; tf /tf odom base", plan].map(|plan| Peer::start(&root, plan));
+        // With an unread message, the listener would soon count as stuck.
+        peers[0].take();
         peers[0].take();
         let answer = why(&root, &["/tf"]);
         assert!(answer["verdict"] == verdict && answer["answer"].to_string().contains(words), "{answer:#}");
@@ -327,7 +333,8 @@ fn a_call_whose_server_was_started_again_gets_no_answer() {
 fn a_silent_node_that_listens_to_tf_is_told_which_frames_exist() {
     let root = Root::new();
     let mapper = "mapper; sub /tf type=tf2_msgs/msg/TFMessage; pub /map";
-    let _peers = [mapper, "planner; sub /map", "a; tf /tf base laser"].map(|plan| Peer::start(&root, plan));
+    let mut peers = [mapper, "planner; sub /map", "a; tf /tf base laser"].map(|plan| Peer::start(&root, plan));
+    peers[0].take();
     let answer = why(&root, &["/map"]);
     assert!(answer["findings"].to_string().contains("tf, which has base and laser"), "{answer:#}");
 }

@@ -9,26 +9,33 @@ use shoal_test_support::{domain_root, sized, until};
 use std::path::PathBuf;
 use std::sync::Arc;
 
-/// A black box of a tenth of a second, beside a topic that lets its time pass.
+/// A black box of two simulated seconds, beside a topic that lets its time pass.
 struct Scene {
     recorder: Commanded,
     steady: Arc<Publisher>,
+    time: Arc<Publisher>,
     robot: Robot,
 }
 
 impl Scene {
-    fn new(arguments: &[&str]) -> Scene {
+    fn new() -> Scene {
         let robot = Robot::new();
         let steady = robot.publisher("/steady", Qos::default());
-        let recorder = robot.record_on_command(&[&["--black-box", "0.1", "--passive"], arguments].concat());
-        Scene { recorder, steady, robot }
+        let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
+        let mut recorder =
+            robot.record_on_command(&["--black-box", "2", "--passive", "--use-sim-time", "--exclude-topics", "/clock"]);
+        publish(&time, 1..2);
+        recorder.flush();
+        Scene { recorder, steady, time, robot }
     }
 
     /// Publishes until the description of the black box lacks `text`, and returns the description.
     fn run_until_without(&mut self, text: &str) -> String {
         let path = self.robot.bag().join("current/metadata.yaml");
-        let mut description = String::new();
+        let (mut description, mut second) = (String::new(), 1);
         until(&format!("a black box without {text}"), || {
+            second += 1;
+            publish(&self.time, second..second + 1);
             publish(&self.steady, 0..1);
             self.recorder.0.tell("join");
             self.recorder.0.line().expect("an answer");
@@ -51,7 +58,7 @@ impl Scene {
 
 #[test]
 fn restarting_nodes_leave_nothing_once_the_span_has_passed() {
-    let mut scene = Scene::new(&[]);
+    let mut scene = Scene::new();
     let slots = scene.subscriptions();
     for run in 0..30 {
         // Two latched publishers of one topic cause an entry in `custom_data`.
@@ -84,7 +91,7 @@ fn restarting_nodes_leave_nothing_once_the_span_has_passed() {
 
 #[test]
 fn static_transforms_and_the_latched_messages_of_running_nodes_stay() {
-    let mut scene = Scene::new(&[]);
+    let mut scene = Scene::new();
     let transforms = TypeInfo { name: "tf2_msgs/msg/TFMessage".into(), hash: TypeHash::NONE, ..number() };
     publish(&Publisher::new(&scene.robot.node, "/tf_static", transforms, latched(1)).expect("a publisher"), 1..2);
     let running = scene.robot.publisher("/map", latched(1));
@@ -103,7 +110,7 @@ fn static_transforms_and_the_latched_messages_of_running_nodes_stay() {
 
 #[test]
 fn a_loss_is_listed_only_while_the_bag_has_its_file() {
-    let mut scene = Scene::new(&[]);
+    let mut scene = Scene::new();
     let publisher = scene.robot.publisher("/t", Qos { lifespan: 1, ..Qos::default() });
     scene.recorder.ask("join");
     publish(&publisher, 0..5);

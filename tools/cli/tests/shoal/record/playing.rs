@@ -4,8 +4,10 @@ use super::robot::{clock, files, latched, publish, Number, Recording, Robot};
 use nix::sys::signal::Signal;
 use shoal_client::Deaths;
 use shoal_rmw::{Durability, History, Outcome, Publisher, Qos, Reliability};
+use shoal_test_support::is_long_run;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+use std::time::Instant;
 
 const ALL: Qos = Qos {
     history: History::KeepAll,
@@ -205,7 +207,7 @@ fn a_bag_is_repeated_and_pauses_as_it_is_told() {
     assert!(numbers.len() >= 6 && numbers.iter().zip([0, 1].iter().cycle()).all(|(a, b)| a == b), "{numbers:?}");
 }
 
-/// Each time that is published lies within the bag, whatever the wall clock says.
+/// The clock begins at the start of the bag, whatever the wall clock says.
 #[test]
 fn the_clock_tells_the_time_of_the_bag() {
     const SECOND: u64 = 1_000_000_000;
@@ -213,13 +215,18 @@ fn the_clock_tells_the_time_of_the_bag() {
     let file = robot.folder.join("old.mcap");
     write(&file, "/t", "", &[(77 * SECOND, 0), (80 * SECOND, 1)]);
     let clock = robot.clock();
-    let mut player = play(&robot, &file, &["--clock", "200", "--rate", "10"]);
+    let mut player = play(&robot, &file, &["--clock", "200", "--rate", "10", "--start-paused"]);
+    assert_eq!(clock.hear_up_to(77), [77]);
+    let resumed = Instant::now();
+    player.signal(Signal::SIGUSR2);
     assert_eq!(player.wait(), Some(0), "{:#?}", player.said());
     let (times, outcome) = clock.hear_all();
     // Seconds, and above them nanoseconds.
     let times: Vec<_> = times.iter().map(|time| (time & 0xffff_ffff, time >> 32)).collect();
-    assert!(times.is_sorted() && times.len() > 1 && times[0].0 == 77, "{times:?}");
-    assert!(times.last().is_some_and(|(second, _)| (77..=80).contains(second)), "{times:?}");
+    assert!(times.is_sorted(), "{times:?}");
+    // The clock runs on while the player is late with the last message.
+    let latest = if is_long_run() { 80 } else { 77 + (10 * resumed.elapsed()).as_secs() };
+    assert!(times.last().is_some_and(|(second, _)| (77..=latest).contains(second)), "{times:?}");
     assert_eq!(outcome, Outcome::EndOfStream);
 }
 

@@ -265,8 +265,10 @@ fn stamps_are_compared_with_the_clock_of_their_readers() {
                 std::thread::sleep(Duration::from_millis(20));
             }
         });
-        let found = stamp_findings();
-        assert!(found.contains("is simulated time, but /reader uses wall time"), "{found}");
+        // Only a publisher that has just sent gets a finding.
+        until("the other clock is found", || {
+            stamp_findings().contains("is simulated time, but /reader uses wall time")
+        });
         let _clock = subscribe(&reader, "/clock", clock());
         assert_eq!(stamp_findings(), "");
         let seen = top();

@@ -10,7 +10,7 @@ use std::path::Path;
 /// The bytes after the number of each message.
 const FILLING: usize = 100;
 
-/// Writes so many messages of `/t`, a second apart, each in a chunk of its own.
+/// Writes so many messages of `/t`, 100 seconds apart, each in a chunk of its own.
 pub fn write_chunks(path: &Path, options: WriteOptions, profiles: &str, count: u64) {
     let mut writer = options.create(std::fs::File::create(path).expect("a file")).expect("a writer");
     let schema = writer.add_schema("test/msg/Number", "ros2msg", b"").expect("a type");
@@ -18,7 +18,8 @@ pub fn write_chunks(path: &Path, options: WriteOptions, profiles: &str, count: u
         [("topic_type_hash".into(), number().hash.to_string()), ("offered_qos_profiles".into(), profiles.into())];
     let channel_id = writer.add_channel(schema, "/t", "cdr", &metadata.into()).expect("a channel");
     for number in 0..count {
-        let header = MessageHeader { channel_id, sequence: 0, log_time: (1 + number) * 1_000_000_000, publish_time: 0 };
+        let header =
+            MessageHeader { channel_id, sequence: 0, log_time: (1 + number) * 100_000_000_000, publish_time: 0 };
         let data = [&[0, 1, 0, 0][..], &number.to_le_bytes(), &[number as u8; FILLING]].concat();
         writer.write_to_known_channel(&header, &data).and_then(|()| writer.flush()).expect("a message");
     }
@@ -37,10 +38,10 @@ pub fn corrupt(path: &Path, number: u8) {
 fn a_start_offset_reads_no_latched_message_that_was_replaced_or_has_expired() {
     let robot = Robot::new();
     let file = robot.folder.join("x.mcap");
-    for qos in ["- {depth: 2, durability: 1}", "- {depth: 100, durability: 1, lifespan: {sec: 2}}"] {
+    for qos in ["- {depth: 2, durability: 1}", "- {depth: 100, durability: 1, lifespan: {sec: 200}}"] {
         write_chunks(&file, WriteOptions::new().compression(None), qos, 10);
         corrupt(&file, 4);
-        assert_eq!(robot.played("/t", &["x.mcap", "--start-offset=8.5", "--rate=1000"]), [7, 8, 9], "{qos}");
+        assert_eq!(robot.played("/t", &["x.mcap", "--start-offset=850", "--rate=1000"]), [7, 8, 9], "{qos}");
     }
 }
 
