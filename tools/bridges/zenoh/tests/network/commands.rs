@@ -1,12 +1,12 @@
 //! Old commands do not drive a robot, and a watchdog notices a silent link.
 
 use crate::cable::Cable;
+use crate::common::periods::{with_growing_period, within};
 use crate::common::*;
 use crate::pair::{pair, until_matched, until_taken, Computer, Pair};
 use crate::running::{endpoint, until};
-use shoal_rmw::{EventKind, Liveliness, Publisher, Qos, Reliability, Status, Subscription};
-use shoal_test_support::Rng;
-use std::time::{Duration, Instant};
+use shoal_rmw::{wait, EventKind, Liveliness, Publisher, Qos, Reliability, Status, Subscription, Waitable};
+use std::time::Duration;
 
 const SECOND: i64 = 1_000_000_000;
 
@@ -88,18 +88,24 @@ fn the_lifespan_of_a_subscription_includes_an_outage() {
 
 #[test]
 fn a_lifespan_counts_from_the_publisher_and_not_from_the_arrival() {
-    let pair = pair(&[], &[]);
-    let qos = Qos { lifespan: 4 * SECOND, ..latched(1) };
-    let map = publisher(&pair.robot.node, "/map", qos);
-    send(&map, [1]);
-    let expiry = Instant::now() + OUTAGE;
-    // The message crosses when half of its lifespan is over, and the subscription takes it too late.
-    std::thread::sleep(OUTAGE / 2);
-    let slow = subscription(&pair.laptop.node, "/map", qos);
-    until_matched(&map, 1);
-    std::thread::sleep((expiry + OUTAGE / 8).saturating_duration_since(Instant::now()));
-    assert_eq!(take_all(&slow).concat(), [0; 0]);
-    assert_eq!(until_fresh(&map, &slow, 2), [0; 0]);
+    with_growing_period(Duration::from_secs(4), |lifespan| {
+        let pair = pair(&[], &[]);
+        let qos = Qos { lifespan: lifespan.as_nanos() as i64, ..latched(1) };
+        let map = publisher(&pair.robot.node, "/map", qos);
+        // The message crosses in the third quarter of its lifespan, and the subscription takes it too late.
+        let slow = within(lifespan * 3 / 4, || {
+            send(&map, [1]);
+            std::thread::sleep(lifespan / 2);
+            let slow = subscription(&pair.laptop.node, "/map", qos);
+            wait(slow.context(), &[Waitable::Subscription(&slow)], &mut [false], Some(lifespan / 4))
+                .expect("waiting works");
+            slow
+        })?;
+        std::thread::sleep(lifespan * 3 / 4);
+        assert_eq!(take_all(&slow).concat(), [0; 0]);
+        assert_eq!(until_fresh(&map, &slow, 2), [0; 0]);
+        Some(())
+    });
 }
 
 fn until_alive(subscription: &Subscription, alive: u64, mut meanwhile: impl FnMut()) {
@@ -140,11 +146,13 @@ fn best_effort_arrives_over_udp_while_tcp_is_held_up() {
     for (from, to, name) in [(&robot, &laptop, "/scan"), (&laptop, &robot, "/joy")] {
         let (publisher, subscription) = (publisher(&from.node, name, qos), subscription(&to.node, name, qos));
         until_matched(&publisher, 1);
+        let mut number = 0_u64;
         // On a busy machine the feed may be waiting for TCP just when that is held. So each try holds it only briefly.
         until("a message while TCP is held", || {
             send(&publisher, [0]);
             let _held = cable.hold();
-            let body = Rng::new().u64(..).to_le_bytes().repeat(400);
+            number += 1;
+            let body = number.to_le_bytes().repeat(400);
             send(&publisher, body.clone());
             (0..20).find(|_| {
                 std::thread::sleep(Duration::from_millis(5));
