@@ -1,9 +1,9 @@
 //! Loaned messages through the C API: types of both languages, and types made by hand for their size.
 
+use std::cell::Cell;
 use std::ffi::{c_char, c_void, CStr, CString};
 use std::mem::zeroed;
 use std::ptr::{null, null_mut};
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
 use crate::common::{default_profile, string_type, symbol, take_error, World};
@@ -35,11 +35,13 @@ unsafe extern "C" fn find(support: *const Support, identifier: *const c_char) ->
     }
 }
 
-static HOW: AtomicU32 = AtomicU32::new(99);
+thread_local! {
+    static HOW: Cell<u32> = const { Cell::new(99) };
+}
 
 /// Gives the first byte its default, and notes what was asked for.
 unsafe extern "C" fn init(message: *mut c_void, how: sys::rosidl_runtime_c__message_initialization) {
-    HOW.store(how, Ordering::Relaxed);
+    HOW.set(how);
     // SAFETY: a message of at least one byte.
     unsafe { message.cast::<u8>().write(7) };
 }
@@ -218,7 +220,7 @@ fn small_messages_are_initialised_whole_and_large_ones_in_their_defaults() {
     for (size, how) in [(64, whole), (16 << 10, whole), (1 << 20, sys::ROSIDL_RUNTIME_C_MSG_INIT_DEFAULTS_ONLY)] {
         let pair = Pair::new(&world, made(size), c"/t");
         let lent = pair.borrow();
-        assert_eq!(HOW.load(Ordering::Relaxed), how, "{size}");
+        assert_eq!(HOW.get(), how, "{size}");
         // SAFETY: a message of `size` bytes.
         unsafe {
             assert_eq!(lent.read(), 7);

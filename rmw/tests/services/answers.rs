@@ -3,6 +3,7 @@
 use crate::common::services::*;
 use crate::common::*;
 use shoal_rmw::{Client, Gid, Qos, Service};
+use shoal_test_support::isolated;
 
 #[test]
 fn answers_reach_their_own_client_only() {
@@ -131,12 +132,14 @@ fn left_of_five(service_depth: u32, client_depth: u32) -> (Vec<i64>, Vec<i64>) {
 
 #[test]
 fn a_service_and_a_client_keep_as_many_messages_of_each_peer_as_their_depth() {
-    logged::listen();
-    let (requests, responses) = left_of_five(2, 3);
-    for loss in ["the server of /echo has lost requests", "client of /echo has lost responses"] {
-        assert!(logged::said().iter().any(|line| line.contains(loss)), "{:?}", logged::said());
-    }
-    assert_eq!((requests, responses), (vec![4, 5], vec![3, 4, 5]));
-    let (requests, responses) = left_of_five(10, 10);
-    assert_eq!((requests, responses.len()), (vec![1, 2, 3, 4, 5], 25));
+    isolated(|| {
+        logged::listen();
+        let (requests, responses) = left_of_five(2, 3);
+        for loss in ["the server of /echo has lost requests", "client of /echo has lost responses"] {
+            assert!(logged::said().iter().any(|line| line.contains(loss)), "{:?}", logged::said());
+        }
+        assert_eq!((requests, responses), (vec![4, 5], vec![3, 4, 5]));
+        let (requests, responses) = left_of_five(10, 10);
+        assert_eq!((requests, responses.len()), (vec![1, 2, 3, 4, 5], 25));
+    });
 }
