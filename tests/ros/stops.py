@@ -6,7 +6,6 @@ of rclpy's, and another process has to get every number that was noted. The othe
 have to end as if nothing had happened, with 0 and not a word: the native CTRLC (tests/c/shoal_ctrlc.c) and a service of rclpy
 that is answering. Nothing may be left in SHOAL_DIR."""
 import argparse
-import math
 import mmap
 import os
 import signal
@@ -22,6 +21,7 @@ from rclpy.executors import ExternalShutdownException
 from support import ros
 from support.case import IS_LONG, Suite, case
 from support.ros import EmptySrv, String
+from support.target import at_most
 from support.timing import PATIENCE, wait
 
 # From the start of a process to some time after it has begun to publish.
@@ -43,7 +43,8 @@ def listener(me):
             last[life] = -1 << 32  # Something was lost, or came twice.
         last[life] = last.get(life, 0) + 1
 
-    node.create_subscription(String, TOPIC, got, ros.qos(1000))
+    # The queue holds a minute of messages, so none is dropped while this process waits for a CPU.
+    node.create_subscription(String, TOPIC, got, ros.qos(60_000))
     me.tell("listening")
     while True:
         if me.heard():
@@ -166,7 +167,6 @@ class Stops:
         for good, what in (
             (code in ENDINGS[kind], f"ended with {code}: {said[-500:]}"),
             (kind not in ("busy", "answering") or not said, f"said {said[-500:]}"),
-            (seconds <= self.trial.options.within, f"took {seconds:.3f} s"),
             (noted <= got <= noted + 1, f"handed over {noted}, of which {got} arrived"),
             (not left, f"left {sorted(left)}"),
         ):
@@ -187,6 +187,8 @@ class Stops:
             times.sort()
             print(f"{kind}: {len(times)} runs ended within {times[len(times) // 2] * 1e3:.1f} ms (half of them), "
                   f"{times[-1] * 1e3:.1f} ms (all)")
+        slowest = max(map(max, self.times.values()))
+        self.trial.target(slowest, at_most(self.trial.options.within), f"the slowest took {slowest:.3f} s")
         self.trial.equal(files(), set(), "the files that are left")
         self.trial.check(self.published, "no program has published")
         self.trial.note(f"{self.trial.options.runs} runs; {self.published} had published")
@@ -194,7 +196,7 @@ class Stops:
 
 def add_options(parser: argparse.ArgumentParser) -> None:
     parser.add_argument("--runs", type=int, default=40, help="how many programs to start")
-    parser.add_argument("--within", type=float, default=math.inf, help="how many seconds a program may take to end")
+    parser.add_argument("--within", type=float, default=1, help="how many seconds a program may take to end in a long run")
     parser.add_argument("--stop", help="the program STOP")
     parser.add_argument("--ctrlc", help="the program CTRLC")
 

@@ -8,7 +8,6 @@ import re
 import resource
 import shutil
 import signal
-import statistics
 import sys
 import time
 from collections.abc import Callable
@@ -19,11 +18,11 @@ from typing import Any
 import rclpy
 from std_msgs.msg import String
 from support import old_kernel, ros, shoal, system
-from support.case import IS_LONG, Skip, Trial, case, need
+from support.case import ALONE, Skip, Trial, case, need
 from support.expected_failures import EXPECTED_FAILURES
 from support.process import Me
 from support.target import at_most
-from support.timing import slowed
+from support.timing import wait
 
 from cases.captures import read
 from cases.waiting import plugin_only
@@ -32,8 +31,7 @@ from cases.waiting import plugin_only
 TOPICS = {"/imu": (500, 0), "/camera": (30, 50_000)}
 
 #: The most that a killed black box should lack, in seconds.
-TARGET = at_most(slowed(0.05))
-SHORT_TARGET = at_most(slowed(0.05), limit=slowed(0.5))
+TARGET = at_most(0.05)
 
 #: For how many messages of a topic the time of sending is kept.
 MAX_MESSAGES = 1 << 20
@@ -63,8 +61,14 @@ def sensor(me: Me, topic: str, sent_at: Any) -> None:
 class Crash:
     #: A copy of the black box as the kill has left it.
     bag: Path
+    span: int
+    started_at: float
     killed_at: float
     sent_at: dict[str, Any]
+
+    def longest_pause(self, topic: str) -> float:
+        times = [self.started_at, *itertools.takewhile(bool, self.sent_at[topic]), self.killed_at]
+        return max(later - earlier for earlier, later in itertools.pairwise(times))
 
 
 def crash(t: Trial, box: Path, copy: Path, topics: list[str], *, span: int, files: int, delay: float) -> Crash:
@@ -75,6 +79,7 @@ def crash(t: Trial, box: Path, copy: Path, topics: list[str], *, span: int, file
     for one in sensors:
         one.expect()
     recorder = shoal.Recorder(f"--black-box={span}", "-o", str(box), "--exclude-topics", "/rosout", "/parameter_events")
+    started_at = time.monotonic()
     recorder.hear("records /", 2 * len(topics))
     for _ in range(files):
         recorder.hear("writes to")
@@ -87,7 +92,7 @@ def crash(t: Trial, box: Path, copy: Path, topics: list[str], *, span: int, file
     for one in sensors:
         one.kill()
     shutil.copytree(box / "current", copy)
-    return Crash(copy, killed_at, sent_at)
+    return Crash(copy, span, started_at, killed_at, sent_at)
 
 
 def lack(t: Trial, one: Crash, messages: list[list[Any]], reader: str) -> float:
@@ -98,18 +103,17 @@ def lack(t: Trial, one: Crash, messages: list[list[Any]], reader: str) -> float:
         latched = {content["data"] for name, _, content in messages if name == f"{topic}/description"}
         t.equal(latched, {topic}, f"{what}: the latched message")
         numbers = sorted(int(content["data"].split()[0]) for name, _, content in messages if name == topic)
-        if t.check(numbers, f"{what}: no message"):
+        if numbers:
             t.equal(numbers, list(range(numbers[0], numbers[-1] + 1)), what)
             longest = max(longest, one.killed_at - (one.sent_at[topic][numbers[-1] + 1] or one.killed_at))
+        else:
+            # A file has a quarter of the span. A sensor that has got no CPU for that long may be in no file.
+            t.check(one.longest_pause(topic) > one.span / 4, f"{what}: no message")
     return longest
 
 
 def judge_lacks(t: Trial, lacks: list[float]) -> None:
-    """Beside other tests, a busy disk or CPU can stall a recorder. So a short run judges only the median."""
-    median = statistics.median(lacks)
-    t.target(median, TARGET if IS_LONG else SHORT_TARGET, f"{len(lacks)} kills; lacks {median:.3f} s in the median")
-    if IS_LONG:
-        t.target(max(lacks), TARGET, f"{max(lacks):.3f} s at most")
+    t.target(max(lacks), TARGET, f"{len(lacks)} kills; a bag lacks at most {max(lacks):.3f} s")
 
 
 def files_of(bag: Path) -> dict[str, bytes]:
@@ -140,10 +144,26 @@ def a_black_box_that_is_killed_with_its_robot_opens_without_a_repair(t: Trial) -
     judge_lacks(t, lacks)
 
 
-@case(timed=True, interop=True, cores=0.2)
+@case()
+def a_black_box_flushes_a_single_message_by_itself(t: Trial) -> None:
+    def is_flushed() -> bool:
+        return any(b"last words" in content for content in files_of(bag).values())
+
+    plugin_only()
+    bag = Path(t.work, "box/current")
+    recorder = shoal.Recorder("--black-box", "10000", "--compression", "none", "-o", str(bag.parent), "/rare")
+    recorder.hear("writes to")
+    ros.start("talker")
+    publisher = ros.publisher(String, "/rare")
+    recorder.hear("records /rare")
+    publisher.publish(String(data="last words"))
+    wait(lambda: not is_flushed() and "the message is not in the bag")
+    recorder.stop()
+
+
+@case(interop=True, cores=ALONE)
 def a_black_box_with_little_traffic_lacks_only_its_last_moment(t: Trial) -> None:
-    """No new file and no full chunk causes a flush here. With the flush interval of an ordinary recorder, the bags
-    would lack more than even a short run allows."""
+    """No new file and no full chunk causes a flush here."""
     plugin_only()
     crashes = [crash(t, Path(t.work, "box"), Path(t.work, f"crash{number}"), ["/imu"], span=60, files=0, delay=1.6)
                for number in range(3)]

@@ -1,11 +1,13 @@
 """The events executor: it never waits for messages, it is called back for them."""
+import os
 import time
 
 import rclpy
 
-from support import ros
-from support.case import Skip, case
+from support import ros, system
+from support.case import IS_LONG, Skip, case
 from support.ros import BasicTypes, Inbox, Int32
+from support.target import at_most
 from support.timing import PATIENCE
 
 
@@ -98,8 +100,10 @@ def an_events_executor_gets_every_message_request_and_response(t):
     t.note(f"{count} messages, requests and responses, half of the first two before the callbacks")
 
 
-@case(cores=0.2)
+@case(timed=True, cores=0.2)
 def an_idle_events_executor_costs_nothing_and_ends_with_its_context(t):
+    seconds = 3 if IS_LONG else 0.3
+
     def idle(me):
         node = ros.start("idle")
         Inbox(Int32, "numbers", ros.qos(10))
@@ -109,15 +113,16 @@ def an_idle_events_executor_costs_nothing_and_ends_with_its_context(t):
         spinner.add_node(node)
         spinner.spin_once(timeout_sec=0.1)
         before = time.process_time()
-        spinner.spin_once(timeout_sec=3)
-        used = time.process_time() - before
+        spinner.spin_once(timeout_sec=seconds)
+        me.tell(time.process_time() - before)
+        me.hear()
         spinner.shutdown()
         rclpy.shutdown()
-        return used
     a = t.fork(idle)
-    used = a.result()
+    used = a.expect()
     if used is None:
         raise Skip("this rclpy has no events executor")
-    t.check(used < 0.1, f"{used * 1e3:.0f} ms of CPU time in 3 idle seconds")
-    t.equal(a.exit_code(), 0, "exit")
-    t.note(f"{used * 1e3:.1f} ms of CPU time in 3 s")
+    for thread in os.listdir(f"/proc/{a.pid}/task"):
+        system.wait_for_state(thread, "S")
+    t.equal(a.leave(), 0, "exit")
+    t.target(used, at_most(0.1), f"{used:.4f} s of CPU time in {seconds} idle seconds")

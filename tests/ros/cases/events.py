@@ -10,7 +10,7 @@ from support.case import IS_LONG, case
 from support.event_callbacks import PublisherEventCallbacks, SubscriptionEventCallbacks
 from support.ros import Int32, String
 from support.target import at_most
-from support.timing import slowed, wait
+from support.timing import wait
 
 COUNTED = ("total_count", "total_count_change")
 # rclpy shows no total of this one.
@@ -124,18 +124,28 @@ def a_killed_publisher_is_noticed_by_who_sleeps(t):
         t.equal(sorted(plain(told)), [("liveliness", 0, 1, -1, 1), ("matched", 1, 0, 0, -1)], f"round {k}")
         slowest = max([slowest] + [at - killed for _, at, *_ in told])
         r.kill()
-    t.target(slowest, at_most(slowed(2)), f"the kill is noticed within {slowest:.3f} s")
+    t.target(slowest, at_most(2), f"the kill is noticed within {slowest:.3f} s")
+
+
+@case()
+def the_first_message_makes_a_manual_publisher_alive(t):
+    manual = dict(liveliness=LivelinessPolicy.MANUAL_BY_TOPIC, liveliness_lease_duration=Duration(seconds=3600))
+    r, p = t.fork(subscriber, manual), t.fork(publisher, Int32, manual)
+    r.expect(), p.expect()
+    t.equal(plain(r.ask(1)[1]), [("matched", 1, 1, 1, 1)], "before the message")
+    p.ask("send")
+    t.equal(sorted(plain(r.ask(2)[1])), [("liveliness", 1, 0, 1, 0), ("sample", 0)], "after the message")
 
 
 @case(timed=True, cores=0.2)
 def silence_is_told_as_missed_deadlines_and_lost_liveliness(t):
-    period = slowed(0.5)
+    period = 0.5 if IS_LONG else 0.1
     manual = dict(deadline=Duration(seconds=period), liveliness=LivelinessPolicy.MANUAL_BY_TOPIC, liveliness_lease_duration=Duration(seconds=4 * period))
     r, p = t.fork(subscriber, manual), t.fork(publisher, Int32, manual)
     r.expect(), p.expect()
     t.equal(plain(r.ask(1)[1]), [("matched", 1, 1, 1, 1)], "a publisher that has not said anything")
     time.sleep(4.4 * period)
-    t.equal(p.ask(0), [("matched", 1, 1, 1, 1)], "nothing is missed before the first sample")
+    t.equal(p.ask(1), [("matched", 1, 1, 1, 1)], "nothing is missed before the first sample")
     of = lambda told, name: [e[1:] for e in told if e[0] == name]  # noqa: E731
     seen = []
 
@@ -152,14 +162,23 @@ def silence_is_told_as_missed_deadlines_and_lost_liveliness(t):
         t.equal(sum(change for _, change in missed), total, f"the sum of the changes that the {side} is told")
         t.check(total <= periods, f"the {side} is told of {total} deadlines after only {periods:.1f} periods")
         lag = periods - total
-        if IS_LONG:
-            t.target(lag, at_most(1), f"the {side}'s count of {total} deadlines lags by {lag:.1f} periods")
-    wait(lambda: len(of(told_to_subscription(), "liveliness")) < 2 and f"no lost liveliness in {seen}")
+        t.target(lag, at_most(1), f"the {side}'s count of {total} deadlines lags by {lag:.1f} periods")
+
+    def liveliness() -> list:
+        return of(told_to_subscription(), "liveliness")
+
+    wait(lambda: (0, 1) not in [event[:2] for event in liveliness()] and f"no lost liveliness in {seen}")
     wait(lambda: not of(p.ask(0), "liveliness") and "the publisher is not told of its silence")
+    wait(lambda: not of(told_to_subscription(), "sample") and "the sample does not arrive")
     t.equal(of(seen, "sample"), [(0,)], "samples")
-    t.equal(of(seen, "liveliness"), [(1, 0, 1, 0), (0, 1, -1, 1)], "alive, then silent")
+    # A subscription that gets no CPU during the lease takes both changes in one event.
+    t.check(liveliness() in ([(1, 0, 1, 0), (0, 1, -1, 1)], [(0, 1, 0, 1)]), f"alive, then silent: {seen}")
     t.equal(of(p.ask(0), "liveliness"), [(1, 1)], "silence, told to the publisher once")
     seen.clear()
-    p.ask("assert")
-    wait(lambda: not of(told_to_subscription(), "liveliness") and "the assertion does not arrive")
-    t.equal(of(seen, "liveliness"), [(1, 0, 1, -1)], "it says that it is alive again")
+
+    def is_alive_after_assertion() -> bool:
+        p.ask("assert")
+        return (1, 0, 1, -1) in liveliness()
+
+    wait(lambda: not is_alive_after_assertion() and f"no assertion arrives: {seen}")
+    wait(lambda: (0, 1, -1, 1) not in liveliness() and f"the last lease does not end: {seen}")

@@ -10,7 +10,7 @@ from support import ros, system
 from support.case import Trial, case, scaled
 from support.ros import BasicTypes, EmptySrv, Inbox, Int32, SingleThreadedExecutor, String
 from support.target import at_most
-from support.timing import PATIENCE, slowed
+from support.timing import PATIENCE
 
 
 @case(cores=1.5)
@@ -99,7 +99,7 @@ def judge_kill(t: Trial, seconds: float) -> None:
     """Another RMW notices a kill only when a lease ends, so it has no target."""
     figure = f"SIGKILL seen after {seconds:.3f} s"
     if ros.is_shoal():
-        t.target(seconds, at_most(slowed(3)), figure)
+        t.target(seconds, at_most(3), figure)
     else:
         t.note(figure)
 
@@ -207,7 +207,7 @@ def a_graph_wait_wakes_for_every_change_and_for_a_kill(t):
     c.kill()
     woke, killed = w.expect()
     t.check(woke, "SIGKILL of the other process did not end the wait")
-    t.target(worst, at_most(slowed(1)), f"10 changes, slowest {worst:.3f} s")
+    t.target(worst, at_most(1), f"10 changes, slowest {worst:.3f} s")
     judge_kill(t, killed)
 
 

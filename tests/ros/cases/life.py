@@ -12,7 +12,7 @@ from support.process import ProcessError
 from support.case import IS_LONG, Skip, case, scaled
 from support.ros import EmptySrv, Inbox, Int32, String
 from support.target import at_most
-from support.timing import PATIENCE, slowed
+from support.timing import PATIENCE
 
 
 @case(timed=True)
@@ -48,7 +48,7 @@ def a_process_killed_anywhere_never_blocks_the_next(t):
         worst = max(worst, time.monotonic() - start)
         for v in victims:
             v.kill()
-    t.target(worst, at_most(slowed(3)), f"{k + 1} rounds, slowest {worst:.2f} s")
+    t.target(worst, at_most(3), f"{k + 1} rounds, slowest {worst:.2f} s")
 
 
 @case(shm="4g")
@@ -269,7 +269,7 @@ def crashes_do_not_fill_shared_memory(t):
     t.note(f"{k + 1} crashes, {visitors} visitors: files {before[0]} -> {after[0]}, {before[1] >> 10} -> {after[1] >> 10} KiB")
 
 
-@case(cores=0.2)
+@case(timed=True, cores=0.2)
 def an_idle_node_makes_no_wake_ups(t):
     def idle(me, kind):
         node = ros.start("idle_" + kind.replace(" ", "_"), start_parameter_services=kind == "everything")
@@ -312,8 +312,9 @@ def an_idle_node_makes_no_wake_ups(t):
         seconds = round(time.monotonic() - start, 1)
         figures.append(f"{kind} {wakes}")
         if ros.is_shoal():
+            # A busy machine can only make periodic wake-ups rarer.
             t.check(wakes <= 6 * seconds, f"{kind}: {wakes} wake-ups in {seconds} s")
-            t.check(cpu < 0.02 * seconds, f"{kind}: {cpu:.2f} s of CPU in {seconds} s")
+            t.target(cpu, at_most(0.02 * seconds), f"{kind}: {cpu:.2f} s of CPU in {seconds} s")
     t.note(f"wake-ups in {seconds} s: " + ", ".join(figures))
 
 

@@ -9,12 +9,9 @@ from collections.abc import Iterator
 from pathlib import Path
 
 from support import system
-from support.case import Trial, case
+from support.case import SIM_BUSY_LOOPS, SIM_RUNS, Trial, case
 
 from .runs import HERE, ROOT, Run, environment, passes, role, script
-
-RUNS = int(os.environ.get("SHOAL_SIM_RUNS", 3))
-BUSY_LOOPS = int(os.environ.get("SHOAL_SIM_BUSY_LOOPS", 0))
 
 
 @contextlib.contextmanager
@@ -38,10 +35,10 @@ def run_example(t: Trial, bag: str) -> tuple[str, Run]:
     return hashlib.sha256(b"".join(file.read_bytes() for file in files)).hexdigest(), run
 
 
-@case(limit=300 + 30 * RUNS, cores=1 + BUSY_LOOPS)
+@case(limit=300 + 30 * SIM_RUNS, cores=1 + SIM_BUSY_LOOPS)
 def the_example_gives_the_same_bag_in_each_run(t: Trial) -> None:
-    with busy_loops(BUSY_LOOPS):
-        results = [run_example(t, f"{number:04}") for number in range(RUNS)]
+    with busy_loops(SIM_BUSY_LOOPS):
+        results = [run_example(t, f"{number:04}") for number in range(SIM_RUNS)]
     t.equal(len({(bag, run.schedule, run.output) for bag, run in results}), 1, "different results")
     t.check("the pole stands" in results[0][1].output, f"{results[0][1]}")
     listed = subprocess.run(["shoal", "tail", "0000/robot"], cwd=t.work, env=environment(t), text=True,
@@ -49,7 +46,8 @@ def the_example_gives_the_same_bag_in_each_run(t: Trial) -> None:
     counts = [listed.stdout.count(topic) for topic in ("/joint_states", "/force", "/goal")]
     t.check(listed.returncode == 0 and min(counts[:2]) >= 1000 and counts[2] >= 20, f"messages in the bag: {counts}")
     nodes, supervisor = (sum(times) for times in zip(*(run.cpu for _, run in results)))
-    t.note(f"{RUNS} equal bags; {nodes / RUNS:.2f} s of CPU each, supervised {1 + supervisor / nodes:.2f} times")
+    t.note(f"{SIM_RUNS} equal bags; {nodes / SIM_RUNS:.2f} s of CPU each, "
+           f"supervised {1 + supervisor / nodes:.2f} times")
 
 
 @case(limit=600)

@@ -2,11 +2,9 @@
 import os
 from pathlib import Path
 
-from support.case import Trial, case
+from support.case import SIM_SEEDS, Trial, case
 
 from .runs import compiled, environment, passes
-
-SEEDS = int(os.environ.get("SHOAL_SIM_SEEDS", 30))
 
 
 def survives(t: Trial, program: str, *arguments: str, seeds: int) -> None:
@@ -15,14 +13,14 @@ def survives(t: Trial, program: str, *arguments: str, seeds: int) -> None:
     t.note(run.messages.splitlines()[-1])
 
 
-@case(limit=300 + 5 * SEEDS)
+@case(limit=300 + 5 * SIM_SEEDS)
 def no_message_of_a_killed_talker_is_lost_under_stalls(t: Trial) -> None:
-    survives(t, "relay", seeds=SEEDS)
+    survives(t, "relay", seeds=SIM_SEEDS)
 
 
-@case(limit=300 + 5 * SEEDS)
+@case(limit=300 + 5 * SIM_SEEDS)
 def each_item_of_a_work_queue_is_done_once_under_stalls_and_kills(t: Trial) -> None:
-    survives(t, "work", "--items=100", "--kills=3", seeds=SEEDS // 5 + 1)
+    survives(t, "work", "--items=100", "--kills=3", seeds=SIM_SEEDS // 5 + 1)
 
 
 #: rclpy shuts its context down in a thread after a signal, while the main thread does the same and finalizes it.

@@ -24,6 +24,11 @@ IS_LONG = bool(os.environ.get("SHOAL_TEST_LONG"))
 #: The factor for the numbers of rounds.
 SCALE = float(os.environ.get("SHOAL_TEST_SCALE") or (1 if IS_LONG else 0.1))
 
+#: For the suite `sim`: how often its example runs, beside how many busy loops, and the seeds of each stress program.
+SIM_RUNS = int(os.environ.get("SHOAL_SIM_RUNS", 3))
+SIM_BUSY_LOOPS = int(os.environ.get("SHOAL_SIM_BUSY_LOOPS", 0))
+SIM_SEEDS = int(os.environ.get("SHOAL_SIM_SEEDS", 30))
+
 #: The cores of a case that measures times. It runs beside no other test, and only in a long run.
 ALONE = math.inf
 
@@ -92,10 +97,10 @@ class Trial:
         return self.check(got == want, f"{what}: {brief(got)}, want {brief(want)}")
 
     def target(self, value: float, target: Target, figure: str) -> None:
-        """Judges a measured value, and notes the result. `figure` states the value in the unit of the target.
+        """Reports a duration, a rate or a chance. `figure` states the value in the unit of the target.
 
-        The limit holds in every run, so a figure that needs an idle machine belongs in a long run only. The target for
-        a time should be `slowed`."""
+        Only a long run checks the limit, because a busy machine can push such a figure beyond any limit. Use `check`
+        for what has to hold under every schedule."""
         self.note(self._judge(value, target, figure))
 
     def note(self, text: str) -> None:
@@ -125,9 +130,10 @@ class Trial:
             process.close()
 
     def _judge(self, value: float, target: Target, figure: str) -> str:
-        """Checks the limit, and returns the figure with its goal and its limit."""
+        """Checks the limit in a long run, and returns the figure with its goal and its limit."""
         line = f"{figure} ({target.describe(value)})"
-        self.check(target.allows(value), f"beyond its limit: {' '.join(line.split())}")
+        if IS_LONG:
+            self.check(target.allows(value), f"beyond its limit: {' '.join(line.split())}")
         return line
 
     def _log(self, name: str) -> Path:

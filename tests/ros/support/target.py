@@ -5,7 +5,7 @@ from typing import NamedTuple
 class Target(NamedTuple):
     #: What the project aims at. A missed goal is reported, and fails nothing.
     goal: float
-    #: What a release has reached, with a margin for noise. A figure beyond the limit fails the case.
+    #: What a release has reached, with a margin for noise. A figure beyond the limit fails a long run.
     limit: float
     is_minimum: bool
 
