@@ -14,11 +14,11 @@ SUITE = Suite(cores=0.3)
 
 
 def node(me: Me, name: str, other: str) -> None:
-    """Talks with another node, and is up when it hears that node."""
-    own = ros.start(name)
-    publish, inbox = ros.numbers(f"/{name}"), Inbox(Int32, f"/{other}")
-    own.create_timer(0.1, lambda: publish(1))
-    assert ros.spin_until(lambda: len(inbox.got) > 1), f"{other} is silent"
+    """Exchanges one message with another node. With a stream, `doctor` would report a node that waits for a CPU."""
+    ros.start(name)
+    ros.numbers(f"/{name}", ros.latched())(1)
+    inbox = Inbox(Int32, f"/{other}", ros.latched())
+    assert ros.spin_until(lambda: inbox.got), f"{other} is silent"
     me.tell("up")
     ros.spin_for_ever()
 

@@ -3,6 +3,7 @@ import json
 import os
 import subprocess
 import time
+from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -10,11 +11,11 @@ from robots import nodes
 from robots.plan import Input, Node, Output
 from sensor_msgs.msg import LaserScan
 from support import ros, shoal
-from support.case import IS_LONG, Trial, case
+from support.case import ALONE, Trial, case
 from support.process import Me, Process
 from support.ros import Inbox, Int32
 from support.target import at_most
-from support.timing import PATIENCE, slowed, wait
+from support.timing import PATIENCE, poll, wait
 
 from cases.waiting import plugin_only
 
@@ -54,8 +55,9 @@ def violations(file: str, *options: str) -> list[str]:
 def expectations_from_a_healthy_robot_hold_until_its_lidar_stops(t: Trial) -> None:
     viewer = Node("rviz2", inputs=[Input("/scan", LaserScan)])
     driver, _, rviz = start_robot(t, lidar(), mapper(), viewer)
-    text = shoal.run("doctor", "--write-expectations", "4")
-    t.check('\n[topics."/scan"]' in text and '# [topics."/goal"]' in text and "rviz2" not in text, text)
+    # A lidar that gets no CPU for a third of the measurement has no steady stream.
+    text = poll(lambda: shoal.run("doctor", "--write-expectations", "4"), lambda text: '\n[topics."/scan"]' in text)
+    t.check('# [topics."/goal"]' in text and "rviz2" not in text, text)
     rviz.kill()
     file = written(t, text)
     t.equal(violations(file, "--wait", str(PATIENCE)), [], "the violations of the healthy robot")
@@ -76,33 +78,46 @@ def each_limit_of_a_topic_is_checked(t: Trial) -> None:
         ((lidar(), mapper(3600)), "max-age = 0.5", "old at /mapper"),
     ]:
         processes = start_robot(t, *plans)
-        found = violations(written(t, f"[topics.scan]\n{limit}"))
+        file = written(t, f"[topics.scan]\n{limit}")
+        found = poll(lambda: violations(file), bool)
         t.check(len(found) == 1 and words in found[0], f"with {limit}: {found}")
         for process in processes:
             process.kill()
 
 
-@case(timed=True, cores=0.2)
-def a_watch_reports_a_stopped_lidar_saves_the_black_box_and_ends(t: Trial) -> None:
-    gap = slowed(1)
-    driver, _ = start_robot(t, lidar(), mapper())
+def check_watch(t: Trial, max_gap: float, disrupt: Callable[[], object], violation: str) -> float:
+    """Returns the seconds from the disruption of /scan to its report."""
     box = shoal.Recorder("--black-box", "5", "--passive", "--min-free", "1M", "-o", os.path.join(t.work, "box"))
     box.hear("records /scan")
-    file = written(t, f"[topics.scan]\nmax-gap = {gap}")
+    file = written(t, f"[topics.scan]\nmax-gap = {max_gap}")
     options = ["--wait", str(PATIENCE), "--watch", "--exit-on-violation", "--diagnostics", "--save-black-box"]
     with shoal.start("doctor", "--expect", file, *options) as doctor:
         assert doctor.stdout and "all expectations hold" in doctor.stdout.readline()
-        driver.stop()
-        stopped = time.monotonic()
+        disrupt()
+        disrupted = time.monotonic()
         line = doctor.stdout.readline()
-        delay = (time.monotonic() - stopped) / gap
+        delay = time.monotonic() - disrupted
         _, errors = doctor.communicate(timeout=PATIENCE)
-    t.check("wrong  /scan has had no message" in line, line)
+    t.check(f"wrong  {violation}" in line, line)
     t.equal((doctor.returncode, errors), (1, "shoal: 1 problem found\n"), "the end of the watch")
     box.hear("_trigger")
     box.stop()
-    if IS_LONG:
-        t.target(delay, at_most(2), f"reported after {delay:.2f} times the gap")
+    return delay
+
+
+@case(cores=0.2)
+def a_watch_reports_a_missing_lidar_saves_the_black_box_and_ends(t: Trial) -> None:
+    node = ros.start("lidar")
+    publisher = ros.publisher(LaserScan, "/scan", ros.latched())
+    publisher.publish(LaserScan())
+    check_watch(t, 3600, lambda: node.destroy_publisher(publisher), "no node publishes /scan")
+
+
+@case(cores=ALONE)
+def a_watch_reports_a_stopped_lidar_within_twice_its_gap(t: Trial) -> None:
+    driver, _ = start_robot(t, lidar(), mapper())
+    delay = check_watch(t, 1, driver.stop, "/scan has had no message")
+    t.target(delay, at_most(2), f"reported after {delay:.2f} s")
 
 
 def logged_overrides(process: Process) -> list[str]:

@@ -11,7 +11,8 @@ from support import ros
 from support.case import case
 from support.process import Me
 from support.ros import Inbox, UInt8MultiArray
-from support.shoal import check_opening, run
+from support.shoal import opening, run
+from support.timing import poll
 
 from cases.waiting import package
 
@@ -44,9 +45,10 @@ def a_slow_detector_never_stops_a_camera_and_shoal_names_the_shortage(t: Any) ->
     sender = t.fork(camera)
     t.fork(detector).expect()
     words = ["/detector loses messages of /image", "shared memory is short", "--shm-size"]
-    t.note(check_opening(t, ["why", "/image"], words))
-    top = json.loads(run("top", "--once", "--json"))
-    t.check(any("shared memory is short" in line for line in top["troubles"]), f"top says {top['troubles']}")
+    # Each command measures for a moment, in which the camera may get no CPU and drop nothing.
+    t.note(poll(lambda: opening(run("why", "/image")), lambda said: all(word in said for word in words)))
+    poll(lambda: json.loads(run("top", "--once", "--json"))["troubles"],
+         lambda troubles: any("shared memory is short" in line for line in troubles))
     t.check(sender.alive(), "a publish has raised")
 
 

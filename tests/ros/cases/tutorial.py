@@ -3,6 +3,7 @@
 The first line of an `sh` block names its terminal. A command in terminal 3 has to succeed before the next block starts.
 Programs in the other terminals run until the text says "Ctrl-C". The lines of a `text` block have to appear in the
 output of one terminal, where "..." matches any text. Their order is free: `shoal` lists endpoints by their random IDs.
+`shoal top` and `shoal why` measure for a moment, in which a node may get no CPU. They run until they show the text.
 """
 import os
 import re
@@ -20,6 +21,7 @@ from cases.waiting import PACKAGE, plugin_only
 
 ROOT = Path(__file__).resolve().parents[3]
 STEP = re.compile(r"^```(?P<kind>\w*)\n(?P<block>.*?)^```$|Ctrl-C", re.MULTILINE | re.DOTALL)
+MEASURING_COMMAND = re.compile(r"^shoal (top|why) ", re.MULTILINE)
 MEASURED = re.compile(r"\d[\d.,:-]*( ?(ns|µs|ms|s|B|K|M)\b)?")
 
 
@@ -35,6 +37,9 @@ class Command:
             )
 
     def has_printed(self, lines: list[str]) -> bool:
+        """The output of a command that has failed does not count."""
+        if self.process.poll():
+            return False
         printed = [self.comparable(line) for line in self.log.read_text(errors="replace").splitlines()]
         patterns = [re.escape(self.comparable(line)).replace(re.escape("..."), ".*") for line in lines]
         return all(any(re.fullmatch(pattern, line) for line in printed) for pattern in patterns)
@@ -74,14 +79,20 @@ class Reader:
         assert terminal == "3" or terminal not in self.terminals, f"a program still runs in the terminal of {block}"
         shoal.machine()
         self.terminals[terminal] = Command(self.setup, block, self.home / f"{terminal}.log", self.environment)
-        if terminal == "3":
+        if MEASURING_COMMAND.search(block):
+            self.terminals[terminal].process.wait(PATIENCE)
+        elif terminal == "3":
             self.terminals[terminal].succeed()
 
     def expect(self, block: str) -> None:
         lines, end = [line for line in block.splitlines() if line not in ("", "...")], time.monotonic() + PATIENCE
+        last = self.terminals.get("3")
+        measurement = last.block if last and MEASURING_COMMAND.search(last.block) else None
         while not any(command.has_printed(lines) for command in self.terminals.values()):
             assert time.monotonic() < end, "\n".join([f"no terminal shows {lines}", *map(str, self.terminals.values())])
             time.sleep(0.02)
+            if measurement:
+                self.run(measurement)
         self.compared += 1
 
     def interrupt(self) -> None:

@@ -4,6 +4,9 @@ import os
 import sys
 import time
 from collections.abc import Callable
+from typing import TypeVar
+
+T = TypeVar("T")
 
 
 def slowed(seconds: float | str) -> float:
@@ -34,3 +37,12 @@ def wait(missing: Callable[[], object], patience: float = PATIENCE,
         time.sleep(pause)
         pause = min(1.5 * pause, longest_pause)
     return time.monotonic() - start
+
+
+def poll(read: Callable[[], T], is_wanted: Callable[[T], object]) -> T:
+    """Returns the first wanted result of `read`, which should block for a while, as a measurement does."""
+    start = time.monotonic()
+    while not is_wanted(result := read()):
+        if time.monotonic() - start >= PATIENCE:
+            raise TimeoutError(f"after {PATIENCE:g} s, the result is still {result!r}")
+    return result
