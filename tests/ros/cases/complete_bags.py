@@ -109,7 +109,9 @@ def echo_prints_or_counts_each_message(t: Trial) -> None:
     printed = [json.loads(echo.stdout.readline())["data"] for _ in range(100)]
     echo.terminate()
     t.equal(printed, list(range(200, 300)), "what echo prints")
-    t.equal(echo.communicate()[1].split(":")[0], "200 messages skipped", "what echo reports")
+    # After a long stop, echo also explains why it has waited.
+    reports = [line.split(":")[0] for line in echo.communicate()[1].splitlines() if " skipped:" in line]
+    t.equal(reports, ["200 messages skipped"], "what echo reports")
 
 
 @case(interop=True)

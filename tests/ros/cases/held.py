@@ -302,7 +302,9 @@ def a_signal_handler_that_raises_at_any_moment_of_a_take_does_no_harm(t: Trial) 
         signal.signal(signal.SIGALRM, interrupt)
         whole: set[bool] = set()
         taken: list[Any] = []
-        for _ in range(100):
+        rounds = 0
+        while rounds < 100 or not whole:
+            rounds += 1
             for number in range(10):
                 package().publish(publisher, picture(number), data=frame(number))
             # The timer repeats, because its first signal may come before `armed` is set.

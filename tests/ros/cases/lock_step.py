@@ -15,7 +15,7 @@ from rclpy.parameter import Parameter
 from support import ros, shoal, system
 from support.case import SCALE, Skip, Trial, case, scaled
 from support.ros import BasicTypes, Int32
-from support.timing import PATIENCE
+from support.timing import PATIENCE, poll
 
 from cases import rclcpp
 from cases.callbacks import executor as events_executor
@@ -44,6 +44,15 @@ def finished(*arguments: str) -> tuple[int, str]:
     process = shoal.start(*arguments)
     said = "".join(process.communicate())
     return process.returncode, said
+
+
+def wait_for_nodes(*names: str) -> None:
+    """Even a quiet player prints an explanation if one of its nodes does not exist after two seconds."""
+    def running() -> set[str]:
+        status, listing = finished("ls", "--json")
+        return {node["name"][1:] for node in json.loads(listing)["nodes"]} if status == 0 else set()
+
+    poll(running, set(names).issubset)
 
 
 class Summer:
@@ -150,6 +159,7 @@ def record_run(t: Trial, played: str, result: str, nodes: dict[str, Callable[[],
     processes = {name: starts[name]() for name in t.random.sample(list(starts), len(starts))}
     recorder = processes.pop("shoal_record")
     try:
+        wait_for_nodes(*starts)
         # Only for the figures, which should leave out the start of the nodes.
         for process in processes.values():
             system.wait_for_state(process.pid, "S")
@@ -232,6 +242,7 @@ def the_executors_of_rclcpp_in_lock_step_give_the_same_bag(t: Trial) -> None:
 def a_c_node_in_lock_step_takes_every_message_at_depth_one(t: Trial) -> None:
     count = scaled(5000)
     played, relay = bag(t, count, 1000), rclcpp.start(build_relay(t), "relay", "/in", "/out")
+    wait_for_nodes("relay")
     begun = time.monotonic()
     status, said = finished("play", played, "--lock-step", "--quiet", "--wait-for", "relay")
     t.note(f"{count / (time.monotonic() - begun):.0f} steps per second, with the start of the player")

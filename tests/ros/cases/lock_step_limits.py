@@ -182,10 +182,10 @@ def a_lock_step_run_names_each_node_whose_result_may_be_wrong_with_the_cause(t: 
 
 @case(interop=True)
 def a_lock_step_run_names_a_callback_that_waits_for_the_wall_clock_before_the_run_ends(t: Trial) -> None:
-    played, _ = bag(t, 10, 10), t.fork(habit, "lookup")
+    played = bag(t, 10, 10)
+    t.fork(habit, "lookup").expect()
     player = shoal.start("play", played, "--lock-step", "--clock", "--loop", "--quiet", "--wait-for", "lookup")
     assert player.stderr
-    # If the node starts slowly, the player first explains why it waits.
-    line = next(line for line in player.stderr if "has begun to take" not in line and "domain" not in line)
+    line = next(line for line in player.stderr if "has begun to take" not in line)
     player.kill()
     t.check("/lookup_helper sleeps on the wall clock in a callback" in line and "`shoal sim`" in line, line)

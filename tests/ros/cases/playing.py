@@ -101,15 +101,15 @@ def the_clock_of_a_bag_drives_nodes_with_use_sim_time(t: Any) -> None:
     def sleeper(me: Any) -> list[int]:
         node = ros.start("sleeper", parameter_overrides=[Parameter("use_sim_time", value=True)])
         times: list[int] = []
-        node.create_timer(0.1, lambda: times.append(node.get_clock().now().nanoseconds))
+        node.create_timer(0.001, lambda: times.append(node.get_clock().now().nanoseconds))
         me.tell("here")
         ros.spin_until(lambda: len(times) >= 5)
         return times
 
     node = t.fork(sleeper)
     node.expect()
-    # The bag lasts 20 seconds so.
-    player = Player(bag(t, "mcap", "zstd"), "--clock", "--rate", "0.1")
+    # At this rate, the bag lasts 200 seconds.
+    player = Player(bag(t, "mcap", "zstd"), "--clock", "--rate", "0.01")
     times = node.result()
     player.stop()
     t.check(len(times) >= 5 and times == sorted(times), f"the timer of the node came at {times}")

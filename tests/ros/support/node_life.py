@@ -148,9 +148,8 @@ def visit(me: Me, known: dict[str, int]) -> str:
     got = sorted(inbox.collect(len(want)))
     if got != want:
         return f"latched messages: {got}, want {want}"
-    names = sorted(set(node.get_node_names()) - {"visitor"})
-    if names != sorted(known):
-        return f"in the graph: {names}, want {sorted(known)}"
+    if not ros.until(lambda: set(node.get_node_names()) == {"visitor", *known}):
+        return f"in the graph: {sorted(node.get_node_names())}, want the visitor and {sorted(known)}"
     for name in known:
         client = node.create_client(EmptySrv, f"/{name}/answer")
         if not client.wait_for_service(PATIENCE):
