@@ -8,9 +8,7 @@ use crate::jobs::Job;
 use crate::plugin;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::Failure;
-use shoal_test_support::slowed;
 use std::path::Path;
-use std::time::Duration;
 
 const RUNS: u32 = 2_000;
 const WITHIN: f64 = 1.0;
@@ -32,17 +30,13 @@ pub struct Choice {
 /// Fails if a program did not end in time, left files, or lost messages that it had published.
 pub fn run(choice: &Choice) -> Result<(), Failure> {
     let prefix = prefix::find_or_make(choice.distro)?;
-    suite(&prefix, &plugin::build(&prefix)?, choice.runs, choice.within)?.run()
+    suite(&prefix, &plugin::build(&prefix)?, choice.runs, choice.within)?.long(true).run()
 }
 
-/// The stage `stops`. A short run shares the machine, so it gives each program ten times as long.
+/// The stage `stops`. Only a long run judges the times.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    let (runs, within) = if built.is_long() {
-        (RUNS, WITHIN)
-    } else {
-        (40, slowed(Duration::from_secs_f64(10.0 * WITHIN)).as_secs_f64())
-    };
-    suite(&built.prefix, built.plugin()?, runs, within)?.long(built.is_long()).jobs("")
+    let runs = if built.is_long() { RUNS } else { 40 };
+    suite(&built.prefix, built.plugin()?, runs, WITHIN)?.long(built.is_long()).jobs("")
 }
 
 fn suite(prefix: &Prefix, lib: &Path, runs: u32, within: f64) -> Result<Suite, Failure> {
