@@ -2,11 +2,10 @@
 
 use super::{Engine, Verb};
 use crate::problem::{at, Problem, Result};
+use shoal_test_support::patience;
 use std::collections::HashMap;
 use std::process::Command;
-
-/// How often to try again to pause a container.
-const TRIES: usize = 20;
+use std::time::Instant;
 
 pub struct Docker {
     /// The container ID for each service.
@@ -41,8 +40,9 @@ impl Engine for Docker {
             words.push(self.id(name)?);
         }
         let mut done = docker(&words);
-        // Under load, Docker may fail to pause a container while it starts processes.
-        for _ in 0..TRIES {
+        // Docker gives up a pause unless each process of the container gets a CPU within a moment.
+        let end = Instant::now() + patience();
+        while Instant::now() < end {
             match &done {
                 Err(Problem::Command { said, .. }) if said.contains("unable to freeze") => done = docker(&words),
                 _ => break,
