@@ -52,6 +52,8 @@ CUT_SEND = ("source=lock-step-node,trouble=restarted-bridge,reader=echo,size=8MB
 FORCED = {
     "forwarded-loss": "source=dds,place=zenoh,size=over-quota,reliability=reliable",
     "best-effort-quota": "source=zenoh,place=robot,size=over-quota,reliability=best-effort",
+    "long-burst": "source=plain,place=robot,size=2kB,reliability=reliable,depth=all",
+    "recorded-long-burst": "source=plain,place=robot,size=2kB,reliability=reliable,depth=all,reader=record",
 }
 
 #: The other choices of those combinations.
@@ -61,7 +63,7 @@ FORCED_DEFAULTS = "trouble=none,reader=plain,durability=volatile,depth=10,joins=
 JOBS_PER_CORE = 3
 
 #: The sizes of --sample.
-SAMPLED_COMBINATIONS = 28
+SAMPLED_COMBINATIONS = 20
 SAMPLED_PROGRAMS = 15
 
 #: One in so many of the combinations that cover the pairs checks the verdicts of `shoal why`.
@@ -79,7 +81,7 @@ def add_options(parser: argparse.ArgumentParser) -> None:
     parser.epilog = f"The choices are {names}."
     parser.add_argument("--count", type=int, help="run this many random combinations")
     parser.add_argument("--only", default="", help="fix some choices: source=dds,size=8B|2kB")
-    parser.add_argument("--sample", action="store_true", help="run a small sample, which is the same each time")
+    parser.add_argument("--sample", action="store_true", help="run a small, fixed sample without bridges")
     parser.add_argument("--jobs", type=int, help="how many run at a time")
     parser.add_argument("--patience", type=slowed, default="60", help="the seconds after which a message is missing")
     parser.add_argument("--verbose", action="store_true", help="print a line for each combination")
@@ -109,11 +111,11 @@ def choose(options: argparse.Namespace) -> tuple[list[Task], str]:
         seeds, only = chosen_seeds(options), choices.parse(options.only)
         return [(f"seed-{seed}", choices.draw(seed, only)) for seed in seeds], f"seeds {seeds[0]} to {seeds[-1]}"
     tasks = [(name, choices.draw(1, choices.parse(f"{FORCED_DEFAULTS},{fixed}"))) for name, fixed in FORCED.items()]
-    pairs = choices.cover_pairs()
-    chosen = choices.sample(pairs, SAMPLED_COMBINATIONS) if options.sample else pairs
-    tasks += [(f"pairs-{pairs.index(combination) + 1}", combination) for combination in chosen]
     if options.sample:
-        return tasks, "they cover every value of every choice"
+        tasks = [(name, one) for name, one in tasks if not one.depends_on_timing]
+        tasks += [(f"sample-{index}", one) for index, one in enumerate(choices.sample(SAMPLED_COMBINATIONS), 1)]
+        return tasks, "they cover every value that needs no bridge"
+    tasks += [(f"pairs-{index}", one) for index, one in enumerate(choices.cover_pairs(), 1)]
     tasks += [(f"gap-{index}", choices.draw(index, choices.parse(GAP_RACE))) for index in range(8)]
     tasks += [(f"gpu-{index}", choices.draw(index, choices.parse(ON_GPU))) for index in range(1, 5)]
     tasks += [(f"cut-send-{index}", choices.draw(index, choices.parse(CUT_SEND))) for index in range(1, 5)]

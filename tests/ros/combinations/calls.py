@@ -1,5 +1,6 @@
 """The course of a combination with a service or an action. A response is a message to the client."""
 import itertools
+import time
 
 from . import model, payload, troubles
 from .bystander import Bystander
@@ -10,6 +11,9 @@ from .verdicts import ARRIVE, ARRIVE_WITH_GAPS, DO_NOT_ARRIVE, Verdicts
 from .world import World
 
 NAME = "/work"
+
+#: `shoal why` reports responses as out of date if they wait for so many seconds.
+STALE = 1
 
 
 class CallRun:
@@ -39,15 +43,18 @@ class CallRun:
         if self.servers[-1].was_killed:
             self._start_server()
         self._connect(self.client)
+        start = time.monotonic()
         self._call_and_settle()
+        seconds = time.monotonic() - start
         self.bystander.talk()
         self._settle()
         if self.combination.size != "over-quota":
-            self._check_verdict_after_answer()
+            self._check_verdict_after_answer(seconds)
         self.servers[-1].kill()
         self.verdicts.expect(self.world.source_host, DO_NOT_ARRIVE, "the server was killed")
 
-    def _check_verdict_after_answer(self) -> None:
+    def _check_verdict_after_answer(self, seconds: float) -> None:
+        """The last call has taken at most so many seconds."""
         def has_lost_goal() -> bool:
             return self.world.is_logged(NAME, "a goal of a DDS client was lost", host)
 
@@ -55,7 +62,10 @@ class CallRun:
         # The bridge may also find a lost goal while `shoal why` runs.
         allowed = ARRIVE_WITH_GAPS if has_lost_goal() else ARRIVE + ARRIVE_WITH_GAPS
         answer = self.verdicts.expect(host, allowed, "the last call was answered")
-        if answer and answer["verdict"] == "partly" and not has_lost_goal():
+        if not answer or answer["verdict"] != "partly":
+            return
+        was_late = seconds >= STALE and answer["findings"][0]["cause"] == "late"
+        if not was_late and not has_lost_goal():
             raise Fault(f"no goal was lost, but `shoal why` on the {host.name} answers partly: {answer['answer']}")
 
     def _start_client(self, name: str) -> Node:

@@ -113,6 +113,12 @@ class Combination:
         nearest = self.source if self.place == "robot" else self.place
         return self.trouble == "restarted-bridge" and nearest == "dds"
 
+    @property
+    def depends_on_timing(self) -> bool:
+        """Bridges have discovery and leases. And a publisher waits only briefly for a tool that frees the dead map."""
+        has_tool = self.is_tool or self.is_player or self.source == "lock-step-node"
+        return bool(self.bridges) or (self.trouble == "dead-map" and has_tool)
+
     def is_possible(self) -> bool:
         if not self.bridges and (self.trouble in LINK_TROUBLES or self.size == "over-quota"):
             return False
@@ -190,9 +196,11 @@ def cover_pairs() -> list[Combination]:
     return chosen
 
 
-def sample(combinations: list[Combination], count: int) -> list[Combination]:
-    """`count` of the combinations, with every value of every choice and with many pairs."""
-    values = {(name, value) for name in CHOICES for value in CHOICES[name]}
+def sample(count: int) -> list[Combination]:
+    """`count` combinations that do not depend on timing, with every value that those can have and with many pairs."""
+    drawn = (draw(seed, {"place": ["robot"]}) for seed in range(1000))
+    combinations = [one for one in drawn if not one.depends_on_timing]
+    values = {value for one in combinations for value in vars(one).items()}
     covered: set[Pair] = set()
     chosen = []
     for _ in range(count):

@@ -35,6 +35,9 @@ class Reader:
         """Returns whether the reader is now matched with every publisher of its own host."""
         return True
 
+    def drain(self) -> None:
+        """Lets a node take all that has reached its host, also the messages that were not promised."""
+
     def close(self) -> None:
         """Afterwards, `arrivals` and `lost` give the final result."""
 
@@ -58,6 +61,9 @@ class Subscription(Reader):
 
     def lost(self) -> int:
         return max(self.node.reported("lost"), default=0)
+
+    def drain(self) -> None:
+        self.node.call("drain")
 
 
 class Echo(Reader):

@@ -120,10 +120,17 @@ class Talker:
 class Listener:
     def __init__(self, node: Node, report: Report, topic: str, qos: dict[str, Any], style: str) -> None:
         def received(message: UInt8MultiArray) -> None:
+            self.callbacks += 1
             number = message.layout.data_offset
             report("arrived", [number, payload.is_intact(number, bytes(message.data))])
 
-        events = SubscriptionEventCallbacks(message_lost=lambda status: report("lost", status.total_count))
+        def lost(status: Any) -> None:
+            self.callbacks += 1
+            report("lost", status.total_count)
+
+        self.node = node
+        self.callbacks = 0
+        events = SubscriptionEventCallbacks(message_lost=lost)
         arguments = (UInt8MultiArray, topic, received, profile(**qos))
         if style == "zero-copy":
             subscription = shoal.create_subscription(node, *arguments, fields=["data"], event_callbacks=events)
@@ -131,6 +138,15 @@ class Listener:
             subscription = node.create_subscription(*arguments, event_callbacks=events)
         if style == "filtered":
             set_filter(subscription, payload.FILTER)
+
+    def drain(self) -> None:
+        """Reports all messages and losses that are waiting."""
+        before = None
+        while before != self.callbacks:
+            before = self.callbacks
+            # One spin handles one entity: the guard condition, the subscription or one of its events.
+            for _ in range(5):
+                self.node.executor.spin_once(timeout_sec=0)
 
 
 def as_text(number: int, size: int) -> str:

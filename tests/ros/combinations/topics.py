@@ -5,6 +5,7 @@ import time
 from typing import Any
 
 from scenes.network import Host
+from support.case import IS_LONG
 
 from . import model, payload, readers, troubles
 from .bystander import Bystander
@@ -16,6 +17,7 @@ from .verdicts import ARRIVE, ARRIVE_WITH_GAPS, DO_NOT_ARRIVE, STREAM_MESSAGES, 
 from .world import World
 
 #: A lock-step run waits for a stopped reader, so the reader is resumed after this many seconds.
+#: The promises are the same if the run has not begun by then.
 STOPPED_RUN_SECONDS = 0.5
 
 #: A best-effort reader of Fast DDS can add this to its count of lost messages when it has missed fragments.
@@ -208,6 +210,9 @@ class TopicRun:
             return owed and f"at the {reader.name}, {owed}"
 
         self.world.wait(missing)
+        # Only now, because a call wakes the node, and would hide a lost wake-up.
+        reader.drain()
+        self.world.wait(missing)
 
     def _check_verdict(self) -> None:
         """All has settled. In two of three combinations, a tool watches the topic beside the reader."""
@@ -252,11 +257,13 @@ class TopicRun:
             if (combination.bridges and not arrived.issuperset(owed)) or world.is_logged(TOPIC, "exceeds its quota"):
                 # A bridge may report a message that the QoS did not promise to this reader.
                 allowed += ("partly",)
-            elif not arrived.issuperset(owed):
-                # `shoal why` may report that the depth has replaced a part of the burst.
-                causes = {finding.get("cause") for finding in self.verdicts.ask(host)["findings"]}
-                allowed += ARRIVE_WITH_GAPS if "slow-reader" in causes else ()
-            self._check_counts(self.verdicts.expect(host, allowed, "every promised message has arrived", *node))
+            # `shoal why` may report that the depth has replaced a part of the burst.
+            causes: dict[str, tuple[str, ...]] = {} if arrived.issuperset(owed) else {"slow-reader": ARRIVE_WITH_GAPS}
+            if not IS_LONG:
+                # A node that has waited for a CPU is late.
+                causes["late"] = ("yes-but",)
+            truth = "every promised message has arrived"
+            self._check_counts(self.verdicts.expect(host, allowed, truth, *node, by_cause=causes))
 
     def _has_losses(self) -> bool:
         """Whether messages are missing that `shoal why` has to know of."""
@@ -319,6 +326,11 @@ class TopicRun:
 
 def burst_length(world: World) -> int:
     """More than a depth of 10. Of the largest messages: more than fit into 64 MB, or else a few."""
-    if world.combination.size != "8MB":
+    combination = world.combination
+    is_calm = combination.trouble == "none" and combination.bounds == "unbounded" and not combination.bridges
+    if is_calm and combination.source == "plain" and combination.size == "2kB" and model.has_back_pressure(combination):
+        # Each of these has to arrive, so a rare loss shows too.
+        return 1000
+    if combination.size != "8MB":
         return 14
-    return 9 if world.combination.memory == "64MB" else 3
+    return 9 if combination.memory == "64MB" else 3

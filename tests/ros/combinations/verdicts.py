@@ -29,12 +29,17 @@ class Verdicts:
     def ask(self, host: Host, *node: str) -> Any:
         return json.loads(self.world.shoal(host, "why", self.name, *node, "--json").output())
 
-    def expect(self, host: Host, allowed: tuple[str, ...], truth: str, *node: str) -> Any:
-        """Returns the answer, or None if the combination does not ask or cannot ask on this host."""
+    def expect(self, host: Host, allowed: tuple[str, ...], truth: str, *node: str,
+               by_cause: dict[str, tuple[str, ...]] | None = None) -> Any:
+        """Returns the answer, or None if the combination does not ask or cannot ask on this host.
+
+        `by_cause` has further verdicts, which are right only if the first finding has that cause."""
         if not self.world.checks_verdicts or host.foreign:
             return None
         answer = self.ask(host, *node)
-        if "yes-but" in allowed and self._cannot_know(answer):
+        if by_cause and answer["findings"]:
+            allowed += by_cause.get(answer["findings"][0]["cause"], ())
+        if set(allowed) & set(ARRIVE) and self._cannot_know(answer):
             return answer
         if answer["verdict"] not in allowed:
             raise Fault(f"{truth}, but `shoal why` on the {host.name} answers {answer['verdict']}: {answer['answer']}")
