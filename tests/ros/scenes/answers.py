@@ -1,8 +1,10 @@
 """A visitor on another host gets the same answers from a robot as a visitor on the robot's own host."""
 import difflib
 import re
+from typing import Any
 
 from support.case import case
+from support.process import Process
 
 from .network import Host, Link
 from .stage import Stage
@@ -12,7 +14,7 @@ SUCCEEDED, CANCELED = 4, 5
 
 #: The other answers depend on the distribution and the RMW. They only have to be the same on both hosts.
 EXPECTED = {
-    "maps": [[[0, 0, MAP]]] * 2, "talker": list(range(10)), "listener": list(range(100)),
+    "maps": [[[0, 0, MAP]]] * 2, "talker": list(range(10)), "lost commands": [], "commands once and in order": True,
     "service": "ababab", "long reply": REPLY,
     "feedback": [1, 2, 3, 5], "result": [0, 1, 1, 2, 3, 5], "goal states": [SUCCEEDED, CANCELED],
     "bad goal accepted": False, "parameters set": [True, False], "parameters": [True, 1.5], "robots": 1,
@@ -45,24 +47,30 @@ def same_as_on_one_host(stage: Stage) -> None:
     """
     a, b = stage.host("a", foreign=bool(stage.options.rmw)), stage.host("b")
     link = stage.link(a, b)
-    stage.join(link)
-    for robot in [stage.node(host, "robot.serve", f"/on_{host.name}", MAP) for host in (a, b)]:
+    stage.join(link, ["--link-timeout=3600"])
+    robots = {host: stage.node(host, "robot.serve", f"/on_{host.name}", MAP) for host in (a, b)}
+    for robot in robots.values():
         robot.expect()
     stage.note(f"host a runs {stage.variables(a)['RMW_IMPLEMENTATION']}")
     for home, away in ((a, b), (b, a)):
-        compare_visitors(stage, link, home, away)
+        compare_visitors(stage, link, robots[home], home, away)
         if stage.options.ros2:
             compare_commands(stage, home, away)
     stage.note(f"{len(COMMANDS)} commands of ros2 each way" if stage.options.ros2 else "ros2 was not given")
 
 
-def compare_visitors(stage: Stage, link: Link, home: Host, away: Host) -> None:
-    before, answers = link.carried(), []
-    for host in (away, home):
-        visitor = stage.node(host, "visitor.visit", f"visitor_{host.name}", f"/on_{home.name}", REPLY)
-        answers.append(visitor.expect())
-        visitor.finish()
-    far, near = answers
+def visit(stage: Stage, robot: Process, home: Host, host: Host, reply: int) -> Any:
+    """The answers that a visitor on `host` gets from the robot on `home`."""
+    stage.wait(lambda: robot.ask("visited") and "the robot still knows the previous visitor")
+    visitor = stage.node(host, "visitor.visit", f"visitor_{host.name}", f"/on_{home.name}", reply)
+    answers = visitor.expect()
+    visitor.finish()
+    return answers
+
+
+def compare_visitors(stage: Stage, link: Link, robot: Process, home: Host, away: Host) -> None:
+    before = link.carried()
+    far, near = (visit(stage, robot, home, host, REPLY) for host in (away, home))
     for name, expected in EXPECTED.items():
         stage.check(near[name] == expected, f"{name} within {home.name}: {near[name]}, not {expected}")
     for name in sorted(near | far):

@@ -125,16 +125,16 @@ def same_answers(stage: Stage) -> None:
     """
     robot, laptop, link = robot_and_laptop(stage)
     start_bridge(stage, robot)
-    for node in [stage.node(host, "robot.serve", f"/on_{host.name}", answers.MAP) for host in (robot, laptop)]:
+    nodes = {host: stage.node(host, "robot.serve", f"/on_{host.name}", answers.MAP) for host in (robot, laptop)}
+    for node in nodes.values():
         node.expect()
     stage.note(f"the laptop runs {stage.variables(laptop)['RMW_IMPLEMENTATION']}")
     reply = stage.options.reply << 20
     for home, away in ((robot, laptop), (laptop, robot)):
         before, found = link.carried(), []
         for host in (away, home):
-            visitor = stage.node(host, "visitor.visit", f"visitor_{host.name}", f"/on_{home.name}", reply)
-            found.append({name: without_history(name, answer) for name, answer in visitor.expect().items()})
-            visitor.finish()
+            got = answers.visit(stage, nodes[home], home, host, reply)
+            found.append({name: without_history(name, answer) for name, answer in got.items()})
             stage.say(f"the visitor on {host.name} is done")
         remote, local = found
         for name, expected in (local | answers.EXPECTED | {"long reply": reply}).items():

@@ -10,7 +10,12 @@ from support import ros
 from support.ros import BasicTypes, Int32, String, UInt8MultiArray
 from test_msgs.action import Fibonacci
 
-from . import tell
+from . import hear, tell
+
+#: What a visitor calls and reads.
+SERVICES = ["repeat", "robot/set_parameters", "robot/get_parameters", "robot/list_parameters",
+            "climb/_action/send_goal", "climb/_action/get_result", "climb/_action/cancel_goal"]
+TOPICS = ["heard", "climb/_action/feedback"]
 
 
 def repeat(request: Any, response: Any) -> Any:
@@ -38,7 +43,9 @@ def unusual_profile() -> Any:
 
 
 def serve(namespace: str, map_size: int) -> None:
-    """Rejects a goal of a negative order, and holds one of order 0 until the visitor cancels it."""
+    """Rejects a goal of a negative order, and holds one of order 0 until the visitor cancels it.
+
+    Answers each question of the scene with whether it knows an endpoint of a visitor."""
     node = ros.start("robot", namespace=namespace, start_parameter_services=True)
     node.declare_parameters("", [("speed", 1.5), ("driver", "nobody")])
     ros.publisher(UInt8MultiArray, "map", ros.latched()).publish(ros.bulk(0, 0, map_size))
@@ -55,11 +62,15 @@ def serve(namespace: str, map_size: int) -> None:
     for number in itertools.count():
         ros.spin(0.05)
         chatter.publish(Int32(data=number))
-        # The robot may get a command or a goal before it knows that the visitor reads what follows.
-        if commands.got and heard.get_subscription_count():
+        peers = [*map(node.count_clients, SERVICES), *map(node.count_subscribers, TOPICS)]
+        if hear(0):
+            tell(any(peers))
+        # A visitor calls when its commands are back. Fast DDS drops a response if it finds no client within 100 ms.
+        if commands.got and all(peers) and heard.get_subscription_count():
             print(f"the robot sends these commands back: {commands.got}", file=sys.stderr)
             while commands.got:
                 heard.publish(Int32(data=commands.got.pop(0)))
+        # The robot may get a goal of `ros2` before it knows that the client reads the feedback.
         if goals and node.count_subscribers("climb/_action/feedback"):
             if goals[0].request.order > 0 or goals[0].is_cancel_requested:
                 goals.pop(0).execute()

@@ -13,6 +13,9 @@ from . import spin_until, tell
 POLICIES = ("reliability", "durability", "history", "depth", "deadline", "lifespan", "liveliness",
             "liveliness_lease_duration")
 
+#: The depth of the topics has room for all of them.
+COMMANDS = 512
+
 
 def result(future: Any, what: str) -> Any:
     spin_until(future.done, what)
@@ -20,18 +23,20 @@ def result(future: Any, what: str) -> Any:
 
 
 def topics() -> dict[str, Any]:
+    """The numbered commands travel to the robot and back, so a rare loss in either direction shows."""
     chatter, heard = ros.Inbox(Int32, "chatter", 1000), ros.Inbox(Int32, "heard", 1000)
     commands = ros.publisher(Int32, "commands", 1000)
     spin_until(commands.get_subscription_count, "the listener")
-    for number in range(100):
+    for number in range(COMMANDS):
         commands.publish(Int32(data=number))
-    spin_until(lambda: 99 in heard.got, "the last command to come back")
+    spin_until(lambda: COMMANDS - 1 in heard.got, "the last command to come back")
     spin_until(lambda: len(chatter.got) >= 10, "the talker")
-    return {"talker": [number - chatter.got[0] for number in chatter.got[:10]], "listener": heard.got}
+    return {"talker": [number - chatter.got[0] for number in chatter.got[:10]],
+            "lost commands": sorted(set(range(COMMANDS)) - set(heard.got)),
+            "commands once and in order": heard.got == sorted(set(heard.got))}
 
 
-def service(node: Any, reply_size: int) -> dict[str, Any]:
-    client = node.create_client(BasicTypes, "repeat")
+def service(client: Any, reply_size: int) -> dict[str, Any]:
     spin_until(client.service_is_ready, "the service")
 
     def repeated(text: str, times: int) -> Any:
@@ -42,8 +47,7 @@ def service(node: Any, reply_size: int) -> dict[str, Any]:
     return {"service": repeated("ab", 3), "long reply": repeated(text, reply_size // len(text)).count(text) * len(text)}
 
 
-def action(node: Any) -> dict[str, Any]:
-    client = ActionClient(node, Fibonacci, "climb")
+def action(client: Any) -> dict[str, Any]:
     spin_until(client.server_is_ready, "the action server")
     feedback: list[int] = []
 
@@ -62,8 +66,7 @@ def action(node: Any) -> dict[str, Any]:
             "goal states": [done.status, result(ending, "the result of a cancelled goal").status]}
 
 
-def parameters(node: Any) -> dict[str, Any]:
-    client = AsyncParameterClient(node, "robot")
+def parameters(node: Any, client: Any) -> dict[str, Any]:
     spin_until(client.services_are_ready, "the parameter services")
     changes = [Parameter("driver", value=node.get_name()), Parameter("speed", value="fast")]
     outcomes = result(client.set_parameters(changes), "parameters to be set").results
@@ -77,6 +80,8 @@ def graph(node: Any, namespace: str) -> dict[str, Any]:
     """What `ros2 node info` and `ros2 topic info --verbose` ask for."""
     robot = ("robot", namespace)
     spin_until(lambda: robot in node.get_node_names_and_namespaces(), "the robot's node")
+    unused = {f"{namespace}/scan", f"{namespace}/description", "/rosout", "/parameter_events"}
+    spin_until(lambda: unused <= dict(node.get_publisher_names_and_types_by_node(*robot)).keys(), "its publishers")
     found = {"robots": node.get_node_names_and_namespaces().count(robot),
              "services": sorted(node.get_service_names_and_types_by_node(*robot))}
     for role in ("publisher", "subscription"):
@@ -97,5 +102,9 @@ def visit(name: str, namespace: str, reply_size: int) -> None:
         # With a depth of 1, a second copy could replace the first unseen.
         maps.append(ros.Inbox(UInt8MultiArray, "map", ros.latched(5), value=ros.whole))
         spin_until(lambda: maps[-1].got, "the map")
-    answers = topics() | service(node, reply_size) | action(node) | parameters(node) | graph(node, namespace)
+    # The robot returns the commands when it has discovered these clients.
+    repeat, climb = node.create_client(BasicTypes, "repeat"), ActionClient(node, Fibonacci, "climb")
+    settings = AsyncParameterClient(node, "robot")
+    answers = topics() | service(repeat, reply_size) | action(climb) | parameters(node, settings)
+    answers |= graph(node, namespace)
     tell(answers | {"maps": [inbox.got + inbox.take_all() for inbox in maps]})
