@@ -9,6 +9,7 @@ from support import system
 from support.case import case
 from support.expected_failures import EXPECTED_FAILURES
 from support.process import Process
+from support.target import at_most
 
 from .dds import LATCHED, Agent, connect, running_link, send, start_bridge
 from .dds_proxies import endpoints
@@ -98,6 +99,8 @@ class Flow:
         failures = []
         if (uncounted := copies.count(0) - counted) > 0:
             failures.append(f"during a handover, {uncounted} messages of {self.topic} were lost and not counted")
+            if sum(count == 0 for count, _ in itertools.groupby(copies)) > 1:
+                failures.append(f"during a handover, {self.topic} had more than one gap")
         if repeated := sum(count > 1 for count in copies):
             failures.append(f"during a handover, {repeated} messages of {self.topic} were repeated")
         return failures
@@ -125,7 +128,7 @@ def robots_on_dds(stage: Stage) -> tuple[Agent, Agent, Link]:
     return a, b, link
 
 
-@case("dds-silent-zenoh")
+@case("dds-silent-zenoh", timed=True)
 def silent_zenoh(stage: Stage) -> None:
     """When only the Zenoh link goes silent, DDS takes over soon. Each message arrives once, or is counted as lost."""
     a, b, link = robots_on_dds(stage)
@@ -140,10 +143,9 @@ def silent_zenoh(stage: Stage) -> None:
         host.configure(f"nft table ip zenoh {{ {chain} ; }}")
     pose.publish_until_received()
     silence = time.monotonic() - start
-    stage.check(silence < LONGEST_SILENCE, f"nothing has arrived for {silence:.0f} s, although DDS works")
+    stage.target(silence, at_most(LONGEST_SILENCE), f"DDS has taken over after {silence:.1f} s")
     stage.wrong += pose.follow_handover(to_dds=True)
     pose.check_outside_handovers()
-    stage.note(f"DDS has taken over after {silence:.1f} s")
 
 
 @case("dds-late-handover")
@@ -152,6 +154,14 @@ def late_handover(stage: Stage) -> None:
 
     The publisher of /pose publishes two messages in that time, and each other publisher one.
     """
+    while not hand_over_late(stage):
+        stage.say("the machine has delayed the takeover beyond the time that DDS repeats, so the scene starts again")
+        stage.close()
+    stage.wrong = EXPECTED_FAILURES.judge("hosts dds-late-handover", stage.wrong)
+
+
+def hand_over_late(stage: Stage) -> bool:
+    """Returns whether DDS has taken over while it had to repeat the messages. That does not depend on what arrives."""
     def sending_bridge() -> dict[str, Any]:
         return next(status for status in stage.status(a.host) if "dds" in status)
 
@@ -166,14 +176,9 @@ def late_handover(stage: Stage) -> None:
         stage.wait(lambda: sending_bridge()["time"] <= arrival and "the DDS bridge has written no new status")
         return "DDS still carries the topics too" if sent_on_dds() > before else ""
 
-    def repetition() -> str:
-        is_over = all(flow.has_newest() for flow in flows) or time.monotonic() > start + REPEATED
-        return "" if is_over else "DDS has not repeated the newest messages"
-
     a, b, link = robots_on_dds(stage)
     pose = Flow(a, b, "/pose")
-    slow_flows = [Flow(a, b, "/goal"), Flow(a, b, "/order", {"keep_all": True})]
-    flows = [*slow_flows, pose]
+    flows = [Flow(a, b, "/goal"), Flow(a, b, "/order", {"keep_all": True}), pose]
     bridges = stage.join(link)
     for flow in flows:
         stage.wrong += flow.follow_handover(to_dds=False)
@@ -188,14 +193,14 @@ def late_handover(stage: Stage) -> None:
     for flow in [*flows, pose]:
         flow.publish_in_transit()
     os.kill(worker, signal.SIGCONT)
-    stage.wait(repetition)
-    # The newest message of /pose was published last. If it is too old as well, the machine has delayed the takeover.
-    is_late = not pose.has_newest()
-    for flow in slow_flows:
-        failures = flow.follow_handover(to_dds=True)
-        stage.wrong += [failure for failure in failures if not (is_late and is_known_loss(failure))]
-    stage.wrong += pose.follow_handover(to_dds=True)
-    stage.wrong = EXPECTED_FAILURES.judge("hosts dds-late-handover", stage.wrong)
+    for flow in flows:
+        a.expect(1, "matched", flow.topic)
+    if time.monotonic() - start >= REPEATED:
+        return False
+    stage.wait(lambda: [f"DDS has not repeated {flow.topic}" for flow in flows if not flow.has_newest()])
+    for flow in flows:
+        stage.wrong += flow.follow_handover(to_dds=True)
+    return True
 
 
 def is_known_loss(failure: str) -> bool:
@@ -211,7 +216,8 @@ def handover(stage: Stage) -> None:
     a, b, link = robots_on_dds(stage)
     numbers = itertools.count(1)
     a.do("serve", "/double")
-    pose, battery = Flow(a, b, "/pose"), Flow(a, b, "/battery", {"keep_all": True})
+    flows = [Flow(a, b, "/pose"), Flow(a, b, "/battery"), Flow(a, b, "/order", {"keep_all": True})]
+    pose, *allowed = flows
     connect(a, b, "/mission", HISTORY)
     for mission in MISSIONS:
         send(a, b, "/mission", mission)
@@ -230,23 +236,23 @@ def handover(stage: Stage) -> None:
 
     # The patience outlasts the scene, so DDS has to take over without it.
     patience = ["--patience", "3600"]
-    filtered = stage.join(link, [*patience, "--allow", "/battery"])
-    check_handover([battery], to_dds=False)
+    filtered = stage.join(link, [*patience, *(f"--allow={flow.topic}" for flow in allowed)])
+    check_handover(allowed, to_dds=False)
     pose.send()
     for bridge in filtered:
         stop(bridge)
     for ending, end in ((0, stop), (1, stage.kill_bridge)):
         bridges = stage.join(link, patience)
-        check_handover([pose, battery], to_dds=False)
+        check_handover(flows, to_dds=False)
         end(bridges[ending])
         earlier = len(stage.wrong)
-        check_handover([pose, battery], to_dds=True)
+        check_handover(flows, to_dds=True)
         stage.wrong[earlier:] = [failure for failure in stage.wrong[earlier:] if not is_known_loss(failure)]
         stop(bridges[1 - ending])
     b.do("subscribe", "/mission", HISTORY)
     b.until(lambda received: MISSIONS[-1] in received[1], "received", "/mission")
     pose.send()
     stage.equal(b.do("received", "/mission"), [MISSIONS] * 2, "the missions of an early and a late subscription")
-    for flow in (pose, battery):
+    for flow in flows:
         flow.check_outside_handovers()
     stage.note("a filtered link takes nothing away; DDS takes over from a stopped and a killed bridge; one history")
