@@ -9,8 +9,14 @@ from support.expected_failures import EXPECTED_FAILURES
 from . import payload
 from .choices import BOUND, LINK_TROUBLES, Combination
 
-#: The title of a known fault. The model allows its symptoms only while it is listed.
+#: The titles of known faults. Their symptoms are excused only while they are listed.
 FIRST_STALL = "the first stall of a bounded node drops the messages within its bounds"
+DEAD_MAP = "a dead map that a DDS bridge is copying pushes out live messages"
+FALSE_LOSS = "a bounded subscription counts the history for another subscription as lost"
+ENDED_STREAM = "why cannot tell that a stream to a remote subscription has ended"
+
+#: The words with which a log explains a loss by a shortage of memory.
+MEMORY_CAUSES = ["shared memory was short", "before its filter saw them"]
 
 
 class Fault(Exception):
@@ -55,10 +61,27 @@ def reader_depth(combination: Combination) -> float:
 
 
 def may_be_shed(combination: Combination, phase: Phase, later: int) -> bool:
-    """Only the burst of the trouble exceeds the bound. The repetitions of a bridge count towards that bound."""
-    if not combination.sheds or phase is not Phase.TROUBLE:
-        return False
-    return later >= BOUND or bool(combination.bridges) or FIRST_STALL in EXPECTED_FAILURES
+    """Only the burst of the trouble exceeds the bound."""
+    return combination.sheds and phase is Phase.TROUBLE and later >= BOUND
+
+
+def may_keep_dead_map(combination: Combination, phase: Phase) -> bool:
+    """Whether the known fault DEAD_MAP can occur."""
+    return phase is Phase.TROUBLE and combination.trouble == "dead-map" and "dds" in combination.bridges
+
+
+def excuse_dead_map(combination: Combination, phase: Phase) -> bool:
+    """For a caller that has met a shortage of memory which the combination does not have."""
+    return may_keep_dead_map(combination, phase) and EXPECTED_FAILURES.excuse(DEAD_MAP)
+
+
+def known_fault(combination: Combination, phase: Phase, later: int, burst: int) -> str:
+    """The title of a fault by which a required message of a burst of this length can become a counted loss, or ""."""
+    if _is_current_state(combination, later):
+        return ""
+    if may_keep_dead_map(combination, phase):
+        return DEAD_MAP
+    return FIRST_STALL if may_be_shed(combination, phase, burst - 1) else ""
 
 
 def is_lossless_run(combination: Combination) -> bool:
@@ -68,10 +91,6 @@ def is_lossless_run(combination: Combination) -> bool:
 
 def is_short_of_memory(combination: Combination, phase: Phase) -> bool:
     if phase is Phase.TROUBLE and combination.trouble == "full-memory":
-        return True
-    # A DDS bridge may be in the middle of copying the map, and law 7 leaves what a thread is reading. In the scene
-    # `dds-dead-map` the bridge has not begun, and nothing may be lost.
-    if phase is Phase.TROUBLE and combination.trouble == "dead-map" and "dds" in combination.bridges:
         return True
     return combination.memory == "64MB" and combination.size == "8MB"
 
@@ -127,9 +146,17 @@ def duty(combination: Combination, phase: Phase, number: int, later: int) -> Dut
     return _duty_of_kept(combination, phase, later)
 
 
-def history_may_have_given_way(combination: Combination, later: int) -> bool:
-    """After the trouble: a KEEP_LAST history gives way before a publish fails, except for its newest message."""
-    return is_short_of_memory(combination, Phase.TROUBLE) and combination.depth != "all" and later > 0
+def history_may_give_way(combination: Combination, later: int) -> bool:
+    """Whether a shortage of memory may remove a message from a history.
+
+    DDS 1.4 allows that for KEEP_LAST: a writer that is out of resources may discard samples as long as one remains of
+    each instance (2.2.2.4.2.11), and it only attempts to keep its depth (2.2.3.18)."""
+    return combination.depth != "all" and later > 0
+
+
+def _is_current_state(combination: Combination, later: int) -> bool:
+    source_lives = combination.has_lasting_publisher and combination.trouble != "killed-source"
+    return wants_history(combination) and source_lives and later == 0
 
 
 def _duty_of_history(combination: Combination, later: int) -> Duty:
@@ -160,8 +187,7 @@ def _duty_of_kept(combination: Combination, phase: Phase, later: int) -> Duty:
         return unseen_duty if is_unseen else Duty.LOSSY
     if combination.size == "over-quota" and not is_unseen:
         return Duty.COUNTED
-    source_lives = combination.has_lasting_publisher and combination.trouble != "killed-source"
-    if wants_history(combination) and source_lives and later == 0 and combination.size != "over-quota":
+    if _is_current_state(combination, later) and combination.size != "over-quota":
         return Duty.REQUIRED
     if is_unseen:
         return unseen_duty
@@ -185,7 +211,7 @@ def possible_causes(combination: Combination) -> list[str]:
     if combination.sheds:
         causes.append("the file of SHOAL_CONFIG")
     if is_short_of_memory(combination, Phase.TROUBLE):
-        causes += ["shared memory was short", "before its filter saw them"]
+        causes += MEMORY_CAUSES
     if combination.bridges:
         causes.append("a bridge could not pass them on")
     if needs_running_source(combination):
@@ -198,6 +224,13 @@ class Promise:
     duty: Duty
     #: Messages of one publisher keep their order.
     publisher: int
+    #: The title of a listed fault, without which the message would have to arrive.
+    excuse: str = ""
+
+    def despite(self, title: str) -> "Promise":
+        """While this fault is listed, a required message may be counted as lost instead."""
+        is_excused = self.duty is Duty.REQUIRED and title in EXPECTED_FAILURES
+        return Promise(Duty.COUNTED, self.publisher, title) if is_excused else self
 
 
 @dataclasses.dataclass
@@ -237,6 +270,13 @@ class Ledger:
     def absent(self, arrivals: Sequence[tuple[int, bool]], duty: Duty) -> list[int]:
         seen = {number for number, _ in arrivals}
         return [number for number, promise in self.promises.items() if promise.duty is duty and number not in seen]
+
+    def excuse(self, arrivals: Sequence[tuple[int, bool]], title: str) -> list[int]:
+        """Returns the messages that this known fault has cost, and reports the fault if there are any."""
+        lost = sorted(number for number in self.absent(arrivals, Duty.COUNTED) if self.promises[number].excuse == title)
+        if lost:
+            EXPECTED_FAILURES.excuse(title)
+        return lost
 
     def to_count(self, arrivals: Sequence[tuple[int, bool]]) -> list[int]:
         """The absent messages that the reader's user has to be told about."""

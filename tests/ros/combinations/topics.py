@@ -6,10 +6,11 @@ from typing import Any
 
 from scenes.network import Host
 from support.case import IS_LONG
+from support.expected_failures import EXPECTED_FAILURES
 
 from . import model, payload, readers, troubles
 from .bystander import Bystander
-from .choices import BYTES
+from .choices import BOUND, BYTES
 from .model import Duty, Fault, Ledger, Phase, Promise
 from .readers import TOPIC, Reader, Subscription
 from .sources import Burst, Source
@@ -34,6 +35,10 @@ class TopicRun:
                              counts_only_gaps="dds" in self.combination.bridges)
         #: The reader may get the messages up to this one a second time.
         self.repeated = 0
+        #: At most so many messages of a history have crossed a bridge again, for a visitor or after a restart.
+        self.resent = 0
+        #: The numbers that were published during the trouble.
+        self.burst: list[int] = []
         self.bystander = Bystander(world)
         self.verdicts = Verdicts(world, TOPIC)
 
@@ -49,15 +54,16 @@ class TopicRun:
             self.reader = readers.start(self.world)
             self._settle(self.reader, self.ledger)
             if combination.durability == "mixed":
-                self._visit()
+                self._visit(Phase.BEFORE)
         if model.is_lossless_run(combination):
             self.source.members.append(self.reader.name)
         self._connect()
         self._send_and_settle()
         self._trouble()
         self._settle(self.reader, self.ledger)
+        self._check_losses_of_bridges()
         if model.is_latched(combination) and not self.source.node.was_killed:
-            self._visit()
+            self._visit(Phase.TROUBLE)
         if self.source.node.was_killed:
             self.source.restart()
         self._connect()
@@ -65,6 +71,7 @@ class TopicRun:
         if combination.restarts_dds_bridge and combination.has_lasting_publisher:
             self.world.wait(lambda: not self.world.is_logged(TOPIC, "may be lost") and "no bridge logs the restart")
         self.bystander.talk()
+        self._check_known_faults()
         self._check_losses_in_why()
         self._check_losses_in_log()
         if self.world.checks_verdicts:
@@ -91,18 +98,22 @@ class TopicRun:
         combination = self.combination
         may_refuse = model.may_refuse(combination, phase)
         may_lose = model.is_short_of_memory(combination, phase) or combination.bounds != "unbounded"
-        if burst.complaint and not may_refuse and not may_lose:
+        if burst.complaint and not may_refuse and not may_lose and not model.excuse_dead_map(combination, phase):
             raise Fault(f"the player has failed: {burst.complaint}")
         if burst.published != numbers and not may_refuse:
-            raise Fault(f"the source could not publish: {self.source.node.errors().splitlines()[-1:]}")
+            if not (model.promises_many(combination) and model.excuse_dead_map(combination, phase)):
+                raise Fault(f"the source could not publish: {self.source.node.errors().splitlines()[-1:]}")
+        if phase is Phase.TROUBLE:
+            self.burst = burst.published
         for later, number in enumerate(reversed(burst.published)):
-            duty = model.duty(combination, phase, number, later)
-            if burst.complaint and combination.is_player and duty is not Duty.FORBIDDEN:
-                duty = Duty.OPTIONAL
-            elif model.is_lossless_run(combination) and not burst.complaint and duty is Duty.COUNTED:
+            promise = Promise(model.duty(combination, phase, number, later), self.source.publisher)
+            promise = promise.despite(model.known_fault(combination, phase, later, len(burst.published)))
+            if burst.complaint and combination.is_player and promise.duty is not Duty.FORBIDDEN:
+                promise = Promise(Duty.OPTIONAL, promise.publisher)
+            elif model.is_lossless_run(combination) and not burst.complaint and promise.duty is Duty.COUNTED:
                 # A lock-step run that has lost a message must not end well.
-                duty = Duty.REQUIRED
-            self.ledger.promises[number] = Promise(duty, self.source.publisher)
+                promise = Promise(Duty.REQUIRED, promise.publisher)
+            self.ledger.promises[number] = promise
 
     def _connect(self) -> None:
         """Makes sure that the reader is matched. Across a bridge, only a message that has arrived shows that."""
@@ -121,7 +132,8 @@ class TopicRun:
         sent: list[int] = []
         with self.source.lasting_publisher():
             self.world.repeat(greet, has_arrived, "no short message reaches the reader")
-            # A DDS writer can deliver before its bridge has seen the reader, but a publisher that ends at once cannot.
+            # On Fast DDS too, a publisher that ends before it has a subscription delivers nothing, and nobody counts
+            # that. An arrival does not show the match: a DDS writer can deliver before its bridge has seen the reader.
             if not self.combination.has_lasting_publisher and self.combination.place == "dds":
                 self.world.wait(lambda: not self.source.node.call("subscriptions") and "the source has no subscription")
 
@@ -132,6 +144,8 @@ class TopicRun:
         if combination.restarts_dds_bridge and combination.reader_is_on_dds and model.wants_history(combination):
             # For DDS, the next bridge is a restarted publisher.
             self.repeated = numbers[0] - 1
+        if trouble == "restarted-bridge":
+            self._expect_history_again()
         stopped = None
         if trouble == "stopped-reader":
             stopped = self.reader.process
@@ -154,10 +168,11 @@ class TopicRun:
         self.bystander.need_memory()
         if trouble == "stopped-reader" and not combination.source.startswith("lock-step"):
             self.verdicts.expect(self.world.reader_host, DO_NOT_ARRIVE, "the reader is stopped")
+        elif trouble in ("stopped-source", "killed-source") and combination.source == "short-lived":
+            self._settle(self.reader, self.ledger)
+            self._check_verdict_without_publisher(self.world.source_host)
         elif trouble in ("stopped-source", "killed-source"):
-            # A short-lived publisher was closed in order before the trouble, and its messages have arrived.
-            allowed = (*DO_NOT_ARRIVE, "cannot-tell") if combination.source == "short-lived" else DO_NOT_ARRIVE
-            self.verdicts.expect(self.world.source_host, allowed, f"the trouble is {trouble}")
+            self.verdicts.expect(self.world.source_host, DO_NOT_ARRIVE, f"the trouble is {trouble}")
         if trouble == "stopped-reader":
             self.reader.process.resume()
         elif trouble == "stopped-source":
@@ -169,8 +184,8 @@ class TopicRun:
             self._settle(self.reader, self.ledger)
             self.source.node.kill()
 
-    def _visit(self) -> None:
-        """A latched subscription joins next to the reader. It gets the history, and the reader gets nothing twice."""
+    def _visit(self, phase: Phase) -> None:
+        """A latched subscription joins after this phase. It gets the history, and the reader gets nothing twice."""
         if not self.combination.has_lasting_publisher:
             return
         visit = dataclasses.replace(self.combination, reader="plain", durability="latched", bounds="unbounded")
@@ -180,12 +195,22 @@ class TopicRun:
             # A filtered reader may not have waited for the newest message, so its host may still have an older one.
             if duty is Duty.FORBIDDEN and visit.bridges and self.combination.reader == "filtered":
                 duty = Duty.OPTIONAL
-            if duty is Duty.REQUIRED and model.history_may_have_given_way(visit, later):
-                duty = Duty.COUNTED
-            ledger.promises[number] = Promise(duty, 0)
+            promise = Promise(duty, 0)
+            if duty is Duty.REQUIRED and model.history_may_give_way(visit, later):
+                if model.is_short_of_memory(visit, phase):
+                    promise = Promise(Duty.COUNTED, 0)
+                elif model.may_keep_dead_map(visit, phase):
+                    promise = promise.despite(model.DEAD_MAP)
+            ledger.promises[number] = promise
+        self._expect_history_again()
         visitor = Subscription(self.world, "visitor", "plain", latched=True)
         self._settle(visitor, ledger)
+        ledger.excuse(visitor.arrivals(), model.DEAD_MAP)
         visitor.process.kill()
+
+    def _expect_history_again(self) -> None:
+        if self.combination.bridges and model.is_latched(self.combination):
+            self.resent += len(self.ledger.promises)
 
     def _settle(self, reader: Reader, ledger: Ledger) -> None:
         """Waits until every message so far has arrived or is accounted for."""
@@ -197,22 +222,53 @@ class TopicRun:
             may_overflow = self.combination.reader_is_on_dds and self.combination.reliability == "best-effort"
             if may_overflow and lost >= OVERFLOWED_COUNT:
                 lost = len(ledger.to_count(arrivals))
-            if self.combination.sheds and self.combination.bridges and "(at most " in reader.process.errors():
-                # Bounds also skip the repetitions of a history.
-                lost = min(lost, len(ledger.promises.keys() - {number for number, _ in arrivals}))
+            surplus = lost - len(ledger.promises.keys() - {number for number, _ in arrivals})
+            is_bounded = reader is self.reader and self.combination.sheds
+            if is_bounded and 0 < surplus <= self.resent and EXPECTED_FAILURES.excuse(model.FALSE_LOSS):
+                lost -= surplus
             for fault in ledger.faults(arrivals, lost):
                 raise Fault(f"at the {reader.name}, {fault}")
             owed = ledger.owed(arrivals, lost)
             # DDS does not carry a count of losses to a reader.
             is_out_of_reach = self.combination.place == "dds"
             if owed and ledger.to_count(arrivals) and is_out_of_reach:
-                owed = ledger.owed(arrivals, lost + self.world.dropped_by_bridges(TOPIC))
+                owed = ledger.owed(arrivals, lost + sum(least for least, _ in self.world.losses_of_bridges(TOPIC)))
             return owed and f"at the {reader.name}, {owed}"
 
         self.world.wait(missing)
         # Only now, because a call wakes the node, and would hide a lost wake-up.
         reader.drain()
         self.world.wait(missing)
+
+    def _check_losses_of_bridges(self) -> None:
+        """Checks both ends of the range in a status. A bridge also counts for other readers, so there must be none."""
+        combination = self.combination
+        if combination.place != "dds" or combination.trouble == "killed-reader" or self.resent:
+            return
+        sent = len(self.ledger.promises)
+        absent = sent - len({number for number, _ in self.reader.arrivals()})
+        for least, most in self.world.losses_of_bridges(TOPIC):
+            if least > absent or most > sent:
+                raise Fault(f"a bridge counts {least} to {most} lost messages, but {absent} of {sent} have not arrived")
+
+    def _check_known_faults(self) -> None:
+        arrivals = self.reader.arrivals()
+        self.ledger.excuse(arrivals, model.DEAD_MAP)
+        if lost := self.ledger.excuse(arrivals, model.FIRST_STALL):
+            # The stall leaves one gap, which begins beyond the bounds. A filter may have queued the first messages.
+            first = lost[0] if self.combination.reader == "filtered" else self.burst[-BOUND - 1]
+            if any(first <= number <= lost[-1] for number, _ in arrivals):
+                raise Fault(f"messages {lost} were within the bounds, and no stall explains their loss")
+
+    def _check_verdict_without_publisher(self, host: Host) -> None:
+        """The publisher was closed in order. The stock `ros2 topic pub --once` and `--times` deliver a few messages and
+        end in the same way, with success. So a few messages are no evidence of a fault, but an ended stream is."""
+        has_few = 0 < len(self.reader.arrivals()) < STREAM_MESSAGES and not self.combination.is_tool
+        is_known = self.combination.place == "zenoh" and model.ENDED_STREAM in EXPECTED_FAILURES
+        answer = self.verdicts.expect(host, DO_NOT_ARRIVE, "the publisher has ended",
+                                      by_cause={"ended": ("cannot-tell",)} if has_few or is_known else None)
+        if answer and answer["verdict"] not in DO_NOT_ARRIVE and not has_few:
+            EXPECTED_FAILURES.excuse(model.ENDED_STREAM)
 
     def _check_verdict(self) -> None:
         """All has settled. In two of three combinations, a tool watches the topic beside the reader."""
@@ -231,10 +287,7 @@ class TopicRun:
             world.wait(lambda: "_shoal_echo" not in world.shoal(host, "ls", "--json").output() and "echo is missing")
         if not combination.has_lasting_publisher:
             if not combination.bridges:
-                # A script may publish a few messages and end, which is no fault.
-                may_be_script = 0 < len(self.reader.arrivals()) < STREAM_MESSAGES
-                ended = (*DO_NOT_ARRIVE, "cannot-tell") if may_be_script else DO_NOT_ARRIVE
-                self.verdicts.expect(host, ended, "the publisher has ended")
+                self._check_verdict_without_publisher(host)
             return
         arrived = {number for number, _ in self.reader.arrivals()}
         owed = [number for number, promise in self.ledger.promises.items() if promise.duty is not Duty.FORBIDDEN]
@@ -320,7 +373,10 @@ class TopicRun:
 
         self.world.wait(lambda: not lines() and f"the reader has lost {self.reader.lost()} messages, and logs none")
         for line in lines():
-            if not any(cause in line for cause in model.possible_causes(combination)):
+            if any(cause in line for cause in model.possible_causes(combination)):
+                continue
+            names_memory = any(cause in line for cause in model.MEMORY_CAUSES)
+            if not (names_memory and model.excuse_dead_map(combination, Phase.TROUBLE)):
                 raise Fault(f"the reader logs a cause that this combination does not have: {line}")
 
 
@@ -328,7 +384,8 @@ def burst_length(world: World) -> int:
     """More than a depth of 10. Of the largest messages: more than fit into 64 MB, or else a few."""
     combination = world.combination
     is_calm = combination.trouble == "none" and combination.bounds == "unbounded" and not combination.bridges
-    if is_calm and combination.source == "plain" and combination.size == "2kB" and model.has_back_pressure(combination):
+    has_room = combination.size == "2kB" and combination.memory == "ample"
+    if is_calm and has_room and combination.source == "plain" and model.has_back_pressure(combination):
         # Each of these has to arrive, so a rare loss shows too.
         return 1000
     if combination.size != "8MB":

@@ -132,15 +132,12 @@ class World:
         bridge.kill()
         return lambda: self._start_bridge(host, line)
 
-    def dropped_by_bridges(self, name: str) -> int:
-        """The upper bound that the status of the bridges shows for a topic."""
-        dropped = 0
-        for host in {host for host, _ in self.bridges.values()}:
-            line = host.inside(self.options.dds_bridge, "--status", "--json")
-            done = subprocess.run(line, env=os.environ | self._variables(host), stdout=subprocess.PIPE, check=False)
-            for status in json.loads(done.stdout or "[]"):
-                dropped += sum(it["dropped"] + it["unknown"] for it in status["topics"] if it["name"] == name)
-        return dropped
+    def losses_of_bridges(self, name: str) -> list[tuple[int, int]]:
+        """The range of lost messages of a topic, as the status of each of the robot's bridges shows it."""
+        line = self.robot.inside(self.options.dds_bridge, "--status", "--json")
+        done = subprocess.run(line, env=os.environ | self._variables(self.robot), stdout=subprocess.PIPE, check=False)
+        topics = [topic for status in json.loads(done.stdout or "[]") for topic in status["topics"]]
+        return [(it["dropped"], it["dropped"] + it["unknown"]) for it in topics if it["name"] == name]
 
     def is_logged(self, name: str, words: str, host: Host | None = None) -> bool:
         """Whether a bridge has logged these words about a name: on this host, or by default on any."""

@@ -21,10 +21,12 @@ import re
 import signal
 import subprocess
 import time
+from pathlib import Path
 from typing import Any, Callable, Sequence
 
 from support import system
 from support.case import case
+from support.expected_failures import EXPECTED_FAILURES
 from support.process import Process
 from support.timing import PATIENCE
 
@@ -306,6 +308,34 @@ def check_history(one: Agent, host: Host, topic: str) -> None:
     other.do("subscribe", topic, deep)
     other.expect([[8, 9, 10]], "received", topic)
     other.program.finish()
+
+
+@case("dds-bounded-reader")
+def bounded_reader(stage: Stage) -> None:
+    """The history that crosses for a late joiner is no loss for a subscription with bounds that has every message."""
+    robot, laptop, _ = robot_and_laptop(stage)
+    start_bridge(stage, robot)
+    config = Path(stage.work, "bounds.toml")
+    config.write_text('[topics."/log"]\nmessages = 5\nwhen-behind = "shed"\n')
+    bounded = Agent(stage, robot, "bounded", {"SHOAL_CONFIG": str(config)})
+    talker, other = Agent(stage, laptop, "talker"), Agent(stage, robot, "other")
+    qos, numbers = LATCHED | {"depth": 10}, list(range(10))
+    connect(talker, bounded, "/log", qos)
+    other.do("subscribe", "/log", qos)
+    talker.expect(2, "matched", "/log")
+    for number in numbers[:-1]:
+        send(talker, bounded, "/log", number)
+    # The subscription is one message behind when the history comes.
+    bounded.program.stop()
+    talker.do("publish", "/log", numbers[-1])
+    other.expect([numbers], "received", "/log")
+    other.do("subscribe", "/log", qos)
+    other.expect([numbers] * 2, "received", "/log")
+    bounded.program.resume()
+    bounded.expect([numbers], "received", "/log")
+    lost = bounded.do("lost", "/log")
+    stage.check(not lost, f"the subscription has got every message, but counts {lost} as lost")
+    stage.wrong = EXPECTED_FAILURES.judge("hosts dds-bounded-reader", stage.wrong)
 
 
 def check_liveliness(one: Agent, other: Agent, link: Link) -> None:

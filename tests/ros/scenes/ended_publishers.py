@@ -8,10 +8,13 @@ from collections.abc import Iterator
 from support import system
 from support.case import case
 from support.expected_failures import EXPECTED_FAILURES
+from support.timing import wait
 
-from .dds import LATCHED, Agent, robot_and_laptop, send, start_bridge
+from .dds import LATCHED, Agent, connect, robot_and_laptop, send, start_bridge, why
 from .network import Host
-from .stage import Stage
+from .stage import Stage, resident_memory
+
+MAP = 40_000_000
 
 
 @case("ended-publishers", cores=1)
@@ -65,31 +68,92 @@ def ended_behind_bridge(stage: Stage) -> None:
     stage.wrong = EXPECTED_FAILURES.judge("hosts ended-behind-bridge", stage.wrong)
 
 
+@case("ended-stream")
+def ended_stream(stage: Stage) -> None:
+    """`shoal why` answers No if a publisher has ended after a stream, also if its subscription is remote."""
+    def crossed() -> int:
+        return sum(topic["messages"] for topic in stage.status(robot)[0]["topics"] if topic["name"] == "/events")
+
+    robot, laptop = stage.host("robot"), stage.host("laptop")
+    stage.join(stage.link(robot, laptop))
+    talker, listener = Agent(stage, robot, "talker"), Agent(stage, laptop, "listener")
+    connect(talker, listener, "/events", {})
+    send(talker, listener, "/events", 0)
+    talker.expect(True, "is_flushed", "/events")
+    listener.program.stop()
+    with stalled_bridge(stage, robot):
+        talker.do("publish", "/events", *range(1, 12))
+        talker.program.finish()
+    stage.wait(lambda: crossed() < 12 and "the messages have not crossed")
+    listener.program.resume()
+    listener.expect([list(range(12))], "received", "/events")
+    answer = why(talker, "/events")
+    stage.check(answer.startswith("No"), f"after 12 messages, `shoal why` answers {answer}")
+    stage.wrong = EXPECTED_FAILURES.judge("hosts ended-stream", stage.wrong)
+
+
+class FullRobot:
+    """A robot with a DDS bridge and 64 MB of /dev/shm, in which a map server is killed while a lidar publishes."""
+
+    def __init__(self, stage: Stage) -> None:
+        self.stage = stage
+        self.host, laptop, _ = robot_and_laptop(stage)
+        self.host.configure("mount -o remount,size=64m /dev/shm")
+        start_bridge(stage, self.host)
+        self.server, self.lidar, self.mapper = (Agent(stage, self.host, name) for name in ("server", "lidar", "mapper"))
+        self.mapper.do("watch", "/scan", {"depth": 10})
+        self.lidar.do("publish_bytes", "/scan", 100, {"depth": 1})
+        self.mapper.expect([[100]], "received", "/scan")
+        self.server.do("publish_bytes", "/map", 100, LATCHED)
+        # A viewer that comes and goes shows that the bridge has found the map.
+        viewer = Agent(stage, laptop, "viewer")
+        viewer.do("watch", "/map", LATCHED)
+        viewer.expect([[100]], "received", "/map")
+        viewer.do("unsubscribe_oldest", "/map")
+        self.server.expect(0, "matched", "/map")
+
+    def check_scans_beside_dead_map(self) -> None:
+        folder = f"/proc/{self.host.pid}/root/dev/shm"
+        with open(f"{folder}/other-program", "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(folder).free - 500_000)
+        self.server.program.kill()
+        self.mapper.program.stop()
+        for _ in range(10):
+            self.lidar.do("publish_bytes", "/scan", 150_000)
+        self.mapper.program.resume()
+        dropped = 10 - self.mapper.do("received", "/scan")[0].count(150_000)
+        os.remove(f"{folder}/other-program")
+        self.stage.equal(self.mapper.do("lost", "/scan"), dropped, "the messages that are counted as lost")
+        self.stage.check(not dropped, f"{dropped} of 10 live messages were dropped for the map of a killed node")
+
+
 @case("dds-dead-map")
 def dead_map(stage: Stage) -> None:
     """In a full /dev/shm, the map of a killed node that no node subscribes to gives way before live messages."""
-    robot, laptop, _ = robot_and_laptop(stage)
-    robot.configure("mount -o remount,size=64m /dev/shm")
-    start_bridge(stage, robot)
-    server, lidar, mapper = (Agent(stage, robot, name) for name in ("server", "lidar", "mapper"))
-    mapper.do("watch", "/scan", {"depth": 10})
-    lidar.do("publish_bytes", "/scan", 100, {"depth": 1})
-    mapper.expect([[100]], "received", "/scan")
-    server.do("publish_bytes", "/map", 100, LATCHED)
-    # A viewer that comes and goes shows that the bridge has found the map.
-    viewer = Agent(stage, laptop, "viewer")
-    viewer.do("watch", "/map", LATCHED)
-    viewer.expect([[100]], "received", "/map")
-    viewer.do("unsubscribe_oldest", "/map")
-    server.expect(0, "matched", "/map")
-    with stalled_bridge(stage, robot):
-        server.do("publish_bytes", "/map", 40_000_000)
-        folder = f"/proc/{robot.pid}/root/dev/shm"
-        with open(f"{folder}/other-program", "wb") as file:
-            os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(folder).free - 500_000)
-        server.program.kill()
-        for _ in range(10):
-            lidar.do("publish_bytes", "/scan", 150_000)
-        dropped = 10 - mapper.do("received", "/scan")[0].count(150_000)
-        os.remove(f"{folder}/other-program")
-    stage.check(not dropped, f"{dropped} of 10 live messages were dropped, and the map of a killed node was kept")
+    robot = FullRobot(stage)
+    with stalled_bridge(stage, robot.host):
+        robot.server.do("publish_bytes", "/map", MAP)
+        robot.check_scans_beside_dead_map()
+
+
+@case("dds-half-copied-map")
+def half_copied_map(stage: Stage) -> None:
+    """The same as `dds-dead-map`, but the bridge is in the middle of copying the map."""
+    is_copying = False
+    while not is_copying:
+        stage.close()
+        robot = FullRobot(stage)
+        [worker] = stage.workers()
+        with stalled_bridge(stage, robot.host):
+            before = resident_memory(worker, "RssShmem")
+            robot.server.do("publish_bytes", "/map", MAP)
+            os.kill(worker, signal.SIGCONT)
+            wait(lambda: resident_memory(worker, "RssShmem") < before + MAP / 20 and "the bridge does not read the map",
+                 pauses=(0.0005, 0.0005))
+            os.kill(worker, signal.SIGSTOP)
+            for thread in os.listdir(f"/proc/{worker}/task"):
+                system.wait_for_state(int(thread), "T")
+            is_copying = MAP / 20 <= resident_memory(worker, "RssShmem") - before < 0.9 * MAP
+            if is_copying:
+                robot.check_scans_beside_dead_map()
+    stage.wrong = EXPECTED_FAILURES.judge("hosts dds-half-copied-map", stage.wrong)

@@ -27,13 +27,20 @@ class Conditions(NamedTuple):
 
 
 class Direction:
-    def __init__(self, source: int, destination: int) -> None:
+    def __init__(self, source: int, destination: int, seed: int) -> None:
         self.source = source
         self.destination = destination
         #: Each packet with the time of its arrival.
         self.on_the_way: collections.deque[tuple[float, bytes]] = collections.deque()
         #: When the bottleneck has sent all that it has queued.
         self.idle_at = 0.0
+        self.seed = seed
+        self.restart()
+
+    def restart(self) -> None:
+        """After a change of the conditions, each run loses the packets at the same positions, with the same jitter."""
+        self.random = random.Random(self.seed)
+        self.since = time.monotonic()
 
     def receive(self, conditions: Conditions) -> None:
         while True:
@@ -47,12 +54,12 @@ class Direction:
                 if (self.idle_at - now) * bytes_per_second + len(packet) > conditions.queue_bytes:
                     continue
                 self.idle_at += len(packet) / bytes_per_second
-            if random.random() >= conditions.loss:
+            if self.random.random() >= conditions.loss:
                 self.on_the_way.append((self.idle_at + self.delay(conditions, now), packet))
 
     def delay(self, conditions: Conditions, now: float) -> float:
-        """All routers have the same jitter at the same time. No packet overtakes another."""
-        share = int(now * 5) * 2654435761 % 2**32 / 2**32
+        """No packet overtakes another."""
+        share = int((now - self.since) * 5) * 2654435761 % 2**32 / 2**32
         return conditions.round_trip / 2 + share * conditions.jitter
 
     def deliver(self) -> None:
@@ -62,7 +69,7 @@ class Direction:
 
 def route(one: int, other: int) -> None:
     conditions = Conditions()
-    directions = [Direction(one, other), Direction(other, one)]
+    directions = [Direction(one, other, seed=1), Direction(other, one, seed=2)]
     for device in (one, other):
         os.set_blocking(device, False)
     while True:
@@ -78,6 +85,8 @@ def route(one: int, other: int) -> None:
             if not (line := sys.stdin.readline()):
                 return
             conditions = Conditions(*json.loads(line))
+            for direction in directions:
+                direction.restart()
             print("true", flush=True)
 
 

@@ -208,5 +208,9 @@ class Stage(Trial):
 
 def own_memory(pid: int) -> int:
     """The resident bytes of a process, without its program file and shared memory."""
+    return resident_memory(pid, "RssAnon")
+
+
+def resident_memory(pid: int, field: str) -> int:
     with open(f"/proc/{pid}/status") as status:
-        return next(int(line.split()[1]) * 1024 for line in status if line.startswith("RssAnon:"))
+        return next(int(line.split()[1]) * 1024 for line in status if line.startswith(f"{field}:"))

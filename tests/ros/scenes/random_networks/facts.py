@@ -156,7 +156,7 @@ def check_links(network: Network, reports: Reports) -> Iterator[str]:
         is_too_long = round_trip is not None and round_trip > most and not conditions.loss and network.event == NOTHING
         if is_too_long or round_trip is not None and round_trip < least:
             yield f"{reports.host} reports a round trip of {round_trip:.3f} s, not {least:.3f} to {most:.3f} s"
-        if round_trip is not None and abs(link["clock_ahead_seconds"] or 0) > round_trip / 2 + BUSY_CPU:
+        if round_trip is not None and abs(link["clock_ahead_seconds"] or 0) > round_trip / 2:
             yield f"all hosts have one clock, but {reports.host} reports {link}"
     if network.event not in (REBOOT, KILLED_VIEWER) and reports.host == "robot":
         nodes = len(network.viewers) + ("dds" in reports.status and network.has_local_viewer)

@@ -1,4 +1,5 @@
 """A random network, and the traffic on it. A laptop drives a robot, and gets its odometry and its camera."""
+import math
 import random
 from typing import NamedTuple
 
@@ -76,6 +77,17 @@ class Network(NamedTuple):
         """The share of the link that the images take with a copy for each viewer."""
         copies = len(self.viewers) + (self.event == KILLED_VIEWER)
         return self.camera.size * self.camera.rate * copies / (self.conditions.megabits * 125_000)
+
+    @property
+    def is_too_lossy_for_tcp(self) -> bool:
+        """Whether TCP's window is too small for the images after a loss has halved it."""
+        link = self.conditions
+        if not link.loss:
+            return False
+        round_trip = link.round_trip + link.jitter + 0.1 * (self.event == LONGER_ROUTE)
+        # The window grows by a segment in each round trip, from this size to twice as much.
+        window = 1448 * math.sqrt(2 / (3 * link.loss))
+        return window / round_trip < min(self.camera.size * self.camera.rate, link.megabits * 125_000)
 
     def __str__(self) -> str:
         link, camera = self.conditions, self.camera
