@@ -11,7 +11,6 @@ from typing import Callable
 from support.case import ALONE, case
 from support.process import Process
 from support.target import at_least, at_most
-from support.timing import slowed
 
 from .dds import Agent, crossed, robot_and_laptop, running_link, start_bridge
 from .network import Host
@@ -30,7 +29,7 @@ VIEWER_GOAL = 1.1
 VIEWER_LIMITS = {64: 3, 64 << 10: 10}
 
 #: The limit for round trips is in µs, because their p99 without a viewer varies too much for a ratio.
-VIEWER_ROUND_TRIP_LIMIT = slowed(600)
+VIEWER_ROUND_TRIP_LIMIT = 600
 
 #: The messages per second of the role `source`. The other roles send as fast as they can.
 RATE = 1000

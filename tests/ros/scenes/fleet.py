@@ -4,7 +4,6 @@ import time
 from support.case import ALONE, case
 from support.process import Process
 from support.target import at_most
-from support.timing import slowed
 
 from .network import Host, Link
 from .stage import Stage, own_memory
@@ -14,7 +13,7 @@ TOPICS_OF_A_NODE = 5
 NODES_OF_A_ROBOT = 10
 
 #: The target for the seconds from the return of a link until every topic has a message from after that.
-CURRENT = at_most(slowed(5), limit=slowed(7))
+CURRENT = at_most(5, limit=7)
 
 #: From the first third of the outages to the last, a bridge may grow by this factor and these bytes.
 GROWTH, SLACK = 1.2, 8e6

@@ -4,7 +4,6 @@ from typing import Any, Callable
 
 from support.case import ALONE, case
 from support.target import at_most
-from support.timing import slowed
 
 from .dds import robot_and_laptop, running_link, start_bridge
 from .network import Link
@@ -14,7 +13,7 @@ from .stage import Stage
 RATE = 50
 
 #: The target for the 99th percentile of their age on the slow link, in ms.
-SAME_LINK_TARGET = at_most(slowed(150))
+SAME_LINK_TARGET = at_most(150)
 
 #: The same on the cable, as multiples of the control's. That is about 1 ms, so noise alone can miss the goal.
 CABLE_GOAL = 2
