@@ -65,7 +65,8 @@ def write_mcap(path: Path, plan: Plan, topics: list[Topic], messages: list[Messa
         if plan.damage == "attachment":
             writer.add_attachment(0, 0, "camera.yaml", "text/yaml", ATTACHMENT)
         writer.finish()
-    # As in rosbag2, the summary has a checksum even if the chunks have none. This writer has one switch for both.
+    # rosbag2_storage_mcap sets `noChunkCRC` by default, but `noSummaryCRC` only in its preset without chunks. So the
+    # summary has a checksum even if the chunks have none. This writer has one switch for both.
     data = path.read_bytes()
     (summary,) = struct.unpack_from("<Q", data, len(data) - 28)
     path.write_bytes(data[:-12] + struct.pack("<I", zlib.crc32(data[summary:-12])) + data[-8:])

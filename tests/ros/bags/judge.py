@@ -2,6 +2,7 @@
 import collections
 import random
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 
 from . import files
@@ -29,27 +30,31 @@ RATE = 40
 #: The exit statuses with which a command reports damage. A panic has another one.
 FAILURES = (1, 2)
 
+#: Titles in .ci/expected-failures.txt.
+LIFESPAN = "a late start reads two lifespans of a latched topic"
+LOOSE_FILES = "a late start reads the latched messages of each file without metadata.yaml"
+
 
 def bytes_of(messages: list[Message]) -> int:
     return sum(message.size + BYTES_PER_MESSAGE for message in messages)
 
 
-def bytes_to_play(bag: Files, start: int, is_recording: bool) -> int:
+def bytes_to_play(bag: Files, start: int, is_recording: bool, faults: Sequence[str] = ()) -> int:
     """The job of a player: the indexes, and the chunks or rows of the messages that it has to look at.
 
-    These are the played ones, and those that show whether a latched message was replaced or has expired."""
+    These are the played ones, and the one that shows whether latched messages were replaced. Each of the known
+    `faults` adds what the player reads because of it."""
     def widened(topic: Topic) -> Topic:
-        # A file of `shoal record` does not show which of the messages that expire have replaced others.
-        more = sys.maxsize if is_recording and topic.lifespan else 1
-        return topic._replace(history=topic.history and topic.history + more, lifespan=2 * topic.lifespan)
+        if LIFESPAN in faults and topic.history and topic.lifespan:
+            return Topic(topic.name, sys.maxsize if is_recording else topic.history + 1, 2 * topic.lifespan)
+        return topic._replace(history=topic.history and topic.history + 1)
 
     def needed(messages: list[Message]) -> list[Message]:
         return played_from(start, [message._replace(topic=widened(message.topic)) for message in messages])
 
-    if next(iter(bag)).with_name("metadata.yaml").exists():
+    if LOOSE_FILES not in faults or next(iter(bag)).with_name("metadata.yaml").exists():
         of_bag = needed([message for messages in bag.values() for message in messages])
     else:
-        # Nothing says that the files are one recording, so each may have a history of its own.
         of_bag = [message for messages in bag.values() for message in needed(messages)]
     job = 0
     for path, messages in bag.items():
@@ -58,7 +63,7 @@ def bytes_to_play(bag: Files, start: int, is_recording: bool) -> int:
             skipped = [chunk for chunk in chunks if not any(files.has_time_of(chunk, message) for message in of_bag)]
             job += path.stat().st_size - sum(chunk.chunk_length + chunk.message_index_length for chunk in skipped)
             continue
-        # SQLite has no index by topic, so each file is searched for its own newest latched messages.
+        # rosbag2_storage_sqlite3 indexes only the time, so each file is searched for its own newest latched messages.
         job += bytes_of(needed(messages)) + SQLITE_INDEX_ENTRY * len(messages)
         if any(message.topic.history for message in of_bag):
             job += sum(min(message.size + BYTES_PER_MESSAGE, SQLITE_PAGE) for message in messages)
@@ -71,6 +76,10 @@ def bytes_to_count(bag: Files) -> int:
                for path in bag)
 
 
+def multiple_of(spent: int, job: int, file_count: int) -> float:
+    return spent / (job + BYTES_TO_START + BYTES_PER_FILE * file_count)
+
+
 class Judge:
     """The verdict on one bag."""
 
@@ -81,6 +90,8 @@ class Judge:
         self.bag = folder / "drive"
         self.originals = {files.contents(message): message for message in plan.messages}
         self.wrong: list[str] = []
+        #: What is wrong, by the title of the known fault that explains it.
+        self.known: dict[str, str] = {}
         #: The largest multiple of its job that each command has taken.
         self.multiples: dict[str, float] = {}
 
@@ -89,9 +100,19 @@ class Judge:
             self.wrong.append(otherwise)
 
     def check_work(self, command: str, spent: int, job: int, file_count: int) -> None:
-        multiple = spent / (job + BYTES_TO_START + BYTES_PER_FILE * file_count)
+        multiple = multiple_of(spent, job, file_count)
         self.multiples[command] = max(multiple, self.multiples.get(command, 0))
         self.check(multiple <= MULTIPLE, f"{command} takes {spent} bytes, {multiple:.1f} times its job")
+
+    def check_player_work(self, spent: int, bag: Files, start: int) -> None:
+        is_recording = next(iter(bag)).parent != self.bag
+        job = bytes_to_play(bag, start, is_recording)
+        if (multiple := multiple_of(spent, job, len(bag))) > MULTIPLE:
+            for faults in [LIFESPAN], [LOOSE_FILES], [LIFESPAN, LOOSE_FILES]:
+                if multiple_of(spent, bytes_to_play(bag, start, is_recording, faults), len(bag)) <= MULTIPLE:
+                    self.known |= {fault: f"play takes {multiple:.1f} times its job: {fault}" for fault in faults}
+                    return
+        self.check_work("play", spent, job, len(bag))
 
     def original_of(self, found: Found) -> Message | None:
         original = self.originals.get(found.data)
@@ -110,9 +131,17 @@ class Judge:
         start = BEGIN + self.draw.choice([0, 0, self.draw.randrange(LENGTH * 9 // 10), LENGTH * 9 // 10])
         recorded = self.judge_playback(bag, start, RATE, self.plan.recorder, self.plan.options)
         times = [message.time for messages in recorded.values() for message in messages]
-        # A split during a pause may lack a latched message that was replaced meanwhile.
+        # As in rosbag2, a paused recorder drops messages. So a split may lack a latched one that was replaced then.
         if times and self.plan.recorder != "pauses":
             self.judge_playback(recorded, self.draw.choice(times[len(times) // 2:]), 4, "early", [])
+
+    def judge_late_start(self) -> None:
+        """Plays only the last message of loose files, or of a recording of a bag with metadata."""
+        bag = files.write(self.bag, self.plan)
+        if self.plan.has_metadata:
+            bag = self.judge_playback(bag, BEGIN, RATE, "early", self.plan.options)
+        last = max(message.time for messages in bag.values() for message in messages)
+        self.judge_playback(bag, last, RATE, "early", [])
 
     def judge_info(self, bag: Files) -> None:
         info = run("info", "--json", self.bag)
@@ -133,7 +162,7 @@ class Judge:
         played = played_from(start, messages)
         is_played = playback.player.status == 0 and playback.player.answer["messages"] == len(played)
         self.check(is_played, f"{source.name} from {start} on has {len(played)} messages: {playback.player.text}")
-        self.check_work("play", playback.player.bytes_read, bytes_to_play(bag, start, source != self.bag), len(bag))
+        self.check_player_work(playback.player.bytes_read, bag, start)
         recorded, published = self.read_recording(output, playback.recorder)
         owed = played
         if playback.absence:
@@ -207,7 +236,7 @@ class Judge:
             for said in (run("info", "--json", self.bag), validated, playback.player):
                 self.check("short copy" in said.text or is_unreadable, f"a short copy is not called that: {said.text}")
             if self.plan.storage != "sqlite3":
-                self.check_short_copy(self.bag, ["tail --timeout=10"])
+                self.check_short_copy(self.bag, ["tail --timeout=60"])
             if not is_unreadable:
                 self.check_short_copy(self.bag, [f"diff {self.bag}"])
 

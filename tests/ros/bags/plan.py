@@ -99,6 +99,16 @@ def draw_plan(draw: random.Random) -> Plan:
                 options)
 
 
+def late_start_plans() -> list[Plan]:
+    """A map that is often replaced: once with a lifespan, and once in loose files."""
+    def maps(lifespan: int) -> list[Message]:
+        sent = steady(Topic("/map", 1, lifespan), 200, 160_000)
+        return [Message(number, topic, BEGIN + time, size) for number, (time, topic, size) in enumerate(sent)]
+    plan = Plan(maps(3600 * SECOND), "none", has_chunk_checksums=True, file_count=1, has_metadata=True,
+                has_wrong_file_counts=False, damage="", recorder="early", options=["--max-size=500K"])
+    return [plan, plan._replace(messages=maps(0), file_count=20, has_metadata=False)]
+
+
 def played_from(start: int, messages: list[Message]) -> list[Message]:
     """What a playback from this log time on has to publish."""
     latched = []

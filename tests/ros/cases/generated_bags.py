@@ -2,6 +2,7 @@
 import json
 
 from support.case import IS_LONG, Trial, case, scaled
+from support.expected_failures import EXPECTED_FAILURES
 
 from cases.captures import run
 
@@ -12,8 +13,17 @@ def each_message_of_a_generated_bag_is_intact_or_counted(t: Trial) -> None:
     count = scaled(500) if IS_LONG else scaled(150)
     verdicts = [json.loads(line) for line in run("judge_bags.py", t.work, str(t.seed), str(count)).splitlines()]
     t.equal(len(verdicts), count, "the number of verdicts")
-    t.wrong += [what for verdict in verdicts for what in verdict["wrong"]]
+    for verdict in verdicts:
+        t.wrong += verdict["wrong"]
+        t.wrong += [what for title, what in verdict["known"].items() if not EXPECTED_FAILURES.excuse(title)]
     t.note(f"{count} bags, {sum(verdict['is_damaged'] for verdict in verdicts)} of them damaged")
     for command in ("info", "play", "record"):
         largest = max(verdict["multiples"].get(command, 0) for verdict in verdicts)
         t.note(f"{command} took up to {largest:.1f} times its job")
+
+
+@case("late-start", shm="64m", interop=True)
+def a_late_start_reads_only_the_newest_latched_messages(t: Trial) -> None:
+    for verdict in map(json.loads, run("judge_bags.py", t.work).splitlines()):
+        t.wrong += [*verdict["wrong"], *verdict["known"].values()]
+    t.wrong = EXPECTED_FAILURES.judge("cases late-start", t.wrong)
