@@ -11,6 +11,8 @@ from geometry_msgs.msg import PointStamped
 from rclpy.action import ActionClient, ActionServer, GoalResponse
 from rclpy.duration import Duration
 from rclpy.executors import MultiThreadedExecutor, SingleThreadedExecutor
+from robots.judge import LATE, STUCK
+from robots.times import SECOND, TimedGroup, Times
 from rosgraph_msgs.msg import Clock
 from std_msgs.msg import Header
 from support import ros, system
@@ -19,16 +21,22 @@ from support.process import Me
 from support.ros import EmptySrv, Int32
 from support.shoal import run
 from support.target import at_most
-from support.timing import PATIENCE, slowed
+from support.timing import PATIENCE, wait
 from test_msgs.action import Fibonacci
 
-from cases.troubles import start
+from cases.troubles import fall_behind, publish_for_ever, start
 
 #: The seconds that are planted in one node of a chain.
 PLANTED = 0.02
 
 #: For each hop, the most milliseconds from the publish before it to the end of its own, as its relay has measured.
 LONGEST_HOPS = system.shared_numbers(10)
+
+#: For each hop, how many messages its relay has passed on and measured.
+FORWARDED = system.shared_numbers(10)
+
+#: The seconds for which a node blocks its thread. That is longer than a measurement, and than STUCK.
+STALL = 2.5
 
 BEGIN = time.monotonic()
 
@@ -49,8 +57,8 @@ def awaited(is_there: Callable[[Any], bool], *arguments: str) -> Any:
     return answer
 
 
-def has_cause(cause: str) -> Callable[[Any], bool]:
-    return lambda answer: bool(answer["findings"]) and answer["findings"][0]["cause"] == cause
+def has_cause(cause: str, words: str = "") -> Callable[[Any], bool]:
+    return lambda answer: any(it["cause"] == cause and words in it["what"] for it in answer["findings"][:1])
 
 
 def alarms() -> list[str]:
@@ -58,10 +66,15 @@ def alarms() -> list[str]:
     return [it["what"] for it in json.loads(run("doctor", "--json")) if it["level"] == "wrong" and it["nodes"]]
 
 
-def source(me: Me, topic: str) -> None:
+def source(me: Me, topic: str, sent: Times | None = None) -> None:
     node = ros.start("source")
     publish = ros.numbers(topic)
-    node.create_timer(0.1, lambda: publish(milliseconds()))
+    times = sent or Times()
+
+    def send() -> None:
+        with times.event():
+            publish(milliseconds())
+    node.create_timer(0.1, send)
     me.tell("up")
     ros.spin_for_ever()
 
@@ -75,6 +88,7 @@ def add_relay(node: Any, hop: int, seconds: float) -> None:
             time.sleep(seconds)
         publisher.publish(Int32(data=milliseconds()))
         LONGEST_HOPS[hop] = max(LONGEST_HOPS[hop], milliseconds() - message.data + 1)
+        FORWARDED[hop] += 1
     node.create_subscription(Int32, f"/hop{hop}", forward, 10)
 
 
@@ -88,16 +102,48 @@ def relay(me: Me, hop: int, seconds: float, executor: Any = SingleThreadedExecut
 
 def check_chain(t: Trial, kind: str, relays_measure: bool = True) -> None:
     """Five relays follow /hop0, and /relay2 has the planted time. Only those of rclpy measure their own time."""
-    path = awaited(lambda answer: len(answer["path"]) == 5, "/hop5")["path"]
+    def shows_planted_time(answer: Any) -> bool:
+        """A relay that has lost its CPU is really the slowest for a while."""
+        times = [hop["in_node_ns"] for hop in answer["path"]]
+        return len(times) == 5 and times[2] == max(times)
+    path = awaited(shows_planted_time, "/hop5")["path"]
     t.equal([hop["node"] for hop in path], [f"/relay{hop}" for hop in range(5)], f"the path with {kind}")
-    slowest = max(path, key=lambda hop: hop["in_node_ns"])
-    t.equal(slowest["node"], "/relay2", f"the slowest node with {kind}")
-    ratio = slowest["in_node_ns"] / 1e9 / PLANTED
+    ratio = path[2]["in_node_ns"] / 1e9 / PLANTED
     t.check(ratio > 0.99, f"with {kind}, only {ratio:.2f} of the planted time is found")
-    for hop, longest in zip(path, LONGEST_HOPS if relays_measure else []):
-        t.check(hop["in_node_ns"] <= longest * 1e6, f"with {kind}, the relay needs at most {longest} ms: {hop}")
+    if relays_measure:
+        # A relay may not yet have recorded the last hop that `shoal` has seen.
+        before = list(FORWARDED[:5])
+        wait(lambda: [f"/relay{hop} is idle" for hop in range(5) if FORWARDED[hop] == before[hop]])
+        for hop, longest in zip(path, LONGEST_HOPS):
+            t.check(hop["in_node_ns"] <= longest * 1e6, f"with {kind}, the relay needs at most {longest} ms: {hop}")
     if IS_LONG:
-        t.target(ratio - 1, at_most(slowed(0.1)), f"{kind}: error {ratio - 1:.3f}")
+        t.target(ratio - 1, at_most(0.1), f"{kind}: error {ratio - 1:.3f}")
+
+
+def check_stays_partly(t: Trial, count: int, sent: Times, taken: Times) -> None:
+    """Checks so many verdicts on /hop0, whose reader blocks for STALL seconds at a time."""
+    while count:
+        begin = time.monotonic_ns()
+        answer = why("/hop0")
+        end = time.monotonic_ns()
+        t.check(answer["verdict"] != "yes", f"a false yes: {answer['answer']}")
+        # After longer pauses, the source is really quiet or the reader really stuck.
+        if sent.longest_gap(begin, end) < STUCK and taken.longest_gap(begin, end) < 3 * STALL * SECOND:
+            t.equal(answer["verdict"], "partly", f"the verdict in '{answer['answer']}'")
+            count -= 1
+
+
+def send_prompt_goal(client: Any, order: int, waits_for_result: bool = False) -> None:
+    """Sends goals until one is answered so soon that neither the request nor the response has waited."""
+    while True:
+        begin = time.monotonic_ns()
+        goal = client.send_goal_async(Fibonacci.Goal(order=order))
+        assert ros.spin_until(goal.done), "the server does not answer"
+        is_prompt = time.monotonic_ns() - begin < LATE
+        if waits_for_result:
+            assert ros.spin_until(goal.result().get_result_async().done), "the goal does not end"
+        if is_prompt:
+            return
 
 
 @case(timed=True, cores=0.3)
@@ -128,26 +174,39 @@ def shoal_blames_the_slow_callback_or_timer_of_a_shared_executor(t: Trial) -> No
             executor.add_node(node)
         me.tell("up")
         executor.spin()
+
+    def wrong_share(has_slow_timer: bool) -> str:
+        contexts = json.loads(run("top", "--once", "--json"))["contexts"]
+        [[thread]] = (context["threads"] for context in contexts if "/apriltag" in context["nodes"])
+        is_unattributed = thread["unattributed_percent"] > thread["busy_percent"] / 2
+        return "" if is_unattributed == has_slow_timer else f"the time is wrongly attributed in {thread}"
     start(t, (source, "/hop0"))
     for has_slow_timer, words in ((True, "in a timer, an intra"), (False, "the callback of /apriltag for /hop1")):
         [actor] = start(t, (container, has_slow_timer))
-        answer = awaited(has_cause("slow-reader"), "/hop0")
-        t.check(words in answer["answer"] and "make its callback faster" not in answer["advice"], str(answer))
-        t.check(any(words in alarm for alarm in alarms()), "`shoal doctor` does not say the same")
-        contexts = json.loads(run("top", "--once", "--json"))["contexts"]
-        [[thread]] = (context["threads"] for context in contexts if "/apriltag" in context["nodes"])
-        share = thread["unattributed_percent"] / thread["busy_percent"]
-        t.equal(share > 0.5, has_slow_timer, f"whether most of the time is not attributed in {thread}")
+        # In a second in which the thread has lost its CPU, other work has really held it longest.
+        answer = awaited(has_cause("slow-reader", words), "/hop0")
+        t.check("make its callback faster" not in answer["advice"], str(answer))
+        wait(lambda: not any(words in alarm for alarm in alarms()) and "`shoal doctor` does not say the same")
+        wait(lambda: wrong_share(has_slow_timer))
         if not has_slow_timer:
-            t.check(words in why("/apriltag")["answer"], "`shoal why` finds nothing wrong with the slow node")
+            awaited(lambda answer: words in answer["answer"], "/apriltag")
         actor.kill()
 
 
 @case(cores=0.1)
 def shoal_gives_one_verdict_on_a_callback_that_is_longer_than_its_measurement(t: Trial) -> None:
-    start(t, (source, "/hop0"), (relay, 0, 2.5))
+    sent, taken = Times(), Times()
+
+    def planner(me: Me) -> None:
+        def plan(_: Int32) -> None:
+            taken.end()
+            fall_behind(sent, STALL, 20)
+        ros.start("planner").create_subscription(Int32, "/hop0", plan, 10, callback_group=TimedGroup(taken))
+        me.tell("up")
+        ros.spin_for_ever()
+    start(t, (source, "/hop0", sent), planner)
     awaited(lambda answer: any(end.get("missed") for end in answer["endpoints"]), "/hop0")
-    t.equal([why("/hop0")["verdict"] for _ in range(4)], ["partly"] * 4, "the verdicts")
+    check_stays_partly(t, 4, sent, taken)
 
 
 @case(cores=0.1)
@@ -170,22 +229,28 @@ def shoal_tells_a_driver_that_hangs_from_a_goal_that_is_reached(t: Trial) -> Non
     def mission(me: Me) -> None:
         client = ActionClient(ros.start("mission"), Fibonacci, "/dock")
         client.wait_for_server()
-        client.send_goal_async(Fibonacci.Goal()).add_done_callback(lambda goal: goal.result().get_result_async())
+        send_prompt_goal(client, 0, waits_for_result=True)
         me.tell("up")
         ros.spin_for_ever()
 
     def lidar(me: Me) -> None:
         node = ros.start("lidar")
-        publish, readings = ros.numbers("/hop5"), iter(range(20))
-        node.create_timer(0.1, lambda: publish(1) if next(readings, None) is not None else time.sleep(PATIENCE))
-        me.tell("up")
+        publish, sent = ros.numbers("/hop5"), Times()
+
+        def read() -> None:
+            # It hangs while a message is due, and not after a pause that the machine has caused.
+            if sent.position >= 20 and time.monotonic_ns() - sent.spans()[-1].begin < 0.3 * SECOND:
+                me.tell("hangs")
+                me.hear()
+            with sent.event():
+                publish(1)
+        node.create_timer(0.1, read)
         ros.spin_for_ever()
-    start(t, (relay, 0, 0), (relay, 5, 0), robot, mission)
+    start(t, (relay, 0, 0), (relay, 5, 0))
+    start(t, robot, mission)
     t.equal(awaited(has_cause("quiet"), "/hop0")["verdict"], "cannot-tell", "the verdict after the goal")
     action = why("/dock")
-    # On a busy machine the goal may really have waited for the server's thread.
-    has_waited = action["verdict"] == "yes-but" and "of /dock/_action/send_goal wait" in action["answer"]
-    t.check(action["verdict"] == "yes" or has_waited, f"the action after the goal: {action['answer']}")
+    t.equal(action["verdict"], "yes", f"the verdict in '{action['answer']}'")
     t.equal(alarms(), [], "the alarms after the goal")
     start(t, lidar)
     answer = awaited(has_cause("overdue"), "/hop5")
@@ -195,29 +260,59 @@ def shoal_tells_a_driver_that_hangs_from_a_goal_that_is_reached(t: Trial) -> Non
 
 @case(cores=0.1)
 def shoal_names_a_client_whose_calls_time_out_in_its_own_callback(t: Trial) -> None:
+    answered = Times()
+
     def server(me: Me) -> None:
-        ros.start("server").create_service(EmptySrv, "/grab", lambda _, response: response)
+        def grab(_: Any, response: Any) -> Any:
+            # The task runs after the response is sent.
+            node.executor.create_task(answered.end)
+            return response
+        node = ros.start("server")
+        node.create_service(EmptySrv, "/grab", grab)
         me.tell("up")
         ros.spin_for_ever()
 
     def caller(me: Me) -> None:
+        """Pauses after two calls, until a message on /resume. The third call blocks until the test ends it."""
         node = ros.start("caller")
         client = node.create_client(EmptySrv, "/grab")
 
         def call() -> None:
-            client.call_async(EmptySrv.Request())
+            timer.cancel()
+            count = len(answered.all())
+            response = client.call_async(EmptySrv.Request())
+            wait(lambda: len(answered.all()) == count and "the server does not answer")
+            if count == 2:
+                me.tell("blocks")
+                me.hear()
             time.sleep(1.5)
-        node.create_timer(0.5, call)
-        me.tell("up")
+            response.add_done_callback(lambda _: me.tell("pauses") if count == 1 else timer.reset())
+        timer = node.create_timer(0.1, call)
+        node.create_subscription(Int32, "/resume", lambda _: timer.reset(), ros.latched())
         ros.spin_for_ever()
-    start(t, server, caller)
-    # If the running callback is the longest so far, the answer names that code and not its kind.
-    answer = awaited(lambda answer: answer["verdict"] == "partly" and "timer" in answer["answer"], "/grab")
-    t.check("until /caller takes it" in answer["answer"], answer["answer"])
-    t.equal([why("/grab")["verdict"] for _ in range(2)], ["partly"] * 2, "the later verdicts")
-    services = json.loads(run("top", "--once", "--json", "--interval", "2"))["services"]
-    [grab] = (service for service in services if service["name"] == "/grab")
-    t.check(grab["readers"][0]["taken_per_second"] > 0, f"`shoal top` shows no takes: {grab}")
+
+    def resume(me: Me) -> None:
+        ros.start("resume")
+        ros.numbers("/resume", ros.latched())(1)
+        me.hear()
+
+    def missing_takes() -> str:
+        services = json.loads(run("top", "--once", "--json", "--interval", "2"))["services"]
+        [grab] = (service for service in services if service["name"] == "/grab")
+        return "" if grab["readers"][0]["taken_per_second"] > 0 else f"`shoal top` shows no takes: {grab}"
+    start(t, server)
+    [actor] = start(t, caller)
+    system.wait_for_state(actor.pid, "S")
+    answer = why("/grab")
+    t.equal(answer["verdict"], "partly", "the verdict between two calls")
+    t.check("until /caller takes it" in answer["answer"] and "in a timer" in answer["answer"], answer["answer"])
+    t.fork(resume)
+    actor.expect()
+    answer = awaited(lambda answer: answer["verdict"] != "partly", "/grab")
+    t.equal(answer["verdict"], "no", "the verdict on a call that stays blocked")
+    t.check("the code of /caller that has sent on /grab" in answer["answer"], answer["answer"])
+    actor.tell()
+    wait(missing_takes)
 
 
 @case(cores=0.1)
@@ -234,8 +329,8 @@ def shoal_names_a_timer_that_overruns_its_period_also_behind_another_node(t: Tri
         ros.spin_for_ever()
     start(t, controller, (relay, 0, 0), (relay, 1, 0))
     for name in ("/hop0", "/controller", "/hop1"):
-        answer = awaited(has_cause("late"), name)
-        t.check(answer["verdict"] == "yes-but" and "is never idle" in answer["answer"], answer["answer"])
+        answer = awaited(has_cause("late", "is never idle"), name)
+        t.equal(answer["verdict"], "yes-but", f"the verdict on {name}")
 
 
 @case(cores=0.1)
@@ -268,9 +363,9 @@ def shoal_qualifies_a_yes_with_the_numbers_that_a_user_may_not_expect(t: Trial) 
             points.publish(PointStamped(header=Header(stamp=(node.get_clock().now() - Duration(seconds=0.5)).to_msg())))
             joints(1)
             counts(1)
-        node.create_timer(0.1, send)
         me.tell("up")
-        ros.spin_for_ever()
+        # If the machine held up the thread of an executor, `shoal` would report that for a minute.
+        publish_for_ever(send, 0.1)
 
     def reader(me: Me) -> None:
         node = ros.start("reader")
@@ -285,7 +380,8 @@ def shoal_qualifies_a_yes_with_the_numbers_that_a_user_may_not_expect(t: Trial) 
     causes = {"/left/points": "stamp", "/joints": "rivals"}
     for name, cause in causes.items():
         t.equal(awaited(has_cause(cause), name)["verdict"], "yes-but", f"the verdict on {name}")
-    t.equal((why("/right/counts")["verdict"], alarms()), ("yes", []), "the verdict on a plain stream, and the alarms")
+    awaited(lambda answer: answer["verdict"] == "yes", "/right/counts")
+    wait(alarms)
 
 
 @case(cores=0.1)
@@ -307,20 +403,22 @@ def shoal_tells_a_subscription_for_one_message_from_one_that_was_not_kept(t: Tri
 
 @case(cores=0.1)
 def shoal_gives_one_verdict_on_a_stall_that_comes_back(t: Trial) -> None:
+    sent, taken = Times(), Times()
+
     def planner(me: Me) -> None:
         node = ros.start("planner")
-        add_relay(node, 0, 0)
+        node.create_subscription(Int32, "/hop0", lambda _: taken.end(), 10, callback_group=TimedGroup(taken))
         stalls: list[float] = []
 
         def stall() -> None:
-            time.sleep(2.5)
+            fall_behind(sent, STALL, 20)
             stalls.append(time.monotonic())
         node.create_timer(4, stall)
         assert ros.spin_until(lambda: len(stalls) == 2), "the timer does not fire"
         me.tell("up")
         ros.spin_for_ever()
-    start(t, (source, "/hop0"), planner)
-    t.equal([why("/hop0")["verdict"] for _ in range(5)], ["partly"] * 5, "the verdicts")
+    start(t, (source, "/hop0", sent), planner)
+    check_stays_partly(t, 5, sent, taken)
 
 
 @case(cores=0.1)
@@ -339,8 +437,8 @@ def shoal_reports_a_goal_that_is_rejected_or_does_not_end(t: Trial) -> None:
         client.wait_for_server()
         me.tell("up")
         while True:
-            goal = client.send_goal_async(Fibonacci.Goal(order=me.hear()))
-            me.tell(ros.spin_until(goal.done))
+            send_prompt_goal(client, me.hear())
+            me.tell("answered")
     _, client = start(t, server, mission)
     for order, words in ((0, "has rejected the last goal"), (1, "has sent no feedback")):
         client.ask(order)
@@ -376,12 +474,13 @@ def shoal_tells_waiting_for_a_cpu_from_a_slow_callback(t: Trial) -> None:
             pass
 
     def starved(me: Me) -> None:
-        node = ros.start("starved")
-        node.create_subscription(Int32, "/hop0", lambda _: sum(range(500_000)), 10)
+        ros.start("starved")
+        inbox = ros.Inbox(Int32, "/hop0", value=lambda _: sum(range(500_000)))
+        assert ros.spin_until(lambda: inbox.got), "no message arrives"
         me.tell("up")
         os.sched_setaffinity(0, core)
         os.nice(19)
         ros.spin_for_ever()
     start(t, (source, "/hop0"), rival, starved)
-    answer = awaited(lambda answer: "waits for a CPU" in answer["answer"], "/hop0")
+    answer = awaited(lambda answer: "/starved" in answer["answer"] and "waits for a CPU" in answer["answer"], "/hop0")
     t.check("faster" not in answer["advice"] and "load" in answer["advice"], answer["advice"])

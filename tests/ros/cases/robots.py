@@ -1,22 +1,23 @@
 """`shoal` raises no alarm for a generated healthy robot, names a planted fault, and prints true numbers."""
 import concurrent.futures
+import math
 import os
 import random
 import subprocess
 import time
 
 from robots import nodes
-from robots.judge import Judge, Said
-from robots.plan import FAULTS, Robot, draw_robot
-from support import shoal
+from robots.judge import STUCK, Judge, Said
+from robots.plan import FAULTS, STREAM_SECONDS, Robot, draw_robot
+from robots.times import SECOND, Span
+from sensor_msgs.msg import LaserScan
+from support import ros, shoal
 from support.case import IS_LONG, Trial, case
-from support.timing import PATIENCE
+from support.expected_failures import EXPECTED_FAILURES
+from support.process import Me
+from support.timing import PATIENCE, wait
 
-#: A node counts as stuck, and a stream as ended, after 2 s. The streams that end last for 1.4 s.
-SETTLING_TIME = 4.0
-
-#: When a node is killed or stopped.
-BLOW_TIME = 1.4
+from cases.evidence import awaited
 
 
 def ask(arguments: tuple[str, ...], variables: dict[str, str]) -> Said:
@@ -24,7 +25,7 @@ def ask(arguments: tuple[str, ...], variables: dict[str, str]) -> Said:
     begin = time.monotonic_ns()
     done = subprocess.run(line, env=environment, capture_output=True, text=True, timeout=PATIENCE)
     assert done.returncode < 2, f"shoal {' '.join(arguments)}: {done.stderr}"
-    return Said(arguments, done.stdout, done.returncode, begin, time.monotonic_ns())
+    return Said(arguments, done.stdout, done.returncode, Span(begin, time.monotonic_ns()))
 
 
 def questions(robot: Robot, draw: random.Random) -> list[tuple[str, ...]]:
@@ -32,6 +33,25 @@ def questions(robot: Robot, draw: random.Random) -> list[tuple[str, ...]]:
     names += draw.sample(robot.idle, min(1, len(robot.idle)))
     names.append(f"/{draw.choice(list(robot.nodes))}")
     return [("doctor",), ("why", names[0]), ("why", draw.choice(names)), *(("why", name, "--json") for name in names)]
+
+
+def not_yet_running(robot: Robot, record: nodes.Record) -> list[tuple[str, str, str]]:
+    """The endpoints that have yet to do what the plan takes for granted."""
+    counts = {}
+    for plan in robot.nodes.values():
+        node = f"/{plan.name}"
+        for output in plan.outputs:
+            count = 1 if plan.life == "runs once" else math.ceil(STREAM_SECONDS * output.hertz)
+            counts[node, "publisher", output.topic] = min(count, output.limit)
+        counts |= {(node, "request", name): 1 for name, hertz in plan.calls.items() if hertz}
+        if not robot.fault:
+            counts |= {(node, "subscription", end.topic): 1 for end in plan.inputs if end.topic in robot.working}
+            counts |= {(node, "response", name): 1 for name in plan.calls if name in robot.working}
+    missing = [key for key, count in counts.items() if len(record[key].all()) < count]
+    filtered = ("/filter", "publisher", "/scan_filtered")
+    if robot.nodes["lidar"].life == "is killed" and record[filtered].stream_time() < STREAM_SECONDS * SECOND:
+        missing.append(filtered)
+    return missing
 
 
 def examine(t: Trial, seed: int) -> Judge:
@@ -43,28 +63,34 @@ def examine(t: Trial, seed: int) -> Judge:
     processes = [t.fork(nodes.run, plan, record, variables, name=plan.name) for plan in plans]
     for process in processes:
         process.expect()
+    judge = Judge(robot, record, time.monotonic_ns())
     for process in processes:
         process.tell()
     if robot.is_loaded:
         processes.append(t.fork(nodes.keep_a_core_busy))
-    # The robot has to run for a while, because `shoal` judges by how long things have lasted.
-    time.sleep(BLOW_TIME)
+    wait(lambda: not_yet_running(robot, record))
     for plan, process in zip(plans, processes):
         if plan.life == "is killed":
             process.kill()
         elif plan.life == "is stopped":
             process.stop()
-    time.sleep(SETTLING_TIME - BLOW_TIME)
-    asked = questions(robot, random.Random(seed))
-    with concurrent.futures.ThreadPoolExecutor(len(asked)) as pool:
-        answers = list(pool.map(lambda arguments: ask(arguments, variables), asked))
+    # A pause has to last this long to be a fault.
+    time.sleep(STUCK / SECOND)
+
+    def ask_and_judge(asked: list[tuple[str, ...]]) -> None:
+        with concurrent.futures.ThreadPoolExecutor(len(asked)) as pool:
+            for said in pool.map(lambda arguments: ask(arguments, variables), asked):
+                if "--json" not in said.arguments:
+                    print(f"robot {seed}: $ shoal {' '.join(said.arguments)}\n{said.text}", flush=True)
+                judge.judge(said)
+    ask_and_judge(questions(robot, random.Random(seed)))
+    # `shoal` compares a pause with the earlier ones. So after a delay, the fault has to last longer to stand out.
+    end = time.monotonic() + PATIENCE
+    while robot.fault and not judge.is_fault_named and not judge.wrong:
+        assert time.monotonic() < end, f"robot {seed}: the fault '{robot.fault.name}' is never named"
+        ask_and_judge([("why", robot.fault.question, "--json")])
     for process in processes:
         process.kill()
-    judge = Judge(robot, record)
-    for said in answers:
-        if "--json" not in said.arguments:
-            print(f"robot {seed}: $ shoal {' '.join(said.arguments)}\n{said.text}", flush=True)
-        judge.judge(said)
     return judge
 
 
@@ -77,6 +103,35 @@ def shoal_tells_the_truth_about_generated_robots(t: Trial) -> None:
         judges.append(examine(t, first + number))
         t.wrong += [f"robot {first + number}: {what}" for what in judges[-1].wrong]
     healthy = [judge for judge in judges if not judge.robot.fault]
-    held_up = sum(judge.was_held_up() for judge in healthy)
+    held_up = sum(judge.was_delayed for judge in healthy)
     numbers = sum(judge.numbers for judge in judges)
     t.note(f"{len(judges)} robots, {len(healthy)} healthy, of which the machine held up {held_up}; {numbers} numbers")
+
+
+@case("late-sensor", cores=0.1)
+def shoal_reports_the_end_of_a_sensor_that_began_late(t: Trial) -> None:
+    def lidar(me: Me) -> None:
+        """Warms up for longer than it then streams. It starts over if the machine has stretched the stream."""
+        node = ros.start("lidar")
+        while True:
+            publisher = ros.publisher(LaserScan, "/scan", 100)
+            time.sleep(3)
+            begin = time.monotonic()
+            for _ in range(12):
+                publisher.publish(LaserScan())
+                time.sleep(0.1)
+            if time.monotonic() - begin < 2:
+                break
+            node.destroy_publisher(publisher)
+        me.tell("ended")
+        me.hear()
+
+    def mapper(me: Me) -> None:
+        ros.start("mapper").create_subscription(LaserScan, "/scan", lambda _: None, 100)
+        me.tell("up")
+        ros.spin_for_ever()
+    t.fork(mapper).expect()
+    t.fork(lidar).expect()
+    answer = awaited(lambda answer: "/lidar has published nothing on /scan for" in answer["answer"], "/scan")
+    t.equal((answer["verdict"], answer["findings"][0]["cause"]), ("no", "overdue"), "the verdict and its cause")
+    t.wrong = EXPECTED_FAILURES.judge("cases late-sensor", t.wrong)

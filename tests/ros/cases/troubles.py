@@ -5,23 +5,24 @@ import itertools
 import json
 import os
 import re
-import statistics
 import subprocess
 import sys
 import threading
 import time
+from collections.abc import Callable
 from typing import Any
 
 from rclpy.impl.implementation_singleton import rclpy_implementation as _rclpy
 from rclpy.logging import LoggingSeverity
+from robots.times import SECOND, Span, TimedGroup, Times, as_printed
 from sensor_msgs.msg import Image, PointCloud2
 from support import ros, system
 from support.case import IS_LONG, case, need
 from support.process import Me
 from support.ros import EmptySrv, Inbox, Int32, String, UInt8MultiArray
-from support.shoal import check_doctor, check_opening, run
+from support.shoal import check_doctor, check_opening, opening, run
 from support.target import at_most
-from support.timing import slowed
+from support.timing import PATIENCE, wait
 
 from cases.in_place import Gallery
 from cases.waiting import package
@@ -39,6 +40,7 @@ def talker(me: Me, topic: str = "/chatter", domain: str = "", profile: Any = 10)
         os.environ["ROS_DOMAIN_ID"] = domain
     ros.start("talker")
     publisher = ros.publisher(String, topic, profile)
+    publisher.publish(String(data="hello"))
     me.tell("up")
     publish_for_ever(lambda: publisher.publish(String(data="hello")), 0.1)
 
@@ -65,42 +67,65 @@ def start(t: Any, *roles: Any) -> list[Any]:
     return actors
 
 
-def check_remark(t: Any, topic: str, words: list[str]) -> str:
-    """Checks the finding that follows the verdict on a topic without a subscriber."""
-    verdict, _, remarks = " ".join(run("why", topic, "-v").split()).partition(" Also: ")
-    t.check(verdict.startswith("No: ") and "no node subscribes" in verdict, verdict)
-    t.equal([word for word in words if word not in remarks], [], f"what is missing in '{remarks}'")
-    return remarks
+def measured(arguments: list[str], words: list[str], parts: Callable[[str], list[str]]) -> tuple[str, Span]:
+    """Waits for an output of which one part has all the words. Returns that part, and when the command ran.
+
+    This is for findings that rest on the traffic of one second, in which the nodes may have had no CPU."""
+    end = time.monotonic() + PATIENCE
+    while True:
+        begin = time.monotonic_ns()
+        said = run(*arguments)
+        span = Span(begin, time.monotonic_ns())
+        for part in (" ".join(part.split()) for part in parts(said)):
+            if all(word in part for word in words):
+                return part, span
+        assert time.monotonic() < end, f"`shoal {' '.join(arguments)}` never has {words}: {said}"
+
+
+def await_trouble(names: list[str], words: list[str]) -> tuple[str, Span]:
+    """Waits until `shoal why` begins with the words. No answer until then may be a plain "Yes"."""
+    def first_lines(said: str) -> list[str]:
+        assert not said.startswith("Yes: "), f"a false yes: {said}"
+        return [opening(said)]
+    return measured(["why", *names], words, first_lines)
+
+
+def await_doctor(words: list[str]) -> str:
+    return measured(["doctor", "-v"], words, re.compile(r"\n(?=\S)").split)[0]
+
+
+def await_remark(topic: str, words: list[str]) -> None:
+    """Waits for a finding that follows the verdict on a topic without a subscriber."""
+    def remarks(said: str) -> list[str]:
+        verdict, _, rest = " ".join(said.split()).partition(" Also: ")
+        assert verdict.startswith("No: ") and "no node subscribes" in verdict, verdict
+        return [rest]
+    measured(["why", topic, "-v"], words, remarks)
+
+
+def check_figure(t: Any, what: str, shown: float, least: float, most: float) -> None:
+    figure = f"{what} {shown:.3g}, and by the nodes' record {least:.3g} to {most:.3g}"
+    t.check(least <= shown <= most, figure)
+    t.note(figure)
+
+
+def fall_behind(sent: Times, seconds: float, messages: int) -> None:
+    """Blocks for this long, and until so many more messages are sent. So a delayed publisher is still too fast."""
+    count = len(sent.all()) + messages
+    time.sleep(seconds)
+    wait(lambda: len(sent.all()) < count and "the publisher has stopped")
 
 
 @case(cores=0.2)
 def shoal_says_that_all_is_well(t: Any) -> None:
     start(t, talker, served_listener)
     words = ["Yes: /listener gets what /talker publishes on /chatter", "messages per second"]
-    t.note(check_opening(t, ["why", "chatter"], words))
-
-
-class Rhythm:
-    """The times at which another process has done something."""
-
-    def __init__(self) -> None:
-        self.times = system.shared_numbers(100_000)
-        self.count = 0
-
-    def note(self) -> None:
-        self.times[self.count] = time.monotonic_ns()
-        self.count += 1
-
-    def rates(self) -> tuple[float, float]:
-        """The lowest and the highest rate that a measurement of one second can have found."""
-        times = list(itertools.takewhile(bool, self.times))
-        gaps = [later - earlier for earlier, later in itertools.pairwise(times)]
-        return 1e9 / max(gaps) - 1, 1e9 / statistics.median_low(sorted(gaps)[:5]) + 1
+    t.note(measured(["why", "chatter"], words, lambda said: [opening(said)])[0])
 
 
 @case(cores=0.2)
 def shoal_names_a_slow_detector(t: Any) -> None:
-    sent, taken = Rhythm(), Rhythm()
+    sent, taken = Times(), Times()
 
     def camera(me: Me) -> None:
         ros.start("camera")
@@ -111,31 +136,30 @@ def shoal_names_a_slow_detector(t: Any) -> None:
         def publish() -> None:
             # This field numbers the images.
             image.layout.data_offset += 1
-            publisher.publish(image)
-            sent.note()
+            with sent.event():
+                publisher.publish(image)
         publish_for_ever(publish, 1 / 15)
 
     def detector(me: Me) -> None:
         """It is up when it has missed an image."""
         def detect(image: Any) -> int:
-            taken.note()
-            time.sleep(0.16)
+            taken.end()
+            fall_behind(sent, 0.16, 2)
             return int(image.layout.data_offset)
         ros.start("detector")
-        numbers = Inbox(UInt8MultiArray, "/image", ros.qos(5, reliable=False), value=detect).got
+        numbers = Inbox(UInt8MultiArray, "/image", ros.qos(5, reliable=False), value=detect,
+                        callback_group=TimedGroup(taken)).got
         assert ros.spin_until(lambda: numbers and numbers[-1] - numbers[0] >= len(numbers)), "it misses nothing"
         me.tell("up")
         ros.spin_for_ever()
     start(t, camera, detector)
     words = ["/detector cannot keep up", "messages/s from /image", "in its callback", "make its callback faster"]
-    said = check_opening(t, ["why", "/image", "detector"], ["Partly: ", *words])
+    said, span = await_trouble(["/image", "detector"], ["Partly: ", *words])
     takes = re.search(r"it takes ([\d.]+) of ([\d.]+) messages", said)
-    assert takes and 0 < float(takes[1]) < float(takes[2]), f"wrong rates: {said}"
-    check_doctor(t, ["wrong", *words])
-    for what, rate, own in (("taken", float(takes[1]), taken), ("sent", float(takes[2]), sent)):
-        lowest, highest = own.rates()
-        t.check(lowest <= rate <= highest, f"{what} at {rate:g} Hz, but the node has {lowest:.1f} to {highest:.1f} Hz")
-        t.note(f"{what} at {rate:g} Hz, and by the node at {lowest:.1f} to {highest:.1f} Hz")
+    assert takes and float(takes[1]) <= float(takes[2]), f"wrong rates: {said}"
+    await_doctor(["wrong", *words])
+    check_figure(t, "takes per second", float(takes[1]), *as_printed(*taken.take_rates(span)))
+    check_figure(t, "images per second", float(takes[2]), *as_printed(*sent.rates(span)))
 
 
 @case(cores=0.2)
@@ -260,8 +284,8 @@ def shoal_names_a_flood_of_log_messages(t: Any) -> None:
         publish_for_ever(log, 0.1)
     start(t, chatterbox)
     words = ["/chatterbox writes", "log messages per second", "/rosout", "--log-level chatterbox:=error"]
-    t.note(check_doctor(t, ["note", *words]))
-    check_remark(t, "/rosout", words)
+    t.note(await_doctor(["note", *words]))
+    await_remark("/rosout", words)
 
 
 @case(cores=0.2)
@@ -294,7 +318,7 @@ def shoal_names_a_clock_that_is_an_hour_off(t: Any) -> None:
         publish_for_ever(publish, 0.1)
     start(t, lidar)
     words = ["/lidar on /points have a time (header.stamp) that is 1 h behind the clock", "set the clock of the sensor"]
-    t.note(check_doctor(t, words))
+    t.note(await_doctor(words))
     t.processes[0].kill()
 
     here = os.path.dirname(os.path.dirname(os.path.abspath(__file__)))
@@ -308,8 +332,8 @@ def shoal_names_a_clock_that_is_an_hour_off(t: Any) -> None:
     assert node.stdout and node.stdout.readline()
     words = ["the clock of /late is 1 h ahead of this computer's", "start /late again without what changes its clock"]
     try:
-        t.note(check_doctor(t, ["wrong", *words]))
-        check_remark(t, "/time", words)
+        t.note(await_doctor(["wrong", *words]))
+        await_remark("/time", words)
     finally:
         node.kill()
         node.wait()
@@ -367,7 +391,7 @@ def shoal_says_which_images_are_copied_without_need(t: Any) -> None:
     start(t, camera, (detector, False), (detector, False), (detector, True))
     line = r"/image: 4\.2 MB × [\d.]+ Hz × 2 readers are copied"
     for command in ("ls", "doctor -v"):
-        said = " ".join(run(*command.split()).split())
+        said, _ = measured(command.split(), ["are copied"], lambda said: [said])
         t.check(re.search(line, said) and "docs/guides/zero-copy.md" in said,
                 f"`shoal {command}` does not say it: {said}")
     said = " ".join(run("why", "/image", "-v").split())
@@ -421,47 +445,74 @@ def shoal_says_whether_a_publisher_sends_what_it_has_lent(t: Any) -> None:
 
 @case(timed=True, cores=0.2)
 def shoal_shows_the_age_rate_and_cpu_time_that_a_node_measures_itself(t: Any) -> None:
+    sent, taken = Times(), Times()
+    interval = 5 if IS_LONG else 3
+    cpu_per_image = 0.02
+
     def camera(me: Me) -> None:
         ros.start("camera")
-        publisher = ros.publisher(String, "/image")
+        publish = ros.numbers("/image")
         me.tell("up")
-        start = time.monotonic()
-        for number in itertools.count(1):
-            publisher.publish(String(data=str(time.monotonic())))
-            time.sleep(max(0.0, start + number / 14.5 - time.monotonic()))
+        for number in itertools.count():
+            with sent.event():
+                publish(number)
+            time.sleep(1 / 14.5)
 
     def detector(me: Me) -> None:
-        """Its queue of 10 is always full. For each take it notes the time, the age and its CPU time."""
-        def detect(image: Any) -> tuple[float, float, float]:
-            now, cpu = time.monotonic(), time.process_time()
-            while time.process_time() < cpu + 0.02:
+        """Its queue of 10 is always full. For each take it records the image's number and its own CPU time."""
+        def detect(image: Any) -> tuple[int, float]:
+            taken.end()
+            cpu = time.process_time()
+            while time.process_time() < cpu + cpu_per_image:
                 pass
-            time.sleep(0.14)
-            return now, now - float(image.data), cpu
+            fall_behind(sent, 0.14, 2)
+            return image.data, cpu
         ros.start("detector")
-        takes = Inbox(String, "/image", 10, value=detect).got
+        takes = Inbox(Int32, "/image", 10, value=detect, callback_group=TimedGroup(taken)).got
         assert ros.spin_until(lambda: len(takes) > 12), "too few messages came"
         me.tell("up")
         assert ros.spin_until(me.heard)
+        count = len(takes)
+        assert ros.spin_until(lambda: len(takes) > count), "no image came after the measurement"
         me.tell(takes)
         ros.spin_for_ever()
+
+    def with_jitter(said: str) -> list[str]:
+        """A publisher that had no CPU during the measurement has no jitter."""
+        topics = json.loads(said)["topics"]
+        return [said for topic in topics if topic["name"] == "/image" and topic["senders"][0]["jitter_ns"]]
     _, down = start(t, camera, detector)
-    top = json.loads(run("top", "--once", "--json", "--interval", "5" if IS_LONG else "3"))
-    end = time.monotonic()
-    takes = [take for take in down.ask("takes") if end - top["seconds"] <= take[0] <= end]
+    said, span = measured(["top", "--once", "--json", "--interval", str(interval)], [], with_jitter)
+    top = json.loads(said)
     image, = (topic for topic in top["topics"] if topic["name"] == "/image")
     cpu, = (context["cpu_percent"] for context in top["contexts"] if context["nodes"] == ["/detector"])
-    for what, shown, own, tolerance in [
-        ("age", image["readers"][0]["age_ns"] / 1e9, sum(take[1] for take in takes) / len(takes), 0.05),
-        ("rate", image["per_second"], 14.5, 0.05),
-        ("CPU", cpu, 100 * (takes[-1][2] - takes[0][2]) / (takes[-1][0] - takes[0][0]), 0.2),
-    ]:
-        t.check(0.5 < shown / own < 2, f"top shows the {what} {shown:.3f}, and the node measures {own:.3f}")
-        error = abs(shown / own - 1)
-        if IS_LONG:
-            t.target(error, at_most(slowed(tolerance)), f"{what} {shown:.3f} for {own:.3f}, relative error {error:.3f}")
-    t.check(image["senders"][0]["jitter_ns"] > 0, "there is no jitter")
-    check_opening(t, ["why", "/image"], ["old when it takes them", "set depth=1"])
+    age = image["readers"][0]["age_ns"] / SECOND
+
+    # From the last take before the command to the first one after it.
+    counts = taken.counts(*span)
+    around = slice(counts[0] - 1, counts[-1] + 1)
+    numbers, cpu_times = zip(*down.ask("takes")[around])
+    takes = taken.spans()[around]
+    sends = [sent.spans()[number] for number in numbers]
+    least_ages = [(take.begin - send.end) / SECOND for send, take in zip(sends, takes)]
+    most_ages = [(take.end - send.begin) / SECOND for send, take in zip(sends, takes)]
+    # /proc rounds both the user time and the system time to ticks.
+    ticks = 2 / os.sysconf("SC_CLK_TCK")
+    least_cpu = (taken.fewest(span, interval * SECOND) - 1) * cpu_per_image
+    most_cpu = cpu_times[-1] - cpu_times[0]
+    check_figure(t, "seconds", top["seconds"], interval, (span.end - span.begin) / SECOND)
+    check_figure(t, "age", age, min(least_ages), max(most_ages))
+    check_figure(t, "rate", image["per_second"], *sent.rates(span, interval * SECOND))
+    check_figure(t, "CPU time", cpu / 100 * top["seconds"], least_cpu - ticks, most_cpu + ticks)
+    if IS_LONG:
+        for what, shown, own, tolerance in [
+            ("age", age, sum(most_ages) / len(most_ages), 0.05),
+            ("rate", image["per_second"], (numbers[-1] - numbers[0]) * SECOND / (sends[-1].end - sends[0].end), 0.05),
+            ("CPU", cpu, 100 * most_cpu * SECOND / (takes[-1].end - takes[0].end), 0.2),
+        ]:
+            error = abs(shown / own - 1)
+            t.target(error, at_most(tolerance), f"{what} {shown:.3f} for {own:.3f}, relative error {error:.3f}")
+    await_trouble(["/image"], ["old when it takes them", "set depth=1"])
 
 
 @case()

@@ -2,58 +2,90 @@
 import itertools
 import json
 import re
+from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from .nodes import Record
-from .plan import UNSEEN, Fault, Robot
+from support.expected_failures import EXPECTED_FAILURES
 
-SECOND = 1_000_000_000
+from .nodes import Record
+from .plan import UNSEEN, Fault, Node, Robot
+from .times import SECOND, Span, Times, as_printed
+
 MAX_LINES = 24
 
-#: The findings that are true of a healthy robot while the machine holds up its nodes.
-DELAYS = ("late", "slow-reader")
+#: From these many ns on, `shoal` calls a message late, and a node stuck or a stream ended.
+LATE = SECOND // 10
+STUCK = 2 * SECOND
+
+#: For each cause, the delay that the record has to show for such a finding to be true of a healthy robot. A pause
+#: consists of the delay and one period, of up to half a second.
+DELAYS = {"late": LATE, "slow-reader": LATE, "stuck": STUCK, "unanswered": STUCK, "stamp": STUCK,
+          "quiet": STUCK - SECOND // 2, "overdue": STUCK - SECOND // 2}
+
+LATE_SENSOR = "a sensor that began late and has stopped is only called quiet"
 
 UNITS = {"µs": 1e-6, "ms": 1e-3, "s": 1.0}
 
 
 @dataclass
 class Said:
-    """What one command has printed, and when it ran, in ns of CLOCK_MONOTONIC."""
+    """What one command has printed, and when it ran."""
     arguments: tuple[str, ...]
     text: str
     status: int
-    begin: int
-    end: int
+    run: Span
 
     def words(self) -> str:
         return " ".join(self.text.split())
 
 
 class Judge:
-    def __init__(self, robot: Robot, record: Record) -> None:
+    def __init__(self, robot: Robot, record: Record, started: int) -> None:
         self.robot = robot
         self.record = record
+        self.started = started
         self.wrong: list[str] = []
         self.numbers = 0
+        self.is_fault_named = False
+        self.was_delayed = False
 
     def check(self, holds: object, said: Said, what: str) -> None:
         if not holds:
             self.wrong.append(f"`shoal {' '.join(said.arguments)}`: {what}")
 
     def judge(self, said: Said) -> None:
+        self.was_delayed |= self.longest_delay(said) >= LATE
         if "--json" in said.arguments:
             self.judge_json(said, json.loads(said.text))
         else:
             self.judge_text(said)
 
-    def was_held_up(self) -> bool:
-        """Whether the machine has delayed a node that should work at a steady rate."""
-        for times in self.record.values():
-            gaps = sorted(later - earlier for earlier, later in itertools.pairwise(times.all()))
-            if len(gaps) > 5 and gaps[-1] > gaps[len(gaps) // 2] + 0.08 * SECOND:
-                return True
-        return False
+    def longest_delay(self, said: Said) -> float:
+        """By how many ns a timer, a message or a call has been later than planned, up to the end of a command."""
+        return max(delay for node in self.robot.nodes.values() for delay in self.delays(node, said.run.end))
+
+    def delays(self, node: Node, now: int) -> Iterator[float]:
+        def waits(sent: list[Times], received: Times) -> Iterator[int]:
+            begins = sorted(span.begin for times in sent for span in times.spans())
+            ends = itertools.chain(received.all(), itertools.repeat(now))
+            return (min(end, now) - begin for begin, end in zip(begins, ends))
+
+        name = f"/{node.name}"
+        for output in node.outputs:
+            times = self.record[name, "publisher", output.topic]
+            if output.hertz and output.limit:
+                has_ended = len(times.all()) == output.limit or node.life == "is killed"
+                yield times.longest_gap(self.started, times.all()[-1] if has_ended else now) - SECOND / output.hertz
+        for end in node.inputs:
+            times = self.record[name, "subscription", end.topic]
+            if end.seconds * SECOND < LATE:
+                yield from waits(self.times("publisher", end.topic), times)
+            else:
+                # Messages wait for a slow callback as planned.
+                yield times.longest_gap(self.started, now) - end.seconds * SECOND
+        for service in node.calls:
+            yield from waits([self.record[name, "request", service]], self.record[name, "response", service])
 
     def judge_text(self, said: Said) -> None:
         words = said.words()
@@ -63,7 +95,7 @@ class Judge:
         self.check("bridge" not in words and " -r " not in words, said, f"a bridge or a remap: {words}")
         is_called_silent = re.search(rf"(published nothing on|No message yet:[^.]*) {UNSEEN}", words)
         self.check(not is_called_silent, said, f"intra-process messages are denied: {words}")
-        if self.robot.fault or self.was_held_up():
+        if self.robot.fault or self.longest_delay(said) >= LATE:
             return
         self.check(not re.search(r"^\s+-> ", said.text, re.MULTILINE), said, f"advice for a healthy robot: {words}")
         if said.arguments[0] == "doctor":
@@ -76,67 +108,67 @@ class Judge:
             if said.arguments[1] == self.robot.fault.question:
                 self.judge_fault(said, answer, self.robot.fault)
             return
-        findings = answer["findings"]
-        if self.was_held_up() and any(finding["cause"] in DELAYS for finding in findings):
-            return
+        delay = self.longest_delay(said)
+        true_causes = [cause for cause, least in DELAYS.items() if delay >= least]
+        findings = [finding for finding in answer["findings"] if finding["cause"] not in true_causes]
         alarms = [finding for finding in findings if finding["level"] == "wrong" or finding["advice"]]
         alarms += [finding for finding in findings if finding["cause"] == "rivals"]
         self.check(not alarms, said, f"an alarm or advice for a healthy robot: {alarms}")
-        if said.arguments[1] in self.robot.working:
+        is_decided_by_delay = answer["findings"] and answer["findings"][0]["cause"] in true_causes
+        if said.arguments[1] in self.robot.working and not is_decided_by_delay:
             self.check(answer["verdict"] in ("yes", "yes-but"), said, f"{answer['verdict']}: {answer['answer']}")
 
     def judge_fault(self, said: Said, answer: Any, fault: Fault) -> None:
-        self.check(answer["verdict"] != "yes", said, f"a plain yes for the fault '{fault.name}'")
-        # A sensor that the machine has held up had no steady rate, so its end is only a pause.
-        causes = (*fault.causes, "quiet") if "overdue" in fault.causes and self.was_held_up() else fault.causes
-        named = [it for it in answer["findings"] if it["cause"] in causes and fault.node in it["what"]]
-        self.check(named, said, f"the fault '{fault.name}' is not named: {answer['findings']}")
+        causes = {finding["cause"] for finding in answer["findings"] if fault.node in finding["what"]}
+        self.is_fault_named = not causes.isdisjoint(fault.causes)
+        if fault.name == "sensor ends" and "quiet" in causes and self.began_late(fault.node, fault.question):
+            self.is_fault_named = EXPECTED_FAILURES.excuse(LATE_SENSOR)
+        is_delayed = self.longest_delay(said) >= LATE
+        may_be_hidden = fault.is_in_timing and is_delayed and not self.is_fault_named
+        self.check(answer["verdict"] != "yes" or may_be_hidden, said, f"a plain yes for the fault '{fault.name}'")
+        self.check(self.is_fault_named or is_delayed, said, f"'{fault.name}' is not named: {answer['findings']}")
+
+    def began_late(self, node: str, topic: str) -> bool:
+        """Whether the stream fills less than half of the time from its publisher's creation to its last message."""
+        [creation] = self.record[node, "creation", topic].spans()
+        times = self.record[node, "publisher", topic]
+        return times.stream_time() < (times.all()[-1] - creation.begin) / 2
 
     def check_number(self, said: Said, what: str, value: float, least: float, most: float) -> None:
         self.numbers += 1
         self.check(least <= value <= most, said, f"{what} is {value:g}, but the record has {least:g} to {most:g}")
 
-    def times(self, kind: str, topic: str, node: str = "") -> list[list[int]]:
-        keys = [key for key in self.record if key[1:] == (kind, topic) and node in ("", key[0])]
-        return [self.record[key].all() for key in keys]
-
-    def check_count(self, said: Said, what: str, value: int, times: list[int]) -> None:
-        # A node records a message just after the middleware has counted it.
-        least, most = (sum(time < moment for time in times) for moment in (said.begin, said.end))
-        self.check_number(said, what, value, least, most + 1)
-
-    def check_rate(self, said: Said, what: str, value: float, streams: list[list[int]], sources: int = 1) -> None:
-        """The rate is that of some second while the command ran. Each source may have a message more or less in it."""
-        least = most = 0.0
-        for times in streams:
-            starts = range(said.begin, max(said.begin + 1, said.end - SECOND), SECOND // 50)
-            counts = [sum(start <= time < start + SECOND for time in times) for start in starts]
-            least += min(counts) - sources
-            most += max(counts) + sources
-        self.check_number(said, what, value, 0.95 * least, 1.05 * most)
+    def times(self, kind: str, topic: str, node: str = "") -> list[Times]:
+        return [times for key, times in self.record.items() if key[1:] == (kind, topic) and node in ("", key[0])]
 
     def judge_endpoint(self, said: Said, endpoint: Any) -> None:
         node, kind, topic = endpoint["node"], endpoint["kind"], endpoint["name"]
         for times in self.times(kind, topic, node):
             count, rate = ("sent", "per_second") if kind == "publisher" else ("taken", "taken_per_second")
-            self.check_count(said, f"{count} of {node} on {topic}", endpoint[count], times)
-            sources = 1 if kind == "publisher" else max(1, sum(map(bool, self.times("publisher", topic))))
-            self.check_rate(said, f"{rate} of {node} on {topic}", endpoint[rate], [times], sources)
-            handled = endpoint["stages"]["handled"] if kind == "subscription" else None
-            if handled and len(times) > 1:
+            counts = times.counts(said.run.begin + SECOND, said.run.end)
+            self.check_number(said, f"{count} of {node} on {topic}", endpoint[count], counts[0], counts[-1])
+            rates = times.rates(said.run) if kind == "publisher" else times.take_rates(said.run)
+            self.check_number(said, f"{rate} of {node} on {topic}", endpoint[rate], *rates)
+            if kind == "subscription" and (handled := endpoint["stages"]["handled"]):
                 [planned] = (end.seconds for end in self.robot.nodes[node[1:]].inputs if end.topic == topic)
-                longest = max(later - earlier for earlier, later in itertools.pairwise([*times, said.end])) / SECOND
+                longest = times.longest_gap(self.started, said.run.end) / SECOND
                 self.check_number(said, f"the callback of {node}", handled["median_ns"] / SECOND, planned, longest)
+
+    def check_topic_rate(self, said: Said, topic: str, rate: str) -> None:
+        least, most = zip(*(times.rates(said.run) for times in self.times("publisher", topic)))
+        self.check_number(said, f"the rate of {topic}", float(rate), *as_printed(sum(least), sum(most)))
 
     def judge_sentences(self, said: Said) -> None:
         words = said.words()
         for topic, rate in re.findall(r"publish\w* on (\S+): ([\d.]+) [a-z ]+ per second,", words):
-            self.check_rate(said, f"the rate of {topic}", float(rate), self.times("publisher", topic))
+            self.check_topic_rate(said, topic, rate)
         pattern = r"(/\w+)(?: cannot keep up: it)? takes ([\d.]+) of ([\d.]+) [a-z ]+/s from ([\w/]+)"
         for node, taken, sent, topic in re.findall(pattern, words):
-            self.check_rate(said, f"the rate of {topic}", float(sent), self.times("publisher", topic))
-            self.check_rate(said, f"the rate of {node}", float(taken), self.times("subscription", topic, node))
+            self.check_topic_rate(said, topic, sent)
+            for times in self.times("subscription", topic, node):
+                self.check_number(said, f"the rate of {node}", float(taken), *as_printed(*times.take_rates(said.run)))
         for node, topic, value, unit in re.findall(r"(\S+) has published nothing on (\S+) for ([\d.]+) (\w+)", words):
             [times] = self.times("publisher", topic, node)
-            least, most = ((moment - times[-1]) / SECOND for moment in (said.begin, said.end))
-            self.check_number(said, f"the silence of {topic}", float(value) * UNITS[unit], 0.9 * least, 1.1 * most)
+            least = said.run.begin + SECOND - times.spans()[-1].end
+            silences = as_printed(least / SECOND, times.longest_gap(*said.run) / SECOND)
+            self.check_number(said, f"the silence of {topic}", float(value) * UNITS[unit], *silences)

@@ -8,36 +8,25 @@ import rclpy
 import rclpy.lifecycle
 from rclpy.duration import Duration
 from std_srvs.srv import Trigger
-from support import ros, system
+from support import ros
 from support.process import Me
 
 from .plan import Input, Node, Output
+from .times import TimedGroup, Times
 
-CAPACITY = 4096
-
-
-class Times:
-    """Times in ns of CLOCK_MONOTONIC, which one forked process writes and the test reads."""
-
-    def __init__(self) -> None:
-        self.numbers = system.shared_numbers(CAPACITY)
-
-    def note(self) -> None:
-        count = self.numbers[0] + 1
-        self.numbers[count] = time.monotonic_ns()
-        self.numbers[0] = count
-
-    def all(self) -> list[int]:
-        return list(self.numbers[1:self.numbers[0] + 1])
-
-
-#: The times by the node, the kind of the endpoint, and the topic.
+#: The times by the node, the kind of event, and the topic or service. The kinds are "publisher", "subscription",
+#: "request", "response", and "creation" of a publisher.
 Record = dict[tuple[str, str, str], Times]
 
 
 def new_record(nodes: list[Node]) -> Record:
-    record = {(f"/{node.name}", "publisher", end.topic): Times() for node in nodes for end in node.outputs}
-    return record | {(f"/{node.name}", "subscription", end.topic): Times() for node in nodes for end in node.inputs}
+    record: Record = {}
+    for node in nodes:
+        keys = [(kind, end.topic) for end in node.outputs for kind in ("creation", "publisher")]
+        keys += [("subscription", end.topic) for end in node.inputs]
+        keys += [(kind, name) for name in node.calls for kind in ("request", "response")]
+        record |= {(f"/{node.name}", kind, name): Times() for kind, name in keys}
+    return record
 
 
 class RunningNode:
@@ -49,15 +38,20 @@ class RunningNode:
         self.outputs = {output.topic: output for output in plan.outputs}
         self.publishers = {output.topic: self.create_publisher(output) for output in plan.outputs}
         for end in plan.inputs:
-            self.node.create_subscription(end.kind, end.topic, functools.partial(self.take, end), end.depth)
+            self.node.create_subscription(end.kind, end.topic, functools.partial(self.take, end), end.depth,
+                                          callback_group=TimedGroup(self.times("subscription", end.topic)))
         for name in plan.services:
             self.node.create_service(Trigger, name, lambda _, response: response)
         # No executor spins a second node.
         self.caller = rclpy.node.Node(f"{plan.name}_calls") if plan.life == "takes no response" else self.node
         self.clients = {name: self.caller.create_client(Trigger, name) for name in plan.calls}
 
+    def times(self, kind: str, name: str) -> Times:
+        return self.record[f"/{self.plan.name}", kind, name]
+
     def create_publisher(self, output: Output) -> Any:
-        return self.node.create_publisher(output.kind, output.topic, ros.qos(reliable=output.is_reliable))
+        with self.times("creation", output.topic).event():
+            return self.node.create_publisher(output.kind, output.topic, ros.qos(reliable=output.is_reliable))
 
     def start_timers(self) -> None:
         work = self.publish_for_ever if self.plan.life == "loops" else self.publish
@@ -69,17 +63,19 @@ class RunningNode:
                 self.node.create_timer(1 / hertz, functools.partial(self.call, name))
 
     def call(self, name: str) -> None:
-        self.clients[name].call_async(Trigger.Request())
+        with self.times("request", name).event():
+            response = self.clients[name].call_async(Trigger.Request())
+        response.add_done_callback(lambda _: self.times("response", name).end())
 
     def publish(self, output: Output) -> None:
-        times = self.record[f"/{self.plan.name}", "publisher", output.topic]
-        if times.numbers[0] >= output.limit:
+        times = self.times("publisher", output.topic)
+        if times.position >= output.limit:
             return
         message = output.kind()
         if hasattr(message, "header"):
             message.header.stamp = (self.node.get_clock().now() - Duration(seconds=output.stamp_age)).to_msg()
-        self.publishers[output.topic].publish(message)
-        times.note()
+        with times.event():
+            self.publishers[output.topic].publish(message)
 
     def publish_for_ever(self, output: Output) -> None:
         while True:
@@ -87,7 +83,7 @@ class RunningNode:
             time.sleep(1 / output.hertz)
 
     def take(self, end: Input, _: Any) -> None:
-        self.record[f"/{self.plan.name}", "subscription", end.topic].note()
+        self.times("subscription", end.topic).end()
         if end.seconds:
             time.sleep(end.seconds)
         if end.forwards_to:

@@ -8,6 +8,9 @@ from sensor_msgs.msg import Image, LaserScan
 #: A topic whose messages do not pass the middleware.
 UNSEEN = "/image_rect"
 
+#: For so many seconds each stream runs before it ends, or before a node is killed or stopped.
+STREAM_SECONDS = 1.4
+
 
 @dataclass
 class Output:
@@ -53,6 +56,8 @@ class Fault:
     #: A finding has to have one of these causes, and to name the node.
     causes: tuple[str, ...]
     node: str
+    #: Whether only rates or pauses show the fault, so that a delay of the nodes can hide it for a while.
+    is_in_timing: bool = False
 
 
 @dataclass
@@ -168,13 +173,13 @@ def plant(robot: Robot, name: str) -> Fault:
             return Fault(name, "/scna", ("name",), "/lidar")
         case "killed":
             lidar.life = "is killed"
-            return Fault(name, "/scan_filtered", ("ended",), "/lidar")
+            return Fault(name, "/scan_filtered", ("ended",), "/lidar", is_in_timing=True)
         case "stopped":
             scan_filter.life = "is stopped"
             return Fault(name, "/scan", ("stopped",), "/filter")
         case "slow":
             scan.seconds = 0.4
-            return Fault(name, "/cmd_vel", ("slow-reader",), "/filter")
+            return Fault(name, "/cmd_vel", ("slow-reader",), "/filter", is_in_timing=True)
         case "hung":
             scan.seconds = 3600
             return Fault(name, "/scan_filtered", ("stuck",), "/filter")
@@ -185,25 +190,25 @@ def plant(robot: Robot, name: str) -> Fault:
             output.limit = 0
             return Fault(name, "/scan_filtered", ("silent",), "/lidar")
         case "sensor ends":
-            output.limit = round(1.4 * output.hertz)
-            return Fault(name, "/scan", ("overdue",), "/lidar")
+            output.limit = round(STREAM_SECONDS * output.hertz)
+            return Fault(name, "/scan", ("overdue",), "/lidar", is_in_timing=True)
         case "other domain":
             lidar.is_in_other_domain = True
             return Fault(name, "/scan", ("domain",), "/lidar")
         case "old stamps":
             output.stamp_age = 30
-            return Fault(name, "/scan", ("stamp",), "/lidar")
+            return Fault(name, "/scan", ("stamp",), "/lidar", is_in_timing=True)
         case "two servers":
             add_service(robot)
             lidar.services.append("/battery")
             return Fault(name, "/battery", ("rivals",), "/lidar")
         case "stall":
-            robot.add("map_server", Output("/map", PoseArray, 1, limit=1))
+            robot.add("map_server", Output("/map", PoseArray, 0.25))
             robot.add("controller", Input("/map", PoseArray, seconds=0.45))
-            return Fault(name, "/cmd_vel", ("late",), "/controller")
+            return Fault(name, "/cmd_vel", ("late",), "/controller", is_in_timing=True)
         case "two controllers":
             robot.add("joystick", Output("/cmd_vel", Twist, 10))
-            return Fault(name, "/cmd_vel", ("rivals",), "/joystick")
+            return Fault(name, "/cmd_vel", ("rivals",), "/joystick", is_in_timing=True)
         case "unread responses":
             robot.add("base").services.append("/dock")
             robot.add("charger", life="takes no response").calls["/dock"] = 5
