@@ -1,6 +1,7 @@
 """Each message of a bag is equal to the original or is counted, and the work follows what was asked for."""
 import collections
 import random
+import shutil
 import sys
 from collections.abc import Sequence
 from pathlib import Path
@@ -37,6 +38,10 @@ LOOSE_FILES = "a late start reads the latched messages of each file without meta
 
 def bytes_of(messages: list[Message]) -> int:
     return sum(message.size + BYTES_PER_MESSAGE for message in messages)
+
+
+def last_time(bag: Files) -> int:
+    return max(message.time for messages in bag.values() for message in messages)
 
 
 def bytes_to_play(bag: Files, start: int, is_recording: bool, faults: Sequence[str] = ()) -> int:
@@ -139,9 +144,17 @@ class Judge:
         """Plays only the last message of loose files, or of a recording of a bag with metadata."""
         bag = files.write(self.bag, self.plan)
         if self.plan.has_metadata:
-            bag = self.judge_playback(bag, BEGIN, RATE, "early", self.plan.options)
-        last = max(message.time for messages in bag.values() for message in messages)
-        self.judge_playback(bag, last, RATE, "early", [])
+            bag = self.record_in_small_chunks(bag)
+        self.judge_playback(bag, last_time(bag), RATE, "early", [])
+
+    def record_in_small_chunks(self, bag: Files) -> Files:
+        """Records until the last message is a small job. A delayed recorder writes its whole backlog as one chunk."""
+        while True:
+            recorded = self.judge_playback(bag, BEGIN, 10, "early", self.plan.options)
+            job = bytes_to_play(recorded, last_time(recorded), is_recording=True)
+            if 2 * MULTIPLE * job < bytes_of(self.plan.messages):
+                return recorded
+            shutil.rmtree(next(iter(recorded)).parent)
 
     def judge_info(self, bag: Files) -> None:
         info = run("info", "--json", self.bag)

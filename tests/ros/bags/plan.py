@@ -105,7 +105,7 @@ def late_start_plans() -> list[Plan]:
         sent = steady(Topic("/map", 1, lifespan), 200, 160_000)
         return [Message(number, topic, BEGIN + time, size) for number, (time, topic, size) in enumerate(sent)]
     plan = Plan(maps(3600 * SECOND), "none", has_chunk_checksums=True, file_count=1, has_metadata=True,
-                has_wrong_file_counts=False, damage="", recorder="early", options=["--max-size=500K"])
+                has_wrong_file_counts=False, damage="", recorder="early", options=[])
     return [plan, plan._replace(messages=maps(0), file_count=20, has_metadata=False)]
 
 
