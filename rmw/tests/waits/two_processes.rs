@@ -2,14 +2,9 @@
 
 use std::sync::Arc;
 
+use super::wake_ups::race_rounds;
 use crate::common::*;
 use shoal_rmw::{wait, Context, Outcome, Publisher, Subscription, Waitable};
-use shoal_test_support::sized;
-
-/// How many samples arrive in both processes together.
-fn hand_overs() -> u32 {
-    sized(2_000, 100_000)
-}
 
 /// One of the two processes.
 struct Side {
@@ -43,15 +38,16 @@ impl Side {
 
     /// Answers each number with the next one. Returns how many arrived.
     fn play(&self) -> u32 {
-        let mut came = 0;
+        let (mut came, last) = (0, race_rounds());
         loop {
+            watchdog();
             let number = self.next();
             came += 1;
-            if number < hand_overs() {
+            if number < last {
                 idle(number);
                 self.send(number + 1);
             }
-            if number + 1 >= hand_overs() {
+            if number + 1 >= last {
                 return came;
             }
         }
@@ -82,5 +78,5 @@ fn no_sample_is_slept_through_in_races_between_processes() {
     let mut other = start_child("two_processes::child", domain);
     let came = side.play();
     assert!(other.wait().success(), "the other side got each of its own");
-    assert_eq!(came, hand_overs() / 2, "each once");
+    assert_eq!(came, race_rounds() / 2, "each once");
 }

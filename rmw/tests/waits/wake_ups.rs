@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 use crate::common::{self, *};
 use shoal_rmw::{sleep_at_once, wait, Context, EventKind, GuardCondition, Outcome, Waitable};
-use shoal_test_support::{patience, sized};
+use shoal_test_support::{is_long_run, patience, sized};
 
 fn wait_for(context: &Arc<Context>, item: Waitable<'_>, timeout: Option<Duration>) -> Outcome {
     wait(context, &[item], &mut [false], timeout).expect("waiting works")
@@ -124,10 +124,19 @@ fn graph_changes_end_a_wait_on_the_graph() {
     });
 }
 
+/// On a busy machine, a round of a race can cost a time slice of the scheduler.
+pub(super) fn race_rounds() -> u32 {
+    if is_long_run() {
+        100_000
+    } else {
+        sized(2_000, 20_000)
+    }
+}
+
 /// A sender and a waiting thread take turns, so that each sample arrives while the thread falls asleep. A lost wake-up
 /// meets the watchdog.
 pub(super) fn race(send: impl Fn() + Sync, mut receive: impl FnMut()) {
-    let rounds: u32 = sized(2_000, 100_000);
+    let rounds = race_rounds();
     let (turn, failed) = (AtomicU32::new(0), AtomicBool::new(false));
     std::thread::scope(|scope| {
         scope.spawn(|| {
@@ -219,7 +228,7 @@ fn no_request_or_response_is_lost_in_races_against_parking() {
     let domain = domain();
     let (a, b) = (context(domain), context(domain));
     let (service, client) = (service(&node(&a, "s"), "/s"), client(&node(&b, "c"), "/s"));
-    let rounds = sized(2_000_u32, 100_000);
+    let rounds = race_rounds();
     std::thread::scope(|scope| {
         sleep_at_once();
         scope.spawn(|| {
