@@ -14,7 +14,7 @@ const SLEEPER: &str = "SHOAL_TEST_SLEEPER";
 fn untidy() {
     let script: String = parameter(SLEEPER);
     let start = || Process::start(Command::new("sh").args(["-c", &script]).stdout(Stdio::piped()));
-    let (folders, mut children) = ([TempDir::in_shared_memory(), TempDir::on_disk()], [start(), start()]);
+    let (folders, children) = ([TempDir::in_shared_memory(), TempDir::on_disk()], [start(), start()]);
     for folder in &folders {
         std::fs::write(folder.join("file"), "content").expect("a file");
         say(folder.parent().expect("the folder of the process").display());
