@@ -196,14 +196,7 @@ impl Storm<'_> {
         self.scarce = Span { begin: now(), end: u64::MAX };
         self.wait_for_readers()?;
         self.act(Verb::Start, &["glutton"])?;
-        let end = Instant::now() + patience();
-        while !matches!(self.last_note("glutton")?, Some(Event::Refused { .. })) {
-            if Instant::now() > end {
-                self.faults.push("/dev/shm was not full after a minute".into());
-                break;
-            }
-            std::thread::sleep(TICK);
-        }
+        self.wait_for_full_memory()?;
         // Otherwise a record of the witness from before this phase could pass for one from after it.
         self.wait_for("while the memory was full", |nodes| nodes.iter().any(|node| node.starts_with("glutton_")))?;
         // Messages for the paused nodes would have to be stored, but there is no memory. The publishers may drop them.
@@ -214,6 +207,24 @@ impl Storm<'_> {
         self.wait_for_all("after the memory was full")?;
         self.wait_for_memory()?;
         self.scarce.end = now() + RECHECK;
+        Ok(())
+    }
+
+    /// Waits until a publish of the node that fills `/dev/shm` has failed. Each of its messages restarts the time limit.
+    fn wait_for_full_memory(&mut self) -> Result<()> {
+        let mut sent = 0;
+        let mut end = Instant::now() + patience();
+        while Instant::now() < end {
+            match self.last_note("glutton")? {
+                Some(Event::Refused { .. }) => return Ok(()),
+                Some(Event::Sent { number, .. }) if number > sent => {
+                    sent = number;
+                    end = Instant::now() + patience();
+                }
+                _ => std::thread::sleep(TICK),
+            }
+        }
+        self.faults.push("the node that fills /dev/shm has sent nothing for a minute".into());
         Ok(())
     }
 
