@@ -106,8 +106,9 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     }
     let built = Built::set_up(choice.plan())?;
     if let Some(seed) = built.seed() {
-        // Every suite of tests/ros inherits it. No other thread runs yet.
+        // Every test inherits them. No other thread runs yet.
         std::env::set_var("SHOAL_TEST_SEED", seed.to_string());
+        std::env::set_var("PROPTEST_RNG_SEED", seed.to_string());
     }
     let mut counts = jobs::sum_up(build_and_test(&stages, &built, capacity)?, start);
     if choice.strict {
