@@ -2,7 +2,7 @@
 
 use std::cell::OnceCell;
 use std::io::Write;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, LazyLock, Mutex, OnceLock};
 use std::time::Duration;
 
 /// How long a test waits for one condition or one line of a child, even on a busy machine.
@@ -47,15 +47,30 @@ pub fn watchdog(seconds: u64) {
     DEADLINE.with(|deadline| *deadline.get_or_init(|| watch(end)).lock().expect("no holder panics") = end);
 }
 
+/// The messages of all panics since the first watchdog. The test harness prints them only at its end, and a test often
+/// hangs because one of its threads has panicked.
+static PANICS: LazyLock<Arc<Mutex<String>>> = LazyLock::new(|| {
+    let panics = Arc::new(Mutex::new(String::new()));
+    let collected = panics.clone();
+    let earlier_hook = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        *collected.lock().expect("no holder panics") += &format!("{panic}\n");
+        earlier_hook(panic);
+    }));
+    panics
+});
+
 /// Starts a thread that checks the returned deadline until the deadline is dropped.
 fn watch(end: Duration) -> Arc<Mutex<Duration>> {
     let deadline = Arc::new(Mutex::new(end));
     let (watched, test) = (Arc::downgrade(&deadline), std::thread::current());
+    let panics = &*PANICS;
     std::thread::spawn(move || {
         while let Some(end) = watched.upgrade().map(|deadline| *deadline.lock().expect("no holder panics")) {
             if end < now() {
+                let panics = panics.lock().expect("no holder panics");
                 // The test harness would capture the text of `eprintln!`, and lose it at the abort.
-                let _ = writeln!(std::io::stderr(), "watchdog: {} hangs", test.name().unwrap_or("a thread"));
+                let _ = writeln!(std::io::stderr(), "{panics}watchdog: {} hangs", test.name().unwrap_or("a thread"));
                 std::process::abort();
             }
             std::thread::sleep(Duration::from_millis(500));
