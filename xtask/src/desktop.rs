@@ -43,14 +43,19 @@ impl User {
         run: impl Fn(Command, &str) -> Result<Counts, Failure>,
     ) -> Result<Counts, Failure> {
         let mut counts = Counts::default();
-        let mut wrappers = self.restricted().into_iter();
-        for suffix in ["", ".namespaces", ".root"] {
-            let command = command(&std::mem::take(&mut counts.skipped))?;
-            let Some(wrapper) = wrappers.next() else {
-                counts += run(command, suffix)?;
-                break;
-            };
-            counts += run(through(&wrapper, &command), suffix)?;
+        let wrappers = self.restricted().into_iter().map(Some).chain([None]);
+        for (round, wrapper) in wrappers.enumerate() {
+            let skipped = std::mem::take(&mut counts.skipped);
+            let mut command = command(&skipped)?;
+            if let Some(wrapper) = wrapper {
+                command = through(&wrapper, &command);
+            }
+            let suffix = if round == 0 { String::new() } else { format!(".{round}") };
+            let new = run(command, &suffix)?;
+            if new.failed == 0 && new.passed as usize + new.skipped.len() < skipped.len() {
+                counts += Counts::failure(format!("not all of these tests have run again: {skipped:?}"));
+            }
+            counts += new;
             if counts.skipped.is_empty() {
                 break;
             }

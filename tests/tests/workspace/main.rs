@@ -6,5 +6,4 @@ mod crash_table;
 mod documents;
 mod edges;
 mod functions;
-mod ignored;
 mod programs;
