@@ -320,13 +320,33 @@ fn fastest_round(world: &World, size: usize) -> Duration {
     (0..300).map(|_| round()).min().expect("rounds")
 }
 
+fn assert_neither_copied_nor_cleared(world: &World, size: usize) {
+    let pair = Pair::new(world, made(size), c"/t");
+    let mut has_seen_old_byte = false;
+    for round in 1..=30 {
+        let lent = pair.borrow();
+        // SAFETY: a message of `size` bytes.
+        has_seen_old_byte |= unsafe { lent.add(size / 2).read_volatile() } != 0;
+        assert_eq!(pair.publish(lent), sys::RMW_RET_OK);
+        let read = pair.take().expect("the message");
+        // SAFETY: as above. The publisher's memory stays mapped while the subscription holds the message.
+        unsafe {
+            lent.add(size / 2).write_volatile(round);
+            assert_eq!(read.add(size / 2).read_volatile(), round, "the subscription reads a copy");
+        }
+        assert_eq!(pair.done(read), sys::RMW_RET_OK);
+    }
+    assert!(has_seen_old_byte, "each loan was cleared");
+}
+
 #[test]
 fn a_loan_costs_the_same_whatever_its_size() {
     let world = World::new();
-    let [small, medium, large] = [64, 64 << 10, 8 << 20].map(|size| fastest_round(&world, size));
+    assert_neither_copied_nor_cleared(&world, 8 << 20);
     if !shoal_test_support::is_long_run() {
         return;
     }
+    let [small, medium, large] = [64, 64 << 10, 8 << 20].map(|size| fastest_round(&world, size));
     let mut bytes = vec![1_u8; 8 << 20];
     let clear = |_| {
         let start = cpu_time();

@@ -217,6 +217,7 @@ fn credit_wakes_a_waiting_producer_and_nothing_is_lost() {
             });
             let mut next = 0;
             loop {
+                shoal_test_support::watchdog(60);
                 let items = [Waitable::Subscription(&consumer)];
                 match wait_in(InterruptMode::UntilResumed, &b, &items, &mut [false], Some(A_DAY))
                     .expect("waiting works")

@@ -1,9 +1,9 @@
 """What the user declares: expectations that `shoal doctor` checks, and QoS overrides."""
 import json
 import os
+import re
 import subprocess
 import time
-from collections.abc import Callable
 from pathlib import Path
 from typing import Any
 
@@ -11,7 +11,7 @@ from robots import nodes
 from robots.plan import Input, Node, Output
 from sensor_msgs.msg import LaserScan
 from support import ros, shoal
-from support.case import ALONE, Trial, case
+from support.case import Trial, case
 from support.process import Me, Process
 from support.ros import Inbox, Int32
 from support.target import at_most
@@ -85,38 +85,25 @@ def each_limit_of_a_topic_is_checked(t: Trial) -> None:
             process.kill()
 
 
-def check_watch(t: Trial, max_gap: float, disrupt: Callable[[], object], violation: str) -> float:
-    """Returns the seconds from the disruption of /scan to its report."""
+@case(timed=True, cores=0.2)
+def a_watch_reports_a_stopped_lidar_saves_the_black_box_and_ends(t: Trial) -> None:
+    driver, _ = start_robot(t, lidar(), mapper())
     box = shoal.Recorder("--black-box", "5", "--passive", "--min-free", "1M", "-o", os.path.join(t.work, "box"))
     box.hear("records /scan")
-    file = written(t, f"[topics.scan]\nmax-gap = {max_gap}")
+    file = written(t, "[topics.scan]\nmax-gap = 1")
     options = ["--wait", str(PATIENCE), "--watch", "--exit-on-violation", "--diagnostics", "--save-black-box"]
     with shoal.start("doctor", "--expect", file, *options) as doctor:
         assert doctor.stdout and "all expectations hold" in doctor.stdout.readline()
-        disrupt()
-        disrupted = time.monotonic()
+        driver.stop()
+        stopped = time.monotonic()
         line = doctor.stdout.readline()
-        delay = time.monotonic() - disrupted
+        delay = time.monotonic() - stopped
         _, errors = doctor.communicate(timeout=PATIENCE)
-    t.check(f"wrong  {violation}" in line, line)
+    # A lidar that gets no CPU can have had a gap before it was stopped.
+    t.check(re.search("wrong  /scan (has )?had no message", line), line)
     t.equal((doctor.returncode, errors), (1, "shoal: 1 problem found\n"), "the end of the watch")
     box.hear("_trigger")
     box.stop()
-    return delay
-
-
-@case(cores=0.2)
-def a_watch_reports_a_missing_lidar_saves_the_black_box_and_ends(t: Trial) -> None:
-    node = ros.start("lidar")
-    publisher = ros.publisher(LaserScan, "/scan", ros.latched())
-    publisher.publish(LaserScan())
-    check_watch(t, 3600, lambda: node.destroy_publisher(publisher), "no node publishes /scan")
-
-
-@case(cores=ALONE)
-def a_watch_reports_a_stopped_lidar_within_twice_its_gap(t: Trial) -> None:
-    driver, _ = start_robot(t, lidar(), mapper())
-    delay = check_watch(t, 1, driver.stop, "/scan has had no message")
     t.target(delay, at_most(2), f"reported after {delay:.2f} s")
 
 

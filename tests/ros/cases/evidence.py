@@ -16,7 +16,7 @@ from robots.times import SECOND, TimedGroup, Times
 from rosgraph_msgs.msg import Clock
 from std_msgs.msg import Header
 from support import ros, system
-from support.case import IS_LONG, Trial, case
+from support.case import Trial, case
 from support.process import Me
 from support.ros import EmptySrv, Int32
 from support.shoal import run
@@ -116,8 +116,7 @@ def check_chain(t: Trial, kind: str, relays_measure: bool = True) -> None:
         wait(lambda: [f"/relay{hop} is idle" for hop in range(5) if FORWARDED[hop] == before[hop]])
         for hop, longest in zip(path, LONGEST_HOPS):
             t.check(hop["in_node_ns"] <= longest * 1e6, f"with {kind}, the relay needs at most {longest} ms: {hop}")
-    if IS_LONG:
-        t.target(ratio - 1, at_most(0.1), f"{kind}: error {ratio - 1:.3f}")
+    t.target(ratio - 1, at_most(0.1), f"{kind}: error {ratio - 1:.3f}")
 
 
 def check_stays_partly(t: Trial, count: int, sent: Times, taken: Times) -> None:

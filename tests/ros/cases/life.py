@@ -312,6 +312,8 @@ def an_idle_node_makes_no_wake_ups(t):
         seconds = round(time.monotonic() - start, 1)
         figures.append(f"{kind} {wakes}")
         if ros.is_shoal():
+            for thread in os.listdir(f"/proc/{a.pid}/task"):
+                system.wait_for_state(thread, "S")
             # A busy machine can only make periodic wake-ups rarer.
             t.check(wakes <= 6 * seconds, f"{kind}: {wakes} wake-ups in {seconds} s")
             t.target(cpu, at_most(0.02 * seconds), f"{kind}: {cpu:.2f} s of CPU in {seconds} s")

@@ -245,3 +245,16 @@ impl Options {
         }
     }
 }
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use clap::{Args, FromArgMatches};
+
+    #[test]
+    fn a_black_box_flushes_often_enough_to_lack_at_most_50_ms() {
+        let matches = Options::augment_args(clap::Command::new("record")).get_matches_from(["record", "--black-box=5"]);
+        let options = Options::from_arg_matches(&matches).expect("valid options");
+        assert!(options.wanted(0, &matches).is_ok_and(|wanted| wanted.flush_interval.as_millis() <= 50));
+    }
+}
