@@ -4,6 +4,7 @@ name: System tests
 on:
   push:
     paths:
+      - .ci/expected-failures.txt
       - Cargo.lock
       - bench/rclpy/**
       - bench/src/**
@@ -17,6 +18,7 @@ on:
       - tests/ros/soak.py
       - tests/ros/support/**
       - tools/bridges/**
+      - xtask/src/**
   workflow_dispatch:
 
 permissions:

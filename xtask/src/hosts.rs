@@ -19,7 +19,7 @@ pub struct Choice {
     /// speed, networks, keys, dds (default: all)
     #[arg(long, default_value = "")]
     only: String,
-    /// Use small sizes, as the tests do
+    /// Use small sizes, as the tests do. Measured figures are then reported, but not judged
     #[arg(long)]
     short: bool,
     /// PREFIX/lib/librmw_zenoh_cpp.so, to talk with and to compare with (default: rmw_shoal on all hosts)
