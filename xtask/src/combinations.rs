@@ -36,14 +36,14 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
 }
 
 /// Every pair of choices, and a sample of the comparison. A long run adds random combinations and programs.
+/// The gate leaves out the comparison, because that gives Fast DDS fixed times to react.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     let mut suite = suite(built, None)?.long(built.is_long());
-    let mut comparison = comparison(built, None)?.long(built.is_long());
     if built.is_sample() {
         suite.command.arg("--sample");
-        comparison.command.arg("--sample");
+        return suite.jobs("combinations");
     }
-    let mut jobs = comparison.jobs("comparison")?;
+    let mut jobs = comparison(built, None)?.long(built.is_long()).jobs("comparison")?;
     jobs.extend(suite.jobs("combinations")?);
     Ok(jobs)
 }
