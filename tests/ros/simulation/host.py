@@ -74,7 +74,7 @@ def a_pseudo_terminal_repeats_inside_and_is_named_outside(t: Trial) -> None:
     t.check(run.status == 0 and f"uses {os.ttyname(port)}" in warning, f"{warning}{run}")
 
 
-@case(cores=2)
+@case(cores=0.3)
 def parallel_seeds_do_not_meet_in_ports_or_multicast(t: Trial) -> None:
     passes(t, "--check", *LINKS, "discovers", prefix=private_network())
     for name in "keeps_its_port", "discovers":
