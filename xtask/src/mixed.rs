@@ -21,7 +21,8 @@ use std::process::Command;
 const RELEASES: [&str; 5] = ["42232c2", "8db5e678", "adb1b2a6", "f05d38f3", "a41a80c5"];
 
 /// The cases in which releases meet: one or two for each protocol between processes, by a part of their names. A release
-/// runs those that it has.
+/// runs those that it has. `a_full_shared_memory_gives_errors` is left out, because older releases expect a KEEP_LAST
+/// history to fail a publish. DDS 1.4 (2.2.2.4.2.11) lets such a writer discard old samples instead.
 const MEETINGS: &[&str] = &[
     // Topics and history
     "bodies_around_every_size_threshold",
