@@ -253,8 +253,10 @@ mod tests {
 
     #[test]
     fn a_black_box_flushes_often_enough_to_lack_at_most_50_ms() {
-        let matches = Options::augment_args(clap::Command::new("record")).get_matches_from(["record", "--black-box=5"]);
-        let options = Options::from_arg_matches(&matches).expect("valid options");
+        let shoal = clap::Command::new("shoal").subcommand(Options::augment_args(clap::Command::new("record")));
+        let matches = shoal.get_matches_from(["shoal", "record", "--black-box=5"]);
+        let of_record = matches.subcommand_matches("record").expect("the subcommand");
+        let options = Options::from_arg_matches(of_record).expect("valid options");
         assert!(options.wanted(0, &matches).is_ok_and(|wanted| wanted.flush_interval.as_millis() <= 50));
     }
 }
