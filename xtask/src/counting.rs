@@ -25,6 +25,9 @@ pub fn count(output: &str) -> (Counts, Vec<(String, String)>) {
     counts.passed = counts.passed.saturating_sub(successes.skipped.len() as u32);
     successes.skipped.extend(lines.iter().filter_map(|line| ignored(line)));
     counts.reasons = reports(&lines);
+    if let Some(line) = lines.iter().find(|line| line.starts_with("skipped: ")).filter(|_| counts.failed == 0) {
+        counts += Counts::failure(format!("'{line}' is not in the captured output of any test"));
+    }
     (counts, successes.skipped)
 }
 
@@ -124,6 +127,12 @@ mod tests {
         let shown: Vec<_> = output.lines().filter(|line| !successes.take(line)).collect();
         assert_eq!(successes.skipped, [("a".into(), "no root".into())]);
         assert_eq!(shown[..4], ["test a ... ok", "failures:", "---- c stdout ----", "skipped: a part"]);
+    }
+
+    #[test]
+    fn a_skip_that_belongs_to_no_test_is_a_failure() {
+        let output = "running 1 test\nskipped: no root\ntest a ... ok\ntest result: ok. 1 passed; 0 failed; 0 ignored";
+        assert_eq!(count(output).0.failed, 1);
     }
 
     #[test]

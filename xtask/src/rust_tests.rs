@@ -103,6 +103,8 @@ impl TestProgram {
     fn command(&self, prefix: &Prefix, threads: usize, only: &[Skip]) -> Result<Command, Failure> {
         let mut command = Command::new(&self.path);
         command.current_dir(&self.package).env_remove("LD_PRELOAD");
+        // A test reports its skip in its captured output.
+        command.env_remove("RUST_TEST_NOCAPTURE");
         command.args([&format!("--test-threads={threads}"), "--show-output", "--exact"]);
         command.args(only.iter().filter_map(|skip| skip.test.rsplit(' ').next()));
         with_ros(&mut command, prefix)?;

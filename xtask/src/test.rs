@@ -40,7 +40,7 @@ pub struct Choice {
     /// Fail if a test is skipped that .ci/allowed-skips.txt does not list, as .ci/run does
     #[arg(long)]
     strict: bool,
-    /// Print a line for each test, as runs with other than the default stages do
+    /// Print a line for each case and test program, as runs with other than the default stages do
     #[arg(long)]
     verbose: bool,
 }
