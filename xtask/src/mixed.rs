@@ -22,7 +22,7 @@ const RELEASES: [&str; 5] = ["42232c2", "8db5e678", "adb1b2a6", "f05d38f3", "a41
 
 /// The cases in which releases meet: one or two for each protocol between processes, by a part of their names. A release
 /// runs those that it has. `a_full_shared_memory_gives_errors` is left out, because older releases expect a KEEP_LAST
-/// history to fail a publish. DDS 1.4 (2.2.2.4.2.11) lets such a writer discard old samples instead.
+/// history to fail a publish. In DDS 1.4 (2.2.3.18), such a writer only attempts to keep its depth.
 const MEETINGS: &[&str] = &[
     // Topics and history
     "bodies_around_every_size_threshold",

@@ -2,7 +2,7 @@
 import json
 import os
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Collection
 from typing import Any
 
 import rclpy
@@ -11,7 +11,7 @@ from geometry_msgs.msg import PointStamped
 from rclpy.action import ActionClient, ActionServer, GoalResponse
 from rclpy.duration import Duration
 from rclpy.executors import MultiThreadedExecutor, SingleThreadedExecutor
-from robots.judge import LATE, STUCK
+from robots.judge import DELAYS, LATE, STUCK
 from robots.times import SECOND, TimedGroup, Times
 from rosgraph_msgs.msg import Clock
 from std_msgs.msg import Header
@@ -24,7 +24,7 @@ from support.target import at_most
 from support.timing import PATIENCE, wait
 from test_msgs.action import Fibonacci
 
-from cases.troubles import fall_behind, publish_for_ever, start
+from cases.troubles import await_yes, fall_behind, publish_for_ever, start
 
 #: The seconds that are planted in one node of a chain.
 PLANTED = 0.02
@@ -61,9 +61,10 @@ def has_cause(cause: str, words: str = "") -> Callable[[Any], bool]:
     return lambda answer: any(it["cause"] == cause and words in it["what"] for it in answer["findings"][:1])
 
 
-def alarms() -> list[str]:
-    """What `shoal doctor` calls wrong between the nodes."""
-    return [it["what"] for it in json.loads(run("doctor", "--json")) if it["level"] == "wrong" and it["nodes"]]
+def alarms(except_for: Collection[str] = ()) -> list[str]:
+    """What `shoal doctor` calls wrong between the nodes, except for these causes."""
+    findings = json.loads(run("doctor", "--json"))
+    return [it["what"] for it in findings if it["level"] == "wrong" and it["nodes"] and it["cause"] not in except_for]
 
 
 def source(me: Me, topic: str, sent: Times | None = None) -> None:
@@ -379,7 +380,9 @@ def shoal_qualifies_a_yes_with_the_numbers_that_a_user_may_not_expect(t: Trial) 
     causes = {"/left/points": "stamp", "/joints": "rivals"}
     for name, cause in causes.items():
         t.equal(awaited(has_cause(cause), name)["verdict"], "yes-but", f"the verdict on {name}")
-    awaited(lambda answer: answer["verdict"] == "yes", "/right/counts")
+    await_yes("/right/counts")
+    # A node that gets no CPU is a true alarm.
+    t.equal(alarms(except_for=DELAYS.keys() - {"stamp"}), [], "the alarms")
     wait(alarms)
 
 

@@ -14,6 +14,7 @@ from typing import Any
 
 from rclpy.impl.implementation_singleton import rclpy_implementation as _rclpy
 from rclpy.logging import LoggingSeverity
+from robots.judge import DELAYS
 from robots.times import SECOND, Span, TimedGroup, Times, as_printed
 from sensor_msgs.msg import Image, PointCloud2
 from support import ros, system
@@ -90,6 +91,17 @@ def await_trouble(names: list[str], words: list[str]) -> tuple[str, Span]:
     return measured(["why", *names], words, first_lines)
 
 
+def await_yes(name: str) -> None:
+    """Waits for a plain "Yes". Until then, `shoal why` may report only what a node without a CPU causes."""
+    def objection() -> str:
+        answer = json.loads(run("why", "--json", name))
+        if answer["verdict"] == "yes":
+            return ""
+        assert answer["findings"][0]["cause"] in (*DELAYS, "silent", "unconfirmed"), f"a false alarm: {answer}"
+        return str(answer["answer"])
+    wait(objection)
+
+
 def await_doctor(words: list[str]) -> str:
     return measured(["doctor", "-v"], words, re.compile(r"\n(?=\S)").split)[0]
 
@@ -119,6 +131,7 @@ def fall_behind(sent: Times, seconds: float, messages: int) -> None:
 @case(cores=0.2)
 def shoal_says_that_all_is_well(t: Any) -> None:
     start(t, talker, served_listener)
+    await_yes("/chatter")
     words = ["Yes: /listener gets what /talker publishes on /chatter", "messages per second"]
     t.note(measured(["why", "chatter"], words, lambda said: [opening(said)])[0])
 

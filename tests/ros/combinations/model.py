@@ -149,8 +149,7 @@ def duty(combination: Combination, phase: Phase, number: int, later: int) -> Dut
 def history_may_give_way(combination: Combination, later: int) -> bool:
     """Whether a shortage of memory may remove a message from a history.
 
-    DDS 1.4 allows that for KEEP_LAST: a writer that is out of resources may discard samples as long as one remains of
-    each instance (2.2.2.4.2.11), and it only attempts to keep its depth (2.2.3.18)."""
+    DDS 1.4 (2.2.3.18) allows that for KEEP_LAST: a writer only attempts to keep its depth, which is a maximum."""
     return combination.depth != "all" and later > 0
 
 

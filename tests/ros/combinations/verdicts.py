@@ -1,5 +1,6 @@
 """Checks the verdict and the counts of `shoal why` against what the test knows has arrived."""
 import json
+import time
 from typing import Any
 
 from scenes.network import Host
@@ -15,6 +16,9 @@ DO_NOT_ARRIVE = ("no",)
 #: From so many messages on, `shoal why` takes them for a stream.
 STREAM_MESSAGES = 10
 
+#: After so many seconds without a message, `shoal why` may call a stream quiet.
+MIN_SILENCE = 2
+
 #: The causes of the findings that report missing messages.
 LOSS_CAUSES = ("lost", "memory", "quota", "dds-bridge", "slow-reader")
 
@@ -25,6 +29,8 @@ class Verdicts:
     def __init__(self, world: World, name: str) -> None:
         self.world = world
         self.name = name
+        #: When the test last began to send a message of the topic.
+        self.sent_at = 0.0
 
     def ask(self, host: Host, *node: str) -> Any:
         return json.loads(self.world.shoal(host, "why", self.name, *node, "--json").output())
@@ -39,7 +45,8 @@ class Verdicts:
         answer = self.ask(host, *node)
         if by_cause and answer["findings"]:
             allowed += by_cause.get(answer["findings"][0]["cause"], ())
-        if set(allowed) & set(ARRIVE) and self._cannot_know(answer):
+        has_paused = time.monotonic() - self.sent_at >= MIN_SILENCE
+        if ("yes-but" in allowed or ("yes" in allowed and has_paused)) and self._cannot_know(answer):
             return answer
         if answer["verdict"] not in allowed:
             raise Fault(f"{truth}, but `shoal why` on the {host.name} answers {answer['verdict']}: {answer['answer']}")

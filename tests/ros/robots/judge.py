@@ -115,7 +115,11 @@ class Judge:
         alarms += [finding for finding in findings if finding["cause"] == "rivals"]
         self.check(not alarms, said, f"an alarm or advice for a healthy robot: {alarms}")
         is_decided_by_delay = answer["findings"] and answer["findings"][0]["cause"] in true_causes
-        if said.arguments[1] in self.robot.working and not is_decided_by_delay:
+        if said.arguments[1] not in self.robot.working:
+            return
+        if delay < DELAYS["overdue"]:
+            self.check(answer["verdict"] != "no", said, f"no: {answer['answer']}")
+        if not is_decided_by_delay:
             self.check(answer["verdict"] in ("yes", "yes-but"), said, f"{answer['verdict']}: {answer['answer']}")
 
     def judge_fault(self, said: Said, answer: Any, fault: Fault) -> None:
@@ -123,10 +127,13 @@ class Judge:
         self.is_fault_named = not causes.isdisjoint(fault.causes)
         if fault.name == "sensor ends" and "quiet" in causes and self.began_late(fault.node, fault.question):
             self.is_fault_named = EXPECTED_FAILURES.excuse(LATE_SENSOR)
-        is_delayed = self.longest_delay(said) >= LATE
+        # A planted slow callback delays its own node, and must not excuse an answer that overlooks it.
+        others = [node for node in self.robot.nodes.values() if f"/{node.name}" != fault.node or not node.inputs]
+        is_delayed = any(delay >= LATE for node in others for delay in self.delays(node, said.run.end))
         may_be_hidden = fault.is_in_timing and is_delayed and not self.is_fault_named
         self.check(answer["verdict"] != "yes" or may_be_hidden, said, f"a plain yes for the fault '{fault.name}'")
-        self.check(self.is_fault_named or is_delayed, said, f"'{fault.name}' is not named: {answer['findings']}")
+        may_take_time = (fault.is_in_timing or "stuck" in fault.causes) and self.longest_delay(said) >= LATE
+        self.check(self.is_fault_named or may_take_time, said, f"'{fault.name}' is not named: {answer['findings']}")
 
     def began_late(self, node: str, topic: str) -> bool:
         """Whether the stream fills less than half of the time from its publisher's creation to its last message."""

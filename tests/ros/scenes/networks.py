@@ -104,7 +104,8 @@ def lossy_network(stage: Stage) -> None:
 def pulled_cable(stage: Stage) -> None:
     """Two links join two Zenoh bridges, and the one in use is pulled. Fast DDS sends on both, and has no pause.
 
-    While the pause is an expected failure, this is a lower bound, which a busy machine cannot falsify.
+    While the pause is an expected failure, this is a lower bound, which a busy machine cannot falsify. After the fix,
+    the pause has to become a target.
     """
     robot, laptop = stage.host("robot"), stage.host("laptop")
     links = {stage.address(link, robot): link for link in (stage.link(robot, laptop) for _ in range(2))}
@@ -125,16 +126,18 @@ def pulled_cable(stage: Stage) -> None:
     stage.wrong = EXPECTED_FAILURES.judge("hosts pulled-cable", stage.wrong)
 
 
-def is_explained(network: Network, own: Delivery, goal: str) -> bool:
+def is_explained(network: Network, own: Delivery, control: Delivery, goal: str) -> bool:
     """Whether a goal that the Zenoh bridge has missed does not count towards its limit."""
     if goal == "images":
-        # TCP has to slow down at each loss, also if a download causes it (RFC 5681). `lossy-network` limits the cost.
-        return network.is_too_lossy_for_tcp or network.has_download
+        # TCP has to slow down at each loss, also if a download causes it (RFC 5681).
+        has_losses = network.is_too_lossy_for_tcp or network.has_download
+        return has_losses and own.remote_images >= LOSSY_IMAGES.limit * control.remote_images
     if goal == "gap" and network.event == events.PULLED_CABLE:
         return own.gap <= FAILOVER_GAP and EXPECTED_FAILURES.excuse(SLOW_FAILOVER)
     # Like the stock rmw_zenohd, the bridge connects only to the addresses that it is given, and the second path is not
     # among them. So only DDS avoids a dropout.
-    return goal == "gap" and network.has_second_path and network.event in (events.SHORT_DROPOUT, events.LONG_DROPOUT)
+    dropout = {events.SHORT_DROPOUT: 1, events.LONG_DROPOUT: 3}.get(network.event)
+    return goal == "gap" and network.has_second_path and dropout is not None and own.gap <= dropout + FAILOVER_GAP
 
 
 def worse_bridges(stage: Stage, number: int, bridges: Sequence[str]) -> set[str]:
@@ -153,7 +156,9 @@ def worse_bridges(stage: Stage, number: int, bridges: Sequence[str]) -> set[str]
             own = Delivery.of(records[bridge])
             goals = own.misses(control)
             stage.say(f"{number}: {bridge}: {own}" + "".join(f", MISSED {goal}" for goal in goals))
-            misses.update((bridge, it) for it in goals if bridge == DDS_BRIDGE or not is_explained(network, own, it))
+            if bridge == ZENOH_BRIDGE:
+                goals = [goal for goal in goals if not is_explained(network, own, control, goal)]
+            misses.update((bridge, goal) for goal in goals)
             for report in dict.fromkeys(false_reports(network, records[bridge])):
                 stage.check(False, f"{number}: {bridge}: {report}")
     return {bridge for (bridge, _), count in misses.items() if count >= 2}
