@@ -1,6 +1,6 @@
 //! No other process can evict small messages, so all their queues together leave the reserve.
 
-use shoal_test_support::domain_root;
+use shoal_test_support::{assert_right_or_listed, domain_root};
 
 use super::shortage::{film, in_small_memory, lost, numbers, process, SIZE};
 use crate::common::queues::keep_all;
@@ -73,6 +73,28 @@ fn idle_keep_all_queues_whose_messages_were_read_leave_the_reserve() {
         };
         let _topics: Vec<_> = (0..55).map(burst).collect();
         other_topics_work(domain);
+    });
+}
+
+/// The Docker stress test met this when its readers got no CPU for seconds.
+#[test]
+fn a_burst_is_kept_when_the_bursts_of_other_topics_have_been_read() {
+    const BURST: usize = 25;
+    in_small_memory(|domain| {
+        let burst = |number| {
+            let reader = subscription(&process(domain), &format!("/t{number}"), depth(1000));
+            let writer = publisher(&process(domain), &format!("/t{number}"), depth(1000));
+            for _ in 0..BURST {
+                send(&writer, vec![1; 16 << 10]);
+            }
+            let taken = take_all(&reader).len();
+            assert_eq!(taken + lost(&reader) as usize, BURST);
+            (taken, reader, writer)
+        };
+        let topics: Vec<_> = (0..30).map(burst).collect();
+        assert_eq!(topics[0].0, BURST);
+        let has_all = topics.iter().all(|(taken, ..)| *taken == BURST);
+        assert_right_or_listed("the spare buffers of other topics shorten a queue", has_all, true, false);
     });
 }
 
