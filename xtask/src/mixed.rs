@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The released commits whose nodes can share a domain with those of this work tree.
-const RELEASES: [&str; 5] = ["42232c2", "8db5e678", "adb1b2a6", "f05d38f3", "a41a80c5"];
+const RELEASES: [&str; 6] = ["42232c2", "8db5e678", "adb1b2a6", "f05d38f3", "a41a80c5", "d7fa0ad0"];
 
 /// The cases in which releases meet: one or two for each protocol between processes, by a part of their names. A release
 /// runs those that it has. `a_full_shared_memory_gives_errors` is left out, because older releases expect a KEEP_LAST
