@@ -160,7 +160,7 @@ impl Built {
 
     /// The programs with Rust tests.
     pub fn test_programs(&self) -> Result<&[TestProgram], Failure> {
-        // More stages wait for these.
+        // Some tests start these programs.
         self.debug_programs()?;
         Ok(self.test_programs.get(|| self.in_turn(|| rust_tests::build(&self.prefix, self.plan.packages)))?)
     }

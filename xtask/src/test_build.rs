@@ -55,7 +55,7 @@ impl Packages {
         programs
     }
 
-    /// Builds the programs without the tests, so that other stages can run while the tests compile.
+    /// Builds the programs without the tests, which not every stage needs.
     pub fn build_programs(self, prefix: &Prefix) -> Result<(), Failure> {
         // With `--examples`, cargo selects the same features as for the tests.
         let mut cargo = self.cargo(&["build", "--examples"], prefix)?;
