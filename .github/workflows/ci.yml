@@ -148,7 +148,8 @@ jobs:
         run: |
           # shellcheck source=/dev/null
           source "/opt/ros/$ROS_DISTRO/setup.bash"
-          apt-get -q update
+          # A ROS package works only with those of the same sync, and the image may be older.
+          apt-get -q update && apt-get -q dist-upgrade -y
           apt-get -q install -y --no-install-recommends \
             "ros-$ROS_DISTRO-"{image-transport,point-cloud-transport,message-filters,rmw-cyclonedds-cpp,test-msgs}
           packaging/check --install deb
@@ -217,7 +218,7 @@ jobs:
             docker build --tag "shoal:$distro" --file - "packages/debian-$distro-${{ matrix.arch }}" <<END
           FROM ros:$distro-ros-core
           COPY . /packages
-          RUN apt-get -q update && apt-get -q install -y /packages/*.deb ros-$distro-test-msgs
+          RUN apt-get -q update && apt-get -q dist-upgrade -y && apt-get -q install -y /packages/*.deb ros-$distro-test-msgs
           ENV RMW_IMPLEMENTATION=rmw_shoal PYTHONUNBUFFERED=1
           END
           done

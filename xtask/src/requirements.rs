@@ -42,14 +42,17 @@ mod tests {
     /// Runs the script where PATH has only its own tools and `programs`, and the given variables are set.
     fn run_script(arguments: &[&str], programs: &[&str], variables: &[(&str, &str)]) -> Output {
         let folder = TempDir::on_disk();
-        for tool in ["dirname", "grep", "id", "sed", "sort", "tr"] {
+        for tool in ["dirname", "grep", "id", "mkdir", "mktemp", "rm", "sed", "sort", "tr"] {
             let found = ["/usr/bin", "/bin"].iter().map(|bin| Path::new(bin).join(tool)).find(|path| path.exists());
             symlink(found.expect(tool), folder.join(tool)).expect("a link");
         }
-        for program in programs {
-            symlink("/bin/true", folder.join(program)).expect("a link");
+        for &program in programs.iter().chain(&["uname"]) {
+            let stand_in = match program {
+                "colcon" | "uname" => paths::workspace().join("tests/packages").join(program),
+                _ => "/bin/true".into(),
+            };
+            symlink(stand_in, folder.join(program)).expect("a link");
         }
-        symlink(paths::workspace().join("tests/packages/uname"), folder.join("uname")).expect("a link");
         let mut script = script();
         script.env_clear().env("PATH", folder.join("")).envs(variables.iter().copied());
         script.args(arguments).output().expect("the script")
@@ -66,6 +69,36 @@ mod tests {
             assert!(command.contains(package), "{package}: {message}");
         }
         assert!(!command.contains(" make") && message.contains("this shell has iron"), "{message}");
+    }
+
+    #[test]
+    fn a_colcon_that_lacks_an_extension_is_named_with_its_cure() {
+        let message = |extension| {
+            let checked = check("colcon", &["colcon"], &[("MISSING_EXTENSION", extension)]);
+            String::from_utf8_lossy(&checked.stderr).into_owned()
+        };
+        assert!(!message("").contains("colcon"), "{}", message(""));
+        for (extension, symptom) in [
+            ("ros", "--ament-cmake-args"),
+            ("package-selection", "--packages-skip"),
+            ("recursive-crawl", "--base-paths"),
+            ("bash", "setup.bash"),
+        ] {
+            let message = message(extension);
+            assert!(message.contains(symptom) && message.contains("pip install colcon-common-extensions"), "{message}");
+        }
+    }
+
+    /// ROS's packages have no versioned dependencies, so a new one can miss symbols in the older ones of an image.
+    #[test]
+    fn each_job_of_the_workflow_upgrades_its_ros_image() {
+        let workflow = include_str!("../../.github/workflows/ci.yml");
+        let images: Vec<_> = workflow.split(" ros:$").skip(1).collect();
+        assert!(!images.is_empty());
+        for after_image in images {
+            let (before_install, _) = after_image.split_once("apt-get -q install").expect("an installation");
+            assert!(before_install.contains("apt-get -q dist-upgrade"), "{before_install}");
+        }
     }
 
     #[test]
