@@ -40,7 +40,7 @@ macro(prepare_cargo)
   endif()
   # No --locked: colcon-ros-cargo configures patches for the whole workspace, which cargo has to note in Cargo.lock.
   # make does not pass its job server on to this command, and cargo would warn about that.
-  set(cargo_build ${CMAKE_COMMAND} -E env --unset=MAKEFLAGS ${environment} ${cargo} build --release)
+  set(cargo_build ${CMAKE_COMMAND} -E env --unset=MAKEFLAGS --unset=MFLAGS ${environment} ${cargo} build --release)
   set(out "${CMAKE_CURRENT_BINARY_DIR}/out")
 endmacro()
 

@@ -22,6 +22,9 @@ prepare_cargo()
 add_bridge()
 """
 
+# make names its job server in both variables, but does not pass the server on. Some versions of cargo warn about that.
+NO_JOB_SERVER = 'const _: () = assert!(option_env!("MAKEFLAGS").is_none() && option_env!("MFLAGS").is_none());\n'
+
 
 def run(command: list[str], folder: Path, variables: dict[str, str]) -> str:
     usual = {name: value for name, value in os.environ.items()
@@ -84,7 +87,8 @@ def main() -> None:
         lay_out(work)
         for number, (variables, configuration) in enumerate(settings):
             (work / ".cargo/config.toml").write_text(configuration)
-            (work / "tools/bridges/zenoh/src/main.rs").write_text(f'fn main() {{ print!("{number}") }}\n')
+            program = f'fn main() {{ print!("{number}") }}\n{NO_JOB_SERVER}'
+            (work / "tools/bridges/zenoh/src/main.rs").write_text(program)
             for build in (with_cmake, with_pip):
                 packed = run([str(build(work, variables))], work, {})
                 if packed != str(number):
