@@ -4,6 +4,7 @@
 use super::kind::{Package, WITH_BRIDGE};
 use super::robot::Robot;
 use super::{cross, installed, tools};
+use crate::bundled::children;
 use crate::capi::Domain;
 use crate::counts::Counts;
 use crate::logged::run_one;
@@ -42,8 +43,20 @@ impl Architecture {
     }
 }
 
+/// The folder for Python packages, below the prefix: the one that has rclpy, so that a sourced shell searches it
+/// already. A package that is built against wheels is for Ubuntu's ROS 2.
+fn python_dir(prefix: &Prefix) -> PathBuf {
+    let pythons = ["lib", "local/lib"].map(|lib| children(&prefix.root.join(lib), |name| name.starts_with("python3")));
+    let mut folders = pythons.iter().flatten().flat_map(|python| children(python, |name| name.ends_with("-packages")));
+    let with_rclpy = folders.find(|folder| folder.join("rclpy").is_dir());
+    match with_rclpy.as_deref().and_then(|folder| folder.strip_prefix(&prefix.root).ok()) {
+        Some(folder) if !prefix.wheels => folder.into(),
+        _ => ubuntus_python_dir(prefix.distro).into(),
+    }
+}
+
 /// The folder for Python packages on the Ubuntu that a distribution is for.
-fn python_dir(distro: Distro) -> &'static str {
+fn ubuntus_python_dir(distro: Distro) -> &'static str {
     match distro {
         Distro::Humble => "local/lib/python3.10/dist-packages",
         Distro::Jazzy | Distro::Kilted => "lib/python3.12/site-packages",
@@ -72,6 +85,7 @@ pub(super) fn build(
     let root = format!("/opt/ros/{distro}");
     let name = format!("ros-{distro}-{}", package.name().replace('_', "-"));
     let folder = paths::packages().join(format!("{name}-{}", arch.name()));
+    let python_dir = python_dir(prefix);
     let prefix = if is_cross { cross::prefix(prefix, &folder.with_extension("ros"))? } else { prefix.clone() };
     let command = |program| {
         let mut command = tools::command(fetched.as_deref(), program, &prefix)?;
@@ -85,7 +99,8 @@ pub(super) fn build(
         configure.args(cross::CMAKE);
     }
     configure.arg("--no-warn-unused-cli").arg("-S").arg(package.folder()).arg("-B").arg(&folder);
-    configure.arg(format!("-DCMAKE_INSTALL_PREFIX={root}")).arg(format!("-DPYTHON_INSTALL_DIR={}", python_dir(distro)));
+    configure.arg(format!("-DCMAKE_INSTALL_PREFIX={root}"));
+    configure.arg(format!("-DPYTHON_INSTALL_DIR={}", python_dir.display()));
     run::run(&mut configure)?;
     run::run(command("cmake")?.arg("--build").arg(&folder))?;
     let compression = is_uncompressed.then_some(["-D", "CPACK_DEBIAN_COMPRESSION_TYPE=none"]);
@@ -155,6 +170,21 @@ fn stand_in(prefix: &Prefix, folder: &Path) -> Result<(), Failure> {
 #[cfg(test)]
 mod tests {
     use super::Architecture::{Amd64, Arm64};
+    use super::*;
+    use shoal_test_support::TempDir;
+
+    #[test]
+    fn the_python_package_is_installed_next_to_the_rclpy_of_an_installed_ros() {
+        for folder in ["lib/python3.11/site-packages", "local/lib/python3.11/dist-packages"] {
+            let root = TempDir::on_disk();
+            for package in [format!("{folder}/rclpy"), "lib/python3.10/site-packages/shoal".into()] {
+                std::fs::create_dir_all(root.join(package)).expect("a folder");
+            }
+            let chosen = |wheels| python_dir(&Prefix { distro: Distro::Jazzy, root: root.join(""), wheels });
+            assert_eq!(chosen(false), Path::new(folder));
+            assert_eq!(chosen(true), Path::new("lib/python3.12/site-packages"));
+        }
+    }
 
     #[test]
     fn only_a_package_for_arm64_on_amd64_is_cross_compiled() {
