@@ -113,11 +113,18 @@ fn strings_end_with_nul_and_may_lack_even_that_when_empty() {
 }
 
 #[test]
+fn a_nul_ends_a_string_of_c_and_is_refused_in_one_of_cpp() {
+    let ty = message(&[(Type::String, One)]);
+    let value = one(Value::String(b"a\0b".to_vec()));
+    assert_eq!(encode(&ty, &Object::new(&ty, Flavour::Structs, &value)), Ok(vec![2, 0, 0, 0, b'a', 0]));
+    let plan = Plan::compile(&layout(&ty, Flavour::Functions)).expect("compiles");
+    let encoded = object::encode(&plan, &Object::new(&ty, Flavour::Functions, &value), &mut [0; 8]);
+    assert_eq!(encoded, Err(EncodeError::NulInString { field: "f0".into(), at: 1 }));
+}
+
+#[test]
 fn a_string_that_c_code_left_broken_is_refused_by_name() {
     let ty = message(&[(Type::Primitive(4), One), (Type::String, One)]);
-    let value = Value::Message(vec![vec![Value::Primitive(1)], vec![Value::String(b"a\0b".to_vec())]]);
-    let object = Object::new(&ty, Flavour::Structs, &value);
-    assert_eq!(encode(&ty, &object), Err(EncodeError::NulInString { field: "f1".into(), at: 1 }));
     let mut object = Object::empty(&ty, Flavour::Structs);
     // SAFETY: the string lies at offset 8.
     unsafe { (*object.ptr_mut().add(8).cast::<RawSequence>()).size = 3 };

@@ -46,6 +46,17 @@ fn round_trip(ty: &Type, value: &Value, other: &Value, flavour: Flavour) {
     }
 }
 
+/// The value in which each string goes on after a NUL, like a buffer of C that was assigned whole.
+fn with_tails(value: &Value, tail: &[u8]) -> Value {
+    match value {
+        Value::String(text) => Value::String([text, &[0][..], tail].concat()),
+        Value::Message(fields) => {
+            Value::Message(fields.iter().map(|field| field.iter().map(|it| with_tails(it, tail)).collect()).collect())
+        }
+        other => other.clone(),
+    }
+}
+
 /// Decoding must refuse every truncated body. Encoding must refuse a buffer that is one byte too short.
 fn truncated(ty: &Type, value: &Value, flavour: Flavour) {
     let plan = Plan::compile(&layout(ty, flavour)).expect("a model layout compiles");
@@ -93,6 +104,18 @@ proptest! {
     fn plans_agree_with_the_model((ty, value, other) in case()) {
         round_trip(&ty, &value, &other, Flavour::Structs);
         round_trip(&ty, &value, &other, Flavour::Functions);
+    }
+
+    /// As on Fast DDS. The definitions that `~/get_type_description` sends count their NUL in their size.
+    #[test]
+    fn a_string_of_c_ends_at_its_first_nul((ty, value, _) in case(), tail in prop::collection::vec(0..3u8, 0..3)) {
+        let plan = Plan::compile(&layout(&ty, Flavour::Structs)).expect("a model layout compiles");
+        let object = Object::new(&ty, Flavour::Structs, &with_tails(&value, &tail));
+        let expected = reference(&ty, &value, false);
+        assert_eq!(size(&plan, &object), Ok(expected.len()));
+        let mut body = vec![0xa5; expected.len()];
+        assert_eq!(encode(&plan, &object, &mut body), Ok(expected.len()));
+        assert_eq!(body, expected);
     }
 }
 
