@@ -178,13 +178,47 @@ fn a_plugin_that_does_not_fit_this_shell_is_named() {
         let about = findings.into_iter().find(|f| f["cause"].as_str().is_some_and(|cause| cause.starts_with("plugin")));
         about.map(|finding| (finding["cause"].clone(), finding["advice"].clone()))
     };
-    assert_eq!(found("jazzy").expect("a finding").0, "plugin-missing");
+    let (cause, advice) = found("jazzy").expect("a finding");
+    assert!(cause == "plugin-missing" && advice.to_string().contains("source install/setup.bash"), "{advice}");
     std::fs::write(&library, [&[0; 99][..], &shoal_rmw::Label::new("kilted").to_bytes()].concat()).expect("written");
     let (cause, advice) = found("jazzy").expect("a finding");
     assert!(cause == "plugin-distribution" && advice.to_string().contains("cargo xtask build jazzy"), "{advice}");
     assert_eq!(found("kilted"), None);
     std::fs::write(&library, "an old plugin").expect("written");
     assert_eq!(found("kilted").expect("a finding").0, "plugin-version");
+}
+
+#[test]
+fn a_ros2_daemon_that_does_not_see_the_nodes_is_named() {
+    const DDS: &str = "/opt/ros/jazzy/lib/librmw_fastrtps_cpp.so";
+    const ELSEWHERE: &str = "/dev/shm/other/shoal-0/0/registry";
+    let root = Root::new();
+    let mapping = |file: &str| format!("7f00-7f10 r--p 00000000 08:01 12 {file}\n");
+    let run = |pid: u32, command: &str, domain: u32, maps: &str| {
+        let environment = format!("ROS_DOMAIN_ID={domain}\0");
+        for (file, text) in [("cmdline", command), ("environ", &environment), ("maps", maps), ("status", "")] {
+            root.machine.write(&format!("proc/{pid}/{file}"), text);
+        }
+    };
+    let reported = |rmw: &str, domain: u32, maps: &str| {
+        run(1, "python3\0-c\0from ros2cli.daemon.daemonize import main; main()\0", domain, maps);
+        let mut command = root.command("0", &["doctor", "--json"]);
+        let out = command.env("RMW_IMPLEMENTATION", rmw).env_remove("LD_PRELOAD").output().expect("shoal starts");
+        let findings: Vec<Value> = serde_json::from_slice(&out.stdout).expect("JSON");
+        findings.iter().find(|finding| finding["cause"] == "daemon").map(Value::to_string).unwrap_or_default()
+    };
+    assert_eq!(reported("", 0, &mapping(ELSEWHERE)), "", "no node runs");
+    run(2, "talker\0", 0, &mapping(DDS));
+    assert!(reported("", 0, &mapping(ELSEWHERE)).contains("uses rmw_shoal"));
+    assert_eq!(reported("", 0, &mapping(DDS)), "");
+    assert_eq!(reported("rmw_shoal", 0, &mapping(ELSEWHERE)), "", "this shell does not want the nodes on DDS");
+
+    let peer = Peer::start(&root, "talker; pub /chatter");
+    assert!(reported("rmw_shoal", 0, &mapping(DDS)).contains("uses rmw_fastrtps_cpp"));
+    assert!(reported("rmw_shoal", 0, &mapping(ELSEWHERE)).contains("uses the folder /dev/shm/other/shoal-0/0"));
+    assert_eq!(reported("rmw_shoal", 5, &mapping(DDS)), "", "each domain has its own daemon");
+    let joined = std::fs::read_to_string(format!("/proc/{}/maps", peer.pid())).expect("the peer runs");
+    assert_eq!(reported("rmw_shoal", 0, &joined), "");
 }
 
 #[test]

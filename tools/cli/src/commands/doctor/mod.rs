@@ -66,8 +66,9 @@ fn examine(place: &place::Options) -> Result<Vec<Finding>, Problem> {
     let is_used = host.domains.iter().any(|domain| domain.is_ours && domain.is_inhabited());
     let mut findings: Vec<Finding> = full(&found.root, &host).into_iter().collect();
     findings.extend(domains::examine(&found, &host, place.domain()));
-    findings.extend(plugin::examine(&Shell::from_environment(), is_used));
-    findings.extend(plugin::daemon(&host.processes).filter(|_| is_used));
+    let shell = Shell::from_environment();
+    findings.extend(plugin::examine(&shell, is_used));
+    findings.extend(plugin::daemon(&host, &shell, place.domain()));
     findings.extend(dds::examine(&found, &host, place.domain()));
     findings.extend(machine::examine(&found.root));
     findings.extend(journals::examine(configured_journals()));

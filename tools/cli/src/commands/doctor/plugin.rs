@@ -1,9 +1,9 @@
-//! Checks the plugin that ROS programs load when they are started from this shell, and the middleware of the ros2
-//! daemon.
+//! Checks the plugin that ROS programs load when they are started from this shell, and what the ros2 daemon sees.
 
+use crate::diagnosis::cause::apart::has_nodes;
 use crate::diagnosis::finding::{note, ok, wrong, Finding};
 use crate::diagnosis::kind::Cause;
-use crate::diagnosis::observe::{is_ros2_daemon, Process};
+use crate::diagnosis::observe::{is_ros2_daemon, Host, Process};
 use shoal_registry::layout_version;
 use shoal_rmw::Label;
 use std::path::{Path, PathBuf};
@@ -32,6 +32,10 @@ impl Shell {
         }
     }
 
+    fn has_chosen_plugin(&self) -> bool {
+        self.rmw.as_deref() == Some(NAME) || !self.preload.is_empty()
+    }
+
     /// The copy of a middleware's library that a program would load.
     fn library(&self, rmw: &str) -> Option<PathBuf> {
         let file = format!("lib{rmw}.so");
@@ -48,7 +52,7 @@ pub fn examine(shell: &Shell, is_used: bool) -> Vec<Finding> {
     if let Some(rmw) = shell.rmw.as_deref().filter(|rmw| can_judge(rmw) && shell.library(rmw).is_none()) {
         return vec![missing(rmw)];
     }
-    let is_chosen = shell.rmw.as_deref() == Some(NAME) || !shell.preload.is_empty();
+    let is_chosen = shell.has_chosen_plugin();
     match (plugin, &shell.distribution) {
         (Some(path), Some(distribution)) if is_chosen => vec![label_of(&path, distribution)],
         (Some(_), None) if is_chosen => Vec::new(),
@@ -61,7 +65,7 @@ fn missing(rmw: &str) -> Finding {
     let (what, advice) = if rmw == NAME {
         (
             format!("RMW_IMPLEMENTATION is {NAME}, but lib{NAME}.so is in no folder of LD_LIBRARY_PATH"),
-            format!("export LD_LIBRARY_PATH=<the folder of lib{NAME}.so>:$LD_LIBRARY_PATH"),
+            format!("source install/setup.bash of the workspace with {NAME}, or add the library's folder to LD_LIBRARY_PATH"),
         )
     } else {
         (
@@ -106,14 +110,25 @@ fn label_of(path: &Path, distribution: &str) -> Finding {
     }
 }
 
-/// A finding if the ros2 daemon, which answers `ros2 node list`, uses another middleware.
-pub fn daemon(processes: &[Process]) -> Option<Finding> {
-    let is_foreign = |process: &&Process| process.is_foreign() && is_ros2_daemon(process);
-    let daemon = processes.iter().find(is_foreign)?;
+/// A finding if the ros2 daemon, which answers `ros2 node list`, does not see the nodes of this domain. The daemon keeps
+/// the environment of the shell that has started it.
+pub fn daemon(host: &Host, shell: &Shell, domain_id: &str) -> Option<Finding> {
+    let answers_here = |process: &&Process| process.has_domain_id(domain_id) && process.is_on_our_network();
+    let daemon = host.processes.iter().filter(|process| is_ros2_daemon(process)).find(answers_here)?;
+    let is_missed = host.own(domain_id).is_some_and(|domain| has_nodes(domain) && !domain.has_process(daemon));
+    let has_gone_back = !shell.has_chosen_plugin() && host.foreign(domain_id).next().is_some();
+    let (nodes, uses) = if is_missed && daemon.is_foreign() {
+        ("these nodes", daemon.others.join(", "))
+    } else if is_missed {
+        ("these nodes", format!("the folder {}", daemon.domains().next()?.parent()?.display()))
+    } else if has_gone_back && !daemon.is_foreign() {
+        ("the nodes of other middlewares", NAME.to_owned())
+    } else {
+        return None;
+    };
     let what = format!(
-        "`ros2 node list` and `ros2 topic list` do not show these nodes: the ros2 daemon (process {}) uses {}",
-        daemon.pid,
-        daemon.others.join(", ")
+        "`ros2 node list` and `ros2 topic list` do not show {nodes}: the ros2 daemon (process {}) uses {uses}",
+        daemon.pid
     );
     Some(note(what, "ros2 daemon stop").cause(Cause::Daemon))
 }

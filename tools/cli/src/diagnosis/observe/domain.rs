@@ -210,6 +210,11 @@ impl Domain {
         self.processes.get(&context)
     }
 
+    /// Whether the process has joined this domain.
+    pub fn has_process(&self, process: &Process) -> bool {
+        process.is_in(self.snapshot.registry)
+    }
+
     /// `None`: the context is no player, or one of an older release.
     pub fn player_state(&self, context: u64) -> Option<PlayerState> {
         PlayerState::of_note(&read_note(self.observer.dir(), context, PlayerState::NOTE)?)
