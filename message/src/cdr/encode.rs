@@ -420,15 +420,15 @@ unsafe fn view(at: *const u8, access: StringAccess, field: FieldId) -> Result<Sp
 }
 
 /// Writes the length including the terminator, the bytes, and the terminator. Bytes that are not UTF-8 are written
-/// unchanged. As on Fast DDS, a string of C ends at its first NUL, and a string of C++ with a NUL is refused.
+/// unchanged. As on Jazzy's Fast DDS, a C string ends at its first NUL, and a C++ string with a NUL is refused.
 ///
 /// # Safety
 /// As for [`view`].
 unsafe fn string<S: Sink>(at: *const u8, access: StringAccess, field: FieldId, sink: &mut S) -> Encoded {
     // SAFETY: the caller upholds the contract in this function's `# Safety` section.
     let mut span = unsafe { view(at, access, field)? };
-    let is_of_c = matches!(access, StringAccess::Struct);
-    if is_of_c && span.len > 0 {
+    let is_c_string = matches!(access, StringAccess::Struct);
+    if is_c_string && span.len > 0 {
         // SAFETY: the string has `len` bytes.
         span.len = unsafe { libc::strnlen(span.data.cast(), span.len) };
     }
@@ -446,7 +446,7 @@ unsafe fn string<S: Sink>(at: *const u8, access: StringAccess, field: FieldId, s
         to.add(span.len).write(0);
         std::slice::from_raw_parts(to, span.len)
     };
-    if is_of_c {
+    if is_c_string {
         return Ok(());
     }
     match memchr(written) {

@@ -83,7 +83,7 @@ pub enum EncodeError {
         /// Elements claimed.
         size: usize,
     },
-    /// A string of C++ contains a NUL. Its receiver would take that for the end.
+    /// A C++ string contains a NUL. Its receiver would take that for the end.
     #[error("field '{field}': byte {at} of the string is NUL; a ROS string cannot hold NUL, use uint8[]")]
     NulInString {
         /// The path of the field.

@@ -113,7 +113,7 @@ fn strings_end_with_nul_and_may_lack_even_that_when_empty() {
 }
 
 #[test]
-fn a_nul_ends_a_string_of_c_and_is_refused_in_one_of_cpp() {
+fn a_nul_ends_a_c_string_and_is_refused_in_a_cpp_string() {
     let ty = message(&[(Type::String, One)]);
     let value = one(Value::String(b"a\0b".to_vec()));
     assert_eq!(encode(&ty, &Object::new(&ty, Flavour::Structs, &value)), Ok(vec![2, 0, 0, 0, b'a', 0]));

@@ -46,17 +46,6 @@ fn round_trip(ty: &Type, value: &Value, other: &Value, flavour: Flavour) {
     }
 }
 
-/// The value in which each string goes on after a NUL, like a buffer of C that was assigned whole.
-fn with_tails(value: &Value, tail: &[u8]) -> Value {
-    match value {
-        Value::String(text) => Value::String([text, &[0][..], tail].concat()),
-        Value::Message(fields) => {
-            Value::Message(fields.iter().map(|field| field.iter().map(|it| with_tails(it, tail)).collect()).collect())
-        }
-        other => other.clone(),
-    }
-}
-
 /// Decoding must refuse every truncated body. Encoding must refuse a buffer that is one byte too short.
 fn truncated(ty: &Type, value: &Value, flavour: Flavour) {
     let plan = Plan::compile(&layout(ty, flavour)).expect("a model layout compiles");
@@ -108,9 +97,10 @@ proptest! {
 
     /// As on Fast DDS. The definitions that `~/get_type_description` sends count their NUL in their size.
     #[test]
-    fn a_string_of_c_ends_at_its_first_nul((ty, value, _) in case(), tail in prop::collection::vec(0..3u8, 0..3)) {
+    fn a_c_string_ends_at_its_first_nul((ty, value, _) in case(), tail in prop::collection::vec(0..3u8, 0..3)) {
         let plan = Plan::compile(&layout(&ty, Flavour::Structs)).expect("a model layout compiles");
-        let object = Object::new(&ty, Flavour::Structs, &with_tails(&value, &tail));
+        let with_tails = value.map_strings(&|text| [text, &[0], &tail].concat());
+        let object = Object::new(&ty, Flavour::Structs, &with_tails);
         let expected = reference(&ty, &value, false);
         assert_eq!(size(&plan, &object), Ok(expected.len()));
         let mut body = vec![0xa5; expected.len()];

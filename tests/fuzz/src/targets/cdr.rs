@@ -65,13 +65,15 @@ pub(super) fn run(bytes: &[u8]) {
         if decoded.is_err() {
             continue;
         }
-        // The only thing that can be decoded but not encoded is a string with a NUL.
+        let up_to_nul = value.map_strings(&|text| text.iter().copied().take_while(|byte| *byte != 0).collect());
         let Ok(len) = size(&plan, &object) else { panic!("a decoded message has a size") };
         let mut out = vec![0; len];
         if encode(&plan, &object, &mut out) == Ok(len) {
             let mut again = Object::empty(&ty, flavour);
             assert_eq!(decode(&plan, ENCAPSULATION, &out, &mut again), Ok(()));
-            assert_eq!(again.value(), value);
+            assert_eq!(again.value(), up_to_nul);
+        } else {
+            assert!(flavour == Flavour::Functions && up_to_nul != value, "only a C++ string with a NUL is refused");
         }
     }
 }
