@@ -46,13 +46,14 @@ impl Architecture {
 /// The folder for Python packages, below the prefix: the one that has rclpy, so that a sourced shell searches it
 /// already. A package that is built against wheels is for Ubuntu's ROS 2.
 fn python_dir(prefix: &Prefix) -> PathBuf {
+    let on_ubuntu = PathBuf::from(ubuntus_python_dir(prefix.distro));
+    if prefix.wheels {
+        return on_ubuntu;
+    }
     let pythons = ["lib", "local/lib"].map(|lib| children(&prefix.root.join(lib), |name| name.starts_with("python3")));
     let mut folders = pythons.iter().flatten().flat_map(|python| children(python, |name| name.ends_with("-packages")));
     let with_rclpy = folders.find(|folder| folder.join("rclpy").is_dir());
-    match with_rclpy.as_deref().and_then(|folder| folder.strip_prefix(&prefix.root).ok()) {
-        Some(folder) if !prefix.wheels => folder.into(),
-        _ => ubuntus_python_dir(prefix.distro).into(),
-    }
+    with_rclpy.and_then(|folder| Some(folder.strip_prefix(&prefix.root).ok()?.into())).unwrap_or(on_ubuntu)
 }
 
 /// The folder for Python packages on the Ubuntu that a distribution is for.
