@@ -215,10 +215,12 @@ fn a_ros2_daemon_that_does_not_see_the_nodes_is_named() {
 
     let peer = Peer::start(&root, "talker; pub /chatter");
     assert!(reported("rmw_shoal", 0, &mapping(DDS)).contains("uses rmw_fastrtps_cpp"));
-    assert!(reported("rmw_shoal", 0, &mapping(ELSEWHERE)).contains("uses the folder /dev/shm/other/shoal-0/0"));
+    assert!(reported("rmw_shoal", 0, &mapping(ELSEWHERE)).contains(&format!("another registry, {ELSEWHERE}")));
     assert_eq!(reported("rmw_shoal", 5, &mapping(DDS)), "", "each domain has its own daemon");
     let joined = std::fs::read_to_string(format!("/proc/{}/maps", peer.pid())).expect("the peer runs");
-    assert_eq!(reported("rmw_shoal", 0, &joined), "");
+    for rmw in ["rmw_shoal", ""] {
+        assert_eq!(reported(rmw, 0, &joined), "", "the daemon sees the talker");
+    }
 }
 
 #[test]

@@ -33,7 +33,7 @@ impl Shell {
     }
 
     fn has_chosen_plugin(&self) -> bool {
-        self.rmw.as_deref() == Some(NAME) || !self.preload.is_empty()
+        self.rmw.as_deref() == Some(NAME) || self.preload.contains(NAME)
     }
 
     /// The copy of a middleware's library that a program would load.
@@ -65,7 +65,7 @@ fn missing(rmw: &str) -> Finding {
     let (what, advice) = if rmw == NAME {
         (
             format!("RMW_IMPLEMENTATION is {NAME}, but lib{NAME}.so is in no folder of LD_LIBRARY_PATH"),
-            format!("source install/setup.bash of the workspace with {NAME}, or add the library's folder to LD_LIBRARY_PATH"),
+            format!("source install/setup.bash of {NAME}'s workspace, or add the plugin's folder to LD_LIBRARY_PATH"),
         )
     } else {
         (
@@ -110,21 +110,20 @@ fn label_of(path: &Path, distribution: &str) -> Finding {
     }
 }
 
-/// A finding if the ros2 daemon, which answers `ros2 node list`, does not see the nodes of this domain. The daemon keeps
-/// the environment of the shell that has started it.
+/// A finding if the ros2 daemon, which answers `ros2 node list`, does not see the nodes of this domain. The daemon
+/// keeps the environment of the shell that has started it.
 pub fn daemon(host: &Host, shell: &Shell, domain_id: &str) -> Option<Finding> {
     let answers_here = |process: &&Process| process.has_domain_id(domain_id) && process.is_on_our_network();
     let daemon = host.processes.iter().filter(|process| is_ros2_daemon(process)).find(answers_here)?;
-    let is_missed = host.own(domain_id).is_some_and(|domain| has_nodes(domain) && !domain.has_process(daemon));
-    let has_gone_back = !shell.has_chosen_plugin() && host.foreign(domain_id).next().is_some();
-    let (nodes, uses) = if is_missed && daemon.is_foreign() {
-        ("these nodes", daemon.others.join(", "))
-    } else if is_missed {
-        ("these nodes", format!("the folder {}", daemon.domains().next()?.parent()?.display()))
-    } else if has_gone_back && !daemon.is_foreign() {
-        ("the nodes of other middlewares", NAME.to_owned())
-    } else {
-        return None;
+    let shell_is_on_dds = !shell.has_chosen_plugin() && host.foreign(domain_id).next().is_some();
+    let (nodes, uses) = match host.own(domain_id).filter(|domain| has_nodes(domain)) {
+        Some(_) if daemon.is_foreign() => ("these nodes", daemon.others.join(", ")),
+        // On some file systems, /proc shows no process in the domain.
+        Some(domain) if !domain.has_process(daemon) && host.processes.iter().any(|other| domain.has_process(other)) => {
+            ("these nodes", format!("another registry, {}", daemon.domains().next()?.display()))
+        }
+        None if shell_is_on_dds && !daemon.is_foreign() => ("the nodes of other middlewares", NAME.to_owned()),
+        _ => return None,
     };
     let what = format!(
         "`ros2 node list` and `ros2 topic list` do not show {nodes}: the ros2 daemon (process {}) uses {uses}",
