@@ -68,6 +68,18 @@ impl ByteArray {
         Ok(ByteArray { message: Message::new(checked.ty)?, ..checked })
     }
 
+    /// Replaces a message that has a vector by a new, empty one, as an executor does after each callback.
+    ///
+    /// # Errors
+    /// The message cannot be initialized.
+    #[inline]
+    pub fn renew(&mut self) -> Result<()> {
+        if matches!(self.storage, Storage::Vector(_)) {
+            self.message = Message::new(self.ty)?;
+        }
+        Ok(())
+    }
+
     /// The type of the message.
     pub fn message_type(&self) -> MessageType {
         self.ty

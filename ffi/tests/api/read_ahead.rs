@@ -4,7 +4,7 @@ use std::ptr::null_mut;
 use std::sync::mpsc::channel;
 
 use rmw_shoal::sys;
-use shoal_test_support::until;
+use shoal_test_support::{isolated, until};
 
 use crate::common::arrays::{ok, Message, Pair, Type, LANGUAGES};
 use crate::common::{a_day, World};
@@ -23,8 +23,15 @@ fn wait(context: *mut sys::rmw_context_t, subscription: *mut sys::rmw_subscripti
     }
 }
 
-/// A take into a reused message changes the address of its array only if it has moved a copy in. A busy computer reads
-/// few messages ahead, so the test goes on until it has counted enough.
+/// How many bytes `malloc` has handed out.
+fn heap_bytes() -> usize {
+    // SAFETY: takes no argument.
+    let heap = unsafe { libc::mallinfo2() };
+    heap.uordblks + heap.hblkhd
+}
+
+/// A take into a new message allocates no array only if it moves a copy in. A busy computer reads few messages ahead,
+/// so the test goes on until it has counted enough.
 fn count_messages_read_ahead(language: &str, name: &str, field: &str, width: usize) {
     let world = World::new();
     let pair = Pair::new(&world, Type::new(language, name));
@@ -40,18 +47,28 @@ fn count_messages_read_ahead(language: &str, name: &str, field: &str, width: usi
                 ok(unsafe { sys::rmw_publish(publisher, sent.at(), null_mut()) });
             }
         });
-        let (mut got, mut address, mut number, mut changes) = (Message::new(pair.ty), null_mut(), 0_u8, 0);
-        until(&format!("a {name} in {language} is read ahead three times"), || {
+        let (mut number, mut moves) = (0_u8, 0);
+        let mut receive = |got: &mut Message| {
             number = number.wrapping_add(1);
             ask.send(number).expect("the publisher listens");
             // SAFETY: the node's context.
             wait(unsafe { (*world.node).context }, pair.subscription);
-            pair.take_a_copy(&mut got);
-            let elements = got.elements(field, width);
-            assert!(*elements == *vec![number; BYTES]);
-            changes += usize::from(std::mem::replace(&mut address, elements.as_mut_ptr()) != address);
-            changes > 3
+            let before = heap_bytes();
+            pair.take_a_copy(got);
+            let has_allocated = heap_bytes() >= before + BYTES / 2;
+            assert!(*got.elements(field, width) == *vec![number; BYTES]);
+            has_allocated
+        };
+        let mut got = Message::new(pair.ty);
+        assert!(receive(&mut got), "the first take allocates its array");
+        until(&format!("a {name} in {language} is read ahead three times"), || {
+            got = Message::new(pair.ty);
+            moves += usize::from(!receive(&mut got));
+            moves == 3
         });
+        let address = got.elements(field, width).as_mut_ptr();
+        receive(&mut got);
+        assert_eq!(got.elements(field, width).as_mut_ptr(), address, "a reused {name} in {language}");
         drop(ask);
     });
 }
@@ -61,10 +78,12 @@ fn images_point_clouds_and_arrays_of_floats_are_read_ahead() {
     if std::thread::available_parallelism().is_ok_and(|cpus| cpus.get() == 1) {
         return println!("skipped: this process has one CPU");
     }
-    for language in LANGUAGES {
-        for (name, field, width) in [("Image", "data", 1), ("PointCloud2", "data", 1), ("LaserScan", "intensities", 4)]
-        {
-            count_messages_read_ahead(language, name, field, width);
+    let fields = [("Image", "data", 1), ("PointCloud2", "data", 1), ("LaserScan", "intensities", 4)];
+    isolated(|| {
+        for language in LANGUAGES {
+            for (name, field, width) in fields {
+                count_messages_read_ahead(language, name, field, width);
+            }
         }
-    }
+    });
 }

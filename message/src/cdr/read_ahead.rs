@@ -17,10 +17,6 @@ pub const MIN_ARRAY_BYTES: usize = 256 << 10;
 /// Writer and reader copy so many bytes between two checks.
 pub const BLOCK_BYTES: usize = 64 << 10;
 
-/// A buffer is this much larger than its array. `malloc` may give a user's array the address that a buffer has had, and
-/// then only the capacity tells them apart.
-const SPARE_BYTES: usize = 48;
-
 /// How the sequences of one language get and free their memory.
 #[derive(Debug)]
 pub struct Heap {
@@ -57,15 +53,13 @@ pub struct ArrayBuffer {
     /// Where the array is in the body.
     array: Range<usize>,
     copied: usize,
-    /// The address and the size of the memory that was last moved into a message.
-    moved: (usize, usize),
     last_use: BufferUse,
 }
 
 /// What a [decoding](Plan::decode_with) has done with an [`ArrayBuffer`].
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum BufferUse {
-    /// The message has no long array, or has memory of the user's own for it.
+    /// The message has no long array, or has room for it already.
     #[default]
     Useless,
     /// The message would have accepted a copy, but there was none.
@@ -78,10 +72,10 @@ impl ArrayBuffer {
     /// Begins the copy of another array. Returns false if there is no memory for it.
     pub fn begin(&mut self, array: Range<usize>) -> bool {
         self.discard();
-        if self.memory.as_ref().is_none_or(|memory| memory.bytes < array.len()) {
+        if self.memory.as_ref().is_none_or(|memory| memory.bytes != array.len()) {
             self.memory = None;
             let Some(heap) = self.heap else { return false };
-            let bytes = array.len() + SPARE_BYTES;
+            let bytes = array.len();
             // SAFETY: a heap accepts any size.
             let first = unsafe { (heap.allocate)(bytes) };
             if first.is_null() {
@@ -156,47 +150,32 @@ impl Keep for Exchange<'_> {
         // SAFETY: the container has these words.
         let [old, _, limit] = unsafe { words.read_unaligned() };
         let old_bytes = if are_addresses { limit.addr() - old.addr() } else { limit.addr() * width };
-        // Memory that the user has prepared may be static, or registered with a device. A copy would leave it in place.
-        let has_room = old_bytes >= bytes;
-        let is_own = (old.addr(), old_bytes) == buffer.moved;
-        if has_room && !is_own {
+        // The user may have wrapped this memory in a `cv::Mat`, or have registered it with a device.
+        if old_bytes >= bytes {
             return false;
         }
         let start = from.addr() - self.body.addr();
-        let has_copy = buffer.array == (start..start + bytes) && buffer.copied > 0;
-        buffer.last_use = BufferUse::Empty;
-        // Even without a copy the message gets its new memory from here, so that the next take recognizes it.
-        if !has_copy && (has_room || !buffer.begin(start..start + bytes)) {
+        if buffer.array != (start..start + bytes) || buffer.copied == 0 {
+            buffer.last_use = BufferUse::Empty;
             return false;
         }
         // SAFETY: the caller promises that the elements are readable.
         unsafe { buffer.copy_up_to(from, bytes) };
-        let Some(new) = buffer.memory.take_if(|memory| memory.bytes % width == 0) else { return false };
-        let new = std::mem::ManuallyDrop::new(new);
-        let word = |bytes: usize| {
-            if are_addresses {
-                new.first.wrapping_add(bytes)
-            } else {
-                std::ptr::without_provenance_mut(bytes / width)
-            }
-        };
+        let Some(new) = buffer.memory.take().map(std::mem::ManuallyDrop::new) else { return false };
+        let end = if are_addresses { new.first.wrapping_add(bytes) } else { std::ptr::without_provenance_mut(len) };
         // SAFETY: the container has these words. Its new memory is of its own heap, and has `len` elements.
-        unsafe { words.write_unaligned([new.first, word(bytes), word(new.bytes)]) };
-        buffer.moved = (new.first.addr(), new.bytes);
+        unsafe { words.write_unaligned([new.first, end, end]) };
         if !old.is_null() {
-            // Other memory has no spare bytes, so it is freed.
-            buffer.memory = Some(Memory { heap: self.heap, first: old, bytes: old_bytes }).filter(|_| is_own);
+            drop(Memory { heap: self.heap, first: old, bytes: old_bytes });
         }
-        if has_copy {
-            buffer.last_use = BufferUse::Moved;
-        }
+        buffer.last_use = BufferUse::Moved;
         true
     }
 }
 
 impl Plan {
     /// Like [`decode`](Self::decode), but the first long array of numbers gets the memory of `buffer`, if that has its
-    /// beginning. The memory that an earlier call has given the array then returns to the buffer, for the next copy.
+    /// beginning. An array that has room keeps its own memory.
     ///
     /// # Errors
     /// As for [`decode`](Self::decode).

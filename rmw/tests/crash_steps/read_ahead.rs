@@ -54,11 +54,13 @@ fn a_publisher_that_dies_or_stops_inside_a_long_publish_delivers_nothing_and_del
     let next = || arrivals.recv_timeout(patience()).expect("a frame arrives");
     let context = scene.context.clone();
     let thread = std::thread::spawn(move || {
-        let mut frame = Frame::empty();
-        while frame.number != LAST {
+        let mut newest = 0;
+        while newest != LAST {
             wait(&context, &[Waitable::Subscription(&viewer)], &mut [false], None).expect("waiting works");
-            while frame.take(&viewer).is_some() {
-                tell.send(frame.number).expect("the test listens");
+            let mut frame = Frame::empty();
+            if frame.take(&viewer).is_some() {
+                newest = frame.number;
+                tell.send(newest).expect("the test listens");
             }
         }
     });

@@ -8,11 +8,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use shoal_rmw::cdr::{BufferUse, MIN_ARRAY_BYTES};
-use shoal_rmw::{wait, Context, Publisher, Subscription, Waitable};
+use shoal_rmw::{wait, Context, GuardCondition, Publisher, Subscription, Waitable};
 use shoal_test_support::{sized, until, Rng};
 
 use crate::common::callbacks::{set, Sum};
-use crate::common::clock::in_simulated_time;
+use crate::common::clock::{advance, in_simulated_time};
 use crate::common::frames::{can_read_ahead, read_ahead, Frame, HEAP_CALLS, MIB};
 use crate::common::*;
 
@@ -33,7 +33,13 @@ impl Viewer {
         viewer
     }
 
+    /// Takes into a new message, as executors do.
     fn take(&mut self) -> Option<BufferUse> {
+        self.frame = Frame::empty();
+        self.take_into_same_message()
+    }
+
+    fn take_into_same_message(&mut self) -> Option<BufferUse> {
         self.frame.take(&self.subscription)
     }
 
@@ -82,43 +88,65 @@ fn nothing_is_ready_before_the_commit_and_a_take_does_not_wait_for_it() {
 }
 
 #[test]
-fn a_message_keeps_the_memory_that_its_user_has_prepared() {
+fn an_array_that_has_room_keeps_its_address_whoever_has_allocated_it() {
     in_simulated_time(|| {
-        let Some((camera, mut viewer)) = camera_and_viewer() else { return };
-        viewer.frame = Frame::new(0, MIB);
-        let address = viewer.frame.bytes().as_ptr();
-        for (number, is_invited) in [(1, true), (2, false)] {
-            assert_eq!(viewer.watch(&camera, &Frame::new(number, MIB), MIB), is_invited);
-            assert_eq!((viewer.take(), viewer.frame.bytes().as_ptr()), (Some(BufferUse::Useless), address));
+        for is_of_user in [true, false] {
+            let Some((camera, mut viewer)) = camera_and_viewer() else { return };
+            viewer.watch(&camera, &Frame::new(1, MIB), MIB);
+            assert_eq!(viewer.take(), Some(BufferUse::Moved));
+            if is_of_user {
+                viewer.frame = Frame::new(0, MIB);
+            }
+            let address = viewer.frame.bytes().as_ptr();
+            for (number, len, is_invited) in [(2, MIB, true), (3, MIB / 2, false), (4, MIB, false)] {
+                assert_eq!(viewer.watch(&camera, &Frame::new(number, len), len), is_invited);
+                assert_eq!(viewer.take_into_same_message(), Some(BufferUse::Useless));
+                assert_eq!(viewer.frame.bytes().as_ptr(), address);
+            }
         }
     });
 }
 
 #[test]
-fn memory_of_the_user_stays_also_at_the_address_that_the_buffer_had() {
+fn an_array_that_is_too_short_is_freed_and_replaced_by_one_of_the_exact_size() {
     in_simulated_time(|| {
         let Some((camera, mut viewer)) = camera_and_viewer() else { return };
-        viewer.watch(&camera, &Frame::new(1, MIB), MIB);
-        assert_eq!(viewer.take(), Some(BufferUse::Moved));
-        viewer.frame.reallocate(MIB);
-        let address = viewer.frame.bytes().as_ptr();
-        viewer.watch(&camera, &Frame::new(2, MIB), MIB);
-        assert_eq!((viewer.take(), viewer.frame.bytes().as_ptr()), (Some(BufferUse::Useless), address));
+        // The subscription has the memory of a longer copy, which no take has used.
+        let failing = Frame::new(1, 3 * MIB);
+        let is_read = Cell::new(false);
+        let fail = |_| {
+            if !is_read.replace(true) {
+                read_ahead(&viewer.context, &viewer.subscription);
+            }
+            false
+        };
+        assert!(camera.publish(&failing.paced(&fail)).is_err());
+        camera.publish(&Frame::new(2, MIB)).expect("publishing works");
+        viewer.take();
+        assert!(viewer.watch(&camera, &Frame::new(3, 2 * MIB), MIB));
+        let (allocated, freed) = HEAP_CALLS.get();
+        assert_eq!(viewer.take_into_same_message(), Some(BufferUse::Moved));
+        assert_eq!((HEAP_CALLS.get(), viewer.frame.capacity()), ((allocated, freed + 1), 2 * MIB));
     });
 }
 
 #[test]
-fn an_idle_subscription_frees_its_buffer() {
-    let Some((camera, mut viewer)) = camera_and_viewer() else { return };
-    until("a frame is read ahead", || {
-        viewer.watch(&camera, &Frame::new(1, MIB), MIB);
-        viewer.take() == Some(BufferUse::Moved)
-    });
-    let (_, freed) = HEAP_CALLS.get();
-    until("the buffer is freed", || {
-        let items = [Waitable::Subscription(&viewer.subscription)];
-        wait(&viewer.context, &items, &mut [false], Some(Duration::from_millis(700))).expect("waiting works");
-        HEAP_CALLS.get().1 == freed + 1
+fn an_idle_subscription_frees_a_copy_that_no_take_has_used() {
+    in_simulated_time(|| {
+        let Some((camera, mut viewer)) = camera_and_viewer() else { return };
+        assert!(viewer.watch(&camera, &Frame::new(1, MIB), MIB));
+        let (_, freed) = HEAP_CALLS.get();
+        assert_eq!(viewer.take_into_same_message(), Some(BufferUse::Useless));
+        assert_eq!(HEAP_CALLS.get().1, freed);
+        advance(Duration::from_secs(2));
+        let guard = GuardCondition::new(&viewer.context);
+        let idle_wait = || {
+            let (_, freed) = HEAP_CALLS.get();
+            let items = [Waitable::Subscription(&viewer.subscription), Waitable::Guard(&guard)];
+            wait(&viewer.context, &items, &mut [false; 2], None).expect("waiting works");
+            assert_eq!(HEAP_CALLS.get().1, freed + 1);
+        };
+        when_asleep(idle_wait, || guard.trigger());
     });
 }
 
@@ -189,10 +217,8 @@ fn whatever_happens_between_the_first_block_and_the_take_each_frame_arrives_inta
                 }
                 due.push_back(number);
                 while !due.is_empty() && random.u8(..8) > 0 {
-                    if random.u8(..4) == 0 {
-                        viewer.frame = Frame::empty();
-                    }
-                    moved += usize::from(viewer.take().expect("a frame is due") == BufferUse::Moved);
+                    let used = if random.u8(..4) == 0 { viewer.take_into_same_message() } else { viewer.take() };
+                    moved += usize::from(used.expect("a frame is due") == BufferUse::Moved);
                     assert_eq!(Some(viewer.frame.number), due.pop_front(), "seed {seed}");
                 }
             }

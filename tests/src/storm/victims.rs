@@ -152,10 +152,9 @@ impl VictimProcess {
         let topic = format!("/frames{}", self.number);
         let viewer = self.talk.subscription(&node, &topic, Qos::default());
         let camera = self.talk.publisher(&node, &topic, Qos::default());
-        let mut taken = Frame::empty();
         for number in 1..=6 {
             Frame::new(number, MIB / 4).publish_with_pause(&camera, MIB / 8, || read_ahead(&context, &viewer));
-            taken.take(&viewer);
+            Frame::empty().take(&viewer);
         }
     }
 

@@ -71,6 +71,7 @@ impl Receiver for Endpoint<Subscription<'_>> {
 
     #[inline]
     fn receive(&mut self) -> Result<u64> {
+        self.array.renew()?;
         loop {
             self.entity.wait()?;
             if self.traffic.loaned {
