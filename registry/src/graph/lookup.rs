@@ -14,6 +14,7 @@ use crate::matching::hash::{TopicHash, HASH_MASK};
 use crate::matching::hot_qos::FLAG_REMOTE;
 use crate::matching::qos::Qos;
 use crate::membership::capability::Capabilities;
+use crate::memory::hazards::HazardScan;
 use shoal_shm::doorbell::Doorbells;
 use shoal_shm::ring;
 use shoal_shm::sync::{AtomicU64, Ordering};
@@ -213,6 +214,12 @@ impl<'a> Graph<'a> {
     /// one by one, but the graph loses them all at once.
     pub fn has_owner(self, found: &Found<'_>) -> bool {
         self.is_live_entry(found.hot.owner().0, found.hot.ctx_id())
+    }
+
+    /// Whether the context of an endpoint was shut down. Such a reader stays in the graph, but never takes again. So no
+    /// data writer waits for it or keeps a sample for it.
+    pub fn has_shut_down(self, endpoint: &HotCell) -> bool {
+        HazardScan::of(self).is_leaver(endpoint.owner().0)
     }
 
     /// How full the domain is, for tools and tests.

@@ -4,6 +4,7 @@
 use crate::cleanup::context_files::ContextFiles;
 use crate::cleanup::reap::{reaped, Reaper};
 use crate::error::JoinError;
+use crate::graph::entity::Side;
 use crate::graph::slots::Slots;
 use crate::layout::{ContextState, CONTEXT_BATCH, MAX_CONTEXTS, MAX_NAME};
 use crate::membership::clock::use_host_clock;
@@ -14,6 +15,7 @@ use crate::registry::Registry;
 use crate::removed_files::detection::FileCheck;
 use crate::removed_files::fd_server::{self, Keeper};
 use crate::wakeup::announce::Announcer;
+use crate::wakeup::handshake::tell;
 use shoal_shm::crash_point;
 use shoal_shm::futex::Deadline;
 use shoal_shm::lock::fork_generation;
@@ -81,13 +83,24 @@ impl Registry {
 
     /// Records that this context was shut down. If its process ends before the context leaves, its entities then count
     /// as deleted, not as killed. Takes no lock.
+    ///
+    /// The data writers then scan for their readers again, and leave out those of this context. They still check its
+    /// hazards, because the one bit says both. If the process dies before the announcement, the reaper makes it.
     pub fn note_shutdown(&self) {
         HazardScan::of(self.graph()).set_leaver(usize::from(self.index));
+        // The list of this context's slots has a lock, so this reads the directory.
+        for index in 0..self.map.slots() as u32 {
+            let Some(word) = self.graph().word(index).filter(|word| word.is_readable()) else { continue };
+            if word.kind().is_some_and(|kind| kind.side() == Side::DataReader) && self.owns(index) {
+                // ORDERING(registry.generation): a data writer that sees the new generation sees the bit.
+                tell([self.map.readers_gen(word.topic())]);
+            }
+        }
     }
 
     /// Announces that this context is about to leave. From now on the graph does not show its entities.
     pub fn hide(&self) {
-        self.note_shutdown();
+        HazardScan::of(self.graph()).set_leaver(usize::from(self.index));
         crash_point!("registry.leave.marked");
         if let Some(entry) = self.entry() {
             entry.set(ContextState::Left, self.incarnation);

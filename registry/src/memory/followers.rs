@@ -82,7 +82,7 @@ impl<'a> Followers<'a> {
             return;
         }
         self.graph.for_each_matching(&[Kind::Subscription], name, 0, &mut |found| {
-            if self.graph.has_owner(&found) {
+            if self.graph.has_owner(&found) && !self.graph.has_shut_down(found.hot) {
                 f(&found);
             }
         });

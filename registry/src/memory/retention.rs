@@ -58,6 +58,14 @@ pub struct WriterFacts {
     pub has_ended: bool,
 }
 
+impl WriterFacts {
+    /// Whether its ring keeps samples for late joiners.
+    #[inline]
+    pub fn has_history(&self) -> bool {
+        self.history > 0 && self.carries == Carries::Messages
+    }
+}
+
 /// What the rule needs to know of a matched reader.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ReaderFacts {
@@ -69,6 +77,8 @@ pub struct ReaderFacts {
     pub rank: Rank,
     /// It is reliable and KEEP_ALL.
     pub is_lossless: bool,
+    /// It tolerates losses.
+    pub is_best_effort: bool,
     /// It is told when a stream ends, and then relies on having all samples.
     pub reads_streams: bool,
 }
@@ -83,8 +93,18 @@ impl ReaderFacts {
             depth: if keeps_all || requested.has_filter() { KEEP_ALL_DEPTH } else { requested.depth().max(1) },
             rank: if !keeps_all && requested.depth() >= KEEP_ALL_DEPTH { Rank::Expendable } else { Rank::Queued },
             is_lossless: keeps_all && requested.reliability() == Reliability::Reliable,
+            is_best_effort: requested.reliability() != Reliability::Reliable,
             reads_streams: requested.interest().meets(Interest::ENDINGS),
         }
+    }
+
+    /// The facts that decide between the samples of two data writers, for a reader that shows this `depth`. Its unread
+    /// samples are expendable if it is best effort, or if the file system could not hold so many of them.
+    #[must_use]
+    pub fn in_shortage(self, depth: u32, sample_bytes: u64, file_system_bytes: u64) -> Self {
+        let is_expendable = self.is_best_effort || u64::from(depth).saturating_mul(sample_bytes) > file_system_bytes;
+        let rank = if is_expendable { Rank::Expendable } else { self.rank };
+        Self { depth: self.depth.min(depth.max(1)), rank, ..self }
     }
 }
 

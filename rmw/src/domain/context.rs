@@ -160,7 +160,8 @@ impl Context {
     }
 
     /// Ends the waits, and makes later calls fail with [`Error::ShutDown`]. The entities stay in the graph until they
-    /// are dropped. If the process ends before that, they count as deleted. Async-signal-safe.
+    /// are dropped, but no data writer waits for them. If the process ends before that, they count as deleted.
+    /// Async-signal-safe.
     ///
     /// # Errors
     /// The context belongs to the parent of this forked process.

@@ -46,6 +46,8 @@ pub(crate) struct Allowance {
     at_stake: Option<Rank>,
     /// How many shortages the domain had reported then.
     shortages: u64,
+    /// The size of the file system. `None`: it has no limit, or the queue has not asked yet.
+    file_system_bytes: Option<u64>,
 }
 
 impl Allowance {
@@ -59,6 +61,11 @@ impl Allowance {
     /// lessen this, because their publisher drops them, or a sender that finds no room evicts them.
     pub(crate) fn share_for_promises(&self) -> u64 {
         self.share.max(self.share_without_expendable)
+    }
+
+    /// The size of the file system, as far as it is known.
+    pub(crate) fn file_system_bytes(&self) -> u64 {
+        self.file_system_bytes.unwrap_or(u64::MAX)
     }
 
     /// The last result of [`Growth::ceiling`].
@@ -131,6 +138,7 @@ impl Allowance {
     /// Computes the ceiling and the share from the space of the file system, and returns that space.
     fn measure(&mut self, context: &Context, growth: &Growth<'_>) -> Option<Space> {
         let found = context.registry().dir().space();
+        self.file_system_bytes = found.map(|found| found.total);
         self.ceiling = found.map_or(u64::MAX, growth.ceiling);
         self.share = found.map_or(u64::MAX, |found| (growth.rule)(found, growth.owned)).min(self.ceiling);
         found

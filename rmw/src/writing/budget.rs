@@ -1,14 +1,15 @@
-//! How much shared memory a data writer (the sending half of a publisher or client) uses, and which samples it drops
-//! when memory is short.
+//! How much shared memory a data writer (the sending half of a publisher or client) uses. [`KeptSamples`] decides
+//! which samples it may drop for that.
 //!
 //! A data writer keeps unread samples and spare blocks only within its [share](shares::share) of the file system, and
 //! waits for reliable KEEP_ALL readers at that share. Its history and its [promises](Rank::Promised) may exceed the
-//! share. It asks the file system only when it needs more memory than before, or when memory is short.
+//! share, but a KEEP_LAST history of small samples has a [limit](shares::limit_of_history). The data writer asks
+//! the file system only when it needs more memory than before, or when memory is short.
 //!
 //! A sample is stored in a *slot* of the ring buffer, or in a *chunk* of its own if it is large. The ring keeps its
 //! newest *window* of samples. To *retire* a sample makes it unreadable, so that its memory can be reused.
 
-use shoal_registry::{retention, Carries, HotCell, Qos, Rank, ReaderFacts, Registry, SlotId, WriterFacts};
+use shoal_registry::{Carries, HotCell, Rank, WriterFacts};
 use shoal_shm::arena::{AllocError, Cache, KEEP};
 use shoal_shm::offer::{Route, LARGE};
 use shoal_shm::ring::{Reservation, Writer, HEADER};
@@ -20,6 +21,7 @@ use crate::domain::memory::shares::{self, MIN_QUEUE_BYTES, STEP};
 use crate::values::clock::mono_ns;
 use crate::values::error;
 use crate::writing::allowance::{Allowance, Growth};
+use crate::writing::kept_samples::KeptSamples;
 use crate::writing::readers::{Readers, WriterInfo};
 use crate::writing::sample::{Prepared, Scratch};
 use crate::writing::warnings::Warnings;
@@ -165,8 +167,8 @@ impl RingMemory<'_> {
     #[inline(never)]
     pub(crate) fn settle(&mut self, ring: &AtomicU64, deepest: u32) {
         let size = self.size as u64;
-        self.warn_of_evicted_history();
-        if self.history_can_expire() && self.cache.in_use() > KEEP {
+        self.samples().warn_of_evicted_history();
+        if self.samples().history_can_expire() && self.cache.in_use() > KEEP {
             // No share limits a history, and its publisher may be idle when the lifespan ends.
             self.cache.offer_smaller_blocks();
         }
@@ -174,7 +176,8 @@ impl RingMemory<'_> {
         if self.writer.region_bytes() > self.budget.share().max(KEEP) {
             self.shrink_ring(ring);
         }
-        let is_surplus = self.cache.in_use() > self.budget.share() && self.readers.deepest() == 0 && self.firm() == 0;
+        let is_surplus =
+            self.cache.in_use() > self.budget.share() && self.readers.deepest() == 0 && self.samples().firm() == 0;
         if is_surplus {
             // There is no reader and no promised sample. A reader that joins later starts after the newest sample.
             self.retire_all();
@@ -197,8 +200,8 @@ impl RingMemory<'_> {
     /// For a publisher that is being destroyed, and whose history ends with it. No other process can evict small
     /// samples, so they are cut down to the share of a queue if memory is tight.
     pub(crate) fn end_history(&mut self) {
-        self.warn_of_evicted_history();
-        let is_pinned = self.has_history() && has_small_samples(self.writer);
+        self.samples().warn_of_evicted_history();
+        let is_pinned = self.facts.has_history() && has_small_samples(self.writer);
         let registry = self.context.registry();
         if is_pinned && self.cache.in_use() > KEEP && registry.dir().space().is_some_and(shares::is_tight) {
             self.readers.refresh_if_moved(registry, self.info);
@@ -212,7 +215,7 @@ impl RingMemory<'_> {
     #[cold]
     fn shrink_ring(&mut self, ring: &AtomicU64) {
         let slots = self.budget.share() / 2 / (self.writer.inline_capacity() + HEADER) as u64;
-        while self.drop_oldest(slots.max(1) as usize) {}
+        while self.samples().drop_oldest(slots.max(1) as usize) {}
         // Without memory for the smaller region, the next send tries again.
         let _ = self.writer.shrink(self.cache, ring);
         self.offer_samples();
@@ -257,8 +260,29 @@ impl RingMemory<'_> {
         // The newest sample stays while the next one is written, or a slow reader might never find any sample.
         while self.cache.in_use() + more(self.writer) > self.budget.share()
             && (self.writer.kept_bytes() > 0 || self.writer.growth() > 0)
-            && self.drop_oldest(1)
+            && self.samples().drop_oldest(1)
         {}
+        self.limit_history(more(self.writer));
+    }
+
+    /// No other process can evict the slots and the small samples of a history. So before these grow by `more` bytes,
+    /// the data writer drops what would exceed their [limit](shares::limit_of_history).
+    fn limit_history(&mut self, more: u64) {
+        let needed = self.cache.in_use() + more;
+        let is_pinned = (self.size as u64) < LARGE || self.writer.is_full();
+        let grows = needed > self.cache.bytes() && needed > self.budget.share();
+        if !self.facts.has_history() || self.facts.keeps_all || !is_pinned || !grows {
+            return;
+        }
+        let Some(found) = self.context.registry().dir().space() else { return };
+        let pinned = self.cache.unoffered_bytes() + self.writer.region_bytes();
+        let excess = self.context.excess_of_pinned(shares::limit_of_history, found, pinned, pinned + more);
+        if excess == 0 {
+            return;
+        }
+        // One sample less saves the growth of a full ring.
+        let goal = self.cache.in_use().saturating_sub(excess - excess.min(self.writer.growth()));
+        while self.samples().drop_oldest_of_history() && self.cache.in_use() > goal && self.writer.kept_bytes() > 0 {}
     }
 
     /// Drops the [expendable](Rank::Expendable) samples, as far as they exceed their limit. Returns whether they did.
@@ -278,10 +302,10 @@ impl RingMemory<'_> {
         }
         // Otherwise a full ring would ask the file system at each send.
         let fewer = kept - (kept - queued).div_ceil(16);
-        while self.writer.kept() > fewer && self.drop_oldest(queued) {}
+        while self.writer.kept() > fewer && self.samples().drop_oldest(queued) {}
         while self.cache.in_use() + more(self.writer) > needed - excess
             && self.writer.kept_bytes() > 0
-            && self.drop_oldest(queued)
+            && self.samples().drop_oldest(queued)
         {}
         true
     }
@@ -302,12 +326,13 @@ impl RingMemory<'_> {
         let registry = self.context.registry();
         let (needed, owned) = (self.cache.in_use() + more, self.cache.bytes());
         // Promised samples make a data writer grow beyond its share, and then it has to check its ceiling.
-        let grows_in_flight = owned < needed && needed <= self.budget.in_flight() && self.writer.kept() <= self.firm();
+        let grows_in_flight =
+            owned < needed && needed <= self.budget.in_flight() && self.writer.kept() <= self.samples().firm();
         let at_stake = self.rank_at_stake();
         if self.budget.allowance.has_refused(needed, at_stake) && !self.has_news_of_a_shortage() && !grows_in_flight {
             return;
         }
-        let has_backlog = self.readers.any_lossy() && self.writer.kept() > self.firm().max(1);
+        let has_backlog = self.readers.any_lossy() && self.writer.kept() > self.samples().firm().max(1);
         if needed > KEEP && (has_backlog || self.writer.in_limbo() > 0) {
             // Check for dead processes: the readers for which the data writer keeps these samples may have been killed.
             registry.sweep();
@@ -325,9 +350,16 @@ impl RingMemory<'_> {
         if !has_queue || kept == 0 {
             return None;
         }
+        let rank = self.readers.rank_of_oldest(
+            registry,
+            bit,
+            self.writer,
+            self.facts,
+            self.budget.allowance.file_system_bytes(),
+        );
         // A history stays beyond the share anyway, so it takes no more from others than expendable samples do.
-        let is_history = self.has_history() && kept <= self.facts.history as usize;
-        let is_queued = self.is_awaited() || self.readers.have_queued_oldest(registry, bit, self.writer);
+        let is_history = self.facts.has_history() && kept <= self.facts.history as usize;
+        let is_queued = self.is_awaited() || rank >= Some(Rank::Queued);
         Some(if is_queued && !is_history { Rank::Queued } else { Rank::Expendable })
     }
 
@@ -335,7 +367,7 @@ impl RingMemory<'_> {
     /// the share.
     #[inline(always)]
     fn protect_from_holders(&mut self, size: u64) {
-        let history = if self.has_history() { self.facts.history } else { 1 };
+        let history = if self.facts.has_history() { self.facts.history } else { 1 };
         let staying = u64::from(history).min(self.writer.kept() as u64 + 1);
         let asks = self.writer.limbo_bytes() + staying * size > self.budget.share();
         if asks != std::mem::replace(&mut self.budget.asks_for_copies, asks) {
@@ -370,12 +402,12 @@ impl RingMemory<'_> {
             self.reclaim();
             outcome = attempt(self.writer, self.cache);
         }
-        while is_full(&outcome) && self.would_fit_alone(size) && self.drop_oldest(0) {
+        while is_full(&outcome) && self.would_fit_alone(size) && self.samples().drop_oldest(0) {
             outcome = attempt(self.writer, self.cache);
         }
         // Only this data writer can drop a history of small samples.
         let newest = self.writer.chunks().last().flatten().map_or(0, |block| block.len);
-        while is_full(&outcome) && self.would_fit_alone(size + newest) && self.drop_oldest_of_history() {
+        while is_full(&outcome) && self.would_fit_alone(size + newest) && self.samples().drop_oldest_of_history() {
             outcome = attempt(self.writer, self.cache);
         }
         outcome
@@ -397,95 +429,17 @@ impl RingMemory<'_> {
         self.writer.reclaim(self.cache, &mut |chunk| self.readers.hold(self.context.registry(), self.info, chunk));
     }
 
-    /// Drops the oldest sample, unless that sample is promised, is history or is one of the `newest` samples. Returns
-    /// whether a sample was dropped.
-    fn drop_oldest(&mut self, newest: usize) -> bool {
-        let is_expired = self.has_expired_history();
-        let firm = if is_expired { 0 } else { self.firm() };
-        if self.writer.kept() <= firm.max(newest) {
-            return false;
+    fn samples(&mut self) -> KeptSamples<'_> {
+        KeptSamples {
+            context: self.context,
+            info: self.info,
+            facts: self.facts,
+            acknowledged: self.acknowledged,
+            writer: self.writer,
+            cache: self.cache,
+            readers: self.readers,
+            warnings: &mut self.budget.warnings,
         }
-        if !is_expired && matches!(self.facts.carries, Carries::Messages | Carries::Calls) && self.readers.any_lossy() {
-            count_drop_of_oldest(self.context.registry(), self.info.slot, self.writer, self.cache);
-            if self.readers.firm_depth().is_some_and(|depth| depth < self.writer.kept()) {
-                self.budget.warnings.drops_backlog(
-                    self.context,
-                    self.info.slot,
-                    self.writer.kept(),
-                    self.cache.in_use(),
-                );
-            }
-        }
-        self.retire_oldest();
-        true
-    }
-
-    /// Drops the oldest sample, unless it is promised. Returns whether a sample was dropped.
-    fn drop_oldest_of_history(&mut self) -> bool {
-        if self.writer.kept() <= self.kept_at_least(Rank::Promised) {
-            return false;
-        }
-        count_drop_of_oldest(self.context.registry(), self.info.slot, self.writer, self.cache);
-        self.budget.warnings.drops_history(self.context, self.info.slot, self.facts.history);
-        self.retire_oldest();
-        true
-    }
-
-    fn retire_oldest(&mut self) {
-        self.writer
-            .retire_oldest(self.cache, &mut |chunk| self.readers.hold(self.context.registry(), self.info, chunk));
-    }
-
-    /// Evictors take the oldest samples of a history first.
-    fn warn_of_evicted_history(&mut self) {
-        if self.budget.warnings.of_history || self.facts.history <= 1 || !self.has_history() {
-            return;
-        }
-        let before_history = self.writer.kept().saturating_sub(self.facts.history as usize);
-        let oldest = self.writer.chunks().nth(before_history).flatten();
-        let sequence = self.writer.head() + 1 - (self.writer.kept() - before_history) as u64;
-        if oldest.is_some_and(|block| self.cache.is_evicted(block)) && !self.is_expired(sequence) {
-            self.budget.warnings.drops_history(self.context, self.info.slot, self.facts.history);
-        }
-    }
-
-    /// Whether the ring keeps samples for late joiners.
-    fn has_history(&self) -> bool {
-        self.facts.history > 0 && self.facts.carries == Carries::Messages
-    }
-
-    fn history_can_expire(&self) -> bool {
-        self.info.qos.lifespan != Qos::INFINITE && self.has_history()
-    }
-
-    /// Whether the lifespan of the two oldest samples of a history has ended. One expired sample has to stay: readers
-    /// conclude from it that the earlier samples have expired too, and are no loss.
-    fn has_expired_history(&self) -> bool {
-        // The user may backdate samples, so the second one may expire first.
-        let oldest = self.writer.head() + 1 - self.writer.kept() as u64;
-        self.is_expired(oldest) && self.is_expired(oldest + 1)
-    }
-
-    /// Whether the lifespan of a sample of the history has ended.
-    fn is_expired(&self, sequence: u64) -> bool {
-        let has_ended = |sent_at: u64| sent_at.saturating_add(self.info.qos.lifespan as u64) <= mono_ns();
-        self.history_can_expire() && self.writer.sent_at(sequence).is_some_and(has_ended)
-    }
-
-    /// How many of the newest samples stay beyond the share: the history, and the promised ones.
-    fn firm(&mut self) -> usize {
-        self.kept_at_least(Rank::History)
-    }
-
-    /// How many of the newest samples have this rank or a higher one, apart from the queues of readers.
-    fn kept_at_least(&mut self, rank: Rank) -> usize {
-        let head = self.writer.head();
-        let unread = head.saturating_sub(self.readers.least_read(self.context, self.info, head));
-        let slowest = ReaderFacts { unread, is_lossless: true, ..ReaderFacts::default() };
-        if let Carries::Items(unacknowledged) = &mut self.facts.carries {
-            *unacknowledged = head - self.acknowledged;
-        }
-        usize::try_from(retention(self.facts, &slowest).at_least(rank)).unwrap_or(usize::MAX)
     }
 }
 
@@ -519,13 +473,5 @@ pub(crate) fn ceiling(context: &Context, found: Space, writer: &Writer, size: us
     match context.excess_of_pinned(shares::limit_of_pinned, found, owned, pinned) {
         0 => u64::MAX,
         excess => needed.saturating_sub(excess),
-    }
-}
-
-/// Counts the oldest sample of a ring as dropped, unless a process that has evicted the sample has done so.
-pub(crate) fn count_drop_of_oldest(registry: &Registry, sender: SlotId, writer: &Writer, cache: &Cache) {
-    let is_evicted = writer.chunks().next().flatten().is_some_and(|block| cache.is_evicted(block));
-    if let Some(record) = registry.graph().record(sender).filter(|_| !is_evicted) {
-        record.dropped();
     }
 }

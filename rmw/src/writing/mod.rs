@@ -8,6 +8,7 @@ mod claim;
 pub(crate) mod data_writer;
 mod expected;
 mod inviter;
+mod kept_samples;
 mod key_table;
 pub(crate) mod lent;
 pub(crate) mod readers;

@@ -483,15 +483,28 @@ impl Readers {
         self.list.iter().filter(has_unread).map(|reader| reader.depth).max().unwrap_or(0)
     }
 
-    /// Whether the oldest sample of the ring is unread, within the depth of a reader whose samples are not expendable.
-    pub(super) fn have_queued_oldest(&self, registry: &Registry, bit: u64, ring: &Writer) -> bool {
-        let Some(sent_at) = ring.sent_at(ring.head() + 1 - ring.kept() as u64) else { return false };
-        self.list.iter().any(|reader| {
-            reader.facts.rank >= Rank::Queued
-                && reader.depth as usize >= ring.kept()
-                && !is_drained(registry.slot_words().cell(reader.cell), bit)
-                && registry.graph().record(reader.slot).is_some_and(|record| record.newest() < sent_at)
-        })
+    /// The rank that an evictor would give the oldest sample of the ring. `None`: nobody wants that sample.
+    pub(super) fn rank_of_oldest(
+        &self,
+        registry: &Registry,
+        bit: u64,
+        ring: &Writer,
+        writer: &WriterFacts,
+        file_system_bytes: u64,
+    ) -> Option<Rank> {
+        let newer = (ring.kept() as u64).checked_sub(1)?;
+        let sent_at = ring.sent_at(ring.head() - newer).unwrap_or(0);
+        let sample_bytes = ring.chunks().next().flatten().map_or(0, |block| block.len);
+        let mut kept = retention(writer, &ReaderFacts::default());
+        for reader in &self.list {
+            let has_not_read = !is_drained(registry.slot_words().cell(reader.cell), bit)
+                && registry.graph().record(reader.slot).is_some_and(|record| record.newest() < sent_at);
+            if has_not_read {
+                let facts = reader.facts.in_shortage(reader.depth, sample_bytes, file_system_bytes);
+                kept = kept.and(retention(writer, &facts));
+            }
+        }
+        kept.rank_of(newer)
     }
 
     /// Works like [`deepest_unread`](Self::deepest_unread) for the readers whose depth counts for each key. The others
@@ -556,6 +569,7 @@ impl Readers {
 fn is_matched(registry: &Registry, info: &WriterInfo, found: &Found<'_>) -> bool {
     let is_own = found.hot.ctx_id() == registry.context_id();
     matches!(found.state, SlotState::Joining | SlotState::Live)
+        && !registry.graph().has_shut_down(found.hot)
         && !(is_own && ignores_local(registry, found.slot))
         && !are_both_remote(registry, info.slot, found.hot)
         && requested_is_met(registry, &info.qos, found.slot, found.hot)

@@ -18,13 +18,14 @@ use crate::domain::context::Context;
 use crate::domain::memory::closed_writers::WriterMemory;
 use crate::domain::memory::shares::MIN_QUEUE_BYTES;
 use crate::domain::wakeup::adaptive_spin;
-use crate::domain::wakeup::unread_marks::{class_bit, hot_cell, is_drained};
+use crate::domain::wakeup::unread_marks::{class_bit, hot_cell, wants_unread};
 use crate::values::clock::mono_ns;
 use crate::values::error::{Error, Result};
 use crate::values::messages::message::Outgoing;
 use crate::values::messages::related::Related;
 use crate::writing::allowance::{Allowance, Growth};
-use crate::writing::budget::{ceiling, count_drop_of_oldest, share_rule};
+use crate::writing::budget::{ceiling, share_rule};
+use crate::writing::kept_samples::count_drop_of_oldest;
 use crate::writing::sample::{no_memory, stride_for, Sample, Scratch};
 
 /// The response rings of one service.
@@ -144,7 +145,7 @@ impl Responses {
             let Some(ClientRing { client: slot, ring: Some((_, writer)), .. }) = self.clients.get_mut(client) else {
                 return false;
             };
-            let has_read = registry.graph().hot(slot.index).is_none_or(|cell| is_drained(cell, bit));
+            let has_read = registry.graph().hot(slot.index).is_none_or(|cell| !wants_unread(registry, cell, bit));
             let is_done = has_read || registry.graph().slot_state(*slot).is_none();
             if is_done {
                 writer.retire_all(&mut self.cache, &mut |chunk| registry.hazard_scan().hazard_held_by_any(chunk));
@@ -160,7 +161,7 @@ impl Responses {
         let cell = hot_cell(registry, slot)?;
         let (Some(table), Some(known)) = (&self.table, self.clients.get_mut(&client)) else { return Ok(()) };
         let Some((index, writer)) = known.ring.as_mut() else { return Ok(()) };
-        let drained = is_drained(cell, class_bit(self.service));
+        let drained = !wants_unread(registry, cell, class_bit(self.service));
         writer.set_window(if drained { 1 } else { SERVICE_DEPTH });
         let reader = cell.owner().0;
         let hold = &mut |chunk| registry.hazard_scan().hazard_held(reader, chunk);

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use shoal_rmw::{Error, Publisher, Qos, Subscription, KEEP_ALL_DEPTH};
+use shoal_rmw::{Error, Publisher, Qos, Reliability, Subscription, KEEP_ALL_DEPTH};
 use shoal_test_support::{sized, until, Rng};
 
 use super::shortage::{film, in_small_memory, lost, numbers, process, IMAGE, SIZE};
@@ -99,6 +99,41 @@ fn a_history_of_small_messages_gives_way_to_its_own_publisher() {
 }
 
 #[test]
+fn an_idle_history_of_small_messages_leaves_most_of_the_memory_to_others() {
+    in_small_memory(|domain| {
+        logged::listen();
+        for sizes in [[100, 100], [3000, 3000], [20_000, 20_000], [30_000, 40_000]] {
+            let (name, depth) = (format!("/keyframes{}", sizes[0]), (SIZE / sizes[0]).min(60_000) as u32);
+            let publisher = publisher(&process(domain), &name, latched(depth));
+            let mut topic = Topic { name, publisher, viewer: None, depth, size: 0, sent: 0 };
+            for size in sizes.into_iter().cycle().take(depth as usize) {
+                topic.size = size;
+                topic.publish();
+            }
+            if sizes[1] < 32_000 {
+                let late = subscription(&process(domain), &topic.name, latched(depth));
+                assert!(sequences(&late).len() * (sizes[0] + 200) > SIZE / 8, "{sizes:?} has lost too much");
+            }
+            send(&crate::common::publisher(&process(domain), "/cloud", Qos::default()), vec![1; SIZE * 5 / 8]);
+            topic.judge(domain);
+        }
+    });
+}
+
+#[test]
+fn a_history_of_small_messages_stays_beside_memory_that_can_be_evicted() {
+    in_small_memory(|domain| {
+        let maps = publisher(&process(domain), "/map", latched(7));
+        film(&maps, 1..=7);
+        let markers = publisher(&process(domain), "/markers", latched(100));
+        for _ in 0..100 {
+            send(&markers, vec![1; 20_000]);
+        }
+        assert_eq!(numbers(&subscription(&process(domain), "/markers", latched(100))).len(), 100);
+    });
+}
+
+#[test]
 fn a_history_that_nobody_waits_for_gives_way_before_unread_messages() {
     in_small_memory(|domain| {
         let viewer = subscription(&process(domain), "/image", depth(10));
@@ -155,10 +190,13 @@ fn old_messages_of_a_history_cost_a_shorter_queue_nothing() {
 #[test]
 fn a_history_stays_unless_its_memory_saves_a_message_that_a_subscription_waits_for() {
     let (stalled, keeps_up) = (Some(depth(KEEP_ALL_DEPTH)), Some(depth(100)));
+    let best_effort = Qos { reliability: Reliability::BestEffort, ..depth(100) };
     let cases = [
         ("another history", latched(20), None, None, 100_000),
         ("expendable messages", depth(1), stalled, None, 100_000),
         ("expendable messages beside a subscription that keeps up", depth(1), stalled, keeps_up, 100_000),
+        ("the messages of a best-effort subscription", depth(1), Some(best_effort), None, 100_000),
+        ("a depth that the memory cannot hold", depth(1), Some(depth(1000)), None, 100_000),
         ("small messages, while the reserve is free", depth(1), Some(depth(1000)), None, 8000),
     ];
     in_small_memory(|domain| {

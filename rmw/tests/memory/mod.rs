@@ -9,4 +9,5 @@ pub mod losses;
 mod mappings;
 mod services;
 pub mod shortage;
+mod shut_down;
 mod small_queues;

@@ -36,6 +36,8 @@ pub struct Cache {
     /// New blocks of at least this many bytes get an entry.
     min_offered: u64,
     in_use: u64,
+    /// The bytes of the blocks without an entry, including the spares.
+    unoffered: u64,
     /// When the current [`PERIOD`] ends, in nanoseconds of the clock that the caller passes to `tidy`.
     period_ends: u64,
 }
@@ -57,6 +59,7 @@ impl Cache {
             entries: BTreeMap::new(),
             min_offered: LARGE,
             in_use: 0,
+            unoffered: 0,
             period_ends: 0,
         }
     }
@@ -99,6 +102,8 @@ impl Cache {
         let (block, entry) = arena.alloc_with_entry(len, self.min_offered)?;
         if let Some(entry) = entry {
             self.entries.insert((block.segment, block.offset), entry);
+        } else {
+            self.unoffered += block.len;
         }
         match self.find(block.segment) {
             Ok(at) => self.segments[at].blocks += 1,
@@ -216,7 +221,11 @@ impl Cache {
                 self.segments.remove(at);
             }
         }
-        self.entries.remove(&(block.segment, block.offset))
+        let entry = self.entries.remove(&(block.segment, block.offset));
+        if entry.is_none() {
+            self.unoffered -= block.len;
+        }
+        entry
     }
 
     #[inline]
@@ -249,6 +258,11 @@ impl Cache {
     #[inline]
     pub fn in_use(&self) -> u64 {
         self.in_use
+    }
+
+    /// How many of the cache's [`bytes`](Self::bytes) are in blocks that it never offers, as they are too small.
+    pub fn unoffered_bytes(&self) -> u64 {
+        self.unoffered
     }
 
     /// How many bytes the cache has from the arena: those in use, and the spares.

@@ -13,7 +13,7 @@ use shoal_shm::ring;
 use crate::domain::extensions::work_queue;
 use crate::domain::matching::rules::{self, is_lossless};
 use crate::domain::memory::peer_mappings::Peers;
-use crate::domain::wakeup::unread_marks::{class_bit, is_drained, released_key};
+use crate::domain::wakeup::unread_marks::{class_bit, is_drained, released_key, wants_unread};
 use crate::values::clock::{mono_ns, FOLLOWER_PATIENCE};
 
 /// What the readers of one route want.
@@ -106,9 +106,10 @@ impl<'a> SampleNeeds<'a> {
     }
 
     fn by_client(&self, service: SlotId, client: SlotId) -> Wanted {
+        let graph = self.registry.graph();
         let is_behind =
-            self.registry.graph().hot(client.index).is_some_and(|cell| !is_drained(cell, class_bit(service)));
-        let is_unread = is_behind && self.registry.graph().slot_state(client).is_some();
+            graph.hot(client.index).is_some_and(|cell| wants_unread(self.registry, cell, class_bit(service)));
+        let is_unread = is_behind && graph.slot_state(client).is_some();
         Wanted::all(is_unread.then_some(Rank::Queued))
     }
 
@@ -124,6 +125,9 @@ impl<'a> SampleNeeds<'a> {
         let (mut has_remote, mut is_remote_behind) = (false, false);
         let mut has_readers = false;
         self.registry.graph().for_each_matching(&[readers], topic, cell.match_key(), &mut |reader| {
+            if self.registry.graph().has_shut_down(reader.hot) {
+                return;
+            }
             has_readers = true;
             let requested = reader.hot.qos();
             let is_reliable = requested.reliability() == Reliability::Reliable;
@@ -134,15 +138,11 @@ impl<'a> SampleNeeds<'a> {
             }
             is_remote_behind |= is_remote;
             let unread = self.released(sender, &reader).map_or(u64::MAX, |last| head.saturating_sub(last));
-            let mut facts = ReaderFacts::of(requested, unread);
-            let depth = u64::from(rules::kept(requested.history(), requested.depth()));
+            let facts = ReaderFacts::of(requested, unread);
             // What a filter has yet to see is expendable beyond the depth.
             kept = kept.with(Rank::Expendable, unread.min(facts.depth.into()));
-            facts.depth = facts.depth.min(depth.max(1) as u32);
-            if !is_reliable || depth.saturating_mul(len) > self.total_bytes {
-                facts.rank = Rank::Expendable;
-            }
-            kept = kept.and(retention(&writer, &facts));
+            let depth = rules::kept(requested.history(), requested.depth());
+            kept = kept.and(retention(&writer, &facts.in_shortage(depth, len, self.total_bytes)));
         });
         // A remote reader whose process has ended is expected back, unless the publisher has ended too.
         if is_remote_behind || (cell.qos().has_backlog() && !has_remote && !writer.has_ended) {

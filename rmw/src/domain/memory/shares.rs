@@ -65,6 +65,13 @@ pub(crate) fn limit_of_pinned(space: Space, usage: Usage, owned: u64) -> u64 {
     (available.saturating_sub(2 * reserve(space)) / 2).max(headroom / 32).max(least)
 }
 
+/// Like [`limit_of_pinned`], for a KEEP_LAST history. A history may be idle for ever, so this limit holds even before
+/// memory is tight. Memory that can be evicted counts as free, so that no history shrinks for a queue of images.
+pub(crate) fn limit_of_history(space: Space, usage: Usage, owned: u64) -> u64 {
+    let space = Space { free: space.free.saturating_add(usage.evictable), ..space };
+    limit_of_pinned(space, Usage { evictable: 0, ..usage }, owned)
+}
+
 /// How many bytes a queue may use for expendable samples, however large its share is.
 pub(crate) fn limit_of_expendable(space: Space) -> u64 {
     (space.total / 16).max(256 << 20)

@@ -45,3 +45,9 @@ pub(crate) fn hot_cell(registry: &Registry, slot: SlotId) -> Result<&HotCell> {
 fn out_of_range(slot: SlotId) -> Error {
     Error::Other(format!("registry slot {} is out of range", slot.index))
 }
+
+/// Whether a reader has unread samples of this class, and can still take them.
+#[inline]
+pub(crate) fn wants_unread(registry: &Registry, reader: &HotCell, bit: u64) -> bool {
+    !is_drained(reader, bit) && !registry.graph().has_shut_down(reader)
+}

@@ -1,0 +1,71 @@
+//! An endpoint that has shut down stays in the graph, but no other process waits for it or keeps anything for it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use shoal_rmw::{Publisher, Qos, Subscription};
+use shoal_test_support::domain_root;
+
+use super::shortage::{film, in_small_memory, lost, numbers, process, IMAGE, SIZE};
+use crate::common::loans::{borrower, lender, read, send_loan, take_loan, LARGE};
+use crate::common::queues::keep_all;
+use crate::common::*;
+
+/// A subscription that has left three images unread, and has then shut down.
+fn logger(domain: usize, camera: &Publisher, qos: Qos) -> Arc<Subscription> {
+    let node = process(domain);
+    let logger = subscription(&node, "/image", qos);
+    film(camera, 1..=3);
+    node.context().shutdown().expect("it is not forked");
+    logger
+}
+
+#[test]
+fn a_publisher_does_not_wait_for_a_subscription_that_has_shut_down() {
+    in_small_memory(|domain| {
+        let camera = publisher(&process(domain), "/image", keep_all());
+        let _logger = logger(domain, &camera, keep_all());
+        let viewer = subscription(&process(domain), "/image", keep_all());
+        for number in 4..=30 {
+            film(&camera, number..=number);
+            assert_eq!((numbers(&viewer), lost(&viewer)), (vec![number], 0));
+        }
+        assert_eq!(camera.matched_subscriptions().expect("the context lives"), 2);
+    });
+}
+
+#[test]
+fn an_idle_publisher_keeps_no_promise_to_a_subscription_that_has_shut_down() {
+    in_small_memory(|domain| {
+        let camera = publisher(&process(domain), "/image", keep_all());
+        let _logger = logger(domain, &camera, keep_all());
+        send(&publisher(&process(domain), "/cloud", depth(1)), vec![1; SIZE - 2 * IMAGE]);
+    });
+}
+
+#[test]
+fn an_ended_publisher_leaves_nothing_for_a_subscription_that_has_shut_down() {
+    in_small_memory(|domain| {
+        let node = process(domain);
+        let camera = publisher(&node, "/image", depth(10));
+        let _logger = logger(domain, &camera, depth(10));
+        drop(camera);
+        node.context().free_unneeded_memory(Duration::ZERO);
+        let free = node.context().registry().dir().space().expect("a limit").free;
+        assert!(free > (SIZE - IMAGE) as u64, "{free} bytes of {} are free", domain_root().display());
+    });
+}
+
+#[test]
+fn a_loan_stays_unchanged_after_its_subscription_has_shut_down() {
+    let domain = domain();
+    let (camera, holder) = (lender(&process(domain), "/t", LARGE, depth(1)), process(domain));
+    let viewer = borrower(&holder, "/t", LARGE, depth(1));
+    send_loan(&camera, 1, LARGE);
+    let held = take_loan(&viewer, LARGE).expect("a message");
+    holder.context().shutdown().expect("it is not forked");
+    for number in 2..10 {
+        send_loan(&camera, number, LARGE);
+    }
+    assert!(!held.private && read(held.at, LARGE) == held.then);
+}
