@@ -9,7 +9,7 @@ use crate::common::*;
 use crate::memory::shortage::{film, in_small_memory};
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::{Context, ContextOptions, Discovery, Fates, Incoming, Node, Outcome, Publisher, Qos, Subscription};
-use shoal_test_support::{assert_right_or_listed, isolated, until, TempDir};
+use shoal_test_support::{isolated, until, TempDir};
 
 fn options(domain_id: usize) -> ContextOptions {
     let discovery = Discovery::SystemDefault;
@@ -38,7 +38,7 @@ fn subscriptions_get_the_bounds_of_the_file_and_contexts_refuse_a_faulty_one() {
             subscription
         });
         assert_eq!(take_all(&other).len(), 6);
-        assert_eq!(take_all(&bounded), Vec::<Vec<u8>>::new());
+        assert_eq!(take_all(&bounded).concat(), [2, 3, 4, 5, 6]);
         let event = bounded.streams().take_event().expect("the context lives").expect("it was shed");
         assert_eq!((event.outcome, event.last_sequence), (Outcome::Shed, 5));
 
@@ -48,8 +48,6 @@ fn subscriptions_get_the_bounds_of_the_file_and_contexts_refuse_a_faulty_one() {
         assert!(error.contains(&name) && error.contains("line 2") && error.contains("-5"), "{error}");
     });
 }
-
-const FIRST_STALL: &str = "the first stall of a bounded node drops the messages within its bounds";
 
 const SHED: &str = "when-behind = 'shed'";
 
@@ -82,7 +80,7 @@ fn an_ordinary_node_goes_on_and_counts_the_gap(policy: &str, filter: Option<Arc<
     let (publisher, subscription) = configured(policy, depth(1), None);
     send_each(&publisher, 1..=8);
     let first = (take_all(&subscription).concat(), subscription.fates().lost);
-    assert_right_or_listed(FIRST_STALL, first, (vec![4, 5, 6, 7, 8], 3), (vec![], 8));
+    assert_eq!(first, (vec![4, 5, 6, 7, 8], 3));
     let before = subscription.fates();
     subscription.set_filter(filter).expect("the context lives");
     // A node that is behind at every take still gets messages.
@@ -201,8 +199,12 @@ fn an_ordinary_node_gets_a_latched_message_that_is_older_than_its_bound() {
 #[test]
 fn an_ordinary_node_gets_the_latched_state_of_a_dds_writer_whose_depth_is_not_known() {
     isolated(|| {
-        for bound in ["", "bytes = 4", "age = 1e-9"] {
-            for (qos, expected) in [(latched(1), &[8][..]), (latched(3), &[6, 7, 8]), (depth(3), &[])] {
+        // The bound on the age leaves only the history.
+        for (bound, within) in
+            [("", Some(&[4, 5, 6, 7, 8][..])), ("bytes = 4", Some(&[5, 6, 7, 8])), ("age = 1e-9", None)]
+        {
+            for (qos, history) in [(latched(1), &[8][..]), (latched(3), &[6, 7, 8]), (depth(3), &[])] {
+                let expected = within.unwrap_or(history);
                 let _folder = configure(&format!("{SHED}\n{bound}"));
                 let domain = domain();
                 let subscription = subscription(&node(&context(domain), "s"), "/t", qos);

@@ -7,10 +7,9 @@
 //! the publisher again.
 //!
 //! Only a program that uses the extensions can do that, and it may first use them after it was shed. So with bounds from
-//! the configuration file, shedding is *deferred*: the reader drops its unread samples and records the event, but counts
-//! the gap as lost and goes on. It stops reading that publisher when its user shows that it
-//! [knows of shedding](leave_rejoining_to_user). Until then it loses only the samples beyond the bounds, because a node
-//! that is behind at every take would otherwise get nothing.
+//! the configuration file, shedding is *deferred*: the reader records the event, counts the samples beyond the bounds
+//! as lost, and goes on. It stops reading that publisher when its user shows that it
+//! [knows of shedding](leave_rejoining_to_user).
 
 use std::collections::HashMap;
 
@@ -176,14 +175,14 @@ fn record_shed(sources: &Sources, streams: &mut Streams, index: usize, last_sequ
     sources.registry.doorbell().wake();
 }
 
-/// Counts the samples up to `last` as lost. The first time, so are all later ones that a new reader would not get.
-fn lose(sources: &mut Sources, streams: &mut Streams, index: usize, mut last: u64) {
+/// Counts the samples up to `last` as lost.
+fn lose(sources: &mut Sources, streams: &mut Streams, index: usize, last: u64) {
     if sources[index].is_remote {
         sources.setup.losses.expect_unwanted();
     }
-    if defer_shedding(sources, streams, index) {
-        last = last.max(start_of_history(sources, &sources[index])).max(sources[index].watermark());
-    }
+    defer_shedding(sources, streams, index);
+    // A filter may have queued these samples already. It drops them when they are next.
+    let last = last.max(sources[index].watermark());
     sources.pass_live(index, last, Fate::Lost(LossCause::Bounds));
 }
 
