@@ -5,6 +5,7 @@ a C message, one turns it into a message of rclpy, one destroys it. in_place_typ
 plugin, which leave long arrays in the publisher's shared memory."""
 import ctypes
 import functools
+import importlib.util
 from typing import Any, Callable, Iterable
 
 from rclpy.node import Node
@@ -21,6 +22,8 @@ from ._printing import fix_repr
 
 #: The names of the functions in the metaclass, in the order of shoal_python_functions_t.
 _FUNCTIONS = ("_CREATE_ROS_MESSAGE", "_CONVERT_TO_PY", "_DESTROY_ROS_MESSAGE")
+
+_warned_types: set[Any] = set()
 
 _new_capsule = ctypes.PYFUNCTYPE(ctypes.py_object, ctypes.c_void_p, ctypes.c_char_p, ctypes.c_void_p)(
     ("PyCapsule_New", ctypes.pythonapi))
@@ -48,12 +51,26 @@ def create_subscription(node: Node, message_type: type | None = None, topic: str
         raise wrong_kind("a node of rclpy", node)
     generated = generated_class(kind)
     views = None if fields is None else _checked(fields, generated)
+    if fields is None and not options.get("raw"):
+        _warn_of_numpy(node, generated)
     if not options.get("raw") and fields_of(generated) and views != frozenset():
         if runs_on_shoal():
             kind = in_place_type(generated, views)
         else:
             handler = with_views(handler, generated, views)
     return node.create_subscription(kind, topic, handler, profile, **options)
+
+
+def _warn_of_numpy(node: Node, message_type: Any) -> None:
+    """Logs once for each type which sequences are numpy arrays, although the user may have meant only `data`."""
+    others = [name for name in names_of(fields_of(message_type)) if name.rpartition(".")[2] != "data"]
+    if not others or message_type in _warned_types or importlib.util.find_spec("numpy") is None:
+        return
+    _warned_types.add(message_type)
+    node.get_logger().warning(
+        f"shoal.create_subscription() without `fields` makes numpy arrays of these fields of {message_type.__name__}: "
+        f"{', '.join(others)}. On those, `+` adds the elements instead of joining two sequences. Name the zero-copy "
+        f"fields to end this warning, as in fields=[{others[0]!r}]")
 
 
 def _one_of(**arguments: Any) -> Any:

@@ -14,7 +14,7 @@ from typing import Any
 import numpy
 from rclpy.publisher import Publisher
 from rclpy.serialization import serialize_message
-from sensor_msgs.msg import Image, LaserScan
+from sensor_msgs.msg import Image, JointState, LaserScan
 from support import ros, specimen
 from support.case import Skip, Trial, case, need, scaled
 from support.process import Me
@@ -78,6 +78,18 @@ def only_the_named_fields_become_views(t: Trial) -> None:
         shared = [is_in_shared_memory(one.int64_values) for one in got.unbounded_sequence_of_unbounded_sequences]
         return plain(got) == plain(usual), kinds(got) - kinds(usual), kinds(without) == kinds(usual), shared
     t.equal(t.fork(node).result(), (True, {("." + named, numpy.ndarray)}, True, [True, True]), "the messages")
+
+
+@case()
+def a_subscription_without_fields_names_its_numpy_arrays_once(t: Trial) -> None:
+    def node(me: Me) -> None:
+        made = ros.start("node")
+        for kind, fields in [(Image, None), (JointState, ["effort"]), (LaserScan, None), (LaserScan, None)]:
+            package().create_subscription(made, kind, kind.__name__, print, 10, fields=fields)
+    process = t.fork(node)
+    process.result()
+    warnings = [line for line in process.errors().splitlines() if "numpy" in line]
+    t.check(len(warnings) == 1 and "of LaserScan: ranges, intensities." in warnings[0], f"the warnings: {warnings}")
 
 
 @case()
