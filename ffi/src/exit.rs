@@ -12,7 +12,8 @@ use parking_lot::Mutex;
 use shoal_rmw::{Context, FailureReport, ForkSafe};
 
 use crate::handle::ContextData;
-use crate::programs::rclpy::handles_keyboard_interrupt;
+use crate::programs::rclpy::{handles_keyboard_interrupt, report_failure_of_worker};
+use crate::programs::signal_handler::has_interrupted_a_call;
 use crate::programs::signal_thread::Candidates;
 
 static MEMBERSHIPS: Mutex<Memberships> =
@@ -78,6 +79,12 @@ pub fn watch(context: &Arc<ContextData>) {
     *signal_threads = None;
 }
 
+/// The contexts of this process, and the last few that were finalized.
+pub fn contexts() -> Vec<Arc<ContextData>> {
+    let _no_fork = NO_FORK.lock();
+    MEMBERSHIPS.lock().contexts.clone()
+}
+
 /// Makes a failure of the process count as the death of this node, even if the node is destroyed before.
 pub fn note_node(context: &Context, name: &str, namespace: &str) {
     if !HAS_LOGGER_HANDLER.swap(true, Ordering::Relaxed) {
@@ -104,6 +111,7 @@ pub fn note_shutdown_by_python() {
     if handles_keyboard_interrupt() {
         WAS_INTERRUPTED.store(true, Ordering::Relaxed);
     }
+    report_failure_of_worker(handle_status);
 }
 
 impl Memberships {
@@ -120,10 +128,10 @@ impl Memberships {
 
 extern "C" fn before_logger_ends() {
     let _ = catch_unwind(|| {
-        let contexts = MEMBERSHIPS.try_lock_for(LOCK_PATIENCE).map(|memberships| memberships.contexts.clone());
-        for context in contexts.unwrap_or_default() {
-            context.shutdown.let_finish();
-        }
+        let Some(memberships) = MEMBERSHIPS.try_lock_for(LOCK_PATIENCE) else { return };
+        let rest = memberships.contexts.iter().map(|context| context.shutdown.prepare_exit()).max();
+        drop(memberships);
+        std::thread::sleep(rest.unwrap_or_default());
     });
 }
 
@@ -134,16 +142,21 @@ extern "C" fn handle_status(status: c_int, _: *mut c_void) {
 
 fn leave_domains(has_succeeded: bool) {
     let Some(mut memberships) = MEMBERSHIPS.try_lock_for(LOCK_PATIENCE) else { return };
+    if has_succeeded {
+        for context in memberships.contexts.iter().filter_map(|data| data.context().ok()) {
+            context.note_successful_exit();
+        }
+    }
+    if has_interrupted_a_call() {
+        // That call never releases its locks. Another process cleans up, as after a kill.
+        return;
+    }
     let has_failed = !has_succeeded && memberships.pid == std::process::id() && !memberships.was_asked_to_stop();
     let reports = std::mem::take(&mut memberships.reports);
     let contexts = memberships.contexts.clone();
     drop(memberships);
-    for data in contexts {
-        if data.is_shut_down() {
-            data.end();
-        } else if let Some(context) = data.context().ok().filter(|_| has_succeeded) {
-            context.note_successful_exit();
-        }
+    for data in contexts.iter().filter(|data| data.is_shut_down()) {
+        data.end();
     }
     // A report needs a free slot for each node, so the contexts end first.
     if has_failed {

@@ -8,6 +8,7 @@ mod devices;
 pub mod distribution;
 pub mod entry;
 mod exit;
+mod fork;
 mod handle;
 mod in_place;
 mod log;

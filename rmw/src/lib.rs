@@ -50,7 +50,7 @@ pub use reading::data_reader::bounds::SourceLag;
 pub use reading::data_reader::fate::Fates;
 pub use reading::data_reader::streams::StreamEvent;
 pub use reading::data_reader::work::WorkItem;
-pub use reading::loan::{Copier, Held, Holder};
+pub use reading::loan::{Copier, Held, Holder, SharedBytes};
 pub use shoal_message::{cdr, filter, Encapsulation, Incoming, Key, KeyFields, CDR_LITTLE_ENDIAN};
 pub use shoal_registry::{
     qos_compatible, ArrayUse, Detail, Durability, Ending, Gid, History, Kind, Liveliness, LossCause, PolicyKind, Qos,
@@ -58,9 +58,10 @@ pub use shoal_registry::{
 };
 pub use shoal_shm::background;
 pub use shoal_shm::futex::Deadline;
-pub use shoal_shm::lock::ForkSafe;
+pub use shoal_shm::lock::{fork_generation, ForkSafe};
 pub use shoal_shm::procfs;
 pub use shoal_shm::ring::Payload;
+pub use shoal_shm::segment::Snapshot;
 pub use shoal_shm::sync::{Mutex, MutexGuard};
 pub use shoal_shm::wait::{ArmError, Interrupt, Outcome, Trigger};
 pub use values::action_names;

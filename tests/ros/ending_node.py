@@ -1,6 +1,7 @@
 """ending_node.py NAME: an rclpy node that publishes some messages, and then ends in the way that its name says.
 
 It prints a line when it is ready, and begins when it has read a line."""
+import contextlib
 import ctypes
 import multiprocessing
 import os
@@ -99,6 +100,11 @@ def ctrl_c_before_signal_thread(status: int) -> None:
         rclpy.try_shutdown()
 
 
+def handle_exception() -> None:
+    with contextlib.suppress(RuntimeError):
+        spin_and_clean_up(fail)
+
+
 def in_child(target: Callable[[], object]) -> None:
     child = multiprocessing.get_context("fork").Process(target=target)
     child.start()
@@ -128,6 +134,10 @@ ENDS: dict[str, Callable[[], object]] = {
     "ctrl_c_and_status": lambda: ctrl_c_before_signal_thread(130),
     "terminated": lambda: spin(start(), send(signal.SIGTERM)),
     "immediate_success": lambda: spin(start(), lambda: os._exit(0)),
+    "child_handles_exception": lambda: in_child(handle_exception),
+    "child_exits_with_success": lambda: in_child(lambda: spin_and_clean_up(lambda: sys.exit(0))),
+    "ctrl_c_in_child_and_finally": lambda: in_child(lambda: spin_and_clean_up(send(signal.SIGINT))),
+    "status_of_child_after_shutdown": lambda: in_child(lambda: status_after_shutdown(3)),
     "child_returns": lambda: in_child(lambda: KEPT.append(start())),
 }
 

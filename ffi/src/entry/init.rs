@@ -7,7 +7,7 @@ use crate::boundary::{exports, Failure, In, InOut};
 use crate::handle::{check_ours, ContextData, Handle, IDENTIFIER};
 use crate::programs::rclpy;
 use crate::typesupport::find_type;
-use crate::{distribution, exit, log, sys, trace};
+use crate::{distribution, exit, fork, log, sys, trace};
 
 exports! {
     /// Initializes a context, which joins its domain.
@@ -29,6 +29,7 @@ fn init(options: In<sys::rmw_init_options_t>, context: InOut<sys::rmw_context_t>
     };
     log::relay();
     trace::prepare();
+    fork::prepare_for_forks();
     // Looking for Python takes a lock, which a shutdown must not.
     rclpy::is_python_thread();
     describe_process(distribution::NAME, find_type);

@@ -14,7 +14,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use shoal_rmw::{
-    Anchor, Client, Context, Error, ForkSafe, GuardCondition, Node, Publisher, Result, Service, Stream, Subscription,
+    Anchor, Client, Context, Error, ForkSafe, GuardCondition, Node, Publisher, Result, Service, SharedBytes, Stream,
+    Subscription,
 };
 
 use super::grace::Grace;
@@ -31,6 +32,11 @@ pub trait Endable: Any + Send + Sync {
     /// Whether this is a node.
     fn is_node(&self) -> bool {
         false
+    }
+
+    /// The received messages that the user has on loan from it.
+    fn loans_in_shared_memory(&self) -> Vec<SharedBytes> {
+        Vec::new()
     }
 }
 
@@ -53,7 +59,17 @@ macro_rules! asks_itself {
         }
     )*};
 }
-asks_itself!(Client, Publisher, Service, Subscription);
+asks_itself!(Client, Publisher, Service);
+
+impl Endable for Subscription {
+    fn is_in_use(&self) -> bool {
+        Subscription::is_in_use(self)
+    }
+
+    fn loans_in_shared_memory(&self) -> Vec<SharedBytes> {
+        Subscription::loans_in_shared_memory(self)
+    }
+}
 
 /// All entities of one context.
 pub struct Entities {
@@ -74,6 +90,11 @@ impl Entities {
         let added = Entity::new(Arc::downgrade(&entity), self);
         self.by_address.lock().insert(added.address(), entity);
         added
+    }
+
+    /// The received messages that the user has on loan from any entity.
+    pub fn loans_in_shared_memory(&self) -> Vec<SharedBytes> {
+        self.by_address.lock().values().flat_map(|entity| entity.loans_in_shared_memory()).collect()
     }
 
     /// For a context that was shut down: ends it if the program has destroyed its nodes. The process may be about to

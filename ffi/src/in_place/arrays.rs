@@ -1,12 +1,16 @@
 //! The arrays of one message that are in shared memory.
 
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, OnceLock, Weak};
 
 use shoal_rmw::cdr::Placed;
-use shoal_rmw::Held;
+use shoal_rmw::{Held, SharedBytes};
 
+use super::by_address::ByAddress;
 use super::room::Room;
 use crate::typesupport::{MessageType, Named};
+
+/// All values of [`Arrays`], by their own address. In Python, they outlive their C messages.
+static ALL: ByAddress<Weak<Arrays>> = ByAddress::new();
 
 /// The zero-copy arrays of one message, and the owner of their memory. Dropping this releases the memory.
 pub struct Arrays {
@@ -19,7 +23,7 @@ pub struct Arrays {
 /// What keeps the shared memory of the arrays alive.
 enum ArrayStorage {
     /// The arrays of a received message. The publisher does not reuse their memory while it is held.
-    Received(#[expect(dead_code, reason = "dropped to give the memory back")] Held),
+    Received(Held),
     /// A publisher has lent the memory, so that the user can write an array there and publish it.
     Lent(Room),
 }
@@ -36,7 +40,18 @@ impl Arrays {
     }
 
     fn new(message_type: &Arc<MessageType>, placed: Vec<Placed>, memory: ArrayStorage) -> Arc<Arrays> {
-        Arc::new(Arrays { message_type: message_type.clone(), placed, named: OnceLock::new(), memory })
+        let arrays = Arc::new(Arrays { message_type: message_type.clone(), placed, named: OnceLock::new(), memory });
+        *ALL.find_or_add(Arc::as_ptr(&arrays).cast()).value.lock() = Arc::downgrade(&arrays);
+        arrays
+    }
+
+    /// The shared memory of all zero-copy arrays of this process.
+    pub fn all_shared_bytes() -> Vec<SharedBytes> {
+        let shared_bytes = |arrays: Arc<Arrays>| match &arrays.memory {
+            ArrayStorage::Received(held) => Some(held.shared_bytes()),
+            ArrayStorage::Lent(room) => Some(SharedBytes { bytes: room.shared_bytes()?, mapping: arrays }),
+        };
+        ALL.values().iter().filter_map(Weak::upgrade).filter_map(shared_bytes).collect()
     }
 
     /// The arrays, with the path of each.
@@ -70,6 +85,15 @@ impl Arrays {
         for placed in &self.placed {
             // SAFETY: the caller guarantees what `# Safety` of this function requires.
             unsafe { placed.empty() };
+        }
+    }
+}
+
+impl Drop for Arrays {
+    fn drop(&mut self) {
+        if let Some(entry) = ALL.find(std::ptr::from_ref(self).cast()) {
+            *entry.value.lock() = Weak::new();
+            entry.free();
         }
     }
 }

@@ -71,6 +71,21 @@ impl<T: Default> ByAddress<T> {
         }
     }
 
+    /// Copies the values of all entries, also of the free ones. Leaves out those that another thread is using, because
+    /// in a forked child that thread may not exist.
+    pub(super) fn values(&self) -> Vec<T>
+    where
+        T: Clone,
+    {
+        if !IS_USED.load(Ordering::Relaxed) {
+            return Vec::new();
+        }
+        // Two such calls would skip each other's entries.
+        let _alone = GROWING.lock();
+        let entries = self.0.iter().flat_map(|first| std::iter::successors(first.get(), |entry| entry.next.get()));
+        entries.filter_map(|entry| Some(entry.value.try_lock()?.clone())).collect()
+    }
+
     fn bucket(&self, address: *const u8) -> &Link<T> {
         // Fibonacci hashing: the high bits of the product depend on all bits of the address.
         &self.0[((address.addr() as u64).wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (u64::BITS - BUCKET_BITS)) as usize]

@@ -135,6 +135,12 @@ impl Room {
         unsafe { self.at.add(self.before) }.as_ptr()
     }
 
+    /// All bytes of the room, if they are in shared memory.
+    pub fn shared_bytes(&self) -> Option<*const [u8]> {
+        matches!(self.lender, Lender::Publisher(..))
+            .then(|| std::ptr::slice_from_raw_parts(self.at.as_ptr(), self.size))
+    }
+
     /// The byte range of the room for a message of `size` bytes whose array is at offset `before`. `None` if the
     /// message does not fit around the array, or if its offset in the room does not fit into the 16 bits in which a
     /// sample stores it.

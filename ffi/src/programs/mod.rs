@@ -3,4 +3,5 @@
 pub mod rclcpp;
 pub mod rclpy;
 pub mod recorders;
+pub mod signal_handler;
 pub mod signal_thread;

@@ -1,10 +1,11 @@
 //! Detects whether the calling thread is a Python thread, whose wait sets and type supports need care in all versions
-//! of rclpy, and whether it handles a Ctrl-C. The callers have the reasons.
+//! of rclpy, whether it handles a Ctrl-C, and how a worker of `multiprocessing` ends. The callers have the reasons.
 //!
-//! Tests of the latter: `tests/ros/cases/black_box.py`.
+//! Tests of the last two: `tests/ros/cases/black_box.py`.
 
 use std::ffi::{c_int, c_void};
-use std::ptr::null_mut;
+use std::ptr::{null_mut, NonNull};
+use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::OnceLock;
 
 use crate::python::api::{symbol, Api, Object};
@@ -21,6 +22,20 @@ static INTERPRETER: OnceLock<Interpreter> = OnceLock::new();
 
 /// A program may link its exceptions in a circle.
 const MAX_CHAINED_EXCEPTIONS: usize = 16;
+
+/// The script of [`report_failure_of_worker`].
+const WRAP_EXIT: &str = "
+import os, sys
+if getattr(sys.modules.get('multiprocessing'), 'parent_process', lambda: None)():
+    import ctypes
+    handler = ctypes.CFUNCTYPE(None, ctypes.c_int, ctypes.c_void_p)(HANDLER)
+    original = os._exit
+    def _exit(status):
+        if status != 0:
+            handler(status, None)
+        original(status)
+    os._exit = _exit
+";
 
 /// Whether the process has a Python interpreter, and that interpreter knows the calling thread.
 pub fn is_python_thread() -> bool {
@@ -70,4 +85,18 @@ pub fn handles_keyboard_interrupt() -> bool {
             .take(MAX_CHAINED_EXCEPTIONS)
             .any(|exception| (api.PyErr_GivenExceptionMatches)(exception.get(), class) != 0)
     }
+}
+
+/// A worker of `multiprocessing` ends with `os._exit`, which runs no exit handler. In such a worker, this makes
+/// `os._exit` call `handler` first, unless the status is 0. The calling thread holds the GIL.
+pub fn report_failure_of_worker(handler: extern "C" fn(c_int, *mut c_void)) {
+    static WRAPPED_IN: AtomicU32 = AtomicU32::new(0);
+    if WRAPPED_IN.swap(std::process::id(), Ordering::Relaxed) == std::process::id() || !holds_interpreter_lock() {
+        return;
+    }
+    let Ok(run) = symbol("PyRun_SimpleString\0") else { return };
+    // The script gets its own globals, so that the program's names stay as they are.
+    let line = format!("exec(\"\"\"{WRAP_EXIT}\"\"\", {{'HANDLER': {}}})\0", handler as usize);
+    // SAFETY: CPython's function has this signature. This thread holds the GIL, and the line ends with NUL.
+    unsafe { std::mem::transmute::<NonNull<c_void>, unsafe extern "C" fn(*const u8) -> c_int>(run)(line.as_ptr()) };
 }

@@ -46,12 +46,13 @@ impl Shutdown {
         Some(self.thread.load(Ordering::Relaxed)).filter(|thread| ![0, this_thread()].contains(thread))
     }
 
-    /// Call this in `exit`, before static objects are destroyed. Sleeps for the rest of a signal thread's head start.
-    pub fn let_finish(&self) {
-        if self.other_thread().is_some() && silence_ctrl_c() {
-            let rest = self.end.load(Ordering::Relaxed).saturating_sub(Deadline::now().nanos());
-            std::thread::sleep(Duration::from_nanos(rest));
+    /// Call this in `exit`, before static objects are destroyed. Returns the rest of a signal thread's head start, for
+    /// which the caller has to sleep.
+    pub fn prepare_exit(&self) -> Duration {
+        if self.other_thread().is_none() || !silence_ctrl_c() {
+            return Duration::ZERO;
         }
+        Duration::from_nanos(self.end.load(Ordering::Relaxed).saturating_sub(Deadline::now().nanos()))
     }
 }
 

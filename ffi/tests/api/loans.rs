@@ -7,6 +7,7 @@ use std::ptr::{null, null_mut};
 use std::time::Duration;
 
 use crate::common::{default_profile, string_type, symbol, take_error, World};
+use crate::in_place::forks::child_keeps;
 use rmw_shoal::sys::{self, rosidl_message_type_support_t as Support};
 
 type Member = sys::rosidl_typesupport_introspection_c__MessageMember;
@@ -142,6 +143,30 @@ impl Drop for Pair<'_> {
 unsafe fn bytes<const N: usize>(at: *const u8) -> [u8; N] {
     // SAFETY: the caller's promise.
     unsafe { at.cast::<[u8; N]>().read_unaligned() }
+}
+
+#[test]
+fn a_forked_child_keeps_the_message_that_its_parent_returns() {
+    shoal_test_support::isolated(|| {
+        const SIZE: usize = 100_000;
+        let world = World::new();
+        let pair = Pair::new(&world, made(SIZE), c"/t");
+        let send_and_take = |number| {
+            let lent = pair.borrow();
+            // SAFETY: the message has so many bytes.
+            unsafe { lent.write_bytes(number, SIZE) };
+            assert_eq!(pair.publish(lent), sys::RMW_RET_OK, "{}", take_error());
+            pair.take().expect("it was sent")
+        };
+        let held = send_and_take(1);
+        let go_on = || {
+            assert_eq!(pair.done(held), sys::RMW_RET_OK);
+            for at in [2, 3, 4].map(send_and_take) {
+                assert_eq!(pair.done(at), sys::RMW_RET_OK);
+            }
+        };
+        assert!(child_keeps(&[(held.cast_const(), vec![1; SIZE])], go_on));
+    });
 }
 
 #[test]

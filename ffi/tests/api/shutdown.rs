@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use crate::common::{a_day, options_of_role, World};
 use rmw_shoal::sys;
 use shoal_client::Deaths;
-use shoal_rmw::{Context, ContextOptions, Discovery};
+use shoal_rmw::{Context, ContextOptions, Discovery, ForkSafe};
 use shoal_test_fixtures::when_asleep;
 use shoal_test_support::{isolated, role, run, watchdog, TempDir};
 
@@ -149,6 +149,39 @@ fn exits_without_finalizing() {
     let context = leaked_context();
     add_node(&context, c"n");
     shut_down(&context);
+}
+
+#[test]
+fn an_exit_in_a_signal_handler_waits_for_no_lock_of_the_interrupted_call() {
+    for status in [0, 1] {
+        let root = TempDir::in_shared_memory();
+        let mut command = role("exits_in_a_signal_handler");
+        let ended = command.env("SHOAL_DIR", root.path()).env("STATUS", status.to_string()).output();
+        assert_eq!(ended.expect("the role starts").status.code(), Some(status));
+    }
+}
+
+#[test]
+#[ignore = "role"]
+fn exits_in_a_signal_handler() {
+    static CONTEXT: OnceLock<(AtomicPtr<sys::rmw_context_t>, i32)> = OnceLock::new();
+    extern "C" fn shut_down_and_exit(_: libc::c_int) {
+        let (context, status) = CONTEXT.get().expect("it was set before");
+        shut_down(context);
+        // SAFETY: takes no pointer.
+        unsafe { libc::exit(*status) };
+    }
+    let status = std::env::var("STATUS").ok().and_then(|text| text.parse().ok()).expect("a number");
+    add_node(&CONTEXT.get_or_init(|| (leaked_context(), status)).0, c"n");
+    // All such values share the lock that a call holds while it adds an entity.
+    let lock = ForkSafe::new(());
+    let _interrupted_call = lock.lock();
+    // SAFETY: the handler is a function of this program. SIGALRM ends a hang.
+    unsafe {
+        libc::alarm(60);
+        libc::signal(libc::SIGUSR1, shut_down_and_exit as extern "C" fn(libc::c_int) as usize);
+        libc::raise(libc::SIGUSR1);
+    }
 }
 
 /// The nodes whose death a black box would report after this role.

@@ -1,5 +1,6 @@
 //! Messages whose long arrays lie in shared memory, with types of both languages.
 
+pub mod forks;
 mod lending;
 
 use std::ffi::c_char;

@@ -21,7 +21,7 @@ use crate::reading::data_reader::fate::Fates;
 use crate::reading::data_reader::setup::{ReaderSetup, TapScope};
 use crate::reading::data_reader::take::Taken;
 use crate::reading::data_reader::DataReader;
-use crate::reading::loan::{Copier, Holder, Loan, SubscriptionLoans};
+use crate::reading::loan::{Copier, Holder, Loan, SharedBytes, SubscriptionLoans};
 use crate::values::error::{Error, Result};
 use crate::values::messages::loanable::Loanable;
 use crate::values::messages::message::{BufferSink, MessageInfo, Sink, TypeInfo};
@@ -269,6 +269,14 @@ impl Subscription {
     pub fn return_loan(&self, at: *const u8) -> Result<()> {
         self.loanable.size()?;
         self.loans.end(at)
+    }
+
+    /// The messages that are on loan in shared memory. None in a forked child, which must not take its parent's locks.
+    pub fn loans_in_shared_memory(&self) -> Vec<SharedBytes> {
+        if self.context().is_forked() {
+            return Vec::new();
+        }
+        self.loans.shared_bytes()
     }
 
     #[inline]

@@ -1,5 +1,6 @@
 //! Loans of a subscription: messages that the user reads in their publisher's memory.
 
+use std::any::Any;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -23,8 +24,8 @@ pub type Holder<'a> = &'a mut dyn FnMut(Incoming<'_>, Option<Held>) -> Result<()
 /// A message in its publisher's memory, which stays mapped and unchanged until this value is dropped. It may outlive
 /// the subscription, the shutdown of both contexts, and the publisher's process. It keeps its context in the domain.
 ///
-/// A forked child may read the message as long as its parent keeps the original. Dropping the child's copy frees
-/// nothing.
+/// A forked child does not keep the message from changing, so it needs a [snapshot](crate::Snapshot). Dropping the
+/// child's value frees nothing.
 pub struct Held {
     context: Arc<Context>,
     /// The *hazard word*: a word in shared memory that keeps the publisher from reusing the memory. `None` only during
@@ -33,6 +34,14 @@ pub struct Held {
     view: Arc<View>,
     /// Where the body is in `view`.
     body: Range<usize>,
+}
+
+/// The bytes of a message in shared memory, and a value that keeps them mapped.
+pub struct SharedBytes {
+    /// Where the message is.
+    pub bytes: *const [u8],
+    /// Dropping this may unmap the bytes.
+    pub mapping: Arc<dyn Any>,
 }
 
 impl Held {
@@ -44,6 +53,12 @@ impl Held {
     pub fn message(&self) -> Incoming<'_> {
         let body = Payload::in_view(&self.view, self.body.start, self.body.len()).unwrap_or(Payload::from(&[][..]));
         Incoming { encapsulation: CDR_LITTLE_ENDIAN, body }
+    }
+
+    /// The bytes of the message. They stay mapped, but may change once this value is dropped.
+    pub fn shared_bytes(&self) -> SharedBytes {
+        let body = self.message().body;
+        SharedBytes { bytes: std::ptr::slice_from_raw_parts(body.as_ptr(), body.len()), mapping: self.view.clone() }
     }
 }
 
@@ -80,6 +95,16 @@ impl SubscriptionLoans {
         let index = loans.partition_point(|(address, _)| *address <= at.addr());
         loans.insert(index, (at.addr(), loan));
         at
+    }
+
+    /// The loans that are in shared memory.
+    pub(crate) fn shared_bytes(&self) -> Vec<SharedBytes> {
+        let loans = self.0.lock();
+        let held = loans.iter().filter_map(|(_, loan)| match loan {
+            Loan::ZeroCopy(held) => Some(held.shared_bytes()),
+            Loan::Copied(_) => None,
+        });
+        held.collect()
     }
 
     pub(crate) fn is_empty(&self) -> bool {

@@ -22,6 +22,7 @@ mod level;
 mod map;
 mod owned;
 mod protection;
+mod snapshot;
 mod socket;
 pub(crate) mod sys;
 #[cfg(test)]
@@ -34,6 +35,7 @@ pub use dir::DomainDir;
 pub use error::{with_remedy, CreateError, DirError, OpenError, REMOVED};
 pub use fault::has_lost_pages;
 pub use owned::Segment;
+pub use snapshot::Snapshot;
 pub use socket::{receive_files, send_files};
 pub use sys::{reopen, Space};
 pub use view::View;

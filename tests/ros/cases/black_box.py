@@ -19,7 +19,6 @@ import rclpy
 from std_msgs.msg import String
 from support import old_kernel, ros, shoal, system
 from support.case import ALONE, Skip, Trial, case, need
-from support.expected_failures import EXPECTED_FAILURES
 from support.process import Me
 from support.target import at_most
 from support.timing import wait
@@ -311,20 +310,9 @@ def a_black_box_on_an_older_kernel_says_at_its_start_which_ends_it_misjudges(t: 
 
 
 @case(cores=0.5)
-def a_black_box_is_saved_for_a_worker_that_fails_and_cleans_up(t: Trial) -> None:
-    plugin_only()
-    resource.setrlimit(resource.RLIMIT_CORE, (0, 0))
-    box = Path(t.work, "box")
-    recorder = shoal.Recorder("--black-box", "1000", "--passive", "-o", str(box))
-    recorder.hear("writes to")
-    worker = "exception_in_child_and_finally"
-    for name in (worker, "abort"):
-        end_node(t, recorder, name)
-    recorder.hear("/abort died")
-    recorder.stop()
-    reasons = reasons_of(sorted(box.glob("*_node_died*")))
-    t.check(worker in str(reasons), f"bags were saved for {list(itertools.chain(*reasons))}, and not for /{worker}")
-    t.wrong = EXPECTED_FAILURES.judge("cases failed-worker", t.wrong)
+def a_black_box_is_saved_for_a_worker_that_cleans_up_only_if_the_worker_fails(t: Trial) -> None:
+    clean = ["child_handles_exception", "child_exits_with_success", "ctrl_c_in_child_and_finally"]
+    check_ends(t, clean, ["exception_in_child_and_finally", "status_of_child_after_shutdown"])
 
 
 @case(shm="4g", cores=0.5)

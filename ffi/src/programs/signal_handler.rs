@@ -1,0 +1,56 @@
+//! Detects a signal handler that has interrupted a call of the plugin, as when a program's own handler calls `exit`.
+//!
+//! The interrupted call may hold any lock, also that of `malloc`. A flag for each thread would slow every call down, so
+//! this reads the thread's stack instead.
+
+use std::ffi::{c_int, c_void};
+
+/// `_URC_NO_REASON`: the unwinder goes on to the next frame.
+const GO_ON: c_int = 0;
+
+/// `_URC_END_OF_STACK`.
+const STOP: c_int = 5;
+
+type Visitor = extern "C" fn(frame: *mut c_void, search: *mut c_void) -> c_int;
+
+// The unwinder of C++ exceptions and Rust panics. It allocates nothing.
+extern "C" {
+    fn _Unwind_Backtrace(visit: Visitor, search: *mut c_void) -> c_int;
+    fn _Unwind_GetIPInfo(frame: *mut c_void, is_interrupted: *mut c_int) -> *mut c_void;
+}
+
+#[derive(Default)]
+struct Search {
+    has_passed_signal: bool,
+    has_found_call: bool,
+}
+
+/// Whether the calling thread is in a signal handler, and was in a call of the plugin when the signal arrived.
+pub fn has_interrupted_a_call() -> bool {
+    let mut search = Search::default();
+    // SAFETY: `visit` gets the pointer only during this call.
+    unsafe { _Unwind_Backtrace(visit, (&raw mut search).cast()) };
+    search.has_found_call
+}
+
+extern "C" fn visit(frame: *mut c_void, search: *mut c_void) -> c_int {
+    let mut is_interrupted = 0;
+    // SAFETY: the unwinder passes one of its frames, and the pointer of `has_interrupted_a_call`.
+    let (code, search) = unsafe { (_Unwind_GetIPInfo(frame, &mut is_interrupted), &mut *search.cast::<Search>()) };
+    search.has_passed_signal |= is_interrupted != 0;
+    if search.has_passed_signal && library_of(code) == library_of(visit as Visitor as *const c_void) {
+        search.has_found_call = true;
+        return STOP;
+    }
+    GO_ON
+}
+
+/// The address at which the library with this code is loaded, or NULL.
+fn library_of(code: *const c_void) -> *mut c_void {
+    // SAFETY: all zeros are a valid `Dl_info`, and `dladdr` accepts any address.
+    unsafe {
+        let mut found: libc::Dl_info = std::mem::zeroed();
+        libc::dladdr(code, &mut found);
+        found.dli_fbase
+    }
+}
