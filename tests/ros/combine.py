@@ -54,6 +54,8 @@ FORCED = {
     "best-effort-quota": "source=zenoh,place=robot,size=over-quota,reliability=best-effort",
     "long-burst": "source=plain,place=robot,size=2kB,reliability=reliable,depth=all",
     "recorded-long-burst": "source=plain,place=robot,size=2kB,reliability=reliable,depth=all,reader=record",
+    "forked-workers": "source=plain,place=robot,size=100kB,reliability=reliable,reader=forking",
+    "reused-message": "source=plain,place=robot,size=8MB,reliability=reliable,reader=reusing",
 }
 
 #: The other choices of those combinations.

@@ -10,6 +10,9 @@ SIZE = 2000
 #: This image fits into 64 MB beside one message of 8 MB, but not beside a queue of them.
 IMAGE_SIZE = 46_000_000
 
+#: A history of small messages may keep a quarter of the 64 MB.
+IMAGE_SIZE_BESIDE_HISTORY = IMAGE_SIZE - (16 << 20)
+
 
 class Bystander:
     """A small topic that takes the same way as the tested one, unless that way itself is the trouble."""
@@ -56,15 +59,18 @@ class Bystander:
         self.world.wait(missing)
 
     def need_memory(self) -> None:
-        """Where large messages may have filled 64 MB, another node publishes an image."""
+        """Where large messages or a history may have filled 64 MB, another node publishes an image."""
         combination = self.world.combination
-        if not model.is_short_of_memory(combination, model.Phase.CALM) or combination.trouble == "full-memory":
+        has_history = combination.trouble == "deep-history"
+        has_large = model.is_short_of_memory(combination, model.Phase.CALM)
+        if not (has_large or has_history) or combination.trouble == "full-memory":
             return
+        size = IMAGE_SIZE_BESIDE_HISTORY if has_history else IMAGE_SIZE
         for host in self.world.shoal_hosts():
             camera = self.world.node(host, "Talker", "bystander_camera", topic=f"/image_of_{host.name}",
                                      qos={"depth": "1", "latched": True}, style="serialized")
             is_remote = host is not self.world.source_host
             is_promised = model.promises_many(combination) or (is_remote and model.keeps_remote_journal(combination))
-            if not camera.call("send", [1], IMAGE_SIZE) and not is_promised:
+            if not camera.call("send", [1], size) and not (has_large and is_promised):
                 self.world.faults.append(f"a camera on the {host.name} cannot publish: see {camera.label}")
             camera.kill()

@@ -115,7 +115,7 @@ class CallRun:
             client.call("call", number, self.size)
             if client is self.client:
                 promise = Promise(model.duty(self.combination, phase, number, 0), publisher=number)
-                self.ledger.promises[number] = promise.despite(model.known_fault(self.combination, phase, 0, 1))
+                self.ledger.promises[number] = promise.despite(model.known_fault(self.combination, phase, 0))
 
     def _call_and_settle(self) -> None:
         self._call(self.client, self._prepare(self.client, 1), Phase.CALM)

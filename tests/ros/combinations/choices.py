@@ -8,9 +8,11 @@ CHOICES = {
     "source": ["plain", "serialized", "zero-copy", "short-lived", "play", "lock-step", "lock-step-node", "journal",
                "dds", "zenoh", "gpu"],
     "trouble": ["none", "stopped-reader", "stopped-source", "killed-reader", "killed-source", "restarted-source",
-                "full-memory", "dead-map", "outage", "slow-link", "restarted-bridge", "clock-reset"],
-    "reader": ["plain", "filtered", "zero-copy", "record", "record-split", "record-snapshot", "echo", "service",
-               "action"],
+                "full-memory", "dead-map", "outage", "slow-link", "restarted-bridge", "clock-reset", "shut-down-reader",
+                "deep-history"],
+    # A "reusing" reader takes into one message. A "forking" one hands its zero-copy messages to forked workers.
+    "reader": ["plain", "filtered", "zero-copy", "reusing", "forking", "record", "record-split", "record-snapshot",
+               "echo", "service", "action"],
     "size": ["8B", "2kB", "100kB", "8MB", "over-quota"],
     # The reader runs on the robot, or on a laptop behind a bridge.
     "place": ["robot", "zenoh", "dds"],
@@ -82,6 +84,11 @@ class Combination:
         return self.is_recorder or self.reader == "echo"
 
     @property
+    def has_victim(self) -> bool:
+        """Whether a second reader takes part in the trouble, and is killed afterwards."""
+        return self.trouble in ("killed-reader", "shut-down-reader")
+
+    @property
     def sheds(self) -> bool:
         return self.bounds in ("shed", "wait")
 
@@ -134,6 +141,8 @@ class Combination:
             return False
         # The messages have to fit into the room of the map.
         if self.trouble == "dead-map" and (self.memory != "64MB" or self.size == "8MB"):
+            return False
+        if self.trouble == "deep-history" and self.memory != "64MB":
             return False
         if self.is_call:
             has_service_qos = self.durability == "volatile" and self.reliability == "reliable"

@@ -10,7 +10,6 @@ from . import payload
 from .choices import BOUND, LINK_TROUBLES, Combination
 
 #: The titles of known faults. Their symptoms are excused only while they are listed.
-FIRST_STALL = "the first stall of a bounded node drops the messages within its bounds"
 DEAD_MAP = "a dead map that a DDS bridge is copying pushes out live messages"
 FALSE_LOSS = "a bounded subscription counts the history for another subscription as lost"
 ENDED_STREAM = "why cannot tell that a stream to a remote subscription has ended"
@@ -75,13 +74,9 @@ def excuse_dead_map(combination: Combination, phase: Phase) -> bool:
     return may_keep_dead_map(combination, phase) and EXPECTED_FAILURES.excuse(DEAD_MAP)
 
 
-def known_fault(combination: Combination, phase: Phase, later: int, burst: int) -> str:
-    """The title of a fault by which a required message of a burst of this length can become a counted loss, or ""."""
-    if _is_current_state(combination, later):
-        return ""
-    if may_keep_dead_map(combination, phase):
-        return DEAD_MAP
-    return FIRST_STALL if may_be_shed(combination, phase, burst - 1) else ""
+def known_fault(combination: Combination, phase: Phase, later: int) -> str:
+    """The title of a fault by which a required message can become a counted loss, or ""."""
+    return DEAD_MAP if may_keep_dead_map(combination, phase) and not _is_current_state(combination, later) else ""
 
 
 def is_lossless_run(combination: Combination) -> bool:
@@ -111,7 +106,8 @@ def keeps_remote_journal(combination: Combination) -> bool:
 
 def needs_running_source(combination: Combination) -> bool:
     """Whether the reader has to import buffers from the GPU of a source that is stopped or killed."""
-    imports = combination.source == "gpu" and combination.reader == "plain" and combination.place == "robot"
+    copies = combination.reader in ("plain", "reusing")
+    imports = combination.source == "gpu" and copies and combination.place == "robot"
     has_bytes = is_latched(combination) or combination.depth == "all"
     return imports and not has_bytes and combination.trouble in ("stopped-source", "killed-source")
 

@@ -65,6 +65,10 @@ class Subscription(Reader):
     def drain(self) -> None:
         self.node.call("drain")
 
+    def close(self) -> None:
+        if changed := self.node.call("changed_in_workers"):
+            raise Fault(f"messages {changed} have changed in the forked workers that held them")
+
 
 class Echo(Reader):
     name = "output of echo"

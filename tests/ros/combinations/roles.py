@@ -28,6 +28,7 @@ from test_msgs.action import Fibonacci
 from test_msgs.srv import BasicTypes
 
 from . import payload
+from .habits import Workers, take_into_one_message
 
 Report = Callable[..., None]
 
@@ -122,6 +123,8 @@ class Listener:
         def received(message: UInt8MultiArray) -> None:
             self.callbacks += 1
             number = message.layout.data_offset
+            if self.workers:
+                self.workers.start(message)
             report("arrived", [number, payload.is_intact(number, bytes(message.data))])
 
         def lost(status: Any) -> None:
@@ -130,14 +133,23 @@ class Listener:
 
         self.node = node
         self.callbacks = 0
+        self.workers = Workers() if style == "forking" else None
         events = SubscriptionEventCallbacks(message_lost=lost)
         arguments = (UInt8MultiArray, topic, received, profile(**qos))
-        if style == "zero-copy":
+        if style in ("zero-copy", "forking"):
             subscription = shoal.create_subscription(node, *arguments, fields=["data"], event_callbacks=events)
         else:
             subscription = node.create_subscription(*arguments, event_callbacks=events)
         if style == "filtered":
             set_filter(subscription, payload.FILTER)
+        if style == "reusing":
+            take_into_one_message(node.executor)
+
+    def shut_down(self) -> None:
+        rclpy.shutdown()
+
+    def changed_in_workers(self) -> list[int]:
+        return self.workers.finish() if self.workers else []
 
     def drain(self) -> None:
         """Reports all messages and losses that are waiting."""
@@ -265,7 +277,7 @@ def serve(role: str, name: str, settings: dict[str, Any], orders: TextIO, connec
     woken = node.create_guard_condition(lambda: None)
     threading.Thread(target=read_orders, daemon=True).start()
     report("returned", None)
-    while True:
+    while rclpy.ok():
         try:
             executor.spin_once()
         except RuntimeError as error:
@@ -274,3 +286,5 @@ def serve(role: str, name: str, settings: dict[str, Any], orders: TextIO, connec
         while not calls.empty():
             method, *arguments = calls.get()
             report("returned", getattr(played, method)(*arguments))
+    # The node outlives its shutdown.
+    threading.Event().wait()

@@ -10,8 +10,9 @@ from support.expected_failures import EXPECTED_FAILURES
 
 from . import model, payload, readers, troubles
 from .bystander import Bystander
-from .choices import BOUND, BYTES
+from .choices import BYTES
 from .model import Duty, Fault, Ledger, Phase, Promise
+from .node import Node
 from .readers import TOPIC, Reader, Subscription
 from .sources import Burst, Source
 from .verdicts import ARRIVE, ARRIVE_WITH_GAPS, DO_NOT_ARRIVE, STREAM_MESSAGES, Verdicts, endpoint, names_loss
@@ -37,8 +38,6 @@ class TopicRun:
         self.repeated = 0
         #: At most so many messages of a history have crossed a bridge again, for a visitor or after a restart.
         self.resent = 0
-        #: The numbers that were published during the trouble.
-        self.burst: list[int] = []
         self.bystander = Bystander(world)
         self.verdicts = Verdicts(world, TOPIC)
 
@@ -71,7 +70,7 @@ class TopicRun:
         if combination.restarts_dds_bridge and combination.has_lasting_publisher:
             self.world.wait(lambda: not self.world.is_logged(TOPIC, "may be lost") and "no bridge logs the restart")
         self.bystander.talk()
-        self._check_known_faults()
+        self.ledger.excuse(self.reader.arrivals(), model.DEAD_MAP)
         self._check_losses_in_why()
         self._check_losses_in_log()
         if self.world.checks_verdicts:
@@ -104,11 +103,9 @@ class TopicRun:
         if burst.published != numbers and not may_refuse:
             if not (model.promises_many(combination) and model.excuse_dead_map(combination, phase)):
                 raise Fault(f"the source could not publish: {self.source.node.errors().splitlines()[-1:]}")
-        if phase is Phase.TROUBLE:
-            self.burst = burst.published
         for later, number in enumerate(reversed(burst.published)):
             promise = Promise(model.duty(combination, phase, number, later), self.source.publisher)
-            promise = promise.despite(model.known_fault(combination, phase, later, len(burst.published)))
+            promise = promise.despite(model.known_fault(combination, phase, later))
             if burst.complaint and combination.is_player and promise.duty is not Duty.FORBIDDEN:
                 promise = Promise(Duty.OPTIONAL, promise.publisher)
             elif model.is_lossless_run(combination) and not burst.complaint and promise.duty is Duty.COUNTED:
@@ -147,21 +144,17 @@ class TopicRun:
             self.repeated = numbers[0] - 1
         if trouble == "restarted-bridge":
             self._expect_history_again()
-        stopped = None
         if trouble == "stopped-reader":
-            stopped = self.reader.process
-        elif trouble == "killed-reader":
-            stopped = Subscription(self.world, "victim", "plain", latched=False).process
-        if stopped:
-            stopped.stop()
+            self.reader.process.stop()
+        victim = self._start_victim() if combination.has_victim else None
         with troubles.around_burst(self.world, self.bystander, len(numbers) * self.size):
             end_of_burst = self.source.begin(numbers, self.size)
             if trouble == "stopped-reader" and combination.source.startswith("lock-step") and not combination.bridges:
                 time.sleep(STOPPED_RUN_SECONDS)
                 self.reader.process.resume()
             self._account(Phase.TROUBLE, numbers, end_of_burst())
-            if trouble == "killed-reader" and stopped:
-                stopped.kill()
+            if victim:
+                victim.kill()
             elif trouble == "killed-source":
                 self.source.node.kill()
             elif trouble == "stopped-source":
@@ -184,6 +177,15 @@ class TopicRun:
         elif trouble == "restarted-source":
             self._settle(self.reader, self.ledger)
             self.source.node.kill()
+
+    def _start_victim(self) -> Node:
+        """Starts a second reader, which takes nothing."""
+        victim = Subscription(self.world, "victim", "plain", latched=False).node
+        if self.combination.trouble == "shut-down-reader":
+            victim.call("shut_down")
+        else:
+            victim.stop()
+        return victim
 
     def _visit(self, phase: Phase) -> None:
         """A latched subscription joins after this phase. It gets the history, and the reader gets nothing twice."""
@@ -244,22 +246,13 @@ class TopicRun:
     def _check_losses_of_bridges(self) -> None:
         """Checks both ends of the range in a status. A bridge also counts for other readers, so there must be none."""
         combination = self.combination
-        if combination.place != "dds" or combination.trouble == "killed-reader" or self.resent:
+        if combination.place != "dds" or combination.has_victim or self.resent:
             return
         sent = len(self.ledger.promises)
         absent = sent - len({number for number, _ in self.reader.arrivals()})
         for least, most in self.world.losses_of_bridges(TOPIC):
             if least > absent or most > sent:
                 raise Fault(f"a bridge counts {least} to {most} lost messages, but {absent} of {sent} have not arrived")
-
-    def _check_known_faults(self) -> None:
-        arrivals = self.reader.arrivals()
-        self.ledger.excuse(arrivals, model.DEAD_MAP)
-        if lost := self.ledger.excuse(arrivals, model.FIRST_STALL):
-            # The stall leaves one gap, which begins beyond the bounds. A filter may have queued the first messages.
-            first = lost[0] if self.combination.reader == "filtered" else self.burst[-BOUND - 1]
-            if any(first <= number <= lost[-1] for number, _ in arrivals):
-                raise Fault(f"messages {lost} were within the bounds, and no stall explains their loss")
 
     def _check_verdict_without_publisher(self, host: Host) -> None:
         """The publisher was closed in order. The stock `ros2 topic pub --once` and `--times` deliver a few messages and
@@ -294,7 +287,7 @@ class TopicRun:
         arrived = {number for number, _ in self.reader.arrivals()}
         owed = [number for number, promise in self.ledger.promises.items() if promise.duty is not Duty.FORBIDDEN]
         # Until its lease ends, a killed DDS node is a reader that takes nothing.
-        has_killed_reader = model.is_latched(combination) or combination.trouble == "killed-reader"
+        has_killed_reader = model.is_latched(combination) or combination.has_victim
         node = ["/reader"] if combination.reader_is_on_dds and has_killed_reader else []
         if combination.size == "over-quota" and max(owed) not in arrived:
             self._check_verdict_beyond_quota(host)

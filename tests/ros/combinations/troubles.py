@@ -25,6 +25,15 @@ SLOW_SECONDS = 2
 
 MAP_SIZE = 40_000_000
 
+FRAME_SIZE = 1_000_000
+
+#: How many frames are more than a publisher keeps for a reliable KEEP_ALL subscription, by the size of /dev/shm.
+TOO_MANY_FRAMES = {"64MB": 70, "ample": 300}
+
+#: The messages of a deep history have this many bytes in all, and one of these sizes.
+HISTORY_BYTES = 70_000_000
+KEYFRAME_SIZES = [3000, 20_000]
+
 
 @contextlib.contextmanager
 def around_burst(world: World, bystander: Bystander, burst_bytes: int) -> Iterator[None]:
@@ -59,6 +68,10 @@ def around_burst(world: World, bystander: Bystander, burst_bytes: int) -> Iterat
     else:
         if trouble == "clock-reset":
             bystander.set_clock(1)
+        elif trouble == "shut-down-reader":
+            outlast_logger(world)
+        elif trouble == "deep-history":
+            fill_history(world)
         yield
         bystander.talk()
 
@@ -84,6 +97,31 @@ def start_map_server(world: World) -> Node:
     if not server.call("send", [1], MAP_SIZE):
         raise Fault(f"the map cannot be published: see {server.label}")
     return server
+
+
+def outlast_logger(world: World) -> None:
+    """A KEEP_ALL logger shuts down and lives on. Its KEEP_ALL camera has to go on publishing."""
+    host = world.shoal_hosts()[-1]
+    settings = {"topic": "/frames", "qos": {"depth": "all"}}
+    logger = world.node(host, "Listener", "bystander_logger", style="plain", **settings)
+    camera = world.node(host, "Talker", "bystander_frames", style="serialized", **settings)
+    camera.call("send", [1], FRAME_SIZE)
+    logger.next("arrived")
+    logger.call("shut_down")
+    for number in range(2, TOO_MANY_FRAMES[world.combination.memory]):
+        if not camera.call("send", [number], FRAME_SIZE):
+            raise Fault(f"a logger that has shut down makes its camera fail at frame {number}")
+    camera.kill()
+
+
+def fill_history(world: World) -> None:
+    """A mapper latches more small messages than /dev/shm can hold, and is idle afterwards."""
+    size = KEYFRAME_SIZES[world.combination.lot(len(KEYFRAME_SIZES))]
+    numbers = list(range(1, HISTORY_BYTES // size))
+    mapper = world.node(world.shoal_hosts()[-1], "Talker", "bystander_mapper", topic="/keyframes",
+                        qos={"depth": str(len(numbers)), "latched": True}, style="serialized")
+    if mapper.call("send", numbers, size) != numbers:
+        raise Fault(f"the mapper cannot publish: see {mapper.label}")
 
 
 @contextlib.contextmanager
