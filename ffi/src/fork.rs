@@ -4,8 +4,8 @@
 //! or end while the child still reads it. So the thread that forks copies those pages, and the child maps the copies at
 //! the addresses of the originals. `posix_spawn` and `vfork` run no fork handler, and so copy nothing.
 //!
-//! Another thread may release a message during the copy, or take one after it. The child has no such thread, and so
-//! does not use that message. Two messages may share a page: both copies of the page have each message that stays held.
+//! The child gets the messages that are held from before the call of `fork` until after it. Other threads may take and
+//! release further messages meanwhile. Two messages may share a page: both copies of the page have each held message.
 
 use std::cell::RefCell;
 use std::panic::catch_unwind;

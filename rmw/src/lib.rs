@@ -50,7 +50,7 @@ pub use reading::data_reader::bounds::SourceLag;
 pub use reading::data_reader::fate::Fates;
 pub use reading::data_reader::streams::StreamEvent;
 pub use reading::data_reader::work::WorkItem;
-pub use reading::loan::{Copier, Held, Holder, SharedBytes};
+pub use reading::loan::{Copier, Held, Holder};
 pub use shoal_message::{cdr, filter, Encapsulation, Incoming, Key, KeyFields, CDR_LITTLE_ENDIAN};
 pub use shoal_registry::{
     qos_compatible, ArrayUse, Detail, Durability, Ending, Gid, History, Kind, Liveliness, LossCause, PolicyKind, Qos,
@@ -70,6 +70,7 @@ pub use values::error::{Error, ErrorKind, Result};
 pub use values::machine;
 pub use values::messages::attachment::{Attachment, AttachmentSink, Audience, AudienceMember};
 pub use values::messages::loanable::check_loanable;
+pub use values::messages::loanable::SharedBytes;
 pub use values::messages::message::{MessageInfo, Outgoing, ServiceInfo, Sink, Stamp, TypeInfo};
 pub use values::options::bounds::{LagBounds, WhenBehind};
 pub use values::options::journal::JournalOptions;

@@ -100,6 +100,20 @@ def ctrl_c_before_signal_thread(status: int) -> None:
         rclpy.try_shutdown()
 
 
+def exit_in_handler_of_c() -> None:
+    """The signal interrupts no call of the plugin, which so can report the status."""
+    start().destroy_node()
+    rclpy.shutdown()
+    libc = ctypes.CDLL(None)
+    libc.signal(signal.SIGUSR1, libc.exit)
+    signal.raise_signal(signal.SIGUSR1)
+
+
+def fail_after_destroying_node() -> None:
+    start().destroy_node()
+    fail()
+
+
 def handle_exception() -> None:
     with contextlib.suppress(RuntimeError):
         spin_and_clean_up(fail)
@@ -134,6 +148,8 @@ ENDS: dict[str, Callable[[], object]] = {
     "ctrl_c_and_status": lambda: ctrl_c_before_signal_thread(130),
     "terminated": lambda: spin(start(), send(signal.SIGTERM)),
     "immediate_success": lambda: spin(start(), lambda: os._exit(0)),
+    "exit_in_handler_of_c": exit_in_handler_of_c,
+    "exception_in_child_without_node": lambda: in_child(fail_after_destroying_node),
     "child_handles_exception": lambda: in_child(handle_exception),
     "child_exits_with_success": lambda: in_child(lambda: spin_and_clean_up(lambda: sys.exit(0))),
     "ctrl_c_in_child_and_finally": lambda: in_child(lambda: spin_and_clean_up(send(signal.SIGINT))),

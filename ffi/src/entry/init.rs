@@ -105,6 +105,7 @@ fn fini(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
     if !context.shared().initialized()?.is_shut_down() {
         return Err(Failure::invalid("context was not shut down; call rmw_shutdown on it first"));
     }
+    exit::check_may_destroy()?;
     let mut held = context.read()?;
     // SAFETY: the identifier comes from a struct of the RMW API.
     unsafe { check_ours(held.identifier(), "context") }?;

@@ -112,6 +112,7 @@ impl<'call, T: Handle> InOut<'call, T> {
     /// [`In::handle`] does.
     pub fn reclaim(self) -> Result<Box<T::Data>, Failure> {
         self.handle()?;
+        crate::exit::check_may_destroy()?;
         let outer = self.pointer()?;
         // SAFETY: `handle` has checked the handle, so the box comes from `expose`. The caller does not use the handle
         // any more.

@@ -96,6 +96,7 @@ impl GuardConditionData {
 
     /// Destroys a guard condition that [`create`](Self::create) made.
     pub fn destroy(guard: InOut<'_, sys::rmw_guard_condition_t>) -> Result<(), Failure> {
+        crate::exit::check_may_destroy()?;
         let destroyed = guard.handle()?.condition()?.as_ref().map(Arc::downgrade).unwrap_or_default();
         // SAFETY: the caller does not use the guard condition any more, so nothing else reads this field.
         drop(unsafe { (*guard.handle()?.condition.get()).take() });

@@ -49,7 +49,7 @@ impl Arrays {
     pub fn all_shared_bytes() -> Vec<SharedBytes> {
         let shared_bytes = |arrays: Arc<Arrays>| match &arrays.memory {
             ArrayStorage::Received(held) => Some(held.shared_bytes()),
-            ArrayStorage::Lent(room) => Some(SharedBytes { bytes: room.shared_bytes()?, mapping: arrays }),
+            ArrayStorage::Lent(room) => room.shared_bytes(),
         };
         ALL.values().iter().filter_map(Weak::upgrade).filter_map(shared_bytes).collect()
     }

@@ -9,7 +9,7 @@ use std::ptr::NonNull;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::Arc;
 
-use shoal_rmw::{Error, Lent, Publisher, Result};
+use shoal_rmw::{Error, Lent, Publisher, Result, SharedBytes};
 
 /// The spare bytes on each side of an array, in addition to the expected size of the other fields.
 const MARGIN: usize = crate::sys::SHOAL_IN_PLACE_MARGIN as usize;
@@ -50,6 +50,7 @@ impl Margins {
 /// Lent memory for one serialized message. Dropping this returns the memory to its publisher.
 pub struct Room {
     lender: Lender,
+    shared_bytes: Option<SharedBytes>,
     at: NonNull<u8>,
     size: usize,
     before: usize,
@@ -96,7 +97,11 @@ impl Room {
             }
             lent => lent?,
         };
-        Ok(Room { lender, at, size, before, kept: false.into(), sent: false.into() })
+        let shared_bytes = match &lender {
+            Lender::Publisher(publisher, lent) => publisher.bytes_of_room(*lent).ok(),
+            Lender::Heap(_) => None,
+        };
+        Ok(Room { lender, shared_bytes, at, size, before, kept: false.into(), sent: false.into() })
     }
 
     /// Keeps the array readable after it was sent.
@@ -136,9 +141,8 @@ impl Room {
     }
 
     /// All bytes of the room, if they are in shared memory.
-    pub fn shared_bytes(&self) -> Option<*const [u8]> {
-        matches!(self.lender, Lender::Publisher(..))
-            .then(|| std::ptr::slice_from_raw_parts(self.at.as_ptr(), self.size))
+    pub fn shared_bytes(&self) -> Option<SharedBytes> {
+        self.shared_bytes.clone()
     }
 
     /// The byte range of the room for a message of `size` bytes whose array is at offset `before`. `None` if the

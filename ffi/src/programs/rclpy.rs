@@ -5,7 +5,7 @@
 
 use std::ffi::{c_int, c_void};
 use std::ptr::{null_mut, NonNull};
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::OnceLock;
 
 use crate::python::api::{symbol, Api, Object};
@@ -25,16 +25,14 @@ const MAX_CHAINED_EXCEPTIONS: usize = 16;
 
 /// The script of [`report_failure_of_worker`].
 const WRAP_EXIT: &str = "
-import os, sys
-if getattr(sys.modules.get('multiprocessing'), 'parent_process', lambda: None)():
-    import ctypes
-    handler = ctypes.CFUNCTYPE(None, ctypes.c_int, ctypes.c_void_p)(HANDLER)
-    original = os._exit
-    def _exit(status):
-        if status != 0:
-            handler(status, None)
-        original(status)
-    os._exit = _exit
+import ctypes, os
+handler = ctypes.CFUNCTYPE(None, ctypes.c_int, ctypes.c_void_p)(HANDLER)
+original = os._exit
+def _exit(status):
+    if status != 0:
+        handler(status, None)
+    original(status)
+os._exit = _exit
 ";
 
 /// Whether the process has a Python interpreter, and that interpreter knows the calling thread.
@@ -88,10 +86,10 @@ pub fn handles_keyboard_interrupt() -> bool {
 }
 
 /// A worker of `multiprocessing` ends with `os._exit`, which runs no exit handler. In such a worker, this makes
-/// `os._exit` call `handler` first, unless the status is 0. The calling thread holds the GIL.
+/// `os._exit` call `handler` first, unless the status is 0.
 pub fn report_failure_of_worker(handler: extern "C" fn(c_int, *mut c_void)) {
-    static WRAPPED_IN: AtomicU32 = AtomicU32::new(0);
-    if WRAPPED_IN.swap(std::process::id(), Ordering::Relaxed) == std::process::id() || !holds_interpreter_lock() {
+    static IS_WRAPPED: AtomicBool = AtomicBool::new(false);
+    if !is_worker() || IS_WRAPPED.swap(true, Ordering::Relaxed) {
         return;
     }
     let Ok(run) = symbol("PyRun_SimpleString\0") else { return };
@@ -99,4 +97,24 @@ pub fn report_failure_of_worker(handler: extern "C" fn(c_int, *mut c_void)) {
     let line = format!("exec(\"\"\"{WRAP_EXIT}\"\"\", {{'HANDLER': {}}})\0", handler as usize);
     // SAFETY: CPython's function has this signature. This thread holds the GIL, and the line ends with NUL.
     unsafe { std::mem::transmute::<NonNull<c_void>, unsafe extern "C" fn(*const u8) -> c_int>(run)(line.as_ptr()) };
+}
+
+/// Whether Python code of a worker of `multiprocessing` makes this call. This reads the variable behind
+/// `parent_process()`, because Python code that runs here could swallow a Ctrl-C.
+fn is_worker() -> bool {
+    if !holds_interpreter_lock() {
+        return false;
+    }
+    let (Ok(api), Ok(none)) = (Api::get(), symbol("_Py_NoneStruct\0")) else { return false };
+    // SAFETY: this thread holds the GIL. The names end with NUL, and the references are borrowed or NULL.
+    unsafe {
+        let module = (api.PyDict_GetItemString)((api.PyImport_GetModuleDict)(), c"multiprocessing.process".as_ptr());
+        let variables = if module.is_null() { null_mut() } else { (api.PyModule_GetDict)(module) };
+        if variables.is_null() {
+            (api.PyErr_Clear)();
+            return false;
+        }
+        let parent = (api.PyDict_GetItemString)(variables, c"_parent_process".as_ptr());
+        !parent.is_null() && parent != none.as_ptr()
+    }
 }

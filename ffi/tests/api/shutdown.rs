@@ -131,9 +131,11 @@ fn leaked_context() -> AtomicPtr<sys::rmw_context_t> {
     }
 }
 
-fn add_node(context: &AtomicPtr<sys::rmw_context_t>, name: &CStr) {
+fn add_node(context: &AtomicPtr<sys::rmw_context_t>, name: &CStr) -> *mut sys::rmw_node_t {
     // SAFETY: an initialized context, and names that end with NUL.
-    assert!(!unsafe { sys::rmw_create_node(context.load(Ordering::Relaxed), name.as_ptr(), c"/".as_ptr()) }.is_null());
+    let node = unsafe { sys::rmw_create_node(context.load(Ordering::Relaxed), name.as_ptr(), c"/".as_ptr()) };
+    assert!(!node.is_null());
+    node
 }
 
 #[test]
@@ -165,14 +167,25 @@ fn an_exit_in_a_signal_handler_waits_for_no_lock_of_the_interrupted_call() {
 #[ignore = "role"]
 fn exits_in_a_signal_handler() {
     static CONTEXT: OnceLock<(AtomicPtr<sys::rmw_context_t>, i32)> = OnceLock::new();
+    static NODE: AtomicPtr<sys::rmw_node_t> = AtomicPtr::new(null_mut());
     extern "C" fn shut_down_and_exit(_: libc::c_int) {
         let (context, status) = CONTEXT.get().expect("it was set before");
         shut_down(context);
         // SAFETY: takes no pointer.
         unsafe { libc::exit(*status) };
     }
+    extern "C" fn destroy_static_node() {
+        let (context, _) = CONTEXT.get().expect("it was set before");
+        // SAFETY: handles that nothing uses afterwards.
+        unsafe {
+            assert_eq!(sys::rmw_destroy_node(NODE.load(Ordering::Relaxed)), sys::RMW_RET_OK);
+            assert_eq!(sys::rmw_context_fini(context.load(Ordering::Relaxed)), sys::RMW_RET_OK);
+        }
+    }
+    // SAFETY: the handler is a function of this program.
+    unsafe { libc::atexit(destroy_static_node) };
     let status = std::env::var("STATUS").ok().and_then(|text| text.parse().ok()).expect("a number");
-    add_node(&CONTEXT.get_or_init(|| (leaked_context(), status)).0, c"n");
+    NODE.store(add_node(&CONTEXT.get_or_init(|| (leaked_context(), status)).0, c"n"), Ordering::Relaxed);
     // All such values share the lock that a call holds while it adds an entity.
     let lock = ForkSafe::new(());
     let _interrupted_call = lock.lock();

@@ -218,6 +218,7 @@ impl<'a> Graph<'a> {
 
     /// Whether the context of an endpoint was shut down. Such a reader stays in the graph, but never takes again. So no
     /// data writer waits for it or keeps a sample for it.
+    #[inline]
     pub fn has_shut_down(self, endpoint: &HotCell) -> bool {
         HazardScan::of(self).is_leaver(endpoint.owner().0)
     }

@@ -11,7 +11,7 @@ pub(crate) fn bit_of(words: &[AtomicU64], ctx: usize) -> Option<(&AtomicU64, u64
 pub(crate) fn set(words: &[AtomicU64], ctx: usize) {
     if let Some((word, bit)) = bit_of(words, ctx) {
         // ORDERING(registry.leavers): the bit is set before the Release stores that free the context's slots; pairs
-        // with `marked`.
+        // with `marked_with`.
         word.fetch_or(bit, Ordering::Relaxed);
     }
 }
@@ -20,7 +20,7 @@ pub(crate) fn set(words: &[AtomicU64], ctx: usize) {
 pub(crate) fn set_once(words: &[AtomicU64], ctx: usize) {
     // ORDERING(registry.leavers): if this thread sees a bit that another thread has set, every writer that later sees
     // this thread free a slot sees the bit too, because a load never returns an older value of the word. Pairs with
-    // `marked`.
+    // `marked_with`.
     if bit_of(words, ctx).is_some_and(|(word, bit)| word.load(Ordering::Relaxed) & bit == 0) {
         set(words, ctx);
     }
@@ -43,14 +43,17 @@ pub(crate) fn others(words: &[AtomicU64]) -> impl Iterator<Item = u16> + '_ {
     words.iter().enumerate().flat_map(|(i, word)| bits(!word.load(Ordering::Relaxed), i))
 }
 
-/// Like [`members`], with the fence that a caller needs after it has found that the registry slots of their endpoints
-/// are freed.
-pub(crate) fn marked(words: &[AtomicU64]) -> impl Iterator<Item = u16> + '_ {
-    marked_below([words], || usize::MAX)
+/// Whether a context's bit is set, with the fence of [`marked_below`].
+#[inline]
+pub(crate) fn is_marked(words: &[AtomicU64], ctx: usize) -> bool {
+    // ORDERING(registry.leavers): as in `marked_with`.
+    fence(Ordering::Acquire);
+    bit_of(words, ctx).is_some_and(|(word, bit)| word.load(Ordering::Relaxed) & bit != 0)
 }
 
-/// Like [`marked`], for the contexts whose bit is set in any of the `bitmaps`. Reads only the words of the contexts below
-/// the index `high()`, which it calls after the fence.
+/// The contexts whose bit is set in any of the `bitmaps`, with the fence that a caller needs after it has found that the
+/// registry slots of their endpoints are freed. Reads only the words of the contexts below the index `high()`, which it
+/// calls after the fence.
 #[inline]
 pub(crate) fn marked_below<const N: usize>(
     bitmaps: [&[AtomicU64]; N],

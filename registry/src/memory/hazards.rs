@@ -57,7 +57,8 @@ impl<'a> HazardScan<'a> {
     }
 
     /// Whether a context is marked as leaving.
+    #[inline]
     pub(crate) fn is_leaver(self, ctx: u16) -> bool {
-        bitmap::marked(self.graph.map.header().leavers()).any(|leaver| leaver == ctx)
+        bitmap::is_marked(self.graph.map.header().leavers(), usize::from(ctx))
     }
 }

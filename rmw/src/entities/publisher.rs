@@ -17,6 +17,7 @@ use crate::entities::events::{Event, Events};
 use crate::entities::node::Node;
 use crate::values::error::Result;
 use crate::values::messages::loanable::Loanable;
+use crate::values::messages::loanable::SharedBytes;
 use crate::values::messages::message::{Outgoing, Stamp, TypeInfo};
 use crate::writing::data_writer::DataWriter;
 use crate::writing::lent::Lent;
@@ -138,6 +139,14 @@ impl Publisher {
     /// The memory is not on loan, or this is a forked child.
     pub fn keep_room(&self, room: Lent) -> Result<()> {
         self.data_writer.keep_loan(room)
+    }
+
+    /// The memory from [`lend_room`](Self::lend_room), which stays mapped after the loan has ended.
+    ///
+    /// # Errors
+    /// The memory is not on loan.
+    pub fn bytes_of_room(&self, room: Lent) -> Result<SharedBytes> {
+        self.data_writer.bytes_of_loan(room)
     }
 
     /// Reports to tools that inspect the domain whether this publisher sends its arrays zero-copy or copies them.

@@ -1,6 +1,5 @@
 //! Loans of a subscription: messages that the user reads in their publisher's memory.
 
-use std::any::Any;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -11,7 +10,7 @@ use shoal_shm::sync::Mutex;
 
 use crate::domain::context::Context;
 use crate::values::error::Result;
-use crate::values::messages::loanable::not_on_loan;
+use crate::values::messages::loanable::{not_on_loan, SharedBytes};
 use crate::values::messages::message::{Incoming, CDR_LITTLE_ENDIAN};
 
 /// Makes a private message from a sample that cannot be lent. The returned words are the message in memory.
@@ -34,14 +33,6 @@ pub struct Held {
     view: Arc<View>,
     /// Where the body is in `view`.
     body: Range<usize>,
-}
-
-/// The bytes of a message in shared memory, and a value that keeps them mapped.
-pub struct SharedBytes {
-    /// Where the message is.
-    pub bytes: *const [u8],
-    /// Dropping this may unmap the bytes.
-    pub mapping: Arc<dyn Any>,
 }
 
 impl Held {

@@ -275,7 +275,8 @@ impl RingMemory<'_> {
             return;
         }
         let Some(found) = self.context.registry().dir().space() else { return };
-        let pinned = self.cache.unoffered_bytes() + self.writer.region_bytes();
+        // The cache also has spare blocks, and those of a key table.
+        let pinned = self.cache.unoffered_bytes().min(self.writer.kept_bytes()) + self.writer.region_bytes();
         let excess = self.context.excess_of_pinned(shares::limit_of_history, found, pinned, pinned + more);
         if excess == 0 {
             return;

@@ -483,7 +483,7 @@ impl Readers {
         self.list.iter().filter(has_unread).map(|reader| reader.depth).max().unwrap_or(0)
     }
 
-    /// The rank that an evictor would give the oldest sample of the ring. `None`: nobody wants that sample.
+    /// The rank of the oldest sample of the ring, by the rule that evictors use. `None`: nobody wants that sample.
     pub(super) fn rank_of_oldest(
         &self,
         registry: &Registry,
@@ -493,7 +493,7 @@ impl Readers {
         file_system_bytes: u64,
     ) -> Option<Rank> {
         let newer = (ring.kept() as u64).checked_sub(1)?;
-        let sent_at = ring.sent_at(ring.head() - newer).unwrap_or(0);
+        let sent_at = ring.sent_at(ring.head() - newer)?;
         let sample_bytes = ring.chunks().next().flatten().map_or(0, |block| block.len);
         let mut kept = retention(writer, &ReaderFacts::default());
         for reader in &self.list {

@@ -18,7 +18,7 @@ use crate::domain::context::Context;
 use crate::domain::memory::closed_writers::WriterMemory;
 use crate::domain::memory::shares::MIN_QUEUE_BYTES;
 use crate::domain::wakeup::adaptive_spin;
-use crate::domain::wakeup::unread_marks::{class_bit, hot_cell, wants_unread};
+use crate::domain::wakeup::unread_marks::{class_bit, hot_cell, is_drained, wants_unread};
 use crate::values::clock::mono_ns;
 use crate::values::error::{Error, Result};
 use crate::values::messages::message::Outgoing;
@@ -98,7 +98,8 @@ impl Responses {
         self.closing.push(writer);
     }
 
-    /// Writes a response into the client's ring, and wakes the client. Drops the response if the client is gone.
+    /// Writes a response into the client's ring, and wakes the client. Drops the response if the client is gone or has
+    /// shut down.
     pub(crate) fn send(
         &mut self,
         context: &Arc<Context>,
@@ -114,6 +115,10 @@ impl Responses {
             return Ok(());
         };
         let slot = known.client;
+        let cell = hot_cell(registry, slot)?;
+        if registry.graph().has_shut_down(cell) {
+            return Ok(());
+        }
         let sample = Sample { message, size, related: Related::Request(sequence) };
         let mut written = self.write(context, client, slot, &sample);
         if is_full(&written) {
@@ -124,7 +129,6 @@ impl Responses {
         }
         written?;
         adaptive_spin::note_copy(size);
-        let cell = hot_cell(registry, slot)?;
         unread::mark_after_commit(cell.pending(), class_bit(self.service));
         if let Some(ClientRing { ring: Some((_, writer)), .. }) = self.clients.get_mut(&client) {
             writer.offer(&self.cache, Route { sender: self.service.word(), addressee: slot.word() }, |_| false);
@@ -161,7 +165,7 @@ impl Responses {
         let cell = hot_cell(registry, slot)?;
         let (Some(table), Some(known)) = (&self.table, self.clients.get_mut(&client)) else { return Ok(()) };
         let Some((index, writer)) = known.ring.as_mut() else { return Ok(()) };
-        let drained = !wants_unread(registry, cell, class_bit(self.service));
+        let drained = is_drained(cell, class_bit(self.service));
         writer.set_window(if drained { 1 } else { SERVICE_DEPTH });
         let reader = cell.owner().0;
         let hold = &mut |chunk| registry.hazard_scan().hazard_held(reader, chunk);

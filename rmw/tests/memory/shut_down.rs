@@ -7,8 +7,9 @@ use shoal_rmw::{Publisher, Qos, Subscription};
 use shoal_test_support::domain_root;
 
 use super::shortage::{film, in_small_memory, lost, numbers, process, IMAGE, SIZE};
-use crate::common::loans::{borrower, lender, read, send_loan, take_loan, LARGE};
+use crate::common::loans::{borrower, lender, send_loan, take_loan, LARGE};
 use crate::common::queues::keep_all;
+use crate::common::services::request;
 use crate::common::*;
 
 /// A subscription that has left three images unread, and has then shut down.
@@ -67,5 +68,18 @@ fn a_loan_stays_unchanged_after_its_subscription_has_shut_down() {
     for number in 2..10 {
         send_loan(&camera, number, LARGE);
     }
-    assert!(!held.private && read(held.at, LARGE) == held.then);
+    assert!(!held.private && held.is_unchanged());
+}
+
+#[test]
+fn a_service_stores_no_response_for_a_client_that_has_shut_down() {
+    in_small_memory(|domain| {
+        let (server, caller) = (service(&process(domain), "/image"), process(domain));
+        let client = client(&caller, "/image");
+        client.send(&Bytes(vec![1])).expect("there is room");
+        let (_, asked) = request(&server).expect("a request");
+        caller.context().shutdown().expect("it is not forked");
+        server.respond(asked.client, asked.sequence, &Bytes(vec![1; IMAGE])).expect("the response is dropped");
+        assert!(usage(domain) < IMAGE as u64, "{} bytes", usage(domain));
+    });
 }

@@ -13,6 +13,7 @@
 //!
 //! Files, in order of dependency: `sys` (system calls), `access` (who may join), `error`, `viewpoint`, `level` and
 //! `dir` (directories), `socket`, `protection`, `fault` and `map` (mappings), `owned` ([`Segment`]), `view` ([`View`]).
+//! `snapshot` copies mapped pages for a forked child.
 
 mod access;
 mod dir;

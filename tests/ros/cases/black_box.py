@@ -8,6 +8,7 @@ import re
 import resource
 import shutil
 import signal
+import subprocess
 import sys
 import time
 from collections.abc import Callable
@@ -290,7 +291,7 @@ def a_black_box_is_saved_for_each_way_of_failing_and_for_no_clean_end(t: Trial) 
              "ctrl_c_and_status", "terminated"]
     failures = ["exception", "exception_and_finally", "exception_before_spin", "exception_in_executor_thread",
                 "exception_in_child", "status_after_shutdown", "status_after_shutdown_by_worker", "exit_of_library",
-                "immediate_exit", "abort", "segmentation_fault", "killed"]
+                "exit_in_handler_of_c", "immediate_exit", "abort", "segmentation_fault", "killed"]
     check_ends(t, clean, failures)
 
 
@@ -312,7 +313,16 @@ def a_black_box_on_an_older_kernel_says_at_its_start_which_ends_it_misjudges(t: 
 @case(cores=0.5)
 def a_black_box_is_saved_for_a_worker_that_cleans_up_only_if_the_worker_fails(t: Trial) -> None:
     clean = ["child_handles_exception", "child_exits_with_success", "ctrl_c_in_child_and_finally"]
-    check_ends(t, clean, ["exception_in_child_and_finally", "status_of_child_after_shutdown"])
+    failures = ["exception_in_child_and_finally", "exception_in_child_without_node", "status_of_child_after_shutdown"]
+    check_ends(t, clean, failures)
+
+
+@case()
+def a_script_that_ends_without_a_shutdown_prints_nothing(t: Trial) -> None:
+    for imported in ("sys", "multiprocessing"):
+        script = f"import {imported}, rclpy; rclpy.init(); node = rclpy.create_node('script')"
+        ended = subprocess.run([sys.executable, "-c", script], capture_output=True, text=True, check=False)
+        t.equal((ended.returncode, ended.stderr), (0, ""), f"the status and the errors with {imported}")
 
 
 @case(shm="4g", cores=0.5)

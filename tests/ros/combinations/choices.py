@@ -142,6 +142,9 @@ class Combination:
         # The messages have to fit into the room of the map.
         if self.trouble == "dead-map" and (self.memory != "64MB" or self.size == "8MB"):
             return False
+        # The stand-in for a GPU has its own type of array, which allocates in each take.
+        if self.source == "gpu" and self.reader == "reusing":
+            return False
         if self.trouble == "deep-history" and self.memory != "64MB":
             return False
         if self.is_call:

@@ -106,8 +106,7 @@ def keeps_remote_journal(combination: Combination) -> bool:
 
 def needs_running_source(combination: Combination) -> bool:
     """Whether the reader has to import buffers from the GPU of a source that is stopped or killed."""
-    copies = combination.reader in ("plain", "reusing")
-    imports = combination.source == "gpu" and copies and combination.place == "robot"
+    imports = combination.source == "gpu" and combination.reader == "plain" and combination.place == "robot"
     has_bytes = is_latched(combination) or combination.depth == "all"
     return imports and not has_bytes and combination.trouble in ("stopped-source", "killed-source")
 

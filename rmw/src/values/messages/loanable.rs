@@ -1,7 +1,19 @@
 //! Which messages can be loaned: those whose memory layout equals their CDR body.
 
+use std::any::Any;
+use std::sync::Arc;
+
 use crate::values::error::{Error, Result};
 use crate::values::messages::message::TypeInfo;
+
+/// The bytes of a message in shared memory, and a value that keeps them mapped.
+#[derive(Clone)]
+pub struct SharedBytes {
+    /// Where the message is.
+    pub bytes: *const [u8],
+    /// Dropping this may unmap the bytes.
+    pub mapping: Arc<dyn Any>,
+}
 
 /// The error of a caller that sends or returns a message that it does not have on loan.
 pub(crate) fn not_on_loan(at: *const u8, whose: &str) -> Error {

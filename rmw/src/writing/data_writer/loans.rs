@@ -9,7 +9,7 @@ use shoal_shm::ring::ChunkRef;
 use super::{Content, DataWriter, WriterState};
 use crate::domain::memory::shares;
 use crate::values::error::{Error, Result};
-use crate::values::messages::loanable::not_on_loan;
+use crate::values::messages::loanable::{not_on_loan, SharedBytes};
 use crate::values::messages::message::Stamp;
 use crate::writing::lent::Lent;
 use crate::writing::sample::{no_memory, not_mapped};
@@ -106,6 +106,15 @@ impl DataWriter {
         let chunk = block.and_then(|block| ChunkRef::pack(block.segment, block.offset)).ok_or_else(|| lent.error())?;
         state.readers.read_by_user.push((lent.number(), chunk.id(registry.context_index())));
         Ok(())
+    }
+
+    /// The memory of a loan that has not ended yet.
+    pub(crate) fn bytes_of_loan(&self, lent: Lent) -> Result<SharedBytes> {
+        let state = self.state.lock_to_run();
+        let reserved = state.loans.get(lent).ok_or_else(|| lent.error())?;
+        let segment = reserved.block().and_then(|block| state.cache.segment(block.segment));
+        let mapping = segment.ok_or_else(|| not_mapped(reserved.size()))?.clone();
+        Ok(SharedBytes { bytes: std::ptr::slice_from_raw_parts(lent.at().as_ptr(), reserved.size()), mapping })
     }
 
     /// Whether this loan has not ended yet. In a forked child, all loans count as ended.
