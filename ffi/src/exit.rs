@@ -9,11 +9,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use shoal_rmw::{Context, Error, FailureReport, ForkSafe};
+use shoal_rmw::{Context, FailureReport, ForkSafe};
 
 use crate::handle::ContextData;
 use crate::programs::rclpy::{handles_keyboard_interrupt, report_failure_of_worker};
-use crate::programs::signal_handler::has_interrupted_a_call;
+use crate::programs::signal_handler;
 use crate::programs::signal_thread::Candidates;
 
 static MEMBERSHIPS: Mutex<Memberships> =
@@ -28,9 +28,6 @@ const LOCK_PATIENCE: Duration = Duration::from_millis(250);
 /// Whether a Python program has shut a context down because of Ctrl-C, and has initialized none since. Its main thread
 /// often does that before rclpy's signal thread can.
 static WAS_INTERRUPTED: AtomicBool = AtomicBool::new(false);
-
-/// Whether the process exits in a signal handler that has interrupted a call of the plugin.
-static IS_CALL_INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 static HAS_STATUS_HANDLER: AtomicBool = AtomicBool::new(false);
 static HAS_LOGGER_HANDLER: AtomicBool = AtomicBool::new(false);
@@ -117,18 +114,6 @@ pub fn note_shutdown_by_python() {
     }
 }
 
-/// Call this before destroying anything. During an `exit` that has interrupted a call, that call never releases its
-/// locks. So the program's static destructors destroy nothing, and another process cleans up, as after a kill.
-///
-/// # Errors
-/// [`Error::ShutDown`], which the caller's C function returns as a success.
-pub fn check_may_destroy() -> shoal_rmw::Result<()> {
-    if IS_CALL_INTERRUPTED.load(Ordering::Relaxed) {
-        return Err(Error::ShutDown);
-    }
-    Ok(())
-}
-
 impl Memberships {
     /// Whether Ctrl-C or SIGTERM has stopped the thread that now exits. Many programs then fail only because their
     /// context is gone, or report the interruption in their status.
@@ -143,7 +128,7 @@ impl Memberships {
 
 extern "C" fn before_logger_ends() {
     let _ = catch_unwind(|| {
-        IS_CALL_INTERRUPTED.store(has_interrupted_a_call(), Ordering::Relaxed);
+        signal_handler::begin_exit();
         let Some(memberships) = MEMBERSHIPS.try_lock_for(LOCK_PATIENCE) else { return };
         let rest = memberships.contexts.iter().map(|context| context.shutdown.prepare_exit()).max();
         drop(memberships);
@@ -157,14 +142,14 @@ extern "C" fn handle_status(status: c_int, _: *mut c_void) {
 }
 
 fn leave_domains(has_succeeded: bool) {
-    IS_CALL_INTERRUPTED.store(has_interrupted_a_call(), Ordering::Relaxed);
+    signal_handler::begin_exit();
     let Some(mut memberships) = MEMBERSHIPS.try_lock_for(LOCK_PATIENCE) else { return };
     if has_succeeded {
         for context in memberships.contexts.iter().filter_map(|data| data.context().ok()) {
             context.note_successful_exit();
         }
     }
-    if check_may_destroy().is_err() {
+    if signal_handler::check_may_destroy().is_err() {
         return;
     }
     let has_failed = !has_succeeded && memberships.pid == std::process::id() && !memberships.was_asked_to_stop();

@@ -5,7 +5,7 @@ use shoal_rmw::{describe_process, ignored, Context, ContextOptions, Deadline};
 use super::init_options::{check as check_options, duplicate, release, DEFAULT_DOMAIN};
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::handle::{check_ours, ContextData, Handle, IDENTIFIER};
-use crate::programs::rclpy;
+use crate::programs::{rclpy, signal_handler};
 use crate::typesupport::find_type;
 use crate::{distribution, exit, fork, log, sys, trace};
 
@@ -105,7 +105,7 @@ fn fini(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
     if !context.shared().initialized()?.is_shut_down() {
         return Err(Failure::invalid("context was not shut down; call rmw_shutdown on it first"));
     }
-    exit::check_may_destroy()?;
+    signal_handler::check_may_destroy()?;
     let mut held = context.read()?;
     // SAFETY: the identifier comes from a struct of the RMW API.
     unsafe { check_ours(held.identifier(), "context") }?;

@@ -4,6 +4,7 @@
 use std::ffi::{c_char, c_void, CStr};
 
 use crate::boundary::{Failure, In, InOut};
+use crate::programs::signal_handler;
 
 /// The name of this implementation, which every handle that it makes carries.
 pub const IDENTIFIER: &CStr = c"rmw_shoal";
@@ -112,7 +113,7 @@ impl<'call, T: Handle> InOut<'call, T> {
     /// [`In::handle`] does.
     pub fn reclaim(self) -> Result<Box<T::Data>, Failure> {
         self.handle()?;
-        crate::exit::check_may_destroy()?;
+        signal_handler::check_may_destroy()?;
         let outer = self.pointer()?;
         // SAFETY: `handle` has checked the handle, so the box comes from `expose`. The caller does not use the handle
         // any more.

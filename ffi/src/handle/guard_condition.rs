@@ -13,6 +13,7 @@ use shoal_rmw::{Context, ForkSafe, GuardCondition, Trigger};
 use super::c_struct::{expose, handle, IDENTIFIER};
 use super::entity::{Entities, Entity};
 use crate::boundary::{Failure, InOut};
+use crate::programs::signal_handler;
 use crate::sys;
 
 /// The Rust value that the `data` field of a `rmw_guard_condition_t` points to.
@@ -96,7 +97,7 @@ impl GuardConditionData {
 
     /// Destroys a guard condition that [`create`](Self::create) made.
     pub fn destroy(guard: InOut<'_, sys::rmw_guard_condition_t>) -> Result<(), Failure> {
-        crate::exit::check_may_destroy()?;
+        signal_handler::check_may_destroy()?;
         let destroyed = guard.handle()?.condition()?.as_ref().map(Arc::downgrade).unwrap_or_default();
         // SAFETY: the caller does not use the guard condition any more, so nothing else reads this field.
         drop(unsafe { (*guard.handle()?.condition.get()).take() });

@@ -4,6 +4,12 @@
 //! this reads the thread's stack instead.
 
 use std::ffi::{c_int, c_void};
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use shoal_rmw::Error;
+
+/// Whether the process exits in a signal handler that has interrupted a call of the plugin.
+static IS_CALL_INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 /// `_URC_NO_REASON`: the unwinder goes on to the next frame.
 const GO_ON: c_int = 0;
@@ -25,8 +31,25 @@ struct Search {
     has_found_call: bool,
 }
 
+/// Call this in an exit handler, before the program's static destructors run.
+pub fn begin_exit() {
+    IS_CALL_INTERRUPTED.store(has_interrupted_a_call(), Ordering::Relaxed);
+}
+
+/// Call this before destroying anything. During an `exit` that has interrupted a call, that call never releases its
+/// locks. So the program's static destructors destroy nothing, and another process cleans up, as after a kill.
+///
+/// # Errors
+/// [`Error::ShutDown`], which the caller's C function returns as a success.
+pub fn check_may_destroy() -> shoal_rmw::Result<()> {
+    if IS_CALL_INTERRUPTED.load(Ordering::Relaxed) {
+        return Err(Error::ShutDown);
+    }
+    Ok(())
+}
+
 /// Whether the calling thread is in a signal handler, and was in a call of the plugin when the signal arrived.
-pub fn has_interrupted_a_call() -> bool {
+fn has_interrupted_a_call() -> bool {
     let mut search = Search::default();
     // SAFETY: `visit` gets the pointer only during this call.
     unsafe { _Unwind_Backtrace(visit, (&raw mut search).cast()) };

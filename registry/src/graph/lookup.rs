@@ -6,7 +6,7 @@
 
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::snapshot::{Detail, Usage};
-use crate::layout::bitmap::bits;
+use crate::layout::bitmap::{bits, is_marked};
 use crate::layout::{
     seqlock, ContextEntry, ContextState, DetailWords, HotCell, Map, Record, SlotState, Word, HASH_FIELD,
 };
@@ -14,7 +14,6 @@ use crate::matching::hash::{TopicHash, HASH_MASK};
 use crate::matching::hot_qos::FLAG_REMOTE;
 use crate::matching::qos::Qos;
 use crate::membership::capability::Capabilities;
-use crate::memory::hazards::HazardScan;
 use shoal_shm::doorbell::Doorbells;
 use shoal_shm::ring;
 use shoal_shm::sync::{AtomicU64, Ordering};
@@ -220,7 +219,7 @@ impl<'a> Graph<'a> {
     /// data writer waits for it or keeps a sample for it.
     #[inline]
     pub fn has_shut_down(self, endpoint: &HotCell) -> bool {
-        HazardScan::of(self).is_leaver(endpoint.owner().0)
+        is_marked(self.map.header().leavers(), usize::from(endpoint.owner().0))
     }
 
     /// How full the domain is, for tools and tests.

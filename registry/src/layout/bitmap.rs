@@ -51,9 +51,9 @@ pub(crate) fn is_marked(words: &[AtomicU64], ctx: usize) -> bool {
     bit_of(words, ctx).is_some_and(|(word, bit)| word.load(Ordering::Relaxed) & bit != 0)
 }
 
-/// The contexts whose bit is set in any of the `bitmaps`, with the fence that a caller needs after it has found that the
-/// registry slots of their endpoints are freed. Reads only the words of the contexts below the index `high()`, which it
-/// calls after the fence.
+/// The contexts whose bit is set in any of the `bitmaps`, with the fence that a caller needs after it has found that
+/// the registry slots of their endpoints are freed. Reads only the words of the contexts below the index `high()`,
+/// which it calls after the fence.
 #[inline]
 pub(crate) fn marked_below<const N: usize>(
     bitmaps: [&[AtomicU64]; N],

@@ -567,10 +567,11 @@ impl Readers {
 
 /// Whether the data writer's samples reach this reader.
 fn is_matched(registry: &Registry, info: &WriterInfo, found: &Found<'_>) -> bool {
-    let is_own = found.hot.ctx_id() == registry.context_id();
-    matches!(found.state, SlotState::Joining | SlotState::Live)
-        && !registry.graph().has_shut_down(found.hot)
-        && !(is_own && ignores_local(registry, found.slot))
+    if !matches!(found.state, SlotState::Joining | SlotState::Live) || registry.graph().has_shut_down(found.hot) {
+        return false;
+    }
+    let is_ignored = found.hot.ctx_id() == registry.context_id() && ignores_local(registry, found.slot);
+    !is_ignored
         && !are_both_remote(registry, info.slot, found.hot)
         && requested_is_met(registry, &info.qos, found.slot, found.hot)
 }
