@@ -102,9 +102,9 @@ def start_map_server(world: World) -> Node:
 def outlast_logger(world: World) -> None:
     """A KEEP_ALL logger shuts down and lives on. Its KEEP_ALL camera has to go on publishing."""
     host = world.shoal_hosts()[-1]
-    settings = {"topic": "/frames", "qos": {"depth": "all"}}
-    logger = world.node(host, "Listener", "bystander_logger", style="plain", **settings)
-    camera = world.node(host, "Talker", "bystander_frames", style="serialized", **settings)
+    qos = {"depth": "all"}
+    logger = world.node(host, "Listener", "bystander_logger", topic="/frames", qos=qos, style="plain")
+    camera = world.node(host, "Talker", "bystander_frames", topic="/frames", qos=qos, style="serialized")
     camera.call("send", [1], FRAME_SIZE)
     logger.next("arrived")
     logger.call("shut_down")
