@@ -54,6 +54,9 @@ FORCED = {
     "best-effort-quota": "source=zenoh,place=robot,size=over-quota,reliability=best-effort",
     "long-burst": "source=plain,place=robot,size=2kB,reliability=reliable,depth=all",
     "recorded-long-burst": "source=plain,place=robot,size=2kB,reliability=reliable,depth=all,reader=record",
+    "large-history-again": ("source=dds,place=robot,size=8MB,reliability=reliable,durability=mixed,joins=late,"
+                            "reader=filtered,bounds=shed,trouble=stopped-source"),
+    "forwarded-lost-history": "source=dds,place=zenoh,size=over-quota,reliability=reliable,durability=mixed,joins=late",
     "forked-workers": "source=plain,place=robot,size=100kB,reliability=reliable,reader=forking",
     "reused-message": "source=plain,place=robot,size=8MB,reliability=reliable,reader=reusing",
 }

@@ -342,6 +342,10 @@ impl Proxy {
     /// Call this before a message is published. `copy` is its length, if some subscriptions skip it.
     fn make_room(&mut self, now: Time, copy: Option<usize>) {
         let before = self.copies.count();
+        if copy.is_some() && before == 0 {
+            // Subscriptions report their progress only after the first such call, so ask before the limit is near.
+            let _ = self.local.publisher().stream().lag();
+        }
         match copy {
             None => self.copies.add_original(self.deepest),
             Some(length) if self.copies.add_copy(length) => {}
