@@ -56,7 +56,10 @@ FORCED = {
     "recorded-long-burst": "source=plain,place=robot,size=2kB,reliability=reliable,depth=all,reader=record",
     "large-history-again": ("source=dds,place=robot,size=8MB,reliability=reliable,durability=mixed,joins=late,"
                             "reader=filtered,bounds=shed,trouble=stopped-source"),
-    "forwarded-lost-history": "source=dds,place=zenoh,size=over-quota,reliability=reliable,durability=mixed,joins=late",
+    "forwarded-lost-history": ("source=dds,place=zenoh,size=over-quota,reliability=reliable,durability=mixed,"
+                               "joins=late,depth=1,bounds=keep-last,trouble=restarted-bridge"),
+    "dropped-history": ("source=lock-step-node,place=zenoh,size=8MB,reliability=reliable,durability=latched,joins=late,"
+                        "memory=64MB,bounds=shed,trouble=restarted-bridge"),
     "forked-workers": "source=plain,place=robot,size=100kB,reliability=reliable,reader=forking",
     "reused-message": "source=plain,place=robot,size=8MB,reliability=reliable,reader=reusing",
 }
@@ -128,6 +131,9 @@ def choose(options: argparse.Namespace) -> tuple[list[Task], str]:
         tasks.append((f"lost-history-{source}", choices.draw(1, choices.parse(f"source={source},{LOST_HISTORY}"))))
     if IS_LONG:
         tasks += [(f"seed-{seed}", choices.draw(seed, {})) for seed in range(1, 1001)]
+    # A forced combination runs only under its own name, which may be that of an expected failure.
+    forced = [one for name, one in tasks if name in FORCED]
+    tasks = [(name, one) for name, one in tasks if name in FORCED or one not in forced]
     return tasks, "they cover every pair of choices"
 
 
