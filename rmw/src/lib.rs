@@ -62,7 +62,7 @@ pub use shoal_shm::lock::{fork_generation, ForkSafe};
 pub use shoal_shm::procfs;
 pub use shoal_shm::ring::Payload;
 pub use shoal_shm::segment::Snapshot;
-pub use shoal_shm::sync::{Mutex, MutexGuard};
+pub use shoal_shm::sync::{Mutex, MutexGuard, SelfDeadlock};
 pub use shoal_shm::wait::{ArmError, Interrupt, Outcome, Trigger};
 pub use values::action_names;
 pub use values::config::ignored;

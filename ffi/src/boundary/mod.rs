@@ -12,6 +12,8 @@ mod returned;
 use std::any::Any;
 use std::panic::{catch_unwind, AssertUnwindSafe};
 
+use shoal_rmw::SelfDeadlock;
+
 pub use argument::{Argument, Call, In, InOut};
 pub use failure::Failure;
 pub use returned::Returned;
@@ -66,6 +68,12 @@ fn fail<R: Returned>(name: &str, failure: Failure) -> R {
 
 #[cold]
 fn of_panic(panic: Box<dyn Any + Send>) -> Failure {
+    if panic.is::<SelfDeadlock>() {
+        return Failure::error(
+            "a signal handler has interrupted another call that this one would wait for; set a flag in the handler, \
+             and make this call and `exit` after the handler has returned",
+        );
+    }
     let text = panic.downcast_ref::<&str>().copied();
     let text = text.or_else(|| panic.downcast_ref::<String>().map(String::as_str)).unwrap_or("no message");
     Failure::error(format!("internal error (panic): {text}; please report it"))

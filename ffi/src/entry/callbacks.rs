@@ -6,6 +6,7 @@ use std::sync::Arc;
 use shoal_rmw::Callback;
 
 use crate::boundary::{exports, In, InOut};
+use crate::programs::signal_handler::check_may_destroy;
 use crate::sys;
 
 exports! {
@@ -15,7 +16,7 @@ exports! {
         callback: sys::rmw_event_callback_t,
         user_data: *const c_void,
     ) -> sys::rmw_ret_t = |subscription: InOut<sys::rmw_subscription_t>, callback, user_data| {
-        Ok(subscription.handle()?.subscription.get()?.on_new_message(callback_of(callback, user_data))?)
+        Ok(subscription.handle()?.subscription.get()?.on_new_message(callback_of(callback, user_data)?)?)
     };
     /// Sets the callback for new requests.
     fn rmw_service_set_on_new_request_callback(
@@ -23,7 +24,7 @@ exports! {
         callback: sys::rmw_event_callback_t,
         user_data: *const c_void,
     ) -> sys::rmw_ret_t = |service: InOut<sys::rmw_service_t>, callback, user_data| {
-        Ok(service.handle()?.service.get()?.on_new_request(callback_of(callback, user_data))?)
+        Ok(service.handle()?.service.get()?.on_new_request(callback_of(callback, user_data)?)?)
     };
     /// Sets the callback for new responses.
     fn rmw_client_set_on_new_response_callback(
@@ -31,7 +32,7 @@ exports! {
         callback: sys::rmw_event_callback_t,
         user_data: *const c_void,
     ) -> sys::rmw_ret_t = |client: InOut<sys::rmw_client_t>, callback, user_data| {
-        Ok(client.handle()?.client.get()?.on_new_response(callback_of(callback, user_data))?)
+        Ok(client.handle()?.client.get()?.on_new_response(callback_of(callback, user_data)?)?)
     };
 }
 
@@ -51,11 +52,21 @@ impl UserData {
 }
 
 /// Wraps a C callback in a Rust closure; `None` for NULL.
-pub(super) fn callback_of(callback: sys::rmw_event_callback_t, user_data: In<'_, c_void>) -> Option<Callback> {
-    let (callback, user_data) = (callback?, UserData(user_data.pointer_or_null()));
-    Some(Arc::new(move |count| {
-        // SAFETY: the user has registered the callback with this `user_data`. When the user clears the callback or
-        // destroys the entity, the plugin waits for a running call and makes no further call.
-        unsafe { callback(user_data.pointer(), count) }
-    }))
+///
+/// In an exit that has interrupted a call, the thread of the callbacks may wait for that call for ever. So no callback
+/// is called any more, and none has to be cleared.
+pub(super) fn callback_of(
+    callback: sys::rmw_event_callback_t,
+    user_data: In<'_, c_void>,
+) -> shoal_rmw::Result<Option<Callback>> {
+    check_may_destroy()?;
+    let Some(callback) = callback else { return Ok(None) };
+    let user_data = UserData(user_data.pointer_or_null());
+    Ok(Some(Arc::new(move |count| {
+        if check_may_destroy().is_ok() {
+            // SAFETY: the user has registered the callback with this `user_data`. When the user clears the callback or
+            // destroys the entity, the plugin waits for a running call and makes no further call.
+            unsafe { callback(user_data.pointer(), count) }
+        }
+    })))
 }

@@ -251,7 +251,7 @@ fn set_callback(
     user_data: In<c_void>,
 ) -> Result<(), Failure> {
     let held = event_of(event.shared().get()?, event.shared().name())?;
-    Ok(held.event().on_new(callback_of(callback, user_data))?)
+    Ok(held.event().on_new(callback_of(callback, user_data)?)?)
 }
 
 /// Checks that these status structs have the same layout, because `write_status` writes them all as one type.

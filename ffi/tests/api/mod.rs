@@ -4,6 +4,7 @@ mod boundary;
 mod callbacks;
 mod events;
 mod graph;
+mod interrupted;
 mod life;
 mod loans;
 mod read_ahead;

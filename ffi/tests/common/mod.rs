@@ -93,7 +93,10 @@ pub fn options_of_role(enclave: Option<&CStr>) -> sys::rmw_init_options_t {
 
 impl World {
     pub fn new() -> World {
-        let mut options = options(Some(c"/"));
+        World::with(options(Some(c"/")))
+    }
+
+    pub fn with(mut options: sys::rmw_init_options_t) -> World {
         // SAFETY: as in `options`; the context is boxed because the node keeps its address.
         unsafe {
             let mut context = Box::new(sys::rmw_get_zero_initialized_context());

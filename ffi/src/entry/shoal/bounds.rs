@@ -42,7 +42,7 @@ exports! {
         callback: sys::rmw_event_callback_t,
         user_data: *const std::ffi::c_void,
     ) -> sys::rmw_ret_t = |subscription: In<sys::rmw_subscription_t>, callback, user_data| {
-        Ok(subscription.handle()?.subscription.get()?.streams().on_event(callback_of(callback, user_data))?)
+        Ok(subscription.handle()?.subscription.get()?.streams().on_event(callback_of(callback, user_data)?)?)
     };
 }
 

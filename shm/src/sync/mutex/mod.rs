@@ -9,6 +9,7 @@
 //! 2. Without contention, locking and unlocking are one compare-and-swap each.
 //! 3. Otherwise the kernel queues the thread (`FUTEX_LOCK_PI`), and hands the word to the waiter of the highest
 //!    priority (`FUTEX_UNLOCK_PI`).
+//! 4. A thread that holds the mutex does not wait for it without a time limit, but unwinds with [`SelfDeadlock`].
 //!
 //! The word is private to the process, so no peer can damage it or die while holding it. All other state is in the
 //! kernel: the mutex allocates nothing, and a thread that holds it across `fork` can unlock it in the child.
@@ -30,6 +31,10 @@ pub type Mutex<T> = lock_api::Mutex<RawMutex, T>;
 
 /// Holds a [`Mutex`] until it is dropped.
 pub type MutexGuard<'a, T> = lock_api::MutexGuard<'a, RawMutex, T>;
+
+/// The payload with which `lock` unwinds if its own thread holds the mutex, as in a signal handler.
+#[derive(Debug)]
+pub struct SelfDeadlock;
 
 /// The bit that the kernel sets in the word while threads wait.
 const WAITERS: u32 = 1 << 31;
@@ -87,6 +92,10 @@ impl RawMutex {
     /// Waits for the mutex. Returns false if the time `end` is reached first.
     #[cold]
     fn lock_slow(&self, end: Option<Instant>) -> bool {
+        // Only this thread can remove its own ID from the word, so the load needs no memory order.
+        if end.is_none() && self.0.load(Ordering::Relaxed) & !WAITERS == thread_id() {
+            std::panic::resume_unwind(Box::new(SelfDeadlock));
+        }
         let count = u32::from(is_real_time());
         BLOCKED.fetch_add(count, Ordering::Relaxed);
         let is_locked = self.wait_in_kernel(end);
