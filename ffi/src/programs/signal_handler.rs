@@ -1,4 +1,5 @@
 //! Detects a signal handler that has interrupted a call of the plugin, as when a program's own handler calls `exit`.
+//! During such an exit, the plugin destroys nothing and calls no callback.
 //!
 //! The interrupted call may hold any lock, also that of `malloc`. A flag for each thread would slow every call down, so
 //! this reads the thread's stack instead.

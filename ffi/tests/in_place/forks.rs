@@ -38,7 +38,7 @@ fn send(pair: &Pair<'_>, number: u8) {
     ok(pair.publish(&mut Message::new(pair.ty), &[("data", 'B', &bytes(number, SIZE))]));
 }
 
-/// Makes the publisher reuse all memory that nobody holds.
+/// Makes the publisher overwrite each buffer that no subscription has on loan.
 fn send_and_hold_others(pair: &Pair<'_>) {
     let mut held = Vec::new();
     for number in 100..120 {

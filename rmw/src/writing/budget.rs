@@ -3,8 +3,8 @@
 //!
 //! A data writer keeps unread samples and spare blocks only within its [share](shares::share) of the file system, and
 //! waits for reliable KEEP_ALL readers at that share. Its history and its [promises](Rank::Promised) may exceed the
-//! share, but a KEEP_LAST history of small samples has a [limit](shares::limit_of_history). The data writer asks
-//! the file system only when it needs more memory than before, or when memory is short.
+//! share, but a KEEP_LAST history of small samples has a [limit](shares::limit_of_history). The data writer queries
+//! the free space (`statfs`) only when it needs more memory than before, or when memory is short.
 //!
 //! A sample is stored in a *slot* of the ring buffer, or in a *chunk* of its own if it is large. The ring keeps its
 //! newest *window* of samples. To *retire* a sample makes it unreadable, so that its memory can be reused.
@@ -281,9 +281,14 @@ impl RingMemory<'_> {
         if excess == 0 {
             return;
         }
-        // One sample less saves the growth of a full ring.
-        let goal = self.cache.in_use().saturating_sub(excess - excess.min(self.writer.growth()));
-        while self.samples().drop_oldest_of_history() && self.cache.in_use() > goal && self.writer.kept_bytes() > 0 {}
+        // After the first drop a full ring need not grow, which already saves that part of the excess.
+        let to_free = excess.saturating_sub(self.writer.growth());
+        let goal = self.cache.in_use().saturating_sub(to_free);
+        while self.samples().drop_oldest_of_history() {
+            if self.cache.in_use() <= goal || self.writer.kept_bytes() == 0 {
+                break;
+            }
+        }
     }
 
     /// Drops the [expendable](Rank::Expendable) samples, as far as they exceed their limit. Returns whether they did.

@@ -483,7 +483,8 @@ impl Readers {
         self.list.iter().filter(has_unread).map(|reader| reader.depth).max().unwrap_or(0)
     }
 
-    /// The rank of the oldest sample of the ring, by the rule that evictors use. `None`: nobody wants that sample.
+    /// The rank of the ring's oldest sample, by the rule that another process uses to evict it. `None`: neither a
+    /// reader nor the history needs that sample.
     pub(super) fn rank_of_oldest(
         &self,
         registry: &Registry,
