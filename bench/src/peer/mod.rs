@@ -67,6 +67,10 @@ mod tests {
             names("/ros/lib/librmw_fastrtps_cpp.so", Configurations::Both, Goal::Messages),
             ["rmw_fastrtps_cpp", "rmw_fastrtps_cpp-tuned", "rmw_fastrtps_cpp-fixed"]
         );
+        assert_eq!(
+            names("librmw_cyclonedds_cpp.so", Configurations::Tuned, Goal::StartUp),
+            ["rmw_cyclonedds_cpp-start-up"]
+        );
     }
 
     #[test]

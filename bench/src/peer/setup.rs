@@ -40,6 +40,8 @@ pub struct Setup {
     pub library: PathBuf,
     /// Whether the messages must have a type of fixed size.
     pub needs_fixed_size: bool,
+    /// Whether the configuration is one for [`Goal::StartUp`].
+    pub is_for_start_up: bool,
     /// The number of this library among those with the same name, if it is not the first.
     build: Option<usize>,
     variables: Vec<(&'static str, String)>,
@@ -59,24 +61,25 @@ impl Setup {
 
     /// The tuned variants of the defaults.
     pub(super) fn tuned(&self, goal: Goal) -> Vec<Setup> {
+        let setup = Setup { is_for_start_up: goal == Goal::StartUp, ..self.clone() };
         if self.is("rmw_fastrtps") {
-            self.clone().fast_dds(goal)
+            setup.fast_dds(goal)
         } else if self.is("rmw_cyclonedds") {
-            self.clone().cyclone(goal)
+            setup.cyclone(goal)
         } else if self.is("rmw_zenoh") && goal != Goal::StartUp {
             let mut settings: Vec<_> = ZENOH_SETTINGS.lines().collect();
             if goal == Goal::ControlLoop {
                 settings.push(LARGE_ZENOH_POOL);
             }
             let variables = vec![("ZENOH_CONFIG_OVERRIDE", settings.join(";"))];
-            vec![Setup { variables, evidence: Some(Evidence::mapping(".zenoh")), ..self.clone() }]
+            vec![Setup { variables, evidence: Some(Evidence::mapping(".zenoh")), ..setup }]
         } else {
             Vec::new()
         }
     }
 
     fn fast_dds(mut self, goal: Goal) -> Vec<Setup> {
-        self.leave_discovery_to_the_file();
+        self.use_default_discovery_range();
         let file = if goal == Goal::StartUp { "fastdds-start-up.xml" } else { "fastdds-tuned.xml" };
         for name in ["FASTRTPS_DEFAULT_PROFILES_FILE", "FASTDDS_DEFAULT_PROFILES_FILE"] {
             self.variables.push((name, format!("{FILES}/{file}")));
@@ -99,7 +102,7 @@ impl Setup {
         let file = if goal == Goal::StartUp { "cyclonedds-start-up.xml" } else { "cyclonedds-tuned.xml" };
         self.variables.push(("CYCLONEDDS_URI", format!("file://{FILES}/{file}")));
         if goal == Goal::StartUp {
-            self.leave_discovery_to_the_file();
+            self.use_default_discovery_range();
             self.evidence = Some(Evidence::NoParticipantIndex);
             return vec![self];
         }
@@ -110,8 +113,9 @@ impl Setup {
         self.with_fixed_variant(goal, evidence)
     }
 
-    /// With the range LOCALHOST, the RMWs add transports and limits of their own to those of the file.
-    fn leave_discovery_to_the_file(&mut self) {
+    /// Selects ROS's default range, SUBNET. With LOCALHOST, the RMWs add transports and a limit on the number of
+    /// processes to their configuration.
+    pub fn use_default_discovery_range(&mut self) {
         for name in ["SHOAL_BENCH_DISCOVERY_RANGE", "ROS_AUTOMATIC_DISCOVERY_RANGE"] {
             self.variables.push((name, "SUBNET".into()));
         }
@@ -125,12 +129,14 @@ impl Setup {
         vec![self, fixed]
     }
 
-    /// `rmw_x` for the defaults of `librmw_x.so`, and otherwise `rmw_x-tuned` or `rmw_x-fixed`. A second build is
-    /// `rmw_x-2`.
+    /// `rmw_x` for the defaults of `librmw_x.so`, and otherwise `rmw_x-tuned`, `rmw_x-fixed` or `rmw_x-start-up`. A
+    /// second build is `rmw_x-2`.
     pub fn name(&self) -> String {
         let rmw = self.implementation() + &self.build.map_or(String::new(), |number| format!("-{number}"));
         if self.needs_fixed_size {
             format!("{rmw}-fixed")
+        } else if self.is_for_start_up {
+            format!("{rmw}-start-up")
         } else if self.is_tuned() {
             format!("{rmw}-tuned")
         } else {

@@ -36,6 +36,7 @@ impl Contender {
             Contender::Baseline => return true,
         };
         match work {
+            _ if setup.is_for_start_up => work.starts_many_nodes(),
             // The other RMWs do not poll in a wait.
             Work::Headline(traffic) if traffic.rate.is_none() => setup.is_shoal(),
             Work::Headline(traffic) => !traffic.loaned || setup.is_shoal() || setup.needs_fixed_size,
@@ -47,7 +48,7 @@ impl Contender {
             | Work::Images { in_place: true, .. }
             | Work::ImageFan { in_place: true }
             | Work::Held { in_place: true } => setup.is_shoal(),
-            // Large segments would only slow the start. The program `scale` tunes the peers for this work.
+            // Large segments would only slow the start.
             Work::BringUp(_) | Work::NodeStartUp(_) => !setup.is_tuned(),
             Work::Idle => round == 0,
             _ => true,

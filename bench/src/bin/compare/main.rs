@@ -138,7 +138,9 @@ fn contenders(choice: &Choice, folder: &Path) -> Result<Vec<Contender>> {
     let mut contenders = Vec::new();
     for (index, library) in choice.rmws.iter().enumerate() {
         let build = choice.rmws[..=index].iter().filter(|other| other.file_name() == library.file_name()).count();
-        for setup in choice.peers.setups(library, Goal::Messages) {
+        let mut setups = choice.peers.setups(library, Goal::Messages);
+        setups.extend(choice.peers.setups(library, Goal::StartUp).into_iter().filter(|setup| setup.is_for_start_up));
+        for setup in setups {
             contenders.push(Contender::Rmw(if build > 1 { setup.numbered(build, folder)? } else { setup }));
         }
     }

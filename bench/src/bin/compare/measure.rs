@@ -14,7 +14,10 @@ pub fn measure(contender: &Contender, work: Work, runner: &Runner) -> Result<Vec
     match (contender, work) {
         (_, Work::Headline(traffic)) => headline::measure(runner, contender, traffic),
         (Contender::Rmw(setup), _) => setup.run(|_| {
-            let runner = Runner { setup: setup.clone(), ..runner.clone() };
+            let mut runner = Runner { setup: setup.clone(), ..runner.clone() };
+            if work.starts_many_nodes() {
+                runner.setup.use_default_discovery_range();
+            }
             let mut figures = match work {
                 Work::NodeRobot => rclcpp::robot(&runner),
                 Work::NodeImages { size, rate, loaned } => rclcpp::images(&runner, size, rate, loaned),

@@ -43,6 +43,9 @@ pub fn start_up(runner: &Runner, count: usize) -> Result<Vec<Figure>> {
         process.ready()?;
     }
     let seconds = begin.elapsed().as_secs_f64();
+    for process in &processes {
+        runner.setup.verify(process.id(), runner.domain)?;
+    }
     let memory: u64 = processes.iter().map(|process| system::pss(process.id())).sum();
     Process::end_all(processes);
     Ok(vec![(WALL_TIME.into(), seconds), (MEMORY.into(), memory as f64 / f64::from(1 << 20))])

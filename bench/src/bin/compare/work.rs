@@ -97,6 +97,11 @@ impl Work {
         matches!(self, Work::Robot | Work::Forward(_) | Work::IdleWait(_)) || self.needs_rclcpp()
     }
 
+    /// Whether the time of discovery is measured, with rclcpp nodes.
+    pub fn starts_many_nodes(self) -> bool {
+        matches!(self, Work::NodeStartUp(_))
+    }
+
     /// Whether the nodes are processes of the program in bench/rclcpp.
     pub fn needs_rclcpp(self) -> bool {
         matches!(self, Work::NodeRobot | Work::NodeImages { .. } | Work::NodeStartUp(_))
