@@ -1,7 +1,7 @@
-// One node of the `node-` rows of `cargo xtask bench`. It uses only rclcpp's ordinary API and its default executor.
+// One process of the `node-` rows of `cargo xtask bench`. It uses only rclcpp's ordinary API and its default executor.
 //
-// The first argument describes the node, as bench/src/bin/compare/rclcpp.rs writes it. The program reports that it is
-// ready, waits for a line, spins, prints its report as JSON, and ends with its input.
+// The first argument describes its nodes, as bench/src/bin/compare/rclcpp.rs writes it. The program reports that it
+// is ready, waits for a line, spins, prints its report as JSON, and ends with its input.
 
 #include <algorithm>
 #include <chrono>
@@ -9,6 +9,7 @@
 #include <ctime>
 #include <iostream>
 #include <list>
+#include <optional>
 #include <rclcpp/rclcpp.hpp>
 #include <sensor_msgs/msg/image.hpp>
 #include <sstream>
@@ -17,6 +18,7 @@
 #include <vector>
 
 #include "frame.hpp"
+#include "recorder.hpp"
 
 namespace
 {
@@ -29,8 +31,8 @@ using sensor_msgs::msg::Image;
 // Leaves time to use each buffer of a queue at 30 Hz, and for Zenoh to create its pool.
 constexpr auto WARM_UP = 1s;
 
-// The time for the messages that are still on their way at the end.
-constexpr auto QUIET = 200ms;
+// The time for the messages that are still on their way at the end, and for processes that have begun later.
+constexpr auto QUIET = 500ms;
 
 constexpr size_t DEPTH = 10;
 
@@ -44,9 +46,9 @@ T read(std::istream & description)
   return value;
 }
 
-// A node with images copies them, and a node with frames uses loans.
+// The nodes of this process, which share one executor. Nodes with images copy them, and nodes with frames use loans.
 template <typename Message>
-class MeasuredNode : public rclcpp::Node
+class MeasuredNodes
 {
   struct Output
   {
@@ -65,11 +67,17 @@ class MeasuredNode : public rclcpp::Node
   static constexpr bool IS_LOANED = std::is_same_v<Message, Frame>;
 
 public:
-  MeasuredNode(const std::string & name, std::istream & description) : Node(name)
+  explicit MeasuredNodes(std::istream & description)
   {
     for (std::string kind; description >> kind;) {
-      if (kind == "timer") {
-        add_timer(description);
+      if (kind == "node") {
+        nodes_.push_back(std::make_shared<rclcpp::Node>(read<std::string>(description)));
+      } else if (nodes_.empty()) {
+        throw std::invalid_argument("the description does not begin with a node");
+      } else if (kind == "timer" || kind == "lazy_timer") {
+        add_timer(description, kind == "lazy_timer");
+      } else if (kind == "recorder") {
+        recorder_.emplace(*nodes_.back(), read<size_t>(description), [this] { count_arrival(Clock::now()); });
       } else if (kind == "publisher") {
         add_output(description);
       } else if (kind == "subscription") {
@@ -87,13 +95,15 @@ public:
     auto is_read = [](const Output & out) { return out.publisher->get_subscription_count() == out.subscriptions; };
     auto is_written = [](const Input & in) { return in.subscription->get_publisher_count() == in.publishers; };
     return std::all_of(outputs_.begin(), outputs_.end(), is_read) &&
-           std::all_of(inputs_.begin(), inputs_.end(), is_written);
+           std::all_of(inputs_.begin(), inputs_.end(), is_written) && (!recorder_ || recorder_->is_matched());
   }
 
   void measure(Seconds duration)
   {
     rclcpp::executors::SingleThreadedExecutor executor;
-    executor.add_node(get_node_base_interface());
+    for (const auto & node : nodes_) {
+      executor.add_node(node);
+    }
     start_ = Clock::now() + WARM_UP;
     end_ = start_ + std::chrono::duration_cast<Clock::duration>(duration);
     // With a timer for this, the executor would have more to wait for than the node has.
@@ -123,19 +133,26 @@ private:
   Output & add_output(std::istream & description)
   {
     Output & output = outputs_.emplace_back();
-    output.publisher = create_publisher<Message>(read<std::string>(description), DEPTH);
+    output.publisher = nodes_.back()->create_publisher<Message>(read<std::string>(description), DEPTH);
     output.subscriptions = read<size_t>(description);
     output.message.data.assign(read<size_t>(description), 1);
     check_loans(*output.publisher);
     return output;
   }
 
-  void add_timer(std::istream & description)
+  // A lazy timer publishes only if its topic has a subscription.
+  void add_timer(std::istream & description, bool is_lazy)
   {
     const Seconds period(1 / read<double>(description));
-    timers_.push_back(create_wall_timer(period, [this, &output = add_output(description)] {
+    timers_.push_back(nodes_.back()->create_wall_timer(period, [this, is_lazy, &output = add_output(description)] {
       const auto now = Clock::now();
-      if (now < end_) {
+      if (now >= end_) {
+        return;
+      }
+      if (is_lazy && output.publisher->get_subscription_count() == 0) {
+        // The subscriptions exist, so they have lost this message.
+        due_ += output.subscriptions;
+      } else {
         send(output, now);
       }
     }));
@@ -147,21 +164,28 @@ private:
       const auto now = Clock::now();
       Clock::time_point stamp;
       std::memcpy(&stamp, message->data.data(), sizeof stamp);
-      ++received_;
-      if (start_ <= now && now < end_) {
-        ++measured_;
-        if (is_first) {
-          ages_.push_back(now - stamp);
-        }
+      count_arrival(now);
+      if (is_first && is_measured(now)) {
+        ages_.push_back(now - stamp);
       }
       if (answer) {
         send(*answer, stamp);
       }
     };
     Input & input = inputs_.emplace_back();
-    input.subscription = create_subscription<Message>(read<std::string>(description), DEPTH, callback);
+    input.subscription = nodes_.back()->create_subscription<Message>(read<std::string>(description), DEPTH, callback);
     input.publishers = read<size_t>(description);
     check_loans(*input.subscription);
+  }
+
+  bool is_measured(Clock::time_point time) const { return start_ <= time && time < end_; }
+
+  void count_arrival(Clock::time_point now)
+  {
+    ++received_;
+    if (is_measured(now)) {
+      ++measured_;
+    }
   }
 
   // rclcpp would copy the messages instead.
@@ -186,6 +210,8 @@ private:
     due_ += output.subscriptions;
   }
 
+  std::vector<rclcpp::Node::SharedPtr> nodes_;
+  std::optional<Recorder> recorder_;
   // A list, because callbacks refer to its elements.
   std::list<Output> outputs_;
   std::vector<Input> inputs_;
@@ -203,15 +229,15 @@ template <typename Message>
 void run(std::istream & description)
 {
   const Seconds duration(read<double>(description));
-  const auto node = std::make_shared<MeasuredNode<Message>>(read<std::string>(description), description);
-  while (!node->is_matched()) {
+  MeasuredNodes<Message> nodes(description);
+  while (!nodes.is_matched()) {
     std::this_thread::sleep_for(20ms);
   }
   std::cout << R"("ready")" << std::endl;
   std::string line;
   if (std::getline(std::cin, line)) {
-    node->measure(duration);
-    node->report();
+    nodes.measure(duration);
+    nodes.report();
     std::getline(std::cin, line);
   }
 }

@@ -31,8 +31,8 @@ pub struct Choice {
     #[arg(long)]
     rmw: Vec<PathBuf>,
     /// Measure only rows whose name contains one of these words, separated by commas (default: a whole robot, a
-    /// node that forwards at each rate, waits for idle items, and rclcpp nodes, beside the tuned configurations of the
-    /// other RMWs)
+    /// node that forwards at each rate, waits for idle items, and rclcpp nodes except node-autoware, beside the tuned
+    /// configurations of the other RMWs)
     #[arg(long, default_value = "")]
     only: String,
     /// Measure all rows
@@ -143,7 +143,7 @@ fn build_rclcpp_node(prefix: &Prefix) -> Result<Option<PathBuf>, Failure> {
     }
     compiler.arg("-Wl,--no-as-needed,--enable-new-dtags").args(NODE_LIBRARIES.map(|name| format!("-l{name}")));
     let mut inputs = run::shown(&compiler);
-    for file in [source.with_file_name("frame.hpp"), source] {
+    for file in [source.with_file_name("frame.hpp"), source.with_file_name("recorder.hpp"), source] {
         inputs += &run::at(&file, std::fs::read_to_string(&file))?;
     }
     let stamp = program.with_extension("inputs");

@@ -59,6 +59,11 @@ impl Process {
         self.child.id()
     }
 
+    /// Whether the process has ended.
+    pub fn has_ended(&mut self) -> bool {
+        self.child.has_ended()
+    }
+
     /// Waits for the next answer.
     pub fn answer(&mut self) -> Result<Value> {
         self.answer_within(PATIENCE)

@@ -20,6 +20,9 @@ pub enum Error {
     /// A task or a report is malformed.
     #[error(transparent)]
     Json(#[from] serde_json::Error),
+    /// The nodes of a row have not all started and matched.
+    #[error("did not start: {0}")]
+    DidNotStart(String),
     /// Any other error.
     #[error("{0}")]
     Other(String),

@@ -14,6 +14,9 @@ pub const RATES: [u32; 7] = [10, 100, 1_000, 4_500, 10_000, 20_000, 50_000];
 /// The CPU time of all processes of the robot, in percent of one core.
 pub const ROBOT_CPU: &str = "cpu %";
 
+/// The recorder's part of [`ROBOT_CPU`].
+pub const RECORDER_CPU: &str = "recorder cpu %";
+
 /// [`CPU`] with `SHOAL_POLLING=OFF`.
 pub const SLEEPING_CPU: &str = "cpu per message without polling";
 
@@ -24,8 +27,13 @@ pub fn robot(job: &Job) -> Result<Vec<Figure>> {
 
 /// The figures of a robot that was measured for this many seconds.
 pub fn robot_figures(reports: &[Report], seconds: f64) -> Result<Vec<Figure>> {
+    Ok([shared_figures(reports)?, vec![(ROBOT_CPU.into(), percent_of_core(reports, seconds))]].concat())
+}
+
+/// The CPU time of processes that were measured for this many seconds.
+pub fn percent_of_core(reports: &[Report], seconds: f64) -> f64 {
     let cpu: u64 = reports.iter().map(|report| report.cpu).sum();
-    Ok([shared_figures(reports)?, vec![(ROBOT_CPU.into(), cpu as f64 / seconds / 1e7)]].concat())
+    cpu as f64 / seconds / 1e7
 }
 
 /// Measures [`topology::chain`]. The CPU time is that of the node that forwards. rmw_shoal runs without polling too,
@@ -73,7 +81,11 @@ pub fn collect_reports(mut nodes: Vec<Process>) -> Result<Vec<Report>> {
 pub fn shared_figures(reports: &[Report]) -> Result<Vec<Figure>> {
     let last = reports.last().filter(|last| last.measured > 0);
     let last = last.ok_or_else(|| Error::Other("no measured message has reached the last node".into()))?;
+    Ok(vec![(LATENCY.into(), last.age / 1000.0), (DELIVERED.into(), delivered(reports))])
+}
+
+/// The share of all messages that have arrived.
+pub fn delivered(reports: &[Report]) -> f64 {
     let total = |count: fn(&Report) -> u64| reports.iter().map(count).sum::<u64>() as f64;
-    let delivered = total(|report| report.received) / total(|report| report.due);
-    Ok(vec![(LATENCY.into(), last.age / 1000.0), (DELIVERED.into(), delivered)])
+    total(|report| report.received) / total(|report| report.due)
 }

@@ -28,6 +28,7 @@ pub type Figure = (String, f64);
 pub struct Figures {
     values: BTreeMap<(String, String, String), Vec<f64>>,
     failures: BTreeMap<(String, String), Vec<String>>,
+    not_started: BTreeSet<(String, String)>,
 }
 
 impl Figures {
@@ -39,6 +40,16 @@ impl Figures {
     /// Records that a round has failed.
     pub fn fail(&mut self, row: &str, who: &str, why: String) {
         self.failures.entry((row.into(), who.into())).or_default().push(why);
+    }
+
+    /// Records that a contender did not start in a row.
+    pub fn mark_not_started(&mut self, row: &str, who: &str) {
+        self.not_started.insert((row.into(), who.into()));
+    }
+
+    /// Whether a contender did not start in some round of a row.
+    pub fn did_not_start(&self, row: &str, who: &str) -> bool {
+        self.not_started.contains(&(row.into(), who.into()))
     }
 
     /// The values of all rounds.

@@ -63,7 +63,8 @@ struct Choice {
     /// library with the same file name gets "-2" after its name in the results
     #[arg(long = "rmw", required = true)]
     rmws: Vec<PathBuf>,
-    /// Measure only rows whose name contains one of these words, separated by commas (default: the rows with executors)
+    /// Measure only rows whose name contains one of these words, separated by commas (default: the rows with
+    /// executors, except node-autoware)
     #[arg(long, value_delimiter = ',')]
     only: Vec<String>,
     /// Measure all rows
@@ -190,6 +191,10 @@ fn measure(choice: &Choice, rows: &[Row], contenders: &[Contender], runner: &Run
             // Each round starts with a different contender, so that none always gets warmer caches.
             for contender in turns.iter().cycle().skip(round).take(turns.len()) {
                 let name = contender.name();
+                // Each further attempt would take the whole time limit.
+                if figures.did_not_start(&row.name, &name) {
+                    continue;
+                }
                 progress.set_message(format!("round {} {} {name}", round + 1, row.name));
                 note(&mut figures, row, &name, measure::measure(contender, row.work, runner));
             }
@@ -207,7 +212,12 @@ fn note(figures: &mut Figures, row: &Row, who: &str, outcome: Result<Vec<Figure>
                 figures.add(&row.name, who, figure, *value);
             }
         }
-        Err(why) => figures.fail(&row.name, who, why.to_string()),
+        Err(why) => {
+            if matches!(why, Error::DidNotStart(_)) {
+                figures.mark_not_started(&row.name, who);
+            }
+            figures.fail(&row.name, who, why.to_string());
+        }
     }
 }
 

@@ -22,6 +22,7 @@ pub fn measure(contender: &Contender, work: Work, runner: &Runner) -> Result<Vec
                 Work::NodeRobot => rclcpp::robot(&runner),
                 Work::NodeImages { size, rate, loaned } => rclcpp::images(&runner, size, rate, loaned),
                 Work::NodeStartUp(count) => rclcpp::start_up(&runner, count),
+                Work::NodeAutoware => rclcpp::autoware(&runner),
                 _ => runner.run(work, &setup.library),
             }?;
             if setup.is_tuned() {

@@ -1,19 +1,28 @@
-//! The rows whose nodes are real rclcpp nodes. Each is a process of the program in bench/rclcpp.
+//! The rows whose nodes are real rclcpp nodes. Their processes run the program in bench/rclcpp.
 
 use std::process::Command;
-use std::time::Instant;
+use std::time::{Duration, Instant};
 
 use shoal_bench::peer::namespace;
 
 use crate::child::Process;
 use crate::error::{Error, Result};
-use crate::executors;
-use crate::figures::{Figure, CPU, MEMORY, WALL_TIME};
+use crate::executors::{self, RECORDER_CPU, ROBOT_CPU};
+use crate::figures::{Figure, CPU, DELIVERED, MEMORY, WALL_TIME};
 use crate::headline;
 use crate::role::executor::Report;
 use crate::system;
-use crate::topology::{self, Node, Output};
+use crate::topology::{self, Node, Output, AUTOWARE_PROCESSES};
 use crate::work::Runner;
+
+/// How long many nodes may take to start and match.
+const START_LIMIT: Duration = Duration::from_secs(60);
+
+/// How often to check that all processes still run while they start.
+const CHECK_INTERVAL: Duration = Duration::from_millis(500);
+
+/// Leaves time to discover the services and rclcpp's own topics, for which no node waits.
+const SETTLING_TIME: Duration = Duration::from_secs(5);
 
 /// Measures [`topology::robot`].
 pub fn robot(runner: &Runner) -> Result<Vec<Figure>> {
@@ -33,26 +42,65 @@ pub fn images(runner: &Runner, size: usize, rate: u32, loaned: bool) -> Result<V
 
 /// Starts this many nodes at once. Each publishes a topic, and subscribes to that of its neighbour.
 pub fn start_up(runner: &Runner, count: usize) -> Result<Vec<Figure>> {
-    let begin = Instant::now();
-    let start = |number| {
+    let node = |number| {
         let next = (number + 1) % count;
-        start(runner, &format!("copied 0 node_{number} publisher /ring_{number} 1 0 subscription /ring_{next} 1"))
+        let endpoints = format!("publisher /ring_{number} 1 0 subscription /ring_{next} 1");
+        command(runner, "copied", &format!("node node_{number} {endpoints}"))
     };
-    let mut processes = (0..count).map(start).collect::<Result<Vec<_>>>()?;
-    for process in &mut processes {
-        process.ready()?;
-    }
-    let seconds = begin.elapsed().as_secs_f64();
-    for process in &processes {
-        runner.setup.verify(process.id(), runner.domain)?;
-    }
+    let (processes, seconds) = start_together(runner, (0..count).map(node).collect::<Result<_>>()?)?;
     let memory: u64 = processes.iter().map(|process| system::pss(process.id())).sum();
     Process::end_all(processes);
     Ok(vec![(WALL_TIME.into(), seconds), (MEMORY.into(), memory as f64 / f64::from(1 << 20))])
 }
 
+/// Starts [`topology::autoware`] and the recorder of bench/rclcpp at once, and then measures their CPU time.
+pub fn autoware(runner: &Runner) -> Result<Vec<Figure>> {
+    let nodes = topology::autoware();
+    let topics = nodes.iter().flat_map(Node::outputs).count();
+    let mut recorder = command(runner, "copied", &format!("node recorder recorder {topics}"))?;
+    // Fast DDS's discovery server shows the whole graph only to such a client.
+    recorder.env("ROS_SUPER_CLIENT", "TRUE");
+    let mut commands = vec![recorder];
+    for first in 0..AUTOWARE_PROCESSES {
+        let own = nodes.iter().skip(first).step_by(AUTOWARE_PROCESSES);
+        let descriptions: Vec<_> = own.map(|node| describe(&nodes, node, 1)).collect();
+        commands.push(command(runner, "copied", &descriptions.join("\n"))?);
+    }
+    let (processes, seconds) = start_together(runner, commands)?;
+    std::thread::sleep(SETTLING_TIME);
+    let reports = executors::collect_reports(processes)?;
+    Ok(vec![
+        (WALL_TIME.into(), seconds),
+        (ROBOT_CPU.into(), executors::percent_of_core(&reports, runner.pace.seconds)),
+        (RECORDER_CPU.into(), executors::percent_of_core(&reports[..1], runner.pace.seconds)),
+        (DELIVERED.into(), executors::delivered(&reports)),
+    ])
+}
+
+/// Returns the processes, and the seconds until all of them had matched. After an error, all of them have been killed.
+fn start_together(runner: &Runner, mut commands: Vec<Command>) -> Result<(Vec<Process>, f64)> {
+    let begin = Instant::now();
+    let mut processes = commands.iter_mut().map(start).collect::<Result<Vec<_>>>()?;
+    for index in 0..processes.len() {
+        while processes[index].answer_within(CHECK_INTERVAL).is_err() {
+            if processes.iter_mut().any(Process::has_ended) {
+                return Err(Error::DidNotStart("a process has ended with an error".into()));
+            }
+            if begin.elapsed() > START_LIMIT {
+                let limit = START_LIMIT.as_secs();
+                return Err(Error::DidNotStart(format!("not all endpoints had matched after {limit} s")));
+            }
+        }
+    }
+    let seconds = begin.elapsed().as_secs_f64();
+    for process in &processes {
+        runner.setup.verify(process.id(), runner.domain)?;
+    }
+    Ok((processes, seconds))
+}
+
 fn spin(runner: &Runner, nodes: &[Node], messages: &str) -> Result<Vec<Report>> {
-    let start = |node| start(runner, &format!("{messages} {}", describe(nodes, node, runner.pace.seconds)));
+    let start = |node| start(&mut command(runner, messages, &describe(nodes, node, 0))?);
     let mut processes = nodes.iter().map(start).collect::<Result<Vec<_>>>()?;
     for process in &mut processes {
         process.ready()?;
@@ -61,23 +109,34 @@ fn spin(runner: &Runner, nodes: &[Node], messages: &str) -> Result<Vec<Report>> 
     executors::collect_reports(processes)
 }
 
-fn start(runner: &Runner, description: &str) -> Result<Process> {
+fn start(command: &mut Command) -> Result<Process> {
+    Process::spawn("rclcpp node", command)
+}
+
+/// The command for a process with the described nodes. `messages` is "copied" or "loaned".
+fn command(runner: &Runner, messages: &str, nodes: &str) -> Result<Command> {
     let program = runner.rclcpp.as_ref().ok_or_else(|| Error::Other("the option --rclcpp is missing".into()))?;
     let mut command = Command::new(program);
-    command.args([description, "--ros-args", "--disable-external-lib-logs"]);
+    command.arg(format!("{messages} {} {nodes}", runner.pace.seconds));
+    command.args(["--ros-args", "--disable-external-lib-logs"]);
     // Since Iron, subscriptions take no loans by default.
     command.env("ROS_DISABLE_LOANED_MESSAGES", "0");
     runner.setup.configure_rcl(&mut command)?;
     namespace::end_with_this_thread(&mut command);
-    Process::spawn("rclcpp node", &mut command)
+    Ok(command)
 }
 
-/// The duration, the node's name, and a line for each timer and endpoint. Each topic is followed by the number of its
-/// peers.
-fn describe(nodes: &[Node], node: &Node, seconds: f64) -> String {
-    let output = |Output { topic, size }| format!("{topic} {} {size}", topology::subscriptions(nodes, topic));
-    let mut lines = vec![format!("{seconds} {}", node.name)];
-    lines.extend(node.timers.iter().map(|&(rate, to)| format!("timer {rate} {}", output(to))));
+/// The node's name, and a line for each timer and endpoint. Each topic is followed by the number of its peers, which
+/// include the `recorders`.
+fn describe(nodes: &[Node], node: &Node, recorders: usize) -> String {
+    let output = |Output { topic, size }| {
+        let subscriptions = topology::subscriptions(nodes, topic) + recorders;
+        format!("{topic} {subscriptions} {size}")
+    };
+    let timer = if node.is_lazy { "lazy_timer" } else { "timer" };
+    let mut lines = vec![format!("node {}", node.name)];
+    lines.extend(node.timers.iter().map(|&(rate, to)| format!("{timer} {rate} {}", output(to))));
+    lines.extend(node.silent_outputs.iter().map(|&to| format!("publisher {}", output(to))));
     for input in &node.inputs {
         let from = format!("{} {}", input.topic, topology::publishers(nodes, input.topic));
         lines.push(match input.output {

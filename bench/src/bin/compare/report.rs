@@ -5,7 +5,7 @@ use std::fmt::Write;
 use serde_json::Value;
 use shoal_bench::target::{short, Target};
 
-use crate::executors::{ROBOT_CPU, SLEEPING_CPU};
+use crate::executors::{RECORDER_CPU, ROBOT_CPU, SLEEPING_CPU};
 use crate::figures::{Figures, BASELINE, CPU, DELIVERED, LATENCY, MEMORY, TAIL, WALL_TIME};
 use crate::headline::ROWS;
 use crate::work::{Row, Work};
@@ -52,7 +52,8 @@ fn with_range(figures: &Figures, row: &str, who: &str, figure: &str) -> Option<S
 /// The table of the rows with executors: a column for each RMW, with the median and the range of the rounds.
 pub fn executors(figures: &Figures, rows: &[Row], names: &[String]) -> String {
     let rows: Vec<&Row> = rows.iter().filter(|row| row.work.has_executors()).collect();
-    let names: Vec<&String> = names.iter().filter(|who| rows.iter().any(|row| figures.has(&row.name, who))).collect();
+    let took_part = |row: &Row, who| figures.has(&row.name, who) || figures.did_not_start(&row.name, who);
+    let names: Vec<&String> = names.iter().filter(|who| rows.iter().any(|row| took_part(row, who))).collect();
     let mut lines = Vec::new();
     let mut add = |row: &str, what: &str, cell: &dyn Fn(&str) -> Option<String>| {
         let cells: Vec<_> = names.iter().map(|who| cell(who)).collect();
@@ -69,12 +70,18 @@ pub fn executors(figures: &Figures, rows: &[Row], names: &[String]) -> String {
             }
             Work::NodeImages { .. } => &[(LATENCY, "one-way latency, µs"), (CPU, "CPU time per message, µs")],
             Work::NodeStartUp(_) => &[(WALL_TIME, "until all have matched, s"), (MEMORY, "memory of all, MiB")],
+            Work::NodeAutoware => &[
+                (WALL_TIME, "until all have matched, s"),
+                (ROBOT_CPU, "CPU time, % of a core"),
+                (RECORDER_CPU, "the recorder's part of it"),
+            ],
             Work::IdleWait(_) => &[(LATENCY, "one wait, µs")],
             _ => &[(CPU, "CPU time per message, µs"), (SLEEPING_CPU, "the same without polling")],
         };
         for (figure, what) in shown {
             add(name, what, &|who| with_range(figures, name, who, figure));
         }
+        add(name, "in the last round tried", &|who| figures.did_not_start(name, who).then(|| "did not start".into()));
         add(name, "lost in the worst round, %", &|who| {
             let delivered = figures.rounds(name, who, DELIVERED).iter().copied().fold(1.0, f64::min);
             (delivered < 1.0).then(|| short(100.0 * (1.0 - delivered)))

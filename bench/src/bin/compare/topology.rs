@@ -16,11 +16,15 @@ pub struct Input {
     pub output: Option<Output>,
 }
 
-/// One process with one node.
+/// A node. It has a process of its own, except in [`autoware`].
 pub struct Node {
     pub name: &'static str,
     /// The rate in Hz and the output of each timer.
     pub timers: Vec<(f64, Output)>,
+    /// Whether the timers ask for the number of subscriptions before each message.
+    pub is_lazy: bool,
+    /// Topics that have subscriptions, but on which the node never publishes.
+    pub silent_outputs: Vec<Output>,
     /// The node measures the age of the messages of its first input.
     pub inputs: Vec<Input>,
     /// How many more subscriptions and publishers the node has that are never used.
@@ -29,7 +33,7 @@ pub struct Node {
 
 impl Node {
     fn new(name: &'static str, idle_topics: usize) -> Node {
-        Node { name, timers: Vec::new(), inputs: Vec::new(), idle_topics }
+        Node { name, timers: Vec::new(), is_lazy: false, silent_outputs: Vec::new(), inputs: Vec::new(), idle_topics }
     }
 
     fn publishes(mut self, topic: &'static str, size: usize, rate: f64) -> Node {
@@ -47,9 +51,11 @@ impl Node {
         self
     }
 
-    /// The outputs of the timers, and then those of the inputs.
+    /// The outputs of the timers, those of the inputs, and then the silent ones.
     pub fn outputs(&self) -> impl Iterator<Item = Output> + '_ {
-        self.timers.iter().map(|(_, output)| *output).chain(self.inputs.iter().filter_map(|input| input.output))
+        let timed = self.timers.iter().map(|(_, output)| *output);
+        let answers = self.inputs.iter().filter_map(|input| input.output);
+        timed.chain(answers).chain(self.silent_outputs.iter().copied())
     }
 }
 
@@ -114,17 +120,58 @@ pub fn robot() -> Vec<Node> {
     ]
 }
 
+/// The number of processes that the nodes of [`autoware`] share.
+pub const AUTOWARE_PROCESSES: usize = 60;
+
+/// A graph of Autoware's size: 115 nodes, each with 6 topics of its own and 21 subscriptions. Every second node
+/// publishes small messages at 10 Hz on its first topic. The other topics are silent.
+pub fn autoware() -> Vec<Node> {
+    const NODES: usize = 115;
+    const OUTPUTS: usize = 6;
+    const INPUTS: usize = 21;
+    let topic = |node: usize, output: usize| -> &'static str { format!("/node_{node}/out_{output}").leak() };
+    let node = |number: usize| {
+        // Each input comes from another node. The distance of 5 spreads those nodes over the whole graph.
+        let inputs: Vec<_> =
+            (0..INPUTS).map(|input| topic((number + 2 + 5 * input) % NODES, input % OUTPUTS)).collect();
+        let mut node = Node::new(format!("node_{number}").leak(), 0).reads(&inputs);
+        node.is_lazy = true;
+        for index in 0..OUTPUTS {
+            let output = Output { topic: topic(number, index), size: SMALL };
+            if index == 0 && number % 2 == 1 {
+                node.timers.push((10.0, output));
+            } else {
+                node.silent_outputs.push(output);
+            }
+        }
+        node
+    };
+    (0..NODES).map(node).collect()
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
     fn every_topic_has_a_publisher_and_a_subscription() {
-        for nodes in [robot(), chain(1.0)] {
+        for nodes in [robot(), chain(1.0), autoware()] {
             for node in &nodes {
                 assert!(node.inputs.iter().all(|input| publishers(&nodes, input.topic) > 0), "{}", node.name);
                 assert!(node.outputs().all(|output| subscriptions(&nodes, output.topic) > 0), "{}", node.name);
             }
         }
+    }
+
+    #[test]
+    fn autoware_has_about_5000_endpoints_with_a_recorder() {
+        // An rclcpp node has seven services, two publishers and a subscription of its own.
+        const OWN: usize = 10;
+        let nodes = autoware();
+        let topics = nodes.iter().flat_map(Node::outputs).count();
+        let inputs: usize = nodes.iter().map(|node| node.inputs.len()).sum();
+        let recorder = OWN + topics + 2;
+        assert_eq!(topics, 690);
+        assert_eq!(nodes.len() * OWN + topics + inputs + recorder, 4957);
     }
 }

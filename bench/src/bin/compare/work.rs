@@ -52,6 +52,8 @@ pub enum Work {
     NodeImages { size: usize, rate: u32, loaned: bool },
     /// This many rclcpp nodes that start at the same time.
     NodeStartUp(usize),
+    /// As many rclcpp nodes, processes and endpoints as Autoware has, and a stand-in for its recorder.
+    NodeAutoware,
     /// A node that answers each message with another one, at this rate in Hz.
     Forward(u32),
     /// A wait for this many idle subscriptions and their events.
@@ -92,19 +94,19 @@ pub enum Work {
 }
 
 impl Work {
-    /// Whether the nodes wait as executors do. These rows are the default run.
+    /// Whether the nodes wait as executors do.
     pub fn has_executors(self) -> bool {
         matches!(self, Work::Robot | Work::Forward(_) | Work::IdleWait(_)) || self.needs_rclcpp()
     }
 
     /// Whether the time of discovery is measured, with rclcpp nodes.
     pub fn starts_many_nodes(self) -> bool {
-        matches!(self, Work::NodeStartUp(_))
+        matches!(self, Work::NodeStartUp(_) | Work::NodeAutoware)
     }
 
     /// Whether the nodes are processes of the program in bench/rclcpp.
     pub fn needs_rclcpp(self) -> bool {
-        matches!(self, Work::NodeRobot | Work::NodeImages { .. } | Work::NodeStartUp(_))
+        matches!(self, Work::NodeRobot | Work::NodeImages { .. }) || self.starts_many_nodes()
     }
 }
 
@@ -131,6 +133,7 @@ pub fn rows() -> Vec<Row> {
         row("node-6m-30hz", Work::NodeImages { size: 6 << 20, rate: 30, loaned: false }),
         row("node-6m-loaned", Work::NodeImages { size: FRAME, rate: 30, loaned: true }),
         row("node-start-30", Work::NodeStartUp(30)),
+        row("node-autoware", Work::NodeAutoware),
     ]);
     rows.extend(headline::ROWS.map(|(name, traffic)| row(name, Work::Headline(traffic))));
     rows.extend(SIZES.map(|(name, size)| row(&format!("rtt-{name}"), Work::RoundTrip(size))));
@@ -229,7 +232,11 @@ impl Runner {
             Work::Robot => executors::robot(&self.job(rmw, 0)),
             Work::Forward(rate) => executors::forward(self.job(rmw, 0), rate, self.round),
             Work::IdleWait(count) => self.idle_waits(&Job { count, ..self.job(rmw, 0) }),
-            Work::Headline(_) | Work::NodeRobot | Work::NodeImages { .. } | Work::NodeStartUp(_) => Ok(Vec::new()),
+            Work::Headline(_)
+            | Work::NodeRobot
+            | Work::NodeImages { .. }
+            | Work::NodeStartUp(_)
+            | Work::NodeAutoware => Ok(Vec::new()),
             Work::RoundTrip(size) => self.pair(Role::Ping, Role::Pong, &self.job(rmw, size)),
             Work::Loan(size) => self.pair(Role::LoanPing, Role::LoanPong, &self.job(rmw, size)),
             Work::Service => self.call(&self.job(rmw, 0)),
@@ -430,7 +437,8 @@ fn number(value: &Value, key: &str) -> f64 {
     value[key].as_f64().unwrap_or(f64::NAN)
 }
 
-/// Finds the rows whose names contain one of the words. Without a word, these are the rows with executors.
+/// Finds the rows whose names contain one of the words. Without a word, these are the rows with executors,
+/// except `node-autoware`, which takes minutes.
 ///
 /// # Errors
 /// A word is not part of any row's name.
@@ -441,7 +449,7 @@ pub fn chosen(only: &[String]) -> Result<Vec<Row>> {
         return Err(Error::Other(format!("there is no row {unknown:?}; the rows are {}", names.join(", "))));
     }
     let is_chosen = |row: &Row| match only {
-        [] => row.work.has_executors(),
+        [] => row.work.has_executors() && row.work != Work::NodeAutoware,
         words => words.iter().any(|word| row.name.contains(word.as_str())),
     };
     Ok(all.into_iter().filter(is_chosen).collect())

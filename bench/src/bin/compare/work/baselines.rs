@@ -56,6 +56,7 @@ impl Runner {
             | Work::NodeRobot
             | Work::NodeImages { .. }
             | Work::NodeStartUp(_)
+            | Work::NodeAutoware
             | Work::Forward(_)
             | Work::IdleWait(_)
             | Work::Idle => Ok(Vec::new()),
