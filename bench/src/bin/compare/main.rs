@@ -1,6 +1,7 @@
 //! The benchmark, `cargo xtask bench`: compares RMWs. Each does the same work through its C API, in separate processes.
 //! The RMWs take turns within each round. What counts are ratios between medians of the same run.
 
+mod best;
 mod busy;
 mod child;
 mod clock;
@@ -248,6 +249,7 @@ fn report(choice: &Choice, rows: &[Row], names: &[String], figures: &Figures) ->
         report::targets(&targets),
         report::table(figures, rows, names),
         report::executors(figures, rows, names),
+        best::table(figures, rows, names),
     ];
     let text = parts.join("\n").trim_start().to_owned();
     let all = json!({ "rmws": names, "rounds": choice.rounds, "busy": choice.busy,
@@ -258,6 +260,11 @@ fn report(choice: &Choice, rows: &[Row], names: &[String], figures: &Figures) ->
     };
     write("results.json", &format!("{all:#}"))?;
     write("table.txt", &text)?;
+    let cores = std::thread::available_parallelism().map_or(1, usize::from);
+    // The plot's caption is that of an idle machine.
+    if let Some(svg) = best::plot(figures, names, cores).filter(|_| choice.busy == 0) {
+        write("rclcpp-nodes.svg", &svg)?;
+    }
     plot::round_trips(&out.join("rtt.svg"), figures, "rtt", names)?;
     plot::round_trips(&out.join("loan.svg"), figures, "loan", names)?;
     plot::headline(&out.join("latency.svg"), figures, names)?;

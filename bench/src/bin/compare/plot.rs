@@ -94,7 +94,7 @@ const BY_RATE: Layout = Layout {
 };
 
 /// The name by which users know an RMW.
-fn product(short_name: &str) -> String {
+pub fn product(short_name: &str) -> String {
     if let Some(rmw) = short_name.strip_suffix("-tuned") {
         return product(rmw) + ", tuned";
     }

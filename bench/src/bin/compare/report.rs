@@ -43,7 +43,7 @@ fn cell(figures: &Figures, row: &str, [first, who]: [&str; 2], figure: &str) -> 
 }
 
 /// The median and the range of the rounds.
-fn with_range(figures: &Figures, row: &str, who: &str, figure: &str) -> Option<String> {
+pub fn with_range(figures: &Figures, row: &str, who: &str, figure: &str) -> Option<String> {
     let rounds = figures.rounds(row, who, figure).iter().copied();
     let (min, max) = (rounds.clone().reduce(f64::min)?, rounds.reduce(f64::max)?);
     Some(format!("{} ({} to {})", short(figures.median(row, who, figure)?), short(min), short(max)))
@@ -64,21 +64,7 @@ pub fn executors(figures: &Figures, rows: &[Row], names: &[String]) -> String {
     };
     add("", "", &|who| Some(who.to_owned()));
     for Row { name, work } in &rows {
-        let shown: &[_] = match work {
-            Work::Robot | Work::NodeRobot => {
-                &[(ROBOT_CPU, "CPU time, % of a core"), (LATENCY, "from scan to command, µs")]
-            }
-            Work::NodeImages { .. } => &[(LATENCY, "one-way latency, µs"), (CPU, "CPU time per message, µs")],
-            Work::NodeStartUp(_) => &[(WALL_TIME, "until all have matched, s"), (MEMORY, "memory of all, MiB")],
-            Work::NodeAutoware => &[
-                (WALL_TIME, "until all have matched, s"),
-                (ROBOT_CPU, "CPU time, % of a core"),
-                (RECORDER_CPU, "the recorder's part of it"),
-            ],
-            Work::IdleWait(_) => &[(LATENCY, "one wait, µs")],
-            _ => &[(CPU, "CPU time per message, µs"), (SLEEPING_CPU, "the same without polling")],
-        };
-        for (figure, what) in shown {
+        for (figure, what) in shown_figures(*work) {
             add(name, what, &|who| with_range(figures, name, who, figure));
         }
         add(name, "in the last round tried", &|who| figures.did_not_start(name, who).then(|| "did not start".into()));
@@ -88,6 +74,22 @@ pub fn executors(figures: &Figures, rows: &[Row], names: &[String]) -> String {
         });
     }
     lines.concat()
+}
+
+/// The figures of a row with executors that the tables show, each with its title.
+pub fn shown_figures(work: Work) -> &'static [(&'static str, &'static str)] {
+    match work {
+        Work::Robot | Work::NodeRobot => &[(ROBOT_CPU, "CPU time, % of a core"), (LATENCY, "from scan to command, µs")],
+        Work::NodeImages { .. } => &[(LATENCY, "one-way latency, µs"), (CPU, "CPU time per message, µs")],
+        Work::NodeStartUp(_) => &[(WALL_TIME, "until all have matched, s"), (MEMORY, "memory of all, MiB")],
+        Work::NodeAutoware => &[
+            (WALL_TIME, "until all have matched, s"),
+            (ROBOT_CPU, "CPU time, % of a core"),
+            (RECORDER_CPU, "the recorder's part of it"),
+        ],
+        Work::IdleWait(_) => &[(LATENCY, "one wait, µs")],
+        _ => &[(CPU, "CPU time per message, µs"), (SLEEPING_CPU, "the same without polling")],
+    }
 }
 
 /// The table of the targets.
