@@ -7,6 +7,9 @@ use super::error::cannot;
 /// The multicast group of DDS discovery, 239.255.0.1, as /proc/net/igmp shows it.
 const DISCOVERY_GROUP: &str = "0100FFEF";
 
+/// The state LISTEN, as /proc/net/tcp shows it.
+const LISTENING: &str = "0A";
+
 /// What the kernel shows of a tuned process, and not of one with the defaults.
 #[derive(Clone, Copy, Debug)]
 pub enum Evidence {
@@ -16,6 +19,8 @@ pub enum Evidence {
     NoMulticast,
     /// No process in its network has the two ports of the first participant index.
     NoParticipantIndex,
+    /// Its network has only one listening TCP socket, which is the router's.
+    OnlyRouterListens,
 }
 
 impl Evidence {
@@ -35,6 +40,12 @@ impl Evidence {
             Evidence::NoMulticast if read("net/igmp")?.contains(DISCOVERY_GROUP) => "discovery uses multicast".into(),
             Evidence::NoParticipantIndex if has_first_index(&read("net/udp")?, domain) => {
                 "the participants have indices".into()
+            }
+            // A kernel without IPv6 has no tcp6.
+            Evidence::OnlyRouterListens
+                if listeners(&(read("net/tcp")? + &read("net/tcp6").unwrap_or_default())) > 1 =>
+            {
+                "the processes listen for each other".into()
             }
             _ => return Ok(()),
         };
@@ -57,6 +68,10 @@ fn has_first_index(sockets: &str, domain: usize) -> bool {
     [7410, 7411].iter().all(|port| has_port(sockets, port + 250 * domain))
 }
 
+fn listeners(sockets: &str) -> usize {
+    sockets.lines().filter(|line| line.split_whitespace().nth(3) == Some(LISTENING)).count()
+}
+
 /// Whether a table such as /proc/net/udp has a socket with this local port.
 pub fn has_port(sockets: &str, port: usize) -> bool {
     let ending = format!(":{port:04X}");
@@ -73,5 +88,11 @@ mod tests {
         assert!(has_mapping(maps, "fast", 0x2000));
         assert!(!has_mapping(maps, "fast", 0x3000));
         assert!(!has_mapping(maps, "fast_datasharing", 0));
+    }
+
+    #[test]
+    fn a_connected_socket_is_no_listener() {
+        let sockets = "0: 0100007F:1D17 00000000:0000 0A\n1: 0100007F:1D17 0100007F:9C40 01";
+        assert_eq!(listeners(sockets), 1);
     }
 }

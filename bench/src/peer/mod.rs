@@ -75,7 +75,7 @@ mod tests {
 
     #[test]
     fn an_rmw_without_a_configuration_is_not_called_tuned() {
-        assert_eq!(names("librmw_zenoh_cpp.so", Configurations::Tuned, Goal::StartUp), ["rmw_zenoh_cpp"]);
+        assert_eq!(names("librmw_other.so", Configurations::Tuned, Goal::StartUp), ["rmw_other"]);
         assert_eq!(names("/zenoh/librmw_shoal.so", Configurations::Both, Goal::Messages), ["rmw_shoal"]);
     }
 

@@ -66,7 +66,11 @@ impl Setup {
             setup.fast_dds(goal)
         } else if self.is("rmw_cyclonedds") {
             setup.cyclone(goal)
-        } else if self.is("rmw_zenoh") && goal != Goal::StartUp {
+        } else if self.is("rmw_zenoh") && goal == Goal::StartUp {
+            // A client connects only to the router, and not to every other process.
+            let variables = vec![("ZENOH_CONFIG_OVERRIDE", r#"mode="client""#.into())];
+            vec![Setup { variables, evidence: Some(Evidence::OnlyRouterListens), ..setup }]
+        } else if self.is("rmw_zenoh") {
             let mut settings: Vec<_> = ZENOH_SETTINGS.lines().collect();
             if goal == Goal::ControlLoop {
                 settings.push(LARGE_ZENOH_POOL);
