@@ -9,7 +9,8 @@ use std::path::{Path, PathBuf};
 /// # Errors
 /// The file cannot be read, for example because its process has ended.
 pub fn read(path: impl AsRef<Path>) -> io::Result<String> {
-    Ok(String::from_utf8_lossy(&std::fs::read(path)?).into_owned())
+    let text = String::from_utf8(std::fs::read(path)?);
+    Ok(text.unwrap_or_else(|invalid| String::from_utf8_lossy(invalid.as_bytes()).into_owned()))
 }
 
 /// The processes that the `/proc` below a root directory lists: the PID and the folder of each.

@@ -50,11 +50,6 @@ impl Mounts {
         let namespace = std::fs::metadata("/proc/self/ns/mnt").ok().map(|found| found.ino());
         Some(Mounts { shm: [shm.dev(), shm.ino()], container: [device, ipc], namespace })
     }
-
-    /// The domains and mounts of the contexts on this network that have another `/dev/shm`.
-    fn others(self) -> Vec<(u64, Mounts)> {
-        advertised().into_iter().filter(|(_, other)| other.shm != self.shm).collect()
-    }
 }
 
 /// The domains and mounts of all contexts on this network.
@@ -82,7 +77,8 @@ fn parse(line: &str) -> Option<(u64, Mounts)> {
 
 /// The numbers of the domains in which nodes on this network have another `/dev/shm` than this process, sorted.
 pub fn domains(root: &Path) -> Vec<u64> {
-    let others = Mounts::own(root).into_iter().flat_map(Mounts::others);
+    let Some(own) = Mounts::own(root) else { return Vec::new() };
+    let others = advertised().into_iter().filter(|(_, other)| other.shm != own.shm);
     let mut domains: Vec<u64> = others.map(|(domain, _)| domain).collect();
     domains.sort_unstable();
     domains.dedup();
@@ -101,10 +97,12 @@ pub(super) fn advertise(root: &Path, domain: u64, is_first: bool) -> Option<Unix
     let own = Mounts::own(root)?;
     let Mounts { shm: [shm, inode], container: [device, ipc], namespace } = own;
     let unique = RandomState::new().hash_one(std::process::id());
-    let name = format!("{PREFIX}{domain}/{shm}/{inode}/{device}/{ipc}/{unique}/{}", namespace.unwrap_or(0));
+    let own_domain = format!("{PREFIX}{domain}/{shm}/{inode}/");
+    let name = format!("{own_domain}{device}/{ipc}/{unique}/{}", namespace.unwrap_or(0));
     let socket = SocketAddr::from_abstract_name(name).and_then(|address| UnixDatagram::bind_addr(&address));
-    let mut others = own.others();
-    others.retain(|(theirs, _)| *theirs == domain);
+    let sockets = machine::unix_sockets();
+    let others = sockets.lines().filter(|line| !line.contains(&own_domain)).filter_map(parse);
+    let others: Vec<_> = others.filter(|(theirs, _)| *theirs == domain).collect();
     if namespace.is_some() && others.iter().any(|(_, other)| other.namespace == namespace) {
         log::warn!(
             "a new file system was mounted on /dev/shm while nodes of domain {domain} were running, so they and the \
