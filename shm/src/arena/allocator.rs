@@ -29,6 +29,8 @@ pub struct Arena {
     pub(super) generation: u32,
     /// The blocks that were passed to [`free_later`](Self::free_later), each with the time of that call.
     pub(super) leaving: VecDeque<(Instant, Block, Option<OwnEntry>)>,
+    /// The total length of those blocks.
+    pub(super) leaving_bytes: u64,
     pub(super) entries: Entries,
     /// The blocks that were freed while an evictor was at work on them.
     pub(super) claimed: Vec<(Block, OwnEntry)>,
@@ -59,6 +61,7 @@ impl Arena {
             next_number: 0,
             generation: fork_generation(),
             leaving: VecDeque::new(),
+            leaving_bytes: 0,
             entries: Entries::default(),
             claimed: Vec::new(),
             grace: GRACE,

@@ -62,12 +62,13 @@ impl Arena {
         if let Some(entry) = entry.as_ref().and_then(OwnEntry::get) {
             entry.offer_spare::<Full>(Some(Deadline::after(self.grace).nanos()));
         }
+        self.leaving_bytes += block.len;
         self.leaving.push_back((Instant::now(), block, entry));
     }
 
     /// How many bytes are in blocks that were passed to [`free_later`](Self::free_later) and are not freed yet.
     pub fn leaving(&self) -> u64 {
-        self.leaving.iter().map(|(_, block, _)| block.len).sum()
+        self.leaving_bytes
     }
 
     /// Frees the blocks from [`free_later`](Self::free_later) whose delay has passed, and those with which an evictor
@@ -84,6 +85,7 @@ impl Arena {
         let mut has_freed_large = false;
         for _ in 0..due {
             if let Some((_, block, entry)) = self.leaving.pop_front() {
+                self.leaving_bytes -= block.len;
                 has_freed_large |= block.len >= LARGE;
                 self.free_offered(block, entry);
             }

@@ -23,6 +23,10 @@ use crate::domain::memory::shares::is_short;
 /// How long the background thread sleeps between two checks.
 const PAUSE: Duration = Duration::from_millis(250);
 
+/// A check of all closed data writers reads the whole registry. From this many on, a new one causes that check only if
+/// their number has grown by an eighth. Otherwise, destroying many publishers would take quadratic time.
+const MANY: usize = 64;
+
 /// The shared memory of a data writer.
 pub(crate) struct WriterMemory {
     pub(crate) cache: Cache,
@@ -82,14 +86,14 @@ pub(crate) struct ClosedWriters {
 #[derive(Default)]
 struct List {
     closed: Vec<Closed>,
+    /// The fewest that there have been since the last check of the budget.
+    checked: usize,
     /// The background thread, while it runs. The thread clears this field as its last step.
     thread: Option<JoinHandle<()>>,
 }
 
-impl List {
-    fn bytes(&self) -> u64 {
-        self.closed.iter().map(|closed| closed.memory.cache.bytes()).sum()
-    }
+fn bytes(closed: &[Closed]) -> u64 {
+    closed.iter().map(|closed| closed.memory.cache.bytes()).sum()
 }
 
 impl ClosedWriters {
@@ -102,11 +106,18 @@ impl ClosedWriters {
         self.registry.slots().close(slot);
         memory.cache.shrink(0);
         let list = &mut *self.list.lock();
-        list.closed.push(Closed { slot: Some(slot), memory });
-        self.free(list, Unread::Keep);
-        let unread: Vec<SlotId> = list.closed.iter().filter_map(|closed| closed.slot).collect();
-        if self.registry.slots().drop_excess(&unread) {
-            self.free(list, Unread::Keep);
+        let mut newest = vec![Closed { slot: Some(slot), memory }];
+        if list.checked >= MANY && list.closed.len() < list.checked + list.checked / 8 {
+            self.free(&mut newest, Unread::Keep);
+            list.closed.append(&mut newest);
+        } else {
+            list.closed.append(&mut newest);
+            self.free_all(list, Unread::Keep);
+            let unread: Vec<SlotId> = list.closed.iter().filter_map(|closed| closed.slot).collect();
+            if self.registry.slots().drop_excess(&unread) {
+                self.free_all(list, Unread::Keep);
+            }
+            list.checked = list.closed.len();
         }
         if list.thread.is_none() && self.has_much(list) && self.stopped.get().is_none() {
             let (builder, closed) = (thread::Builder::new().name("shoal-free".into()), self.clone());
@@ -118,7 +129,7 @@ impl ClosedWriters {
     /// Frees what no reader needs any more.
     pub(crate) fn collect(&self, unread: Unread) {
         if !self.registry.is_forked() && self.stopped.get().is_none() {
-            self.free(&mut self.list.lock(), unread);
+            self.free_all(&mut self.list.lock(), unread);
         }
     }
 
@@ -134,15 +145,20 @@ impl ClosedWriters {
         }
     }
 
-    fn free(&self, list: &mut List, unread: Unread) {
+    fn free_all(&self, list: &mut List, unread: Unread) {
+        self.free(&mut list.closed, unread);
+        list.checked = list.checked.min(list.closed.len());
+    }
+
+    fn free(&self, closed: &mut Vec<Closed>, unread: Unread) {
         let (registry, mut has_freed) = (&*self.registry, false);
         if unread == Unread::Evict {
-            list.closed.sort_by_key(|closed| Reverse(closed.memory.cache.bytes()));
+            closed.sort_by_key(|closed| Reverse(closed.memory.cache.bytes()));
         }
-        let lingering = registry.lingering(list.closed.len());
+        let lingering = registry.lingering(closed.len());
         // The largest data writers lose their samples, until the others have little memory together.
-        let mut remaining = list.bytes();
-        list.closed.retain_mut(|Closed { slot, memory }| {
+        let mut remaining = bytes(closed);
+        closed.retain_mut(|Closed { slot, memory }| {
             let is_much = remaining > KEEP;
             remaining -= memory.cache.bytes();
             if let Some(done) = slot.take_if(|slot| lingering.is_drained(*slot)) {
@@ -169,7 +185,7 @@ impl ClosedWriters {
     /// Whether much memory waits to be freed: that of the closed data writers, or blocks that the context's allocator
     /// (`arena`) frees after a delay.
     fn has_much(&self, list: &List) -> bool {
-        list.bytes() > KEEP || self.arena.lock().leaving() > KEEP
+        bytes(&list.closed) > KEEP || self.arena.lock().leaving() > KEEP
     }
 
     /// The body of the background thread: frees memory periodically until little is left.
@@ -186,7 +202,7 @@ impl ClosedWriters {
             if self.stopped.get().is_some() {
                 return;
             }
-            self.free(list, unread);
+            self.free_all(list, unread);
             if !self.has_much(list) {
                 list.thread = None;
                 return;
