@@ -73,6 +73,21 @@ fn each_message_is_read_ahead_and_its_take_neither_allocates_nor_frees() {
 }
 
 #[test]
+fn a_subscription_that_has_to_wait_for_most_of_each_array_rarely_reads_ahead() {
+    in_simulated_time(|| {
+        let Some((camera, mut viewer)) = camera_and_viewer() else { return };
+        let mut invited = Vec::new();
+        for number in 1..=32 {
+            if viewer.watch(&camera, &Frame::new(number, MIB), MIB / 4) {
+                invited.push(number);
+            }
+            assert!(viewer.take().is_some() && viewer.frame.number == number);
+        }
+        assert_eq!(invited, [1, 2, 4, 8, 16, 32]);
+    });
+}
+
+#[test]
 fn nothing_is_ready_before_the_commit_and_a_take_does_not_wait_for_it() {
     in_simulated_time(|| {
         let Some((camera, mut viewer)) = camera_and_viewer() else { return };

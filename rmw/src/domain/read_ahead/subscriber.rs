@@ -15,15 +15,15 @@ use crate::domain::memory::peer_mappings::Peers;
 use crate::values::clock::mono_ns;
 use crate::values::error::Result;
 
-/// A thread sleeps until the commit if the publisher makes no progress for so many nanoseconds. The publisher may be
-/// stopped, or may need this very CPU.
-const PATIENCE: u64 = 60_000;
+/// The longest that a thread polls for the next block, in nanoseconds. The publisher may be stopped, or may need this
+/// very CPU.
+const MAX_WAIT: u64 = 60_000;
 
 /// A buffer that was not used for so many nanoseconds is freed.
 const IDLE: u64 = 1_000_000_000;
 
-/// Without a free CPU an invitation only costs a wake-up. So after each one that was in vain, a subscription leaves out
-/// twice as many messages before it asks again, up to this number.
+/// Without a free CPU, or beside a slow publisher, an invitation only costs CPU time. So after each one that was in
+/// vain, a subscription leaves out twice as many messages before it asks again, up to this number.
 const MAX_PAUSE: u32 = 15;
 
 /// What a subscription reads ahead.
@@ -40,10 +40,34 @@ struct State {
     origin: Option<(SlotId, Transfer)>,
     /// When the buffer was last used, in ns of CLOCK_MONOTONIC.
     used_at: u64,
+    /// Whether the thread has stopped waiting for the publisher before it had copied half of the array.
+    has_given_up: bool,
     has_asked: bool,
     /// How many messages the subscription still leaves out, and how many after the next invitation in vain.
     pause: u32,
     next_pause: u32,
+}
+
+/// How many more nanoseconds a thread may poll for its publisher. Copying adds to the budget, so a thread waits at most
+/// as long as it copies. Beside a slower publisher, read-ahead would cost more CPU time than it saves latency.
+struct WaitBudget(u64);
+
+impl WaitBudget {
+    fn new() -> Self {
+        Self(MAX_WAIT)
+    }
+
+    fn add_copy(&mut self, nanos: u64) {
+        self.0 = (self.0 + nanos).min(MAX_WAIT);
+    }
+
+    fn add_wait(&mut self, nanos: u64) {
+        self.0 = self.0.saturating_sub(nanos);
+    }
+
+    fn is_used_up(&self) -> bool {
+        self.0 == 0
+    }
 }
 
 impl Subscriber {
@@ -55,7 +79,7 @@ impl Subscriber {
         self.slot
     }
 
-    /// Copies from the open transfer of a publisher, until that makes no progress or `must_stop` at the given time.
+    /// Copies from the open transfer of a publisher, until the publisher is too slow or `must_stop` at the given time.
     pub(super) fn copy(&self, registry: &Registry, publisher: SlotId, must_stop: &dyn Fn(u64) -> bool) {
         let Some(hazard) = registry.hazards().acquire_for_loan() else { return };
         let Some((held, context)) = hold(registry, publisher, &hazard) else { return };
@@ -78,23 +102,30 @@ impl Subscriber {
         if !self.state.try_lock().is_some_and(|mut state| state.begin(publisher, held.transfer())) {
             return;
         }
+        let lock = || self.state.try_lock().filter(|state| state.has_origin(publisher, held.transfer()));
+        let mut budget = WaitBudget::new();
         let mut now = mono_ns();
-        let mut progress_at = now;
         let mut copied = 0;
-        while !must_stop(now) && now - progress_at <= PATIENCE {
+        while !budget.is_used_up() {
+            if must_stop(now) {
+                return;
+            }
+            let start = now;
             let written = held.written().min(array.len());
             if written > copied {
-                let Some(mut state) =
-                    self.state.try_lock().filter(|state| state.has_origin(publisher, held.transfer()))
-                else {
-                    return;
-                };
+                let Some(mut state) = lock() else { return };
                 copied = state.buffer.copy_block(array, written);
                 drop(state);
                 crash_point!("ahead.copied");
-                progress_at = mono_ns();
+                now = mono_ns();
+                budget.add_copy(now - start);
+            } else {
+                now = mono_ns();
+                budget.add_wait(now - start);
             }
-            now = mono_ns();
+        }
+        if let Some(mut state) = lock() {
+            state.has_given_up = copied < array.len() / 2;
         }
     }
 
@@ -166,7 +197,8 @@ impl State {
     /// Decides whether to ask for an invitation to the next message.
     fn note_take(&mut self, used: BufferUse, was_invited: bool) {
         self.used_at = mono_ns();
-        if used == BufferUse::Moved {
+        let has_given_up = std::mem::take(&mut self.has_given_up);
+        if used == BufferUse::Moved && !has_given_up {
             self.next_pause = 0;
         } else if was_invited {
             self.pause = self.next_pause;
@@ -198,5 +230,36 @@ mod tests {
         assert_eq!(invitations(&mut state, 15, BufferUse::Empty), 4);
         assert_eq!(invitations(&mut state, 160, BufferUse::Empty), 10);
         assert_eq!(invitations(&mut state, 100, BufferUse::Moved), 100);
+    }
+
+    #[test]
+    fn invitations_of_a_slow_publisher_become_rare() {
+        let mut state = State::default();
+        let take = |_: &usize| {
+            let is_invited = state.has_asked;
+            state.has_given_up = is_invited;
+            state.note_take(if is_invited { BufferUse::Moved } else { BufferUse::Empty }, is_invited);
+            is_invited
+        };
+        assert_eq!((0..176).filter(take).count(), 14);
+    }
+
+    /// How many of 100 blocks a thread copies, if it waits and copies for so many nanoseconds for each.
+    fn blocks_copied(wait: u64, copy: u64) -> usize {
+        let mut budget = WaitBudget::new();
+        let is_copied = |_: &usize| {
+            budget.add_wait(wait);
+            let may_copy = !budget.is_used_up();
+            budget.add_copy(copy);
+            may_copy
+        };
+        (0..100).take_while(is_copied).count()
+    }
+
+    #[test]
+    fn a_thread_stops_when_it_waits_longer_than_it_copies() {
+        assert_eq!(blocks_copied(15_000, 15_000), 100);
+        assert_eq!(blocks_copied(38_000, 17_000), 2, "a publisher that copies at 1.2 GB/s");
+        assert_eq!(blocks_copied(MAX_WAIT, 1_000_000), 0, "slow copies allow no longer wait");
     }
 }
