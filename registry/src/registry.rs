@@ -7,9 +7,10 @@ use crate::diagnostics::loss_cause::LossCause;
 use crate::error::JoinError;
 use crate::graph::entity::SlotId;
 use crate::graph::lookup::Graph;
+use crate::graph::topic_index::TopicIndex;
 use crate::layout::bitmap;
 use crate::layout::Skips;
-use crate::layout::{effective_uid, random_u64, ContextEntry, ContextState, KnownSlot, Map, SlotWords};
+use crate::layout::{effective_uid, random_u64, ContextEntry, ContextState, KnownSlot, Map, SlotWords, BLOCK};
 use crate::liveness::life_bytes::{LivenessLock, LivenessProbe};
 use crate::membership::domain_files::{Arrival, Entered};
 use crate::memory::closed_writers::store_sent;
@@ -45,6 +46,7 @@ pub struct Registry {
     enlisted: Option<Enlisted>,
     timeline: Arc<Timeline>,
     pub(crate) map: Map,
+    topic_index: TopicIndex,
     pub(crate) dir: Arc<DomainDir>,
     pub(crate) beacon: Beacon,
     pub(crate) lock: Arc<LockFile>,
@@ -82,6 +84,7 @@ impl Registry {
             enlisted: None,
             timeline: Arc::default(),
             map,
+            topic_index: TopicIndex::new(),
             dir: Arc::new(dir),
             beacon,
             lock: Arc::new(lock),
@@ -115,7 +118,7 @@ impl Registry {
         self.index = index;
         self.incarnation = incarnation;
         self.id = id;
-        self.hint = AtomicUsize::new(usize::from(index) * 16);
+        self.hint = AtomicUsize::new(first_hint(self.map.slots(), index));
         Ok(true)
     }
 
@@ -167,7 +170,7 @@ impl Registry {
     /// The nodes, endpoints and contexts of the domain.
     #[inline]
     pub fn graph(&self) -> Graph<'_> {
-        Graph { map: &self.map }
+        Graph { map: &self.map, index: &self.topic_index }
     }
 
     /// The words of the slots that the caller has found before.
@@ -336,4 +339,16 @@ impl Registry {
 /// The inode number of this process's PID namespace. `None` without `/proc`.
 fn pid_namespace() -> Option<u32> {
     std::fs::metadata("/proc/self/ns/pid").ok()?.ino().try_into().ok()
+}
+
+/// Where a new context starts to search for a free slot. The earlier blocks were full when the last one was added.
+/// Contexts start at different slots, so that those which join together rarely claim the same one.
+fn first_hint(slots: usize, context: u16) -> usize {
+    let last_block = slots.saturating_sub(1) / BLOCK * BLOCK;
+    let spread = last_block + usize::from(context) * 16;
+    if spread < slots {
+        spread
+    } else {
+        last_block
+    }
 }

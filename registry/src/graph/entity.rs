@@ -32,10 +32,19 @@ impl Kind {
     /// All kinds.
     pub const ALL: [Kind; 5] = [Kind::Node, Kind::Publisher, Kind::Subscription, Kind::Service, Kind::Client];
 
+    #[inline]
     pub(crate) fn from_bits(bits: u64) -> Option<Kind> {
-        Kind::ALL.into_iter().find(|k| *k as u64 == bits)
+        match bits {
+            1 => Some(Kind::Node),
+            2 => Some(Kind::Publisher),
+            3 => Some(Kind::Subscription),
+            4 => Some(Kind::Service),
+            5 => Some(Kind::Client),
+            _ => None,
+        }
     }
 
+    #[inline]
     pub(crate) fn side(self) -> Side {
         match self {
             Kind::Node => Side::Neither,

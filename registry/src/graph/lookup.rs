@@ -6,20 +6,18 @@
 
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::snapshot::{Detail, Usage};
+use crate::graph::topic_index::{TopicIndex, MAX_LIST};
 use crate::layout::bitmap::{bits, is_marked};
 use crate::layout::{
-    seqlock, ContextEntry, ContextState, DetailWords, HotCell, Map, Record, SlotState, Word, HASH_FIELD,
+    generation_index, seqlock, ContextEntry, ContextState, DetailWords, HotCell, Map, Record, SlotState, Word, BLOCK,
 };
-use crate::matching::hash::{TopicHash, HASH_MASK};
+use crate::matching::hash::TopicHash;
 use crate::matching::hot_qos::FLAG_REMOTE;
 use crate::matching::qos::Qos;
 use crate::membership::capability::Capabilities;
 use shoal_shm::doorbell::Doorbells;
 use shoal_shm::ring;
 use shoal_shm::sync::{AtomicU64, Ordering};
-
-/// How many directory words a scan compares before it branches.
-const GROUP: usize = 16;
 
 #[cfg(test)]
 thread_local! {
@@ -34,7 +32,7 @@ pub(crate) fn count_words(_words: usize) {
     WORDS_READ.set(WORDS_READ.get() + _words);
 }
 
-/// An endpoint that a scan found. Another entity may reuse its slot at any time, so compare the hot cell's `ctx_id`
+/// An endpoint that a search has found. Another entity may reuse its slot at any time, so compare the hot cell's `ctx_id`
 /// before using the cell later.
 pub struct Found<'a> {
     /// The endpoint's index in the directory, and the incarnation of that slot.
@@ -59,6 +57,7 @@ impl Found<'_> {
 #[derive(Clone, Copy)]
 pub struct Graph<'a> {
     pub(crate) map: &'a Map,
+    pub(crate) index: &'a TopicIndex,
 }
 
 impl<'a> Graph<'a> {
@@ -124,21 +123,25 @@ impl<'a> Graph<'a> {
         entry.enclave().filter(|_| entry.id() == ctx_id)
     }
 
-    /// Calls `f` for every visible (JOINING, LIVE or CLOSED) slot of these kinds and this topic whose match key (a hash
-    /// of topic and type) equals `match_key` (0: any key). Scans the whole directory, and does not check whether the
-    /// owners are alive. The scan holds no lock, so a slow callback delays nobody, but the scan may see outdated data.
-    pub fn for_each_matching(self, kinds: &[Kind], topic: TopicHash, match_key: u64, f: &mut dyn FnMut(Found<'_>)) {
-        count_words(self.map.slots());
-        let wanted = Word::of(SlotState::Free, Kind::Node, 0, topic).0;
-        let distance = |cell: &AtomicU64| (cell.load(Ordering::Relaxed) ^ wanted) & HASH_FIELD;
-        for (i, group) in self.map.directory().flat_map(|block| block.chunks(GROUP)).enumerate() {
-            // Branch once for the whole group: almost no group holds a hit.
-            if group.iter().fold(u64::MAX, |least, cell| least.min(distance(cell))) != 0 {
-                continue;
+    /// Calls `f` for every visible (JOINING, LIVE or CLOSED) slot of this kind and topic whose match key (a hash of
+    /// topic and type) equals `match_key` (0: any key), in the order of the slots. Does not check whether the owners are
+    /// alive. No lock is held during `f`, so a slow callback delays nobody, but it may get outdated data.
+    pub fn for_each_matching(self, kind: Kind, topic: TopicHash, match_key: u64, f: &mut dyn FnMut(Found<'_>)) {
+        let mut buffer = [0; MAX_LIST];
+        match generation_index(kind, topic).and_then(|list| self.index.find(self.map, list, &mut buffer)) {
+            Some(slots) => {
+                let cells = self.map.cells(slots.iter().map(|&slot| slot.into()));
+                self.visit_each(cells, kind, topic, match_key, f);
             }
-            for (j, cell) in group.iter().enumerate().filter(|(_, cell)| distance(cell) == 0) {
-                self.visit((i * GROUP + j) as u32, cell, kinds, topic, match_key, f);
-            }
+            None => self.scan(kind, topic, match_key, f),
+        }
+    }
+
+    /// Like [`for_each_matching`](Self::for_each_matching), without the index.
+    #[cold]
+    fn scan(self, kind: Kind, topic: TopicHash, match_key: u64, f: &mut dyn FnMut(Found<'_>)) {
+        for (first, block) in (0..).step_by(BLOCK).zip(self.map.directory()) {
+            self.visit_each((first..).zip(block), kind, topic, match_key, f);
         }
     }
 
@@ -147,36 +150,48 @@ impl<'a> Graph<'a> {
     pub fn for_each_in_classes(
         self,
         classes: u64,
-        kinds: &[Kind],
+        kind: Kind,
         topic: TopicHash,
         match_key: u64,
         f: &mut dyn FnMut(Found<'_>),
     ) {
-        let wanted = Word::of(SlotState::Free, Kind::Node, 0, topic).0;
         for class in bits(classes, 0) {
-            let slots = self.map.cells((class.into()..self.map.slots()).step_by(64));
-            for (index, cell) in slots.filter(|(_, cell)| (cell.load(Ordering::Relaxed) ^ wanted) & HASH_FIELD == 0) {
-                self.visit(index as u32, cell, kinds, topic, match_key, f);
+            let cells = self.map.cells((class.into()..self.map.slots()).step_by(64));
+            self.visit_each(cells, kind, topic, match_key, f);
+        }
+    }
+
+    /// Calls `f` for those of the slots that have the wanted kind, topic and match key.
+    pub(crate) fn visit_each<'c>(
+        self,
+        cells: impl Iterator<Item = (usize, &'c AtomicU64)>,
+        kind: Kind,
+        topic: TopicHash,
+        match_key: u64,
+        f: &mut dyn FnMut(Found<'_>),
+    ) {
+        for (index, cell) in cells {
+            count_words(1);
+            if Word(cell.load(Ordering::Relaxed)).topic() == topic {
+                self.visit(index as u32, cell, kind, topic, match_key, f);
             }
         }
     }
 
-    /// Calls `f` for one slot, if the slot still has the wanted kind, topic and match key.
-    pub(crate) fn visit(
+    fn visit(
         self,
         index: u32,
         cell: &AtomicU64,
-        kinds: &[Kind],
+        kind: Kind,
         topic: TopicHash,
         match_key: u64,
         f: &mut dyn FnMut(Found<'_>),
     ) {
-        count_words(1);
-        let is_wanted = |w: Word| w.topic().0 == topic.0 & HASH_MASK && w.kind().is_some_and(|k| kinds.contains(&k));
+        let is_wanted = |w: Word| w.topic() == topic && w.kind() == Some(kind);
         // Most slots of a topic may be of other kinds: do not touch their hot cells.
         let read = |w: Word| is_wanted(w).then(|| self.map.hot(index)).flatten().map(|hot| (hot, hot.match_key()));
         let Some((word, (hot, key))) = seqlock::read(cell, read) else { return };
-        let (Some(kind), Some(state)) = (word.kind(), word.state()) else { return };
+        let Some(state) = word.state() else { return };
         if match_key == 0 || key == match_key {
             f(Found { slot: SlotId { index, incarnation: word.incarnation() }, kind, state, hot });
         }

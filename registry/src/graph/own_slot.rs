@@ -4,13 +4,14 @@
 //! The owner stores each request in its [`HotCell`]. Peers find the request there at once, or when they next search the
 //! topic.
 
-use crate::graph::entity::SlotId;
+use crate::graph::entity::{Kind, SlotId};
 use crate::layout::{Dropped, HotCell, Notice, Word};
 use crate::matching::hot_qos::{
     ArrayUse, ARRAYS, ASKS, BACKLOG, BOUNDED, COPY, DAYS, FILTER, FIRST_SAMPLES, INTEREST, JOURNALED, KEYED, LIMITED,
     WAITS,
 };
 use crate::registry::Registry;
+use crate::wakeup::announce::Announcer;
 use crate::wakeup::handshake::ask;
 use crate::wakeup::interest::Interest;
 use shoal_shm::doorbell::DoorbellId;
@@ -98,8 +99,7 @@ impl<'a> OwnSlot<'a> {
     pub fn set_kept_depth(self, samples: u32) {
         let Some((word, hot)) = self.held() else { return };
         hot.set_depth(samples);
-        // ORDERING(registry.generation): Release; as in `announce`. The graph is the same, so nobody is woken.
-        self.registry.map.readers_gen(word.topic()).fetch_add(1, Ordering::AcqRel);
+        Announcer::of(self.registry.graph()).tell_peers(Kind::Subscription, word.topic(), None);
     }
 
     /// Makes the topic's publishers keep the samples that a subscription of this context has not acknowledged, beyond
@@ -156,8 +156,7 @@ impl<'a> OwnSlot<'a> {
     fn tell_readers(self, bit: u64) {
         let Some((word, hot)) = self.held() else { return };
         hot.flags().fetch_or(bit, Ordering::Relaxed);
-        // ORDERING(registry.generation): Release; as in `announce`. The graph is the same, so nobody is woken.
-        self.registry.map.writers_gen(word.topic()).fetch_add(1, Ordering::AcqRel);
+        Announcer::of(self.registry.graph()).tell_peers(Kind::Publisher, word.topic(), None);
     }
 
     /// Asks the readers of a publisher of this context to copy its samples instead of holding them, or ends that

@@ -49,7 +49,7 @@ impl<'a> Slots<'a> {
         self.set_word(index, Word::of(SlotState::Joining, r.kind, incarnation, topic));
         crash_point!("registry.claim.joining");
         self.registry.owned.lock().insert(index);
-        Announcer::of(self.graph).announce(r.kind, topic);
+        Announcer::of(self.graph).announce(r.kind, topic, Some(index));
         Ok(SlotId { index, incarnation })
     }
 
@@ -71,7 +71,7 @@ impl<'a> Slots<'a> {
         }
     }
 
-    /// Like [`close`](Self::close) for each slot, without a scan of all slots for each.
+    /// Like [`close`](Self::close) for each slot, with one search for all their peers.
     pub fn close_all(self, slots: impl Iterator<Item = SlotId>) {
         let closed: Vec<_> = slots.filter_map(|s| Some((s.index, self.begin_closing(s)?))).collect();
         self.finish_all(&closed);

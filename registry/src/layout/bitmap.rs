@@ -89,7 +89,7 @@ pub(crate) fn bits(mut word: u64, i: usize) -> impl Iterator<Item = u16> {
 mod models {
     use super::*;
     use crate::graph::entity::Kind;
-    use crate::layout::{seqlock, SlotState, Word, HASH_FIELD};
+    use crate::layout::{seqlock, SlotState, Word};
     use crate::matching::hash::TopicHash;
     use shoal_shm::model;
     use shoal_shm::sync::{thread, Arc};
@@ -106,7 +106,7 @@ mod models {
             seqlock::release(cell, word(SlotState::Dying));
         });
         let (cell, leavers) = &*scene;
-        let of_topic = (cell.load(Ordering::Relaxed) ^ word(SlotState::Free).0) & HASH_FIELD == 0;
+        let of_topic = Word(cell.load(Ordering::Relaxed)).topic() == TopicHash(5);
         if !of_topic || !seqlock::load(cell).is_readable() {
             assert_eq!(marked_with([leavers], || 10, fence).collect::<Vec<_>>(), [9], "a reader that left is nowhere");
         }
@@ -122,7 +122,7 @@ mod models {
         let other = thread::spawn(move || set_once(&first.1, 9));
         let writer = thread::spawn(move || {
             let (cell, holders) = &*second;
-            let of_topic = (cell.load(Ordering::Relaxed) ^ word(SlotState::Free).0) & HASH_FIELD == 0;
+            let of_topic = Word(cell.load(Ordering::Relaxed)).topic() == TopicHash(5);
             let is_gone = !of_topic || !seqlock::load(cell).is_readable();
             !is_gone || marked_with([holders], || 10, fence).eq([9])
         });

@@ -11,11 +11,12 @@ use super::known::SlotWords;
 use super::record::Record;
 use super::seqlock;
 use super::sizes::{
-    file_len, Table, BLOCK, BUCKETS, BUCKETS_AT, BUCKET_LEN, CONTEXTS, COUNTERS, COUNTERS_AT, DETAILS, DIRECTORY,
+    file_len, Table, BLOCK, BUCKETS, BUCKETS_AT, CONTEXTS, COUNTERS, COUNTERS_AT, DETAILS, DIRECTORY, GENERATIONS,
     HEADER_LEN, HOT, MAX_CONTEXTS, MAX_SLOTS, REGISTRY_LEN, SLOT_BATCH,
 };
 use super::skips::SKIPS;
 use super::word::Word;
+use crate::graph::entity::{Kind, Side};
 use crate::matching::hash::TopicHash;
 use crate::membership::capability::Capabilities;
 use shoal_shm::ending;
@@ -169,24 +170,23 @@ impl Map {
         Header::of(unsafe { self.known_words(0, HEADER_LEN / 8) }).expect("the words have the length of a header")
     }
 
-    /// One of the two generation counters in the topic's bucket. Several topics share a bucket.
+    /// The generation counters of all buckets, by their [index](generation_index).
     #[inline]
-    fn bucket(&self, topic: TopicHash, word: usize) -> &AtomicU64 {
+    pub(crate) fn generations(&self) -> &[AtomicU64] {
         // SAFETY: `over` has checked everything before the first slot.
-        let buckets = unsafe { self.known_words(BUCKETS_AT, BUCKETS * BUCKET_LEN / 8) };
-        &buckets[(topic.0 as usize % BUCKETS) * 2 + word]
+        unsafe { self.known_words(BUCKETS_AT, GENERATIONS) }
     }
 
     /// Counts changes of publishers and clients in the topic's bucket.
     #[inline]
     pub(crate) fn writers_gen(&self, topic: TopicHash) -> &AtomicU64 {
-        self.bucket(topic, 0)
+        &self.generations()[writers_index(topic)]
     }
 
     /// Counts changes of subscriptions and services in the topic's bucket.
     #[inline]
     pub(crate) fn readers_gen(&self, topic: TopicHash) -> &AtomicU64 {
-        self.bucket(topic, 1)
+        &self.generations()[writers_index(topic) + 1]
     }
 
     fn entry(&self, table: &Table, index: usize) -> &[AtomicU64] {
@@ -330,11 +330,9 @@ impl Map {
     /// Whether a slot is reserved and within the file.
     #[cold]
     fn find_slot(&self, index: usize) -> bool {
-        let is_there = index < self.header().slots_reserved() && !self.entry(&DETAILS, index).is_empty();
-        if is_there {
-            self.known_slots.fetch_max(index + 1, Ordering::Relaxed);
-        }
-        is_there
+        let slots = self.slots();
+        self.known_slots.fetch_max(slots, Ordering::Relaxed);
+        index < slots
     }
 
     /// The capabilities of the context with this index and id. The set is empty once its entry has been reused.
@@ -400,4 +398,20 @@ impl Map {
         // that.
         Some(unsafe { enlist(doorbells, timeline) })
     }
+}
+
+/// Which generation counts the changes of an entity. Several topics share a bucket, which has one generation for its
+/// data writers and one for its data readers. `None` for a node.
+#[inline]
+pub(crate) fn generation_index(kind: Kind, topic: TopicHash) -> Option<usize> {
+    match kind.side() {
+        Side::DataWriter => Some(writers_index(topic)),
+        Side::DataReader => Some(writers_index(topic) + 1),
+        Side::Neither => None,
+    }
+}
+
+#[inline]
+fn writers_index(topic: TopicHash) -> usize {
+    topic.0 as usize % BUCKETS * 2
 }

@@ -38,13 +38,13 @@ pub use dropped::{Dropped, Notice};
 pub(crate) use header::{Header, Identity};
 pub use hot::HotCell;
 pub use known::{KnownCell, KnownSlot, SlotWords};
-pub(crate) use map::Map;
+pub(crate) use map::{generation_index, Map};
 pub use record::{Gone, Record};
 pub(crate) use sizes::{
-    CONTEXT_BATCH, COUNTERS, DETAIL_LEN, FILE, HEADER_LEN, HOT_LEN, LAYOUT_VERSION, LOCK, MAX_CONTEXTS, MAX_SLOTS,
-    PRESENCE, REGISTRY_LEN, SLOT_BATCH,
+    BLOCK, CONTEXT_BATCH, COUNTERS, DETAIL_LEN, FILE, GENERATIONS, HEADER_LEN, HOT_LEN, LAYOUT_VERSION, LOCK,
+    MAX_CONTEXTS, MAX_SLOTS, PRESENCE, REGISTRY_LEN, SLOT_BATCH,
 };
 pub use skips::Skips;
 pub(crate) use sys::{effective_uid, exit_status, open_process, random_u64};
 pub use word::SlotState;
-pub(crate) use word::{Word, HASH_FIELD};
+pub(crate) use word::Word;

@@ -34,8 +34,6 @@ pub enum SlotState {
 }
 
 const HASH_SHIFT: u32 = 40;
-/// The bits of the topic hash, for searching the directory.
-pub(crate) const HASH_FIELD: u64 = HASH_MASK << HASH_SHIFT;
 
 /// A directory word.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]

@@ -1,10 +1,10 @@
-//! Finds the peers of slots that change: by a scan of the *directory* (the registry's table of nodes and endpoints) for
-//! each slot, or by one scan for many slots.
+//! Finds the peers of slots that change: by a search for each slot, or in one sorted copy of the *directory* (the
+//! registry's table of nodes and endpoints) for many slots.
 //!
-//! A context that leaves or is cleaned up after its death may own most of the directory. A scan for each of its slots
-//! would take quadratic time.
+//! A context that leaves or is cleaned up after its death may own thousands of endpoints of one topic. A search for
+//! each of them would take quadratic time.
 
-use crate::graph::entity::{Kind, Side, SlotId};
+use crate::graph::entity::{Kind, SlotId};
 use crate::graph::lookup::{count_words, Found, Graph};
 use crate::layout::{HotCell, SlotState, Word};
 use crate::matching::hash::TopicHash;
@@ -14,14 +14,14 @@ use shoal_shm::sync::{fence, AtomicU64, Ordering};
 use shoal_shm::unread;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
-/// For fewer slots than this, a scan for each is cheaper than an index, and allocates nothing.
-const INDEX_FROM: usize = 64;
+/// For fewer slots than this, a search for each is cheaper than a snapshot, and allocates nothing.
+const SNAPSHOT_FROM: usize = 64;
 
 /// Where to find the peers of a slot.
 pub(crate) struct Search<'a> {
     pub(crate) graph: Graph<'a>,
-    /// The endpoints that existed when the search began. Without an index, each call scans the current directory.
-    index: Option<Index>,
+    /// The endpoints that existed when the search began. Without a snapshot, each call searches the current graph.
+    snapshot: Option<Snapshot>,
 }
 
 /// A topic's hash, and a kind of endpoint.
@@ -44,9 +44,9 @@ pub(crate) enum Times {
     Any,
 }
 
-/// A snapshot of the directory, as two lists that are sorted by topic and kind.
+/// A copy of the directory, as two lists that are sorted by topic and kind.
 #[derive(Default)]
-struct Index {
+struct Snapshot {
     /// The slots of live contexts.
     slots: Vec<(Key, u32)>,
     /// The CLOSED slots, each once for each kind of [`Times`].
@@ -68,25 +68,26 @@ pub(crate) fn load_sent(word: &AtomicU64) -> u64 {
 impl<'a> Search<'a> {
     /// A search for the peers of one slot.
     pub(crate) fn directory(graph: Graph<'a>) -> Self {
-        Self { graph, index: None }
+        Self { graph, snapshot: None }
     }
 
-    /// Chooses the cheaper search for the peers of `count` slots. An endpoint that is missing from an index has joined
+    /// Chooses the cheaper search for the peers of `count` slots. An endpoint that is missing from a snapshot has joined
     /// after this call. That endpoint sees whatever the caller stored before the call, so it needs no wake-up.
     pub(crate) fn for_slots(graph: Graph<'a>, count: usize) -> Self {
         let mut search = Self::directory(graph);
-        if count >= INDEX_FROM {
-            search.index = Some(search.read_index());
+        if count >= SNAPSHOT_FROM {
+            search.snapshot = Some(search.read_snapshot());
         }
         search
     }
 
-    fn read_index(&self) -> Index {
+    fn read_snapshot(&self) -> Snapshot {
         // ORDERING(registry.interest): the caller's changes are stored, then comes the fence, then the directory is
         // read; pairs with the fence in `announce` of an endpoint that joins.
         fence(Ordering::SeqCst);
         count_words(self.graph.map.slots());
-        let mut index = Index { newcomers: Followers::of(self.graph).classes_of_newcomers(), ..Index::default() };
+        let mut snapshot =
+            Snapshot { newcomers: Followers::of(self.graph).classes_of_newcomers(), ..Snapshot::default() };
         for slot in 0..self.graph.map.slots() as u32 {
             let Some(word) = self.graph.word(slot).filter(|word| word.is_readable()) else { continue };
             let Some(kind) = word.kind() else { continue };
@@ -94,30 +95,27 @@ impl<'a> Search<'a> {
             if word.state() == Some(SlotState::Closed) {
                 let slot = SlotId { index: slot, incarnation: word.incarnation() };
                 for times in [Times::Same, Times::Any] {
-                    index.closed.push((key(word.topic(), kind), self.rank(slot, kind, hot, times)));
+                    snapshot.closed.push((key(word.topic(), kind), self.rank(slot, kind, hot, times)));
                 }
             } else if self.graph.is_live_entry(hot.owner().0, hot.ctx_id()) {
-                index.slots.push((key(word.topic(), kind), slot));
+                snapshot.slots.push((key(word.topic(), kind), slot));
             }
         }
-        index.slots.sort_unstable();
-        index.closed.sort_unstable();
-        index
+        snapshot.slots.sort_unstable();
+        snapshot.closed.sort_unstable();
+        snapshot
     }
 
     /// Like [`for_each_matching`](Graph::for_each_matching). This search may leave out slots that are CLOSED or whose
     /// context is not live.
     pub(crate) fn for_each_peer(&self, kind: Kind, topic: TopicHash, match_key: u64, f: &mut dyn FnMut(Found<'_>)) {
-        match &self.index {
-            None if self.never_had(kind, topic) => {}
-            None => self.graph.for_each_matching(&[kind], topic, match_key, f),
-            Some(Index { slots, .. }) => {
+        match &self.snapshot {
+            None => self.graph.for_each_matching(kind, topic, match_key, f),
+            Some(Snapshot { slots, .. }) => {
                 let wanted = key(topic, kind);
                 let from = &slots[slots.partition_point(|(key, _)| *key < wanted)..];
                 let peers = from.iter().take_while(|(key, _)| *key == wanted).map(|(_, slot)| *slot as usize);
-                for (slot, cell) in self.graph.map.cells(peers) {
-                    self.graph.visit(slot as u32, cell, &[kind], topic, match_key, f);
-                }
+                self.graph.visit_each(self.graph.map.cells(peers), kind, topic, match_key, f);
             }
         }
     }
@@ -125,21 +123,11 @@ impl<'a> Search<'a> {
     /// Whether a follower may still have to subscribe to the publisher in this slot. Call this before searching for the
     /// publisher's subscriptions.
     pub(crate) fn is_newcomer(&self, slot: u32) -> bool {
-        let classes = match &self.index {
+        let classes = match &self.snapshot {
             None => Followers::of(self.graph).classes_of_newcomers(),
-            Some(index) => index.newcomers,
+            Some(snapshot) => snapshot.newcomers,
         };
         classes & unread::class_of(slot) != 0
-    }
-
-    /// Whether no endpoint has ever joined on this side (writers or readers) of the topic's hash bucket. Each endpoint
-    /// increments that side's generation counter before it reads anything of its peers.
-    fn never_had(&self, kind: Kind, topic: TopicHash) -> bool {
-        match kind.side() {
-            Side::DataWriter => self.graph.map.writers_gen(topic).load(Ordering::Relaxed) == 0,
-            Side::DataReader => self.graph.map.readers_gen(topic).load(Ordering::Relaxed) == 0,
-            Side::Neither => false,
-        }
     }
 
     /// How many closed data writers of the same topic and [group](Rank::group) have newer samples than this one.
@@ -148,10 +136,10 @@ impl<'a> Search<'a> {
         let topic = word.topic();
         let mine = self.rank(SlotId { index: slot, incarnation: word.incarnation() }, kind, hot, times);
         let last = Rank { last_sent: u64::MAX, closed_at: u64::MAX, ..mine };
-        match &self.index {
+        match &self.snapshot {
             None => {
                 let mut later = 0;
-                self.graph.for_each_matching(&[kind], topic, hot.match_key(), &mut |f| {
+                self.graph.for_each_matching(kind, topic, hot.match_key(), &mut |f| {
                     if f.state == SlotState::Closed {
                         let other = self.rank(f.slot, kind, f.hot, times);
                         later += usize::from(mine < other && other <= last);
@@ -159,7 +147,7 @@ impl<'a> Search<'a> {
                 });
                 later
             }
-            Some(Index { closed, .. }) => {
+            Some(Snapshot { closed, .. }) => {
                 let up_to = |rank| closed.partition_point(|entry| *entry <= (key(topic, kind), rank));
                 up_to(last) - up_to(mine)
             }

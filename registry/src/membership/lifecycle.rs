@@ -93,7 +93,7 @@ impl Registry {
             let Some(word) = self.graph().word(index).filter(|word| word.is_readable()) else { continue };
             if word.kind().is_some_and(|kind| kind.side() == Side::DataReader) && self.owns(index) {
                 // ORDERING(registry.generation): a data writer that sees the new generation sees the bit.
-                tell([self.map.readers_gen(word.topic())]);
+                tell(self.map.readers_gen(word.topic()));
             }
         }
     }
@@ -127,12 +127,6 @@ impl Registry {
     /// Checks for dead contexts and reaps them, unless a process of the domain did so within the last 100 ms. Never
     /// waits for another process.
     pub fn sweep(&self) {
-        self.sweep_if(|| true);
-    }
-
-    /// Like [`sweep`](Registry::sweep), but leaves a due sweep to other processes if `may_sweep` returns false. This
-    /// function then returns false too, and the registry may still show contexts that died long ago.
-    pub fn sweep_if(&self, may_sweep: impl FnOnce() -> bool) -> bool {
         let now = Deadline::now().nanos() / 1_000_000;
         let stamp = self.map.header().last_sweep();
         let last = stamp.load(Ordering::Relaxed);
@@ -140,13 +134,9 @@ impl Registry {
         // So compare the absolute difference: such a process then sweeps too often instead of too rarely.
         if now.abs_diff(last) < SWEEP_INTERVAL || self.is_forked() {
             FileCheck::of(self).heed_alert();
-            return true;
-        }
-        let may = may_sweep();
-        if may && stamp.compare_exchange(last, now, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
+        } else if stamp.compare_exchange(last, now, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
             self.sweep_now();
         }
-        may
     }
 
     /// Like [`sweep`](Registry::sweep), but ignores the interval. A sweep takes one system call per context.

@@ -43,7 +43,6 @@ impl<'a> Lingering<'a> {
     /// Like [`is_drained`](Self::is_drained), for a slot whose directory word (state, kind and topic hash) the caller
     /// has just read.
     pub(crate) fn is_unwanted(&self, index: u32, word: Word) -> bool {
-        // Listing the followers would take a scan of the directory for each data writer.
         if self.graph.map.hot(index).is_some_and(|hot| self.awaits_follower(index, word, hot)) {
             return false;
         }

@@ -77,11 +77,7 @@ impl<'a> Followers<'a> {
     }
 
     fn for_each_slot(self, name: &str, f: &mut dyn FnMut(&Found<'_>)) {
-        let name = TopicHash::of(name);
-        if self.graph.readers_generation(name) == 0 {
-            return;
-        }
-        self.graph.for_each_matching(&[Kind::Subscription], name, 0, &mut |found| {
+        self.graph.for_each_matching(Kind::Subscription, TopicHash::of(name), 0, &mut |found| {
             if self.graph.has_owner(&found) && !self.graph.has_shut_down(found.hot) {
                 f(&found);
             }

@@ -9,10 +9,10 @@
 //! endpoint is woken only for changes that concern it: thousands of endpoints that only want to hear of mismatches
 //! sleep through every other join.
 
-use crate::graph::entity::{Kind, Side, SlotId};
+use crate::graph::entity::{Kind, SlotId};
 use crate::graph::lookup::Graph;
 use crate::layout::bitmap;
-use crate::layout::{HotCell, SlotState, Word};
+use crate::layout::{generation_index, HotCell, SlotState, Word};
 use crate::matching::hash::TopicHash;
 use crate::matching::peer_search::Search;
 use crate::matching::qos::qos_compatible;
@@ -33,32 +33,38 @@ impl<'a> Announcer<'a> {
     }
 
     /// Increments the generations for a slot of this kind and topic, and wakes the contexts that watch the graph.
-    pub(crate) fn announce(self, kind: Kind, topic: TopicHash) {
-        let of_topic = match kind.side() {
-            Side::DataWriter => Some(self.graph.map.writers_gen(topic)),
-            Side::DataReader => Some(self.graph.map.readers_gen(topic)),
-            Side::Neither => None,
-        };
+    /// `new_slot` is the slot's index if it has just become visible.
+    pub(crate) fn announce(self, kind: Kind, topic: TopicHash, new_slot: Option<u32>) {
         // ORDERING(registry.watch): the generations are incremented, then comes the fence, then the bitmap and the
         // wake-up requests are read; pairs with `watch_graph` and `want`. The same fence is between a joiner's
         // registration and its load of the heads, where it pairs with the fence that a publisher executes after its
         // commit.
-        tell(of_topic.into_iter().chain([self.graph.map.header().graph_generation()]));
+        self.tell_peers(kind, topic, new_slot);
+        tell(self.graph.map.header().graph_generation());
         self.wake_watchers();
+    }
+
+    /// Increments the generation of an endpoint, so that its peers search the topic again. Wakes nobody.
+    pub(crate) fn tell_peers(self, kind: Kind, topic: TopicHash, new_slot: Option<u32>) {
+        if let Some(list) = generation_index(kind, topic) {
+            // ORDERING(registry.generation): Release; a peer that sees the new generation sees what has changed.
+            let before = tell(&self.graph.map.generations()[list]);
+            self.graph.index.record_own_change(list, before, new_slot);
+        }
     }
 
     /// Announces a change of the graph for a slot of this context, after data of that slot has changed outside the
     /// registry.
     pub fn tell_graph(self, s: SlotId) {
         if let Some((word, kind)) = self.graph.word(s.index).and_then(|word| Some((word, word.kind()?))) {
-            self.announce(kind, word.topic());
+            self.announce(kind, word.topic(), None);
         }
     }
 
     /// Announces that this slot has entered or left the graph, and wakes the interested peers.
     pub(crate) fn announce_slot(self, search: &Search<'_>, index: u32, word: Word) {
         if let Some(kind) = word.kind() {
-            self.announce(kind, word.topic());
+            self.announce(kind, word.topic(), None);
             self.wake_interested(search, index, word);
         }
     }
@@ -111,7 +117,7 @@ impl<'a> Announcer<'a> {
         // ORDERING(registry.interest): the change is stored, then comes the fence, then the peers' wake-up requests are
         // read; pairs with the fence in `want`.
         fence(Ordering::SeqCst);
-        self.graph.for_each_matching(&[peers], word.topic(), hot.match_key(), &mut |peer| {
+        self.graph.for_each_matching(peers, word.topic(), hot.match_key(), &mut |peer| {
             if peer.hot.qos().interest().meets(Interest::MATCHED) {
                 if let Some(doorbell) = self.graph.doorbell_of(peer.hot.owner().0) {
                     doorbell.wake_after_fence();

@@ -12,6 +12,7 @@ use shoal_shm::sync::{fence, AtomicU64, Ordering};
 pub(crate) trait Strength {
     // ORDERING(registry.generation): the Release half of the increment pairs with the Acquire load of the generation.
     // A process that sees the new generation also sees the change to the registry's table of nodes and endpoints.
+    // ORDERING(registry.index): it also pairs with the loads of a rebuild of the index.
     const GENERATION: Ordering = Ordering::AcqRel;
 
     /// The fence between setting the bit and reading the generation.
@@ -47,18 +48,17 @@ fn ask_with<S: Strength>(word: &AtomicU64, bits: u64) {
     S::asked();
 }
 
-/// Increments the generations of what has changed. The caller must then read the request bits, for which relaxed loads
-/// are enough.
+/// Increments the generation of what has changed, and returns its previous value. The caller must then read the request
+/// bits, for which relaxed loads are enough.
 #[inline]
-pub(crate) fn tell<'a>(generations: impl IntoIterator<Item = &'a AtomicU64>) {
-    tell_with::<Full>(generations);
+pub(crate) fn tell(generation: &AtomicU64) -> u64 {
+    tell_with::<Full>(generation)
 }
 
-fn tell_with<'a, S: Strength>(generations: impl IntoIterator<Item = &'a AtomicU64>) {
-    for generation in generations {
-        generation.fetch_add(1, S::GENERATION);
-    }
+fn tell_with<S: Strength>(generation: &AtomicU64) -> u64 {
+    let before = generation.fetch_add(1, S::GENERATION);
     S::moved();
+    before
 }
 
 #[cfg(test)]
@@ -83,7 +83,7 @@ mod models {
         let theirs = scene.clone();
         let changer = thread::spawn(move || {
             theirs.change.store(1, Ordering::Relaxed);
-            tell_with::<S>([&theirs.generation]);
+            tell_with::<S>(&theirs.generation);
             theirs.requests.load(Ordering::Relaxed) != 0
         });
         ask_with::<S>(&scene.requests, 4);

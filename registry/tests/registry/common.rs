@@ -70,6 +70,6 @@ pub fn key(name: &str) -> u64 {
 /// The slots that a search finds on a topic, with their states. It finds CLOSED slots too.
 pub fn found(r: &Registry, kind: Kind, name: &str) -> Vec<(SlotId, shoal_registry::SlotState)> {
     let mut out = Vec::new();
-    r.graph().for_each_matching(&[kind], TopicHash::of(name), key(name), &mut |f| out.push((f.slot, f.state)));
+    r.graph().for_each_matching(kind, TopicHash::of(name), key(name), &mut |f| out.push((f.slot, f.state)));
     out
 }

@@ -63,10 +63,10 @@ fn use_everything(r: &Registry, s: SlotId) {
         assert!(d.name.len() < 256 && d.type_name.len() < 256);
     }
     for kind in KINDS {
-        r.graph().for_each_matching(&[kind], t, 0, &mut |f| {
+        r.graph().for_each_matching(kind, t, 0, &mut |f| {
             let _ = (f.hot.owner(), f.hot.qos().depth());
         });
-        r.graph().for_each_matching(&[kind], t, 1, &mut |f| {
+        r.graph().for_each_matching(kind, t, 1, &mut |f| {
             let _ = f.hot.match_key();
         });
     }

@@ -86,11 +86,21 @@ fn a_scan_asks_for_kind_topic_and_match_key() {
     let o = a.slots().claim(&other).expect("claim");
     assert_eq!(found(&a, Kind::Publisher, "/t"), [(s, SlotState::Live)]);
     let mut any = Vec::new();
-    a.graph().for_each_matching(&[Kind::Publisher], TopicHash::of("/t"), 0, &mut |f| any.push(f.slot));
+    a.graph().for_each_matching(Kind::Publisher, TopicHash::of("/t"), 0, &mut |f| any.push(f.slot));
     assert_eq!(any, [s, o], "key 0 asks for any type");
-    let mut both = 0;
-    a.graph().for_each_matching(&[Kind::Publisher, Kind::Subscription], TopicHash::of("/t"), 0, &mut |_| both += 1);
-    assert_eq!(both, 3);
+    assert_eq!(found(&a, Kind::Subscription, "/t").len(), 1);
+}
+
+#[test]
+fn a_search_finds_a_topic_with_more_endpoints_than_a_list_of_the_index_holds() {
+    let root = Root::new();
+    let (a, b) = (root.join(), root.join());
+    for n in 1..=1030 {
+        enter(&a, Kind::Publisher, "/t", n);
+        if n > 1020 {
+            assert_eq!([&a, &b].map(|r| found(r, Kind::Publisher, "/t").len()), [n as usize; 2]);
+        }
+    }
 }
 
 #[test]

@@ -146,7 +146,7 @@ impl World {
         for topic in TOPICS {
             for kind in KINDS {
                 let mut scan = Vec::new();
-                r.graph().for_each_matching(&[kind], TopicHash::of(topic), 0, &mut |f| {
+                r.graph().for_each_matching(kind, TopicHash::of(topic), 0, &mut |f| {
                     scan.push((f.slot.index, f.slot.incarnation, f.state));
                 });
                 let is_it = |e: &Entry| e.kind == kind && e.topic == topic;

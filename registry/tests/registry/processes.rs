@@ -4,7 +4,7 @@ use crate::common::*;
 use crate::roles::*;
 use shoal_registry::*;
 use shoal_shm::doorbell::DoorbellId;
-use shoal_test_support::{may, mount, privileged, sized, through, Process, Right, Rng};
+use shoal_test_support::{may, mount, privileged, rounds, sized, through, Process, Right, Rng};
 use std::path::Path;
 use std::process::Stdio;
 use std::sync::atomic::Ordering::SeqCst;
@@ -69,6 +69,49 @@ fn churning_processes_killed_at_random_never_wipe_each_other() {
     let dir = r.dir().path().to_owned();
     drop(r);
     assert!(!dir.exists());
+}
+
+/// Checks that a search finds each endpoint that is in the graph before and after it. Returns how many those were.
+fn check_searches(r: &Registry) -> usize {
+    let mut endpoints = r.graph().snapshot();
+    endpoints.retain(|endpoint| endpoint.state == SlotState::Live);
+    let stays_and_is_found = |endpoint: &&Detail| {
+        let is_found = found(r, endpoint.kind, &endpoint.name).iter().any(|(slot, _)| *slot == endpoint.slot);
+        let stays = r.graph().slot_state(endpoint.slot) == Some(SlotState::Live);
+        assert!(is_found || !stays, "the search misses {endpoint:?}");
+        stays
+    };
+    endpoints.iter().filter(stays_and_is_found).count()
+}
+
+#[test]
+fn no_search_misses_an_endpoint_while_processes_change_the_graph_and_are_killed() {
+    let root = Root::new();
+    let r = root.join();
+    let kills = rounds(sized(10, 100));
+    let kill_and_search = |seed| {
+        let mut rng = Rng::with_seed(seed);
+        let mut checked = 0;
+        for _ in 0..kills / 2 {
+            watchdog(120);
+            let mut peer = start_peer(&root, "endpoints");
+            assert_eq!(peer.hear().as_deref(), Some("ready"));
+            let own = enter(&r, Kind::Publisher, TOPICS[rng.usize(..TOPICS.len())], 1);
+            check_searches(&r);
+            peer.kill();
+            checked += check_searches(&r);
+            r.slots().withdraw(own);
+            r.sweep_now();
+        }
+        checked
+    };
+    // Two threads share the context's index.
+    let checked = std::thread::scope(|scope| {
+        let other = scope.spawn(|| kill_and_search(1));
+        kill_and_search(2) + other.join().expect("no search has missed")
+    });
+    println!("{kills} kills, {checked} endpoints found after them");
+    assert!(checked as u64 >= kills);
 }
 
 #[test]

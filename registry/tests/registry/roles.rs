@@ -4,7 +4,8 @@ use crate::common::*;
 use shoal_registry::*;
 use shoal_shm::lock::LockFile;
 use shoal_shm::segment::{DomainDir, Segment};
-use shoal_test_support::{listen, parameter, role, say, Process};
+use shoal_test_support::{listen, parameter, role, say, Process, Rng};
+use std::collections::VecDeque;
 use std::io::{Read, Write};
 use std::os::unix::net::UnixStream;
 use std::path::{Path, PathBuf};
@@ -31,6 +32,7 @@ fn child() {
     let (role, root): (String, PathBuf) = (parameter(ROLE), parameter(ROOT));
     match role.as_str() {
         "churn" => churn(&root),
+        "endpoints" => replace_endpoints(&root),
         "live" => live(&root),
         "talk" => talk(&root),
         "fork" => fork(&root),
@@ -90,6 +92,22 @@ fn churn(root: &Path) {
         rounds += 1;
     }
     say(rounds);
+}
+
+/// The topics of the role `endpoints`.
+pub const TOPICS: [&str; 4] = ["/a", "/b", "/c", "/d"];
+
+/// Replaces its oldest endpoint by one of a random kind and topic, until it is killed.
+fn replace_endpoints(root: &Path) {
+    let r = Registry::join(&options(root)).expect("join");
+    let mut rng = Rng::with_seed(std::process::id().into());
+    let mut enter_any = || enter(&r, Kind::ALL[rng.usize(1..5)], TOPICS[rng.usize(..TOPICS.len())], 1);
+    let mut slots: VecDeque<_> = (0..40).map(|_| enter_any()).collect();
+    say("ready");
+    while let Some(oldest) = slots.pop_front() {
+        r.slots().withdraw(oldest);
+        slots.push_back(enter_any());
+    }
 }
 
 /// Creates one entity of each kind and a file, and stays until it is killed.

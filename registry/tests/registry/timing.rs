@@ -44,7 +44,7 @@ fn two_hundred_contexts_with_twelve_endpoints() {
         timed("scan of a topic with 200 matches", 100, || {
             for _ in 0..100 {
                 let t = TopicHash::of("/shared0");
-                all[0].graph().for_each_matching(&[Kind::Publisher], t, key("/shared0"), &mut |_| hits += 1);
+                all[0].graph().for_each_matching(Kind::Publisher, t, key("/shared0"), &mut |_| hits += 1);
             }
         });
         assert_eq!(hits, 100 * CONTEXTS);
@@ -64,7 +64,7 @@ fn a_scan_over_twenty_thousand_slots() {
     let mut hits = 0;
     let scan = |hits: &mut u32| {
         let start = Instant::now();
-        r.graph().for_each_matching(&[Kind::Publisher], TopicHash::of("/t77"), key("/t77"), &mut |_| *hits += 1);
+        r.graph().for_each_matching(Kind::Publisher, TopicHash::of("/t77"), key("/t77"), &mut |_| *hits += 1);
         start.elapsed()
     };
     let best = (0..100).map(|_| scan(&mut hits)).min();

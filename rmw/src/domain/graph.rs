@@ -1,13 +1,10 @@
 //! Graph queries: what the registry holds, in the form in which ROS asks for it.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use shoal_registry::{Detail, Gid, Kind, Qos, SlotId, SlotState, TypeHash};
-use shoal_shm::background::is_real_time;
 
 use crate::domain::context::Context;
-use crate::domain::matching::rules::{offer_is_enough, requested_is_met, Channel};
 use crate::values::error::{Error, Result};
 
 /// A node in the graph.
@@ -146,42 +143,20 @@ pub fn endpoints(context: &Context, kind: Kind, topic: &str) -> Result<Vec<Endpo
     Ok(described.collect())
 }
 
-/// The live entities of one kind and name. Of every other entity, this reads only the one word with its state and kind.
+/// The live entities of one kind and name.
 fn named(context: &Context, kind: Kind, name: &str) -> Result<Vec<Detail>> {
     context.check()?;
     let registry = context.registry();
     registry.sweep();
     context.collect_drained();
     let mut slots = Vec::new();
-    registry.graph().for_each_matching(&[kind], shoal_registry::TopicHash::of(name), 0, &mut |found| {
+    registry.graph().for_each_matching(kind, shoal_registry::TopicHash::of(name), 0, &mut |found| {
         if found.state == SlotState::Live && registry.graph().has_owner(&found) {
             slots.push(found.slot);
         }
     });
     let entries = slots.into_iter().filter_map(|slot| registry.graph().detail(slot));
     Ok(entries.filter(|entry| entry.name == name).collect())
-}
-
-/// Number of live endpoints of `kind` that match an endpoint with this channel (the hashes of its name and type) and
-/// QoS profile. Allocates nothing: the conformance suite requires that of the `rmw_*` functions that call this one.
-pub(crate) fn matched(context: &Arc<Context>, kind: Kind, channel: Channel, own: &Qos) -> Result<usize> {
-    context.check()?;
-    let registry = context.registry();
-    // A real-time thread does not sweep (remove the entities of killed processes): with intra-process communication
-    // rclcpp calls this in each publish, and a sweep takes milliseconds.
-    let is_swept = registry.sweep_if(|| !is_real_time());
-    let mut count = 0;
-    registry.graph().for_each_matching(&[kind], channel.topic, channel.match_key, &mut |found| {
-        let is_match = || match kind {
-            Kind::Publisher | Kind::Client => offer_is_enough(registry, found.slot, found.hot, own),
-            Kind::Node | Kind::Subscription | Kind::Service => requested_is_met(registry, own, found.slot, found.hot),
-        };
-        let is_alive = || is_swept || registry.context_alive(found.hot.owner().0, found.hot.ctx_id());
-        count += usize::from(
-            found.state == SlotState::Live && registry.graph().has_owner(&found) && is_match() && is_alive(),
-        );
-    });
-    Ok(count)
 }
 
 fn collect(entries: impl Iterator<Item = Detail>) -> NamesAndTypes {

@@ -8,7 +8,7 @@ use shoal_shm::doorbell::DoorbellId;
 use crate::domain::callbacks::interface::{Callback, CallbackKind};
 use crate::domain::callbacks::user_callback::Watch;
 use crate::domain::context::Context;
-use crate::domain::graph;
+use crate::domain::matching::count::MatchCount;
 use crate::domain::matching::rules::FLAG_IGNORE_LOCAL;
 use crate::entities::endpoint::{enter_as, Entry};
 use crate::entities::events::callbacks::EventCallbacks;
@@ -76,6 +76,7 @@ pub struct Subscription {
     data_reader: DataReader,
     gid: Gid,
     events: Arc<Events>,
+    matches: MatchCount,
     // Keeps the node in the graph as long as its subscription exists.
     _node: Arc<Node>,
 }
@@ -163,6 +164,7 @@ impl Subscription {
             gid,
             events: Events::of_subscription(topic, &data_reader),
             data_reader,
+            matches: MatchCount::default(),
             _node: node.clone(),
         });
         if has_filter {
@@ -365,6 +367,11 @@ impl Subscription {
     /// # Errors
     /// The context was shut down or belongs to a parent process.
     pub fn matched_publishers(&self) -> Result<usize> {
-        graph::matched(self.data_reader.context(), Kind::Publisher, self.data_reader.channel(), self.data_reader.qos())
+        self.matches.get(
+            self.data_reader.context(),
+            Kind::Publisher,
+            self.data_reader.channel(),
+            self.data_reader.qos(),
+        )
     }
 }

@@ -266,27 +266,22 @@ impl ResponseReader {
     fn scan(&mut self, registry: &Registry) {
         // The services that were found move to the front, so that a scan allocates nothing.
         let (services, mut count) = (&mut self.services, 0);
-        registry.graph().for_each_matching(
-            &[Kind::Service],
-            self.channel.topic,
-            self.channel.match_key,
-            &mut |found| {
-                let at = services.iter().position(|service| service.slot.id == found.slot).unwrap_or_else(|| {
-                    let (context, views) = (found.hot.owner().0, PeerViews::new(found.hot.ctx_id()));
-                    services.push(KnownService {
-                        slot: KnownSlot::new(found.slot),
-                        context,
-                        views,
-                        hint: 0,
-                        watermark: 0,
-                        counted: 0,
-                    });
-                    services.len() - 1
+        registry.graph().for_each_matching(Kind::Service, self.channel.topic, self.channel.match_key, &mut |found| {
+            let at = services.iter().position(|service| service.slot.id == found.slot).unwrap_or_else(|| {
+                let (context, views) = (found.hot.owner().0, PeerViews::new(found.hot.ctx_id()));
+                services.push(KnownService {
+                    slot: KnownSlot::new(found.slot),
+                    context,
+                    views,
+                    hint: 0,
+                    watermark: 0,
+                    counted: 0,
                 });
-                services.swap(count, at);
-                count += 1;
-            },
-        );
+                services.len() - 1
+            });
+            services.swap(count, at);
+            count += 1;
+        });
         services.truncate(count);
         self.count_dropped(registry);
     }

@@ -173,8 +173,7 @@ impl Readers {
     #[inline(always)]
     fn refresh(&mut self, registry: &Registry, info: &WriterInfo, now: u64) {
         if self.generation != Some(now) {
-            // At generation 0 the topic never had a reader, so skip the scan. A scan for each of many publishers would
-            // take quadratic time.
+            // At generation 0 the topic never had a reader, so the lists need no memory yet.
             if now != 0 || self.generation.is_some() {
                 self.refresh_slow(registry, info);
             }
@@ -187,7 +186,7 @@ impl Readers {
         std::mem::swap(&mut self.list, &mut self.earlier);
         self.earlier.sort_unstable_by_key(|reader| reader.slot.index);
         let Channel { topic, match_key } = info.channel;
-        registry.graph().for_each_matching(&[info.readers], topic, match_key, &mut |found| {
+        registry.graph().for_each_matching(info.readers, topic, match_key, &mut |found| {
             if is_matched(registry, info, &found) {
                 let reader = self.reader(registry, info, &found);
                 self.list.push(reader);

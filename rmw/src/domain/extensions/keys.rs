@@ -68,7 +68,7 @@ impl Context {
         if self.is_usable() {
             let key = match_key(topic, &ty.name, &ty.hash);
             for (rank, kind) in [Kind::Publisher, Kind::Subscription].into_iter().enumerate() {
-                self.registry().graph().for_each_matching(&[kind], TopicHash::of(topic), key, &mut |found| {
+                self.registry().graph().for_each_matching(kind, TopicHash::of(topic), key, &mut |found| {
                     contexts.insert((rank, found.hot.ctx_id()));
                 });
             }

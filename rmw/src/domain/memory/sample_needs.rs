@@ -124,7 +124,7 @@ impl<'a> SampleNeeds<'a> {
         self.registry.graph().readers_after_commit(topic);
         let (mut has_remote, mut is_remote_behind) = (false, false);
         let mut has_readers = false;
-        self.registry.graph().for_each_matching(&[readers], topic, cell.match_key(), &mut |reader| {
+        self.registry.graph().for_each_matching(readers, topic, cell.match_key(), &mut |reader| {
             if self.registry.graph().has_shut_down(reader.hot) {
                 return;
             }

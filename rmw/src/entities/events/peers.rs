@@ -143,7 +143,7 @@ impl PeerEvents {
             Kind::Publisher => Kind::Subscription,
             _ => Kind::Publisher,
         };
-        endpoint.registry.graph().for_each_matching(&[peers], endpoint.channel.topic, 0, &mut |found| {
+        endpoint.registry.graph().for_each_matching(peers, endpoint.channel.topic, 0, &mut |found| {
             if found.state != SlotState::Live {
                 return;
             }

@@ -50,8 +50,8 @@ fn read_everything(registry: &Registry, input: &mut Input<'_>) {
         let slot = SlotId { index: detail.slot.index, incarnation: detail.slot.incarnation.wrapping_add(1) };
         assert!(registry.graph().detail(slot).is_none_or(|other| other.slot == slot));
     }
-    for key in [0, 1, input.word()] {
-        registry.graph().for_each_matching(&KINDS, topic, key, &mut |found| {
+    for (key, kind) in [0, 1, input.word()].into_iter().flat_map(|key| KINDS.map(|kind| (key, kind))) {
+        registry.graph().for_each_matching(kind, topic, key, &mut |found| {
             touch(found.hot);
             registry.graph().qos_of(found.slot);
             registry.lingering(1).is_drained(found.slot);

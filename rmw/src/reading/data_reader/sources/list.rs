@@ -130,10 +130,10 @@ impl SourceList {
             }
         };
         let registry = setup.context.registry();
-        let (kinds, Channel { topic, match_key }) = ([setup.data_writers], setup.channel);
+        let Channel { topic, match_key } = setup.channel;
         match classes {
-            ALL_CLASSES => registry.graph().for_each_matching(&kinds, topic, match_key, visit),
-            some => registry.graph().for_each_in_classes(some, &kinds, topic, match_key, visit),
+            ALL_CLASSES => registry.graph().for_each_matching(setup.data_writers, topic, match_key, visit),
+            some => registry.graph().for_each_in_classes(some, setup.data_writers, topic, match_key, visit),
         }
         if let Some(dropped) = registry.own(setup.slot).dropped().filter(|_| result.has_new) {
             dropped.note_found(mono_ns());

@@ -1,0 +1,73 @@
+//! The number of matched peers of a publisher or subscription. Many nodes ask for it before each publish.
+
+use shoal_registry::{Kind, Qos, Registry, SlotState};
+use shoal_shm::background::is_real_time;
+use shoal_shm::futex::coarse_monotonic_nanos;
+use shoal_shm::sync::{AtomicU64, Ordering};
+
+use crate::domain::context::Context;
+use crate::domain::matching::rules::{offer_is_enough, requested_is_met, Channel};
+use crate::values::error::Result;
+
+/// A killed peer changes no generation. So a count is valid only within one period of this many nanoseconds (67 ms).
+const PERIOD: u64 = 1 << 26;
+
+const COUNT_BITS: u32 = 17;
+const PERIOD_BITS: u32 = 23;
+
+/// The last count, with the generation of the peers and the period in which it was made.
+///
+/// From the low bit up: `count:17 | period:23 | generation:24`. All three are in one word, so threads need no lock and
+/// no memory order to share it.
+#[derive(Default)]
+pub(crate) struct MatchCount(AtomicU64);
+
+impl MatchCount {
+    /// The number of live endpoints of the kind `peers` that match an endpoint with this channel and QoS profile.
+    /// Allocates nothing: the conformance suite requires that of the `rmw_*` functions that call this one.
+    #[inline]
+    pub(crate) fn get(&self, context: &Context, peers: Kind, channel: Channel, own: &Qos) -> Result<usize> {
+        context.check()?;
+        let registry = context.registry();
+        // The generation is read first, so that the next call sees a change that happens during the search.
+        let generation = match peers {
+            Kind::Publisher => registry.graph().writers_generation(channel.topic),
+            _ => registry.graph().readers_generation(channel.topic),
+        };
+        let period = coarse_monotonic_nanos() as u64 / PERIOD % (1 << PERIOD_BITS);
+        let key = generation << (PERIOD_BITS + COUNT_BITS) | period << COUNT_BITS;
+        let cached = self.0.load(Ordering::Relaxed);
+        if cached >> COUNT_BITS == key >> COUNT_BITS {
+            return Ok((cached - key) as usize);
+        }
+        let count = count_live_peers(registry, peers, channel, own);
+        self.0.store(key | count as u64, Ordering::Relaxed);
+        Ok(count)
+    }
+}
+
+/// Asks the kernel only about the processes of the matched peers, so the size of the domain does not matter.
+#[cold]
+fn count_live_peers(registry: &Registry, peers: Kind, channel: Channel, own: &Qos) -> usize {
+    let mut count = 0;
+    let mut has_dead_peer = false;
+    registry.graph().for_each_matching(peers, channel.topic, channel.match_key, &mut |found| {
+        let is_match = || match peers {
+            Kind::Publisher => offer_is_enough(registry, found.slot, found.hot, own),
+            _ => requested_is_met(registry, own, found.slot, found.hot),
+        };
+        if found.state != SlotState::Live || !is_match() {
+            return;
+        }
+        if registry.context_alive(found.hot.owner().0, found.hot.ctx_id()) {
+            count += 1;
+        } else {
+            has_dead_peer = true;
+        }
+    });
+    // The clean-up after a killed process takes milliseconds, which a real-time thread does not have.
+    if has_dead_peer && !is_real_time() {
+        registry.sweep();
+    }
+    count
+}
