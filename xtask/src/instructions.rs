@@ -1,5 +1,6 @@
 //! The stage `instructions`: counts the instructions and atomic operations of one message with callgrind
-//! (tests/c/instructions.c). Unlike a time, a count does not depend on the load of the machine.
+//! (tests/c/instructions.c), and checks that no search costs much more in a large graph (tests/c/growth.c). Unlike a
+//! time, a count does not depend on the load of the machine.
 
 use crate::built::Built;
 use crate::capi::{compile_one, Domain};
@@ -9,6 +10,7 @@ use crate::logged::run_one;
 use crate::prefix::Prefix;
 use crate::run::{at, Failure};
 use crate::{env, machine, paths};
+use std::collections::BTreeMap;
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
@@ -40,6 +42,10 @@ const COUNTED_FUNCTIONS: [&str; 11] = [
     "rmw_wait",
 ];
 const ROUNDS: u64 = 100;
+/// How many processes hold 250 endpoints each, in the small graph and in the large one.
+const GRAPHS: [u32; 2] = [4, 40];
+/// How many times as many instructions a call may take in the large graph.
+const MAX_GROWTH: u64 = 2;
 const TIME_LIMIT: Duration = Duration::from_secs(300);
 
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -48,38 +54,54 @@ struct Cost {
     atomics: u64,
 }
 
-/// The count, as one job.
+/// One job counts the messages, and one the searches.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     if std::env::consts::ARCH != "x86_64" {
         return Ok(vec![Job::skip("instructions", "the limits are those of x86-64")]);
     }
     machine::ensure("valgrind", &["valgrind"])?;
     let program = compile_one(&built.prefix, built.plugin()?, "instructions.c")?;
-    Ok(vec![Job::new("instructions", move || {
+    let messages = Job::new("instructions", move || {
         let mut counts = Counts::default();
         for (workload, limit) in LIMITS {
             counts += run(&built.prefix, &program, workload, limit)?;
         }
         Ok(counts)
-    })])
+    });
+    let program = compile_one(&built.prefix, built.plugin()?, "growth.c")?;
+    Ok(vec![messages, Job::new("growth", move || compare_graphs(&built.prefix, &program))])
+}
+
+/// Runs a program under callgrind. Returns its result, and the profiles that it has left in `folder`.
+fn profile(
+    prefix: &Prefix,
+    name: &str,
+    folder: &Path,
+    add_arguments: impl FnOnce(&mut Command),
+) -> Result<(Counts, Vec<String>), Failure> {
+    let _ = std::fs::remove_dir_all(folder);
+    at(folder, std::fs::create_dir_all(folder))?;
+    let domain = Domain::new();
+    let mut callgrind = Command::new("valgrind");
+    callgrind.args(["--quiet", "--tool=callgrind", "--collect-bus=yes"]);
+    callgrind.arg(format!("--callgrind-out-file={}/callgrind.%p", folder.display()));
+    add_arguments(&mut callgrind);
+    callgrind.envs(env::variables(prefix, None)).env_remove("LD_PRELOAD").env("SHOAL_DIR", domain.path());
+    let counts = run_one(name, callgrind, TIME_LIMIT, &folder.with_extension("log"))?;
+    let mut profiles = Vec::new();
+    for entry in at(folder, std::fs::read_dir(folder))?.flatten() {
+        profiles.push(at(entry.path(), std::fs::read_to_string(entry.path()))?);
+    }
+    Ok((counts, profiles))
 }
 
 fn run(prefix: &Prefix, program: &Path, workload: &str, limit: Cost) -> Result<Counts, Failure> {
     let folder = paths::target().join("instructions").join(workload);
-    let _ = std::fs::remove_dir_all(&folder);
-    at(&folder, std::fs::create_dir_all(&folder))?;
-    let domain = Domain::new();
-    let mut callgrind = Command::new("valgrind");
-    callgrind.args(["--quiet", "--tool=callgrind", "--collect-atstart=no", "--collect-bus=yes"]);
-    callgrind.args(COUNTED_FUNCTIONS.map(|name| format!("--toggle-collect={name}")));
-    callgrind.arg(format!("--callgrind-out-file={}/callgrind.%p", folder.display()));
-    callgrind.arg(program).arg(ROUNDS.to_string()).arg(workload);
-    callgrind.envs(env::variables(prefix, None)).env_remove("LD_PRELOAD").env("SHOAL_DIR", domain.path());
-    let mut counts = run_one(workload, callgrind, TIME_LIMIT, &folder.with_extension("log"))?;
-    let mut profiles = Vec::new();
-    for entry in at(&folder, std::fs::read_dir(&folder))?.flatten() {
-        profiles.push(at(entry.path(), std::fs::read_to_string(entry.path()))?);
-    }
+    let (mut counts, profiles) = profile(prefix, workload, &folder, |callgrind| {
+        callgrind.arg("--collect-atstart=no");
+        callgrind.args(COUNTED_FUNCTIONS.map(|name| format!("--toggle-collect={name}")));
+        callgrind.arg(program).arg(ROUNDS.to_string()).arg(workload);
+    })?;
     counts += match cost_of_round(&profiles) {
         None => Counts::failure(format!("callgrind has not counted both processes (profiles: {})", folder.display())),
         Some(cost) if cost.instructions <= limit.instructions && cost.atomics <= limit.atomics => {
@@ -94,23 +116,60 @@ fn run(prefix: &Prefix, program: &Path, workload: &str, limit: Cost) -> Result<C
     Ok(counts)
 }
 
+fn compare_graphs(prefix: &Prefix, program: &Path) -> Result<Counts, Failure> {
+    let mut counts = Counts::default();
+    let mut graphs = Vec::new();
+    for processes in GRAPHS {
+        let name = format!("growth-{processes}");
+        let folder = paths::target().join("instructions").join(&name);
+        let (result, profiles) = profile(prefix, &name, &folder, |callgrind| {
+            callgrind.arg(program).arg(processes.to_string());
+        })?;
+        counts += result;
+        graphs.push(least_instructions(&profiles));
+    }
+    if graphs[0].is_empty() || !graphs[0].keys().eq(graphs[1].keys()) {
+        counts += Counts::failure("callgrind has not counted the calls in both graphs".to_owned());
+    }
+    for ((call, small), large) in graphs[0].iter().zip(graphs[1].values()) {
+        let figures = format!("{call}: {small} instructions, and {large} in a graph of ten times the size");
+        if *large <= MAX_GROWTH * small {
+            counts += Counts::pass(&figures);
+        } else {
+            counts += Counts::failure(format!("{figures}. Its profiles are in target/instructions"));
+        }
+    }
+    Ok(counts)
+}
+
+/// For each name of a profile, the fewest instructions that such a profile has.
+fn least_instructions(profiles: &[String]) -> BTreeMap<String, u64> {
+    let mut least = BTreeMap::new();
+    for (name, cost) in profiles.iter().filter_map(|profile| parse(profile)) {
+        let instructions = least.entry(name.to_owned()).or_insert(u64::MAX);
+        *instructions = cost.instructions.min(*instructions);
+    }
+    least
+}
+
 /// What one round costs the two processes together.
 fn cost_of_round(profiles: &[String]) -> Option<Cost> {
-    let sender = profiles.iter().find_map(|profile| total_in(profile, "sender"))?;
-    let receiver = profiles.iter().find_map(|profile| total_in(profile, "receiver"))?;
+    let total_of = |process| profiles.iter().filter_map(|profile| parse(profile)).find(|(name, _)| *name == process);
+    let (_, sender) = total_of("sender")?;
+    let (_, receiver) = total_of("receiver")?;
     let instructions = (sender.instructions + receiver.instructions) / ROUNDS;
     Some(Cost { instructions, atomics: (sender.atomics + receiver.atomics) / ROUNDS })
 }
 
-/// `None` if the profile is not that of `process`, or is empty.
-fn total_in(profile: &str, process: &str) -> Option<Cost> {
+/// The name that the program has given to a profile, and the profile's total. `None` if it has no name, or is empty.
+fn parse(profile: &str) -> Option<(&str, Cost)> {
     let value = |name: &str| profile.lines().find_map(|line| line.strip_prefix(name));
-    if value("desc: Trigger: Client Request: ")? != process {
-        return None;
-    }
-    let (instructions, atomics) = value("summary: ")?.split_once(' ')?;
+    let name = value("desc: Trigger: Client Request: ")?;
+    // Callgrind leaves out a last count of 0.
+    let summary = value("summary: ")?;
+    let (instructions, atomics) = summary.split_once(' ').unwrap_or((summary, "0"));
     let total = Cost { instructions: instructions.parse().ok()?, atomics: atomics.parse().ok()? };
-    (total.instructions > 0).then_some(total)
+    (total.instructions > 0).then_some((name, total))
 }
 
 #[cfg(test)]
