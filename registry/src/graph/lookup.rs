@@ -188,7 +188,7 @@ impl<'a> Graph<'a> {
         f: &mut dyn FnMut(Found<'_>),
     ) {
         let is_wanted = |w: Word| w.topic() == topic && w.kind() == Some(kind);
-        // Most slots of a topic may be of other kinds: do not touch their hot cells.
+        // Do not touch the hot cell of a slot that is not wanted.
         let read = |w: Word| is_wanted(w).then(|| self.map.hot(index)).flatten().map(|hot| (hot, hot.match_key()));
         let Some((word, (hot, key))) = seqlock::read(cell, read) else { return };
         let Some(state) = word.state() else { return };

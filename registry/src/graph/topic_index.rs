@@ -6,7 +6,7 @@
 //! # Why no search misses an endpoint
 //! 1. In every release, an endpoint first makes its slot visible, and then increments its generation. It has joined
 //!    only after that: it reads nothing of its peers before, and it sends nothing. So a search may miss an endpoint
-//!    that has not got that far, or was killed before.
+//!    that has not got that far. If its process was killed before, that still holds when a reaper announces it.
 //! 2. A rebuild first loads all generations, and then reads the directory. So a list has each slot whose increment is
 //!    part of the recorded value, unless that endpoint has left. A later increment makes the list stale.
 //! 3. A search loads the generation, and rebuilds a stale index. So it finds each endpoint whose increment it can see.

@@ -22,7 +22,8 @@ pub(crate) const MAX_SLOTS: usize = 65536;
 pub(crate) const SLOT_BATCH: usize = 64;
 /// How many buckets there are, each with two generation counters. Topics are hashed into the buckets.
 pub(crate) const BUCKETS: usize = 2048;
-pub(crate) const GENERATIONS: usize = 2 * BUCKETS;
+/// How many generation counters all buckets have together.
+pub(crate) const GENERATIONS: usize = BUCKETS * BUCKET_LEN / 8;
 /// How many hazard words a context has. Its readers announce in them the payloads that they are reading.
 pub(crate) const HAZARDS: usize = 64;
 /// How many counters the whole domain shares.

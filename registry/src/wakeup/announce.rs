@@ -35,10 +35,10 @@ impl<'a> Announcer<'a> {
     /// Increments the generations for a slot of this kind and topic, and wakes the contexts that watch the graph.
     /// `new_slot` is the slot's index if it has just become visible.
     pub(crate) fn announce(self, kind: Kind, topic: TopicHash, new_slot: Option<u32>) {
-        // ORDERING(registry.watch): the generations are incremented, then comes the fence, then the bitmap and the
-        // wake-up requests are read; pairs with `watch_graph` and `want`. The same fence is between a joiner's
-        // registration and its load of the heads, where it pairs with the fence that a publisher executes after its
-        // commit.
+        // ORDERING(registry.watch): the generations are incremented, then comes the fence of the last `tell`, then the
+        // bitmap and the wake-up requests are read; pairs with `watch_graph` and `want`. The same fence is between a
+        // joiner's registration and its load of the heads, where it pairs with the fence that a publisher executes
+        // after its commit.
         self.tell_peers(kind, topic, new_slot);
         tell(self.graph.map.header().graph_generation());
         self.wake_watchers();

@@ -9,8 +9,9 @@ use crate::domain::context::Context;
 use crate::domain::matching::rules::{offer_is_enough, requested_is_met, Channel};
 use crate::values::error::Result;
 
-/// A killed peer changes no generation. So a count is valid only within one period of this many nanoseconds (67 ms).
-const PERIOD: u64 = 1 << 26;
+/// A killed peer changes no generation. So a count is valid only within one period of this many nanoseconds (0.54 s).
+/// A sensor at 10 Hz then asks the kernel about its peers for one message in five.
+const PERIOD: u64 = 1 << 29;
 
 const COUNT_BITS: u32 = 17;
 const PERIOD_BITS: u32 = 23;
