@@ -226,6 +226,11 @@ impl<'a> Slots<'a> {
         has_dropped
     }
 
+    /// How many more closed data writers the budget allows in the domain.
+    pub fn room_for_closed(self) -> usize {
+        Budget::of_domain(&self.registry.dir).slots.saturating_sub(Ended::all(self.graph).len())
+    }
+
     /// Withdraws every slot of this context, or closes it while a reader still wants its samples. Returns how many
     /// slots stay closed.
     pub(crate) fn give_up(self) -> usize {

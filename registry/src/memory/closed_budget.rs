@@ -21,7 +21,7 @@ const SLOTS_PER_CONTEXT: usize = 4;
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Budget {
     contexts: usize,
-    slots: usize,
+    pub(crate) slots: usize,
     /// The bytes of large files, once they are reached. So the last process that stays may exceed them.
     bytes: u64,
 }

@@ -24,7 +24,7 @@ use crate::domain::memory::shares::is_short;
 const PAUSE: Duration = Duration::from_millis(250);
 
 /// A check of all closed data writers reads the whole registry. From this many on, a new one causes that check only if
-/// their number has grown by an eighth. Otherwise, destroying many publishers would take quadratic time.
+/// their number has grown by an eighth, or may exceed the budget.
 const MANY: usize = 64;
 
 /// The shared memory of a data writer.
@@ -86,8 +86,8 @@ pub(crate) struct ClosedWriters {
 #[derive(Default)]
 struct List {
     closed: Vec<Closed>,
-    /// The smallest length of `closed` since the last check of the budget.
-    checked: usize,
+    /// How many more data writers may be closed without a check of the others.
+    unchecked_left: usize,
     /// The background thread, while it runs. The thread clears this field as its last step.
     thread: Option<JoinHandle<()>>,
 }
@@ -107,17 +107,20 @@ impl ClosedWriters {
         memory.cache.shrink(0);
         let list = &mut *self.list.lock();
         let mut newest = vec![Closed { slot: Some(slot), memory }];
-        if list.checked >= MANY && list.closed.len() < list.checked + list.checked / 8 {
+        if list.unchecked_left > 0 {
+            list.unchecked_left -= 1;
             self.free(&mut newest, Unread::Keep);
             list.closed.append(&mut newest);
         } else {
             list.closed.append(&mut newest);
-            self.free_all(list, Unread::Keep);
+            self.free(&mut list.closed, Unread::Keep);
             let unread: Vec<SlotId> = list.closed.iter().filter_map(|closed| closed.slot).collect();
             if self.registry.slots().drop_excess(&unread) {
-                self.free_all(list, Unread::Keep);
+                self.free(&mut list.closed, Unread::Keep);
             }
-            list.checked = list.closed.len();
+            if list.closed.len() >= MANY {
+                list.unchecked_left = (list.closed.len() / 8).min(self.registry.slots().room_for_closed());
+            }
         }
         if list.thread.is_none() && self.has_much(list) && self.stopped.get().is_none() {
             let (builder, closed) = (thread::Builder::new().name("shoal-free".into()), self.clone());
@@ -129,7 +132,7 @@ impl ClosedWriters {
     /// Frees what no reader needs any more.
     pub(crate) fn collect(&self, unread: Unread) {
         if !self.registry.is_forked() && self.stopped.get().is_none() {
-            self.free_all(&mut self.list.lock(), unread);
+            self.free(&mut self.list.lock().closed, unread);
         }
     }
 
@@ -143,11 +146,6 @@ impl ClosedWriters {
             // If the thread panicked, the panic hook has already printed the message.
             let _ = thread.join();
         }
-    }
-
-    fn free_all(&self, list: &mut List, unread: Unread) {
-        self.free(&mut list.closed, unread);
-        list.checked = list.checked.min(list.closed.len());
     }
 
     fn free(&self, closed: &mut Vec<Closed>, unread: Unread) {
@@ -202,7 +200,7 @@ impl ClosedWriters {
             if self.stopped.get().is_some() {
                 return;
             }
-            self.free_all(list, unread);
+            self.free(&mut list.closed, unread);
             if !self.has_much(list) {
                 list.thread = None;
                 return;
