@@ -130,7 +130,8 @@ fn who_dies_entering_a_domain_leaves_a_context_and_what_it_had_claimed() {
     leaves(&["registry.join.noted"], &Seen(1, 0, vec![]), false);
     leaves(&["registry.join.claimed", "registry.join.live"], &Seen(2, 0, vec![]), false);
     leaves(&["registry.claim.claimed", "registry.claim.filled"], &Seen(2, 1, vec![]), false);
-    leaves(&["registry.claim.joining"], &Seen(2, 1, vec![(Publisher, Joining)]), true);
+    // The publisher has not incremented its topic's generation, so it has not joined.
+    leaves(&["registry.claim.joining"], &Seen(2, 1, vec![]), true);
     leaves(&["registry.publish.live"], &Seen(2, 1, vec![(Publisher, Live)]), true);
 }
 
