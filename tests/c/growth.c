@@ -22,13 +22,13 @@
 static bool is_counted;
 
 // Writes the instructions of a statement into a profile with this name.
-#define COUNT(name, statement) \
-  do { \
-    CALLGRIND_ZERO_STATS; \
-    statement; \
-    if (is_counted) { \
+#define COUNT(name, statement)       \
+  do {                               \
+    CALLGRIND_ZERO_STATS;            \
+    statement;                       \
+    if (is_counted) {                \
       CALLGRIND_DUMP_STATS_AT(name); \
-    } \
+    }                                \
   } while (0)
 
 static const rosidl_service_type_support_t * service_type(void)
