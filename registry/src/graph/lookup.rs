@@ -32,8 +32,8 @@ pub(crate) fn count_words(_words: usize) {
     WORDS_READ.set(WORDS_READ.get() + _words);
 }
 
-/// An endpoint that a search has found. Another entity may reuse its slot at any time, so compare the hot cell's `ctx_id`
-/// before using the cell later.
+/// An endpoint that a search has found. Another entity may reuse its slot at any time, so compare the hot cell's
+/// `ctx_id` before using the cell later.
 pub struct Found<'a> {
     /// The endpoint's index in the directory, and the incarnation of that slot.
     pub slot: SlotId,
@@ -124,8 +124,8 @@ impl<'a> Graph<'a> {
     }
 
     /// Calls `f` for every visible (JOINING, LIVE or CLOSED) slot of this kind and topic whose match key (a hash of
-    /// topic and type) equals `match_key` (0: any key), in the order of the slots. Does not check whether the owners are
-    /// alive. No lock is held during `f`, so a slow callback delays nobody, but it may get outdated data.
+    /// topic and type) equals `match_key` (0: any key), in the order of the slots. Does not check whether the owners
+    /// are alive. No lock is held during `f`, so a slow callback delays nobody, but it may get outdated data.
     pub fn for_each_matching(self, kind: Kind, topic: TopicHash, match_key: u64, f: &mut dyn FnMut(Found<'_>)) {
         let mut buffer = [0; MAX_LIST];
         match generation_index(kind, topic).and_then(|list| self.index.find(self.map, list, &mut buffer)) {

@@ -1,7 +1,8 @@
 //! A context's private index of the directory, so that a search for a topic's endpoints does not read every slot.
 //!
 //! Topics are hashed into buckets. Each bucket has one *generation* (a counter of changes) for its data writers, and
-//! one for its data readers. For each generation, the index has a list of slots and the value at which it made the list.
+//! one for its data readers. For each generation, the index has a list of slots and the value at which it made the
+//! list.
 //!
 //! # Why no search misses an endpoint
 //! 1. In every release, an endpoint first makes its slot visible, and then increments its generation. It has joined
@@ -46,7 +47,8 @@ impl TopicIndex {
         Some(slots)
     }
 
-    /// Records that this context has incremented the generation of a list from `before`, for a new slot if there is one.
+    /// Records that this context has incremented the generation of a list from `before`, for a new slot if there is
+    /// one.
     pub(crate) fn record_own_change(&self, list: usize, before: u64, new_slot: Option<u32>) {
         if let Some(mut lists) = self.0.try_lock() {
             lists.record_own_change::<Full>(list, before, new_slot);
@@ -254,7 +256,8 @@ mod models {
         assert_eq!(domain.search::<S>(&mut lists.lock()), [0, 1, 2], "{MISSED}");
     }
 
-    /// An endpoint stores a word and leaves, while one thread of this context rebuilds the index and another one uses it.
+    /// An endpoint stores a word and leaves, while one thread of this context rebuilds the index and another one uses
+    /// it.
     fn an_endpoint_leaves<S: Strength + 'static>() {
         let (domain, lists) = Domain::with_stale_index();
         let (lists, last_word) = (Arc::new(Mutex::new(lists)), Arc::new(AtomicU64::new(0)));
@@ -303,7 +306,7 @@ mod models {
             claim: "a search through the index finds every endpoint whose increment of the generation it can see",
             scenes: [another_context_joins_during_a_rebuild::<Full>, two_contexts_join::<Full>],
             twins: [
-                "the Acquire of the generations": another_context_joins_during_a_rebuild::<RelaxedGenerations> => MISSED,
+                "the Acquire of a generation": another_context_joins_during_a_rebuild::<RelaxedGenerations> => MISSED,
                 "the generations before the slots": another_context_joins_during_a_rebuild::<DirectoryFirst> => MISSED,
                 "the check before an own change": two_contexts_join::<AlwaysValid> => MISSED,
             ],

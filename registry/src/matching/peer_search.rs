@@ -71,8 +71,8 @@ impl<'a> Search<'a> {
         Self { graph, snapshot: None }
     }
 
-    /// Chooses the cheaper search for the peers of `count` slots. An endpoint that is missing from a snapshot has joined
-    /// after this call. That endpoint sees whatever the caller stored before the call, so it needs no wake-up.
+    /// Chooses the cheaper search for the peers of `count` slots. An endpoint that is missing from a snapshot has
+    /// joined after this call. That endpoint sees whatever the caller stored before the call, so it needs no wake-up.
     pub(crate) fn for_slots(graph: Graph<'a>, count: usize) -> Self {
         let mut search = Self::directory(graph);
         if count >= SNAPSHOT_FROM {

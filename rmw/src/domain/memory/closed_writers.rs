@@ -2,8 +2,8 @@
 //! needed their memory.
 //!
 //! Freeing megabytes takes milliseconds, so no publish, take or wait of another entity does it. The memory is freed
-//! when an entity is created or destroyed (see [`MANY`]), at a graph query, and when a publisher finds no room. While much
-//! memory is waiting to be freed, a background thread of ordinary priority also checks a few times a second.
+//! when an entity is created or destroyed (see [`MANY`]), at a graph query, and when a publisher finds no room. While
+//! much memory is waiting to be freed, a background thread of ordinary priority also checks a few times a second.
 
 use std::cmp::Reverse;
 use std::sync::{Arc, OnceLock};
