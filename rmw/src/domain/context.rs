@@ -20,7 +20,7 @@ use crate::domain::memory::closed_writers::{ClosedWriters, WriterMemory};
 use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::memory::pinned::{Limit, PinnedMemory};
 use crate::domain::memory::reclaim::{RoomSearch, SearchState};
-use crate::domain::neighbours::{other_shm, Advertisement};
+use crate::domain::neighbours::{localhost, other_shm, Advertisement};
 use crate::domain::place::{is_chosen_mount_point, Place};
 use crate::domain::read_ahead::ReadAhead;
 use crate::domain::wakeup::adaptive_spin;
@@ -62,6 +62,8 @@ pub struct ContextOptions {
 pub struct Context {
     /// The options with which the context has joined the registry.
     joined: JoinOptions,
+    is_limited_to_localhost: bool,
+    has_had_node: AtomicBool,
     arena: Arc<Mutex<Arena>>,
     peers: Arc<Peers>,
     read_ahead: Arc<ReadAhead>,
@@ -146,6 +148,8 @@ impl Context {
             reader_revision: Revision::new(registry.context_id()),
             registry,
             joined: join,
+            is_limited_to_localhost: options.discovery == Discovery::Localhost,
+            has_had_node: AtomicBool::new(false),
             callbacks,
             gate,
             next_endpoint: AtomicU32::new(1),
@@ -428,8 +432,15 @@ impl Context {
     }
 
     /// Tells later lock-step runs which threads are older than the context's nodes.
-    pub(crate) fn note_node(&self) {
+    pub(crate) fn note_node(&self, name: &str) {
         self.gate.note_node();
+        if self.is_limited_to_localhost && !self.has_had_node.swap(true, Ordering::Relaxed) {
+            localhost::warn_of_bridge(&self.registry, name);
+        }
+    }
+
+    pub(crate) fn is_limited_to_localhost(&self) -> bool {
+        self.is_limited_to_localhost
     }
 
     /// Tells a lock-step run that this thread takes from an endpoint. Call this before each take, without holding the

@@ -7,6 +7,7 @@ use shoal_registry::{Registration, SlotId, FLAG_PASSIVE, FLAG_REMOTE};
 
 use crate::domain::context::Context;
 use crate::domain::matching::rules::{remote_flags, FLAG_FORWARDED};
+use crate::domain::neighbours::localhost::FLAG_LOCALHOST;
 use crate::entities::guard_condition::GuardCondition;
 use crate::values::error::{Error, Result};
 
@@ -29,8 +30,10 @@ impl Node {
     /// # Errors
     /// A name is over-long, or the registry is full.
     pub fn new(context: &Arc<Context>, name: &str, namespace: &str) -> Result<Arc<Self>> {
-        let node = Self::enter(context, name, namespace, 0)?;
-        context.note_node();
+        let flags = if context.is_limited_to_localhost() { FLAG_LOCALHOST } else { 0 };
+        let mut node = Self::enter(context, name, namespace, flags)?;
+        node.flags = 0;
+        context.note_node(&format!("{}/{name}", namespace.trim_end_matches('/')));
         Ok(Arc::new(node))
     }
 

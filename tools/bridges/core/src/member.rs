@@ -1,16 +1,13 @@
 //! The bridge as a member of the domain.
 
+use shoal_rmw::tools::neighbours::localhost;
 use shoal_rmw::{Context, ContextOptions, Detail, Discovery, Error, Gid, GuardCondition, Kind, Node, Result};
 use std::collections::HashSet;
 use std::os::unix::fs::MetadataExt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
-/// The name of a Zenoh bridge's own node. `ros2 node list` hides names that begin with `_`.
-pub const ZENOH_NODE: &str = "_shoal_bridge";
-
-/// The name of a DDS bridge's own node.
-pub const DDS_NODE: &str = "_shoal_bridge_dds";
+pub use localhost::{DDS_NODE, ZENOH_NODE};
 
 /// Identifies a *site*: one domain on one computer. All bridges of that domain compute the same number.
 pub type Site = u64;
@@ -47,6 +44,7 @@ pub struct Member {
     pub wake_up: Arc<GuardCondition>,
     /// Stops the loop.
     pub stop: Stop,
+    has_met_limited_node: AtomicBool,
 }
 
 /// Computes the site from the domain's registry file. The result stays the same while any process is in the domain.
@@ -73,12 +71,20 @@ impl Member {
         let node = Node::new_remote(&context, node_name, "/", context.id())?;
         let wake_up = GuardCondition::new(&context);
         let stop = Stop { is_requested: Arc::default(), wake_up: wake_up.clone() };
-        Ok(Self { site, context, node, wake_up, stop })
+        Ok(Self { site, context, node, wake_up, stop, has_met_limited_node: AtomicBool::new(false) })
     }
 
     /// The nodes and endpoints of the domain.
     pub fn entries(&self) -> Result<Vec<Detail>> {
-        with_their_nodes(|| shoal_rmw::graph::entries(&self.context))
+        let entries = with_their_nodes(|| shoal_rmw::graph::entries(&self.context))?;
+        if let Some(node) = entries.iter().find(|entry| localhost::is_limited(entry)) {
+            let is_first = !self.has_met_limited_node.swap(true, Ordering::Relaxed);
+            if is_first && localhost::reaches_out(self.context.dir(), self.context.id()) {
+                let nodes = format!("nodes such as {}", node.full_name().escape_debug());
+                log::warn!("{}: {}", localhost::warning(&nodes), localhost::HOW_TO_ISOLATE);
+            }
+        }
+        Ok(entries)
     }
 }
 

@@ -62,6 +62,10 @@ impl Program for Bridge {
             log::warn!("commands may be late on slow links, because the writers keep their defaults: {reason}");
         }
         let member = Member::join(options.domain_id, DDS_NODE)?;
+        if environment.stays_on_this_computer() {
+            // Without the note, nodes only log a needless warning.
+            let _ = member.context.write_note(shoal_rmw::tools::neighbours::localhost::LOCAL_BRIDGE, &[]);
+        }
         let mut bridge = Self {
             active: None,
             options,

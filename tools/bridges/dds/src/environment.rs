@@ -26,6 +26,7 @@ pub(crate) struct Environment {
     /// The folder with the enclave's keys and permissions. `None`: security is off.
     pub(crate) security_folder: Option<PathBuf>,
     pub(crate) enforces_security: bool,
+    has_cyclone_settings: bool,
 }
 
 impl Environment {
@@ -73,7 +74,13 @@ impl Environment {
             enclave,
             security_folder,
             enforces_security,
+            has_cyclone_settings: !variable("CYCLONEDDS_URI").is_empty(),
         })
+    }
+
+    pub(crate) fn stays_on_this_computer(&self) -> bool {
+        let finds_no_host = self.static_peers.is_empty() && self.discovery_server.is_empty();
+        self.range == DiscoveryRange::Off || self.range == DiscoveryRange::Localhost && finds_no_host
     }
 
     /// A sentence on the variable that keeps the other computers of the network out.
@@ -98,6 +105,9 @@ impl Environment {
         }
         if self.security_folder.is_some() {
             conditions.push("with ROS_SECURITY_ENABLE=true, peers need keys of the same keystore".to_owned());
+        }
+        if self.has_cyclone_settings {
+            conditions.push("the bridge does not read CYCLONEDDS_URI: list its peers in ROS_STATIC_PEERS".to_owned());
         }
         if has_interface_list() {
             conditions.push("an XML profile of Fast DDS limits the bridge to some network interfaces".to_owned());
