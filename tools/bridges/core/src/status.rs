@@ -295,13 +295,19 @@ impl StatusWriter {
         self.refused = refused.into_iter().cloned().collect();
         write(context, REFUSED, &self.refused);
         // `Rejections` logs the refusals for single peers.
-        for refusal in self.refused.iter().filter(|refusal| refusal.peer.is_none()) {
+        for refusal in topics_first(&self.refused).filter(|refusal| refusal.peer.is_none()) {
             if self.logged.len() < LOGGED && self.logged.insert(refusal.clone()) {
                 let more = if self.logged.len() == LOGGED { "; `shoal bridge --status` lists the others" } else { "" };
                 log::info!("{refusal}{more}");
             }
         }
     }
+}
+
+/// Each node has seven services, which would bury the topics.
+fn topics_first(refused: &BTreeSet<Refusal>) -> impl Iterator<Item = &Refusal> {
+    let (topics, others): (Vec<_>, Vec<_>) = refused.iter().partition(|refusal| refusal.name.starts_with("topic:"));
+    topics.into_iter().chain(others)
 }
 
 /// The status of each bridge in the domain.
@@ -344,6 +350,6 @@ impl std::fmt::Display for Status {
         for (name, trouble) in self.troubles() {
             writeln!(f, "  {}: {}", name.escape_debug(), trouble.escape_debug())?;
         }
-        self.refused.iter().try_for_each(|refusal| writeln!(f, "  {refusal}"))
+        topics_first(&self.refused).try_for_each(|refusal| writeln!(f, "  {refusal}"))
     }
 }
