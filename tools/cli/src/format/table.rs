@@ -43,18 +43,21 @@ impl Table {
     }
 
     /// Removes the columns with these headings, in this order, until the flexible column has room: for its cells or for
-    /// `enough` characters, and so that different cells stay different.
-    pub fn drop_columns(&mut self, width: usize, enough: usize, headings: &[&str]) {
+    /// `enough` characters, and so that different cells stay different. Returns the headings of the removed columns.
+    pub fn drop_columns(&mut self, width: usize, enough: usize, headings: &[&str]) -> Vec<&'static str> {
+        let mut dropped = Vec::from_iter(self.columns.iter().map(|(name, _)| *name));
         let whole = self.widths(usize::MAX)[self.flexible];
         for heading in headings {
             let widths = self.widths(width);
             let fits = widths.iter().sum::<usize>() + 2 * (widths.len() - 1) <= width;
             let room = widths[self.flexible];
             if fits && room >= whole.min(enough) && self.distinct_cells(room) == self.distinct_cells(whole) {
-                return;
+                break;
             }
             self.drop_column(heading);
         }
+        dropped.retain(|heading| self.columns.iter().all(|(name, _)| name != heading));
+        dropped
     }
 
     /// How many different cells the flexible column has at this width.

@@ -20,8 +20,9 @@ pub fn printout(traffic: &Traffic, view: &View, width: usize) -> Vec<Line> {
     let nobody_grows = HashMap::new();
     let mut lines = summary(traffic, width);
     lines.extend(troubles(traffic, &nobody_grows, width, usize::MAX));
+    let Rows { heading, lines: rows, hidden } = rows(traffic, view, &nobody_grows, width);
+    lines.extend(hidden_columns(&hidden, width));
     lines.push(Line::new("", Tone::Plain));
-    let Rows { heading, lines: rows } = rows(traffic, view, &nobody_grows, width);
     lines.push(Line::new(heading, Tone::Heading));
     lines.extend(rows.into_iter().map(|(text, tone)| Line::new(text, tone)));
     lines
@@ -36,8 +37,9 @@ pub fn screen(
 ) -> Vec<Line> {
     let mut lines = summary(traffic, width);
     lines.extend(troubles(traffic, growing, width, height / 4));
+    let Rows { heading, lines: rows, hidden } = rows(traffic, view, growing, width);
+    lines.extend(hidden_columns(&hidden, width));
     lines.push(Line::new("", Tone::Plain));
-    let Rows { heading, lines: rows } = rows(traffic, view, growing, width);
     lines.push(Line::new(heading, Tone::Heading));
     let room = height.saturating_sub(lines.len() + 1);
     view.above = view.above.min(rows.len().saturating_sub(room));
@@ -47,6 +49,11 @@ pub fn screen(
     lines.resize(height.saturating_sub(1), Line::new("", Tone::Plain));
     lines.push(keys(view, hidden, width));
     lines
+}
+
+fn hidden_columns(headings: &[&str], width: usize) -> Option<Line> {
+    let text = format!("a wider terminal shows {}", headings.join(", "));
+    (!headings.is_empty()).then(|| Line::new(fit(&text, width), Tone::Faint))
 }
 
 fn summary(traffic: &Traffic, width: usize) -> Vec<Line> {

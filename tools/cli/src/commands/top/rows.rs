@@ -23,6 +23,8 @@ const DISPENSABLE: [&str; 15] = [
 pub struct Rows {
     pub heading: String,
     pub lines: Vec<(String, Tone)>,
+    /// The headings of the columns that do not fit.
+    pub hidden: Vec<&'static str>,
 }
 
 /// The table that the user has chosen.
@@ -31,10 +33,10 @@ pub fn rows(traffic: &Traffic, view: &View, growing: &HashMap<u64, Growth>, widt
         Table::Topics => topics(traffic, view, width),
         Table::Nodes => nodes(traffic, view, growing),
     };
-    table.drop_columns(width, NAME_WIDTH, &DISPENSABLE);
+    let hidden = table.drop_columns(width, NAME_WIDTH, &DISPENSABLE);
     let mut lines = table.lines(width).into_iter();
     let heading = lines.next().unwrap_or_default();
-    Rows { heading, lines: lines.zip(tones).collect() }
+    Rows { heading, lines: lines.zip(tones).collect(), hidden }
 }
 
 fn topics(traffic: &Traffic, view: &View, width: usize) -> (crate::format::Table, Vec<Tone>) {
