@@ -102,6 +102,8 @@ pub struct ContextView {
     pub id: u64,
     /// Whether the context is alive, according to the kernel's lock.
     pub life: ContextLife,
+    /// Whether the context was shut down. Its entities stay in the graph until they are destroyed, but do nothing.
+    pub has_shut_down: bool,
     /// The context's process id, as its own PID namespace numbers it.
     pub pid: u32,
     /// The context's user id, as its own user namespace numbers it.
@@ -256,6 +258,7 @@ impl Observer {
             index: index as u16,
             id: entry.id(),
             life,
+            has_shut_down: crate::layout::bitmap::is_marked(self.map.header().leavers(), index),
             pid,
             uid,
             enclave: entry.enclave_of_any().unwrap_or_default(),

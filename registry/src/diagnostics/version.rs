@@ -15,6 +15,9 @@ impl Version {
     /// The version of all releases that do not write theirs into the registry.
     pub(crate) const FIRST: Version = Version([0, 1, 0]);
 
+    /// The first release that reads the QoS overrides in `SHOAL_CONFIG`.
+    pub const WITH_OVERRIDES: Version = Version([0, 5, 0]);
+
     /// The word for a context entry: `{0:16 | major:16 | minor:16 | patch:16}`.
     pub(crate) fn word(self) -> u64 {
         let [major, minor, patch] = self.0.map(u64::from);

@@ -44,11 +44,12 @@ def written(t: Trial, text: str) -> str:
 
 
 def violations(file: str, *options: str) -> list[str]:
+    """The violated lines of the file. The check also reports the faults that cause them."""
     line, variables = shoal.command("doctor", "--json", "--expect", file, *options)
     done = subprocess.run(line, env=variables, capture_output=True, text=True, timeout=2 * PATIENCE)
-    found = [finding["what"] for finding in json.loads(done.stdout) if finding["level"] == "wrong"]
+    found = [finding for finding in json.loads(done.stdout) if finding["level"] == "wrong"]
     assert done.returncode == bool(found), f"the status is {done.returncode} after {found}"
-    return found
+    return [finding["what"] for finding in found if finding["cause"] == "expectation"]
 
 
 @case(cores=0.2)
@@ -76,6 +77,8 @@ def each_limit_of_a_topic_is_checked(t: Trial) -> None:
         ((lidar(4), mapper()), "min-rate = 8", "messages per second (min-rate: 8)"),
         ((lidar(stamp_age=3), mapper()), "max-age = '2s'", "old at /mapper"),
         ((lidar(), mapper(3600)), "max-age = 0.5", "old at /mapper"),
+        ((lidar(),), "max-age = 0.5", "no node of the robot gets /scan"),
+        ((lidar(), mapper()), "transforms = { 'map -> odom' = 4 }", "had no transform map -> odom"),
     ]:
         processes = start_robot(t, *plans)
         file = written(t, f"[topics.scan]\n{limit}")
@@ -83,6 +86,20 @@ def each_limit_of_a_topic_is_checked(t: Trial) -> None:
         t.check(len(found) == 1 and words in found[0], f"with {limit}: {found}")
         for process in processes:
             process.kill()
+
+
+@case(cores=0.2)
+def a_message_that_was_late_before_the_check_does_not_fail_it(t: Trial) -> None:
+    def mission(me: Me) -> None:
+        ros.start("mission")
+        inbox = Inbox(Int32, "/task")
+        ros.numbers("/task", ros.qos())(1)
+        time.sleep(1)
+        ros.spin_until(lambda: inbox.got)
+        me.tell("taken")
+        ros.spin_for_ever()
+    t.fork(mission).expect()
+    t.equal(violations(written(t, "[topics.task]\nmax-age = 0.5")), [], "the violations")
 
 
 @case(timed=True, cores=0.2)
@@ -99,9 +116,10 @@ def a_watch_reports_a_stopped_lidar_saves_the_black_box_and_ends(t: Trial) -> No
         line = doctor.stdout.readline()
         delay = time.monotonic() - stopped
         _, errors = doctor.communicate(timeout=PATIENCE)
-    # A lidar that gets no CPU can have had a gap before it was stopped.
-    t.check(re.search("wrong  /scan (has )?had no message", line), line)
-    t.equal((doctor.returncode, errors), (1, "shoal: 1 problem found\n"), "the end of the watch")
+    # A lidar that gets no CPU can have had a gap before it was stopped. Its gap and its stop are found in any order.
+    t.check(re.search("wrong  (/scan (has )?had no message|/lidar publishes nothing on /scan)", line), line)
+    t.equal(doctor.returncode, 1, "the status of the watch")
+    t.check(re.fullmatch("shoal: (1 problem|2 problems) found\n", errors), errors)
     box.hear("_trigger")
     box.stop()
     t.target(delay, at_most(2), f"reported after {delay:.2f} s")

@@ -6,8 +6,6 @@ from collections.abc import Iterator
 from dataclasses import dataclass
 from typing import Any
 
-from support.expected_failures import EXPECTED_FAILURES
-
 from .nodes import Record
 from .plan import UNSEEN, Fault, Node, Robot
 from .times import SECOND, Span, Times, as_printed
@@ -23,7 +21,8 @@ STUCK = 2 * SECOND
 DELAYS = {"late": LATE, "slow-reader": LATE, "stuck": STUCK, "unanswered": STUCK, "stamp": STUCK,
           "quiet": STUCK - SECOND // 2, "overdue": STUCK - SECOND // 2}
 
-LATE_SENSOR = "a sensor that began late and has stopped is only called quiet"
+#: All that `shoal` may say of bridges on a computer without one.
+NO_BRIDGE = "no bridge runs, so no other computer is connected (for one on DDS: shoal bridge --dds)"
 
 UNITS = {"µs": 1e-6, "ms": 1e-3, "s": 1.0}
 
@@ -92,7 +91,10 @@ class Judge:
         if said.arguments[0] == "why":
             self.check(len(said.text.splitlines()) <= MAX_LINES, said, f"more than {MAX_LINES} lines")
             self.judge_sentences(said)
-        self.check("bridge" not in words and " -r " not in words, said, f"a bridge or a remap: {words}")
+        else:
+            self.check(NO_BRIDGE in words, said, f"the missing bridge is not named: {words}")
+        rest = words.replace(NO_BRIDGE, "")
+        self.check("bridge" not in rest and " -r " not in rest, said, f"a bridge or a remap: {words}")
         is_called_silent = re.search(rf"(published nothing on|No message yet:[^.]*) {UNSEEN}", words)
         self.check(not is_called_silent, said, f"intra-process messages are denied: {words}")
         if self.robot.fault or self.longest_delay(said) >= LATE:
@@ -104,6 +106,9 @@ class Judge:
     def judge_json(self, said: Said, answer: Any) -> None:
         for endpoint in answer["endpoints"]:
             self.judge_endpoint(said, endpoint)
+        if answer["findings"] and answer["findings"][0]["cause"] in ("nobody", "no-server"):
+            names_bridge = any(finding["what"] == NO_BRIDGE for finding in answer["findings"])
+            self.check(names_bridge, said, f"the missing bridge is not named: {answer['findings']}")
         if self.robot.fault:
             if said.arguments[1] == self.robot.fault.question:
                 self.judge_fault(said, answer, self.robot.fault)
@@ -125,8 +130,6 @@ class Judge:
     def judge_fault(self, said: Said, answer: Any, fault: Fault) -> None:
         causes = {finding["cause"] for finding in answer["findings"] if fault.node in finding["what"]}
         self.is_fault_named = not causes.isdisjoint(fault.causes)
-        if fault.name == "sensor ends" and "quiet" in causes and self.began_late(fault.node, fault.question):
-            self.is_fault_named = EXPECTED_FAILURES.excuse(LATE_SENSOR)
         # A planted slow callback delays its own node, and must not excuse an answer that overlooks it.
         others = [node for node in self.robot.nodes.values() if f"/{node.name}" != fault.node or not node.inputs]
         is_delayed = any(delay >= LATE for node in others for delay in self.delays(node, said.run.end))
@@ -134,12 +137,6 @@ class Judge:
         self.check(answer["verdict"] != "yes" or may_be_hidden, said, f"a plain yes for the fault '{fault.name}'")
         may_take_time = (fault.is_in_timing or "stuck" in fault.causes) and self.longest_delay(said) >= LATE
         self.check(self.is_fault_named or may_take_time, said, f"'{fault.name}' is not named: {answer['findings']}")
-
-    def began_late(self, node: str, topic: str) -> bool:
-        """Whether the stream fills less than half of the time from its publisher's creation to its last message."""
-        [creation] = self.record[node, "creation", topic].spans()
-        times = self.record[node, "publisher", topic]
-        return times.stream_time() < (times.all()[-1] - creation.begin) / 2
 
     def check_number(self, said: Said, what: str, value: float, least: float, most: float) -> None:
         self.numbers += 1

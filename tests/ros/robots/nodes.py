@@ -1,6 +1,8 @@
 """Runs the nodes of a plan with rclpy. Each node records when it publishes and takes."""
 import functools
 import os
+import random
+import string
 import time
 from typing import Any
 
@@ -11,35 +13,48 @@ from std_srvs.srv import Trigger
 from support import ros
 from support.process import Me
 
+from . import tf
 from .plan import Input, Node, Output
 from .times import TimedGroup, Times
 
 #: The times by the node, the kind of event, and the topic or service. The kinds are "publisher", "subscription",
-#: "request", "response", and "creation" of a publisher.
+#: "request" and "response".
 Record = dict[tuple[str, str, str], Times]
+
+#: The transitions by which a lifecycle node gets to its state.
+TRANSITIONS = {"is unconfigured": [], "is active": ["configure", "activate"],
+               "is deactivated": ["configure", "activate", "deactivate"]}
 
 
 def new_record(nodes: list[Node]) -> Record:
     record: Record = {}
     for node in nodes:
-        keys = [(kind, end.topic) for end in node.outputs for kind in ("creation", "publisher")]
+        keys = [("publisher", end.topic) for end in node.outputs]
         keys += [("subscription", end.topic) for end in node.inputs]
         keys += [(kind, name) for name in node.calls for kind in ("request", "response")]
         record |= {(f"/{node.name}", kind, name): Times() for kind, name in keys}
     return record
 
 
+def name_of_this_start(plan: Node) -> str:
+    letters = "".join(random.SystemRandom().choices(string.ascii_letters + string.digits, k=16))
+    return plan.name + {"": "", "its PID": f"_{os.getpid()}", "random letters": f"_{letters}"}[plan.suffix]
+
+
 class RunningNode:
     def __init__(self, plan: Node, record: Record) -> None:
         self.plan = plan
         self.record = record
-        create = rclpy.lifecycle.LifecycleNode if plan.life == "is inactive" else rclpy.node.Node
-        self.node = create(plan.name)
+        create = rclpy.lifecycle.LifecycleNode if plan.life in TRANSITIONS else rclpy.node.Node
+        self.node = create(name_of_this_start(plan))
+        for transition in TRANSITIONS.get(plan.life, []):
+            getattr(self.node, f"trigger_{transition}")()
         self.outputs = {output.topic: output for output in plan.outputs}
         self.publishers = {output.topic: self.create_publisher(output) for output in plan.outputs}
         for end in plan.inputs:
             self.node.create_subscription(end.kind, end.topic, functools.partial(self.take, end), end.depth,
-                                          callback_group=TimedGroup(self.times("subscription", end.topic)))
+                                          callback_group=TimedGroup(self.times("subscription", end.topic)),
+                                          raw=end.kind is tf.TF)
         for name in plan.services:
             self.node.create_service(Trigger, name, lambda _, response: response)
         # No executor spins a second node.
@@ -50,8 +65,7 @@ class RunningNode:
         return self.record[f"/{self.plan.name}", kind, name]
 
     def create_publisher(self, output: Output) -> Any:
-        with self.times("creation", output.topic).event():
-            return self.node.create_publisher(output.kind, output.topic, ros.qos(reliable=output.is_reliable))
+        return self.node.create_publisher(output.kind, output.topic, ros.qos(reliable=output.is_reliable))
 
     def start_timers(self) -> None:
         work = self.publish_for_ever if self.plan.life == "loops" else self.publish
@@ -71,8 +85,9 @@ class RunningNode:
         times = self.times("publisher", output.topic)
         if times.position >= output.limit:
             return
-        message = output.kind()
+        message = tf.transform(output.frame, output.child) if output.kind is tf.TF else output.kind()
         if hasattr(message, "header"):
+            message.header.frame_id = output.frame
             message.header.stamp = (self.node.get_clock().now() - Duration(seconds=output.stamp_age)).to_msg()
         with times.event():
             self.publishers[output.topic].publish(message)
@@ -95,6 +110,7 @@ def run(me: Me, plan: Node, record: Record, variables: dict[str, str]) -> None:
     os.environ.update(variables)
     if plan.is_in_other_domain:
         os.environ["ROS_DOMAIN_ID"] = "177"
+    tf.rename_type()
     rclpy.init()
     running = RunningNode(plan, record)
     me.tell("up")
@@ -104,6 +120,9 @@ def run(me: Me, plan: Node, record: Record, variables: dict[str, str]) -> None:
         running.publish(plan.outputs[0])
         running.node.destroy_node()
     elif plan.life == "never spins":
+        me.hear()
+    elif plan.life == "shuts down":
+        rclpy.shutdown()
         me.hear()
     else:
         rclpy.spin(running.node)

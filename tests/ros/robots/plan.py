@@ -5,6 +5,8 @@ from dataclasses import dataclass, field
 from geometry_msgs.msg import PoseArray, PoseStamped, Twist
 from sensor_msgs.msg import Image, LaserScan
 
+from .tf import TF
+
 #: A topic whose messages do not pass the middleware.
 UNSEEN = "/image_rect"
 
@@ -22,6 +24,9 @@ class Output:
     limit: int = 1 << 30
     is_reliable: bool = True
     stamp_age: float = 0
+    #: The frame in the header. For tf: the parent and the child.
+    frame: str = "base_link"
+    child: str = ""
 
 
 @dataclass
@@ -43,8 +48,11 @@ class Node:
     services: list[str] = field(default_factory=list)
     #: Services, each with the rate of the calls.
     calls: dict[str, float] = field(default_factory=dict)
-    #: "spins", "never spins", "runs once", "is inactive", "is killed", "is stopped", "takes no response" or "loops".
+    #: "spins", "never spins", "runs once", "is killed", "is stopped", "shuts down", "takes no response" or "loops".
+    #: For a lifecycle node: "is active", "is unconfigured" or "is deactivated".
     life: str = "spins"
+    #: What each start appends to the name: "", "its PID" or "random letters".
+    suffix: str = ""
     is_in_other_domain: bool = False
 
 
@@ -112,7 +120,7 @@ def add_multiplexer(robot: Robot) -> None:
 
 
 def add_spare_controller(robot: Robot) -> None:
-    robot.add("docking", Output("/cmd_vel", Twist), Input("/dock_pose", PoseStamped), life="is inactive")
+    robot.add("docking", Output("/cmd_vel", Twist), Input("/dock_pose", PoseStamped), life="is unconfigured")
     robot.idle.append("/dock_pose")
 
 
@@ -151,11 +159,47 @@ def add_container(robot: Robot) -> None:
     robot.idle.append(UNSEEN)
 
 
-PARTS = [add_viewer, add_idle_ends, add_multiplexer, add_spare_controller, add_paused_camera, add_script,
-         add_reader_of_the_newest, add_service, add_heartbeats, add_container]
+def add_tf(robot: Robot) -> None:
+    robot.add("odometry", Output("/tf", TF, 30, frame="odom", child="base_link"))
+    robot.add("amcl", Output("/tf", TF, 10, frame="map", child="odom"))
+    robot.add("costmap", Input("/tf", TF, depth=100), Input("/scan", LaserScan))
+    robot.working.append("/tf")
 
-FAULTS = ["qos", "type", "misspelt", "killed", "stopped", "slow", "hung", "never spins", "silent", "sensor ends",
-          "other domain", "old stamps", "two servers", "stall", "two controllers", "unread responses", "endless timer"]
+
+def add_planner(robot: Robot) -> None:
+    robot.add("planner", Input("/odom", PoseStamped), life="is active")
+
+
+def add_logger(robot: Robot) -> None:
+    robot.add("logger", Input("/odom", PoseStamped))
+
+
+def add_server(robot: Robot) -> None:
+    robot.add("plc_1500").services.append("/gripper")
+    robot.add("sequencer").calls["/gripper"] = 3
+    robot.working.append("/gripper")
+
+
+def add_generated_names(robot: Robot) -> None:
+    robot.add("static_transform_publisher").suffix = "random letters"
+    robot.add("helper").suffix = "its PID"
+
+
+PARTS = [add_viewer, add_idle_ends, add_multiplexer, add_spare_controller, add_paused_camera, add_script,
+         add_reader_of_the_newest, add_service, add_heartbeats, add_container, add_tf, add_planner, add_logger,
+         add_server, add_generated_names]
+
+#: With these faults, a node, a topic or a transform no longer works at all.
+CUTTING_FAULTS = ["qos", "type", "misspelt", "killed", "stopped", "hung", "never spins", "silent", "sensor ends",
+                  "other domain", "localizer stops", "unconfigured", "deactivated", "deaf logger", "hung server",
+                  "shut down"]
+FAULTS = [*CUTTING_FAULTS, "slow", "old stamps", "two servers", "stall", "two controllers", "unread responses",
+          "endless timer", "no frame", "frame with a slash"]
+
+#: The part of the robot in which a fault is planted.
+FAULTY_PARTS = {"localizer stops": add_tf, "no frame": add_tf, "frame with a slash": add_tf, "two servers": add_service,
+                "unconfigured": add_planner, "deactivated": add_planner, "deaf logger": add_logger,
+                "hung server": add_server}
 
 
 def plant(robot: Robot, name: str) -> Fault:
@@ -199,7 +243,6 @@ def plant(robot: Robot, name: str) -> Fault:
             output.stamp_age = 30
             return Fault(name, "/scan", ("stamp",), "/lidar", is_in_timing=True)
         case "two servers":
-            add_service(robot)
             lidar.services.append("/battery")
             return Fault(name, "/battery", ("rivals",), "/lidar")
         case "stall":
@@ -216,18 +259,37 @@ def plant(robot: Robot, name: str) -> Fault:
         case "endless timer":
             robot.add("sonar", Output("/range", PoseStamped, 10), Input("/odom", PoseStamped), life="loops")
             return Fault(name, "/odom", ("stuck",), "code of /sonar")
+        case "localizer stops":
+            [transform] = robot.nodes["amcl"].outputs
+            transform.limit = round(STREAM_SECONDS * transform.hertz)
+            return Fault(name, "/tf", ("quiet",), "/amcl", is_in_timing=True)
+        case "unconfigured" | "deactivated":
+            robot.nodes["planner"].life = f"is {name}"
+            return Fault(name, "/planner", ("inactive",), "/planner")
+        case "deaf logger":
+            robot.nodes["logger"].inputs[0].kind = Twist
+            return Fault(name, "/odom", ("type",), "/logger")
+        case "hung server":
+            robot.nodes["plc_1500"].life = "never spins"
+            return Fault(name, "/gripper", ("stuck",), "/plc_1500")
+        case "shut down":
+            scan_filter.life = "shuts down"
+            return Fault(name, "/scan", ("stopped",), "/filter")
+        case "no frame" | "frame with a slash":
+            output.frame = "" if name == "no frame" else "/base_link"
+            return Fault(name, "/scan", ("tf",), "/lidar")
     raise ValueError(f"there is no fault {name}")
 
 
-def draw_robot(seed: int) -> Robot:
+def draw_robot(seed: int, has_fault_yet: bool = True) -> Robot:
     """Even seeds give healthy robots. Odd seeds go through the faults in turn."""
     draw = random.Random(seed)
     robot = Robot(is_loaded=draw.random() < 0.2)
     add_chain(robot, draw)
     fault = FAULTS[seed // 2 % len(FAULTS)] if seed % 2 else ""
     for add_part in PARTS:
-        if draw.random() < 0.5 and not (add_part is add_service and fault == "two servers"):
+        if draw.random() < 0.5 or add_part is FAULTY_PARTS.get(fault):
             add_part(robot)
-    if fault:
+    if fault and has_fault_yet:
         robot.fault = plant(robot, fault)
     return robot

@@ -5,7 +5,7 @@ use crate::diagnosis::observe::{Host, Snapshot};
 use crate::diagnosis::role::Role;
 use crate::format::{folded, width};
 use crate::problem::Problem;
-use shoal_registry::{ObserveError, Observer};
+use shoal_registry::{ContextLife, ObserveError, Observer};
 use shoal_rmw::ignored;
 use shoal_rmw::ignored::HOW_TO_CONNECT;
 use shoal_rmw::tools::neighbours::neighbours;
@@ -58,7 +58,10 @@ impl Options {
         let Place { root, access } = self.place()?;
         let own = Observer::open(&root, access, self.domain());
         let is_empty = match &own {
-            Ok(observer) => !observer.is_inhabited(),
+            // `doctor --watch` may have joined before the nodes of another user have started.
+            Ok(observer) => {
+                observer.contexts().iter().all(|it| it.life != ContextLife::Alive || it.pid == std::process::id())
+            }
             Err(error) => matches!(error, ObserveError::Nobody { .. }),
         };
         if is_empty {

@@ -1,7 +1,7 @@
 //! The tree of coordinate frames that the publishers of a topic `tf` and of its `tf_static` form.
 
 use super::cause::clock::{BadStamp, OFF_BY};
-use super::observe::{Domain, Endpoint, SimTime, Stamp, Transform};
+use super::observe::{Domain, Endpoint, Pose, SimTime, Stamp, Transform};
 use super::stages::LAG;
 use crate::format::distinct;
 use shoal_registry::Kind;
@@ -14,6 +14,7 @@ pub struct Edge<'a> {
     pub child: String,
     pub publisher: Endpoint<'a>,
     pub is_static: bool,
+    pose: Pose,
     pub per_second: f64,
     /// How many ns ago it was sent last.
     pub silence: u64,
@@ -87,7 +88,7 @@ impl<'a> Tree<'a> {
         let mut distributions = publisher.domain.all(Kind::Node).filter_map(Endpoint::distribution);
         let is_strict = distributions.any(|name| !["humble", "jazzy"].contains(&name));
         for frame in seen.current() {
-            let Transform { parent, child, is_normalized, .. } = frame.transform.clone();
+            let Transform { parent, child, pose, is_normalized, .. } = frame.transform.clone();
             if is_strict && !is_normalized {
                 let reason = "its quaternion does not have the length 1";
                 self.rejected.push(Rejected { parent, child, publisher, reason });
@@ -99,6 +100,7 @@ impl<'a> Tree<'a> {
                 child,
                 publisher,
                 is_static,
+                pose,
                 per_second: publisher.sent().per_second * frame.messages as f64 / seen.messages as f64,
                 silence: seen.read_at.saturating_sub(frame.sent_at),
                 stamp: (!is_static).then_some(stamp),
@@ -141,8 +143,8 @@ impl<'a> Tree<'a> {
         let sources = self.edges.chunk_by(|a, b| a.child == b.child);
         let mut conflicts: Vec<Vec<_>> = sources.map(|all| all.iter().filter(|it| it.is_current()).collect()).collect();
         // Equal static transforms are common, for example from a URDF and from a driver.
-        conflicts
-            .retain(|edges| edges.len() > 1 && edges.iter().any(|it| !it.is_static || it.parent != edges[0].parent));
+        let is_same = |one: &Edge<'_>, other: &Edge<'_>| one.parent == other.parent && one.pose.is_near(&other.pose);
+        conflicts.retain(|edges| edges.len() > 1 && edges.iter().any(|it| !it.is_static || !is_same(it, edges[0])));
         conflicts
     }
 }

@@ -5,6 +5,8 @@ use super::meter::{Meter, Reading, TopicReading, WINDOW};
 use crate::diagnosis::finding::{wrong, Finding};
 use crate::diagnosis::kind::Cause;
 use crate::format::{latency, rate};
+use crate::place;
+use crate::problem::Problem;
 use std::collections::BTreeMap;
 use std::time::Duration;
 
@@ -15,42 +17,72 @@ const MESSAGES_PER_RATE: f64 = 10.0;
 const MIN_PERIOD: Duration = Duration::from_millis(10);
 pub const MAX_PERIOD: Duration = Duration::from_millis(250);
 
-/// A node or topic, and the key of the file that it violates.
-pub type Subject = (String, &'static str);
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Part {
+    Node,
+    Topic,
+}
+
+/// A node or topic with its name, and the key of the file that it violates or the cause of its fault.
+pub type Subject = (Part, String, String);
 
 pub type Violations = BTreeMap<Subject, Finding>;
 
-pub fn meter(expectations: &Expectations) -> Meter {
+pub fn meter(place: &place::Options, expectations: &Expectations) -> Result<Meter, Problem> {
     let window =
         |limits: &Limits| limits.min_rate.map_or(WINDOW, |rate| Duration::from_secs_f64(MESSAGES_PER_RATE / rate));
-    Meter::new(expectations.topics.iter().map(|(name, limits)| (name.clone(), window(limits).max(WINDOW))))
+    Meter::new(place, expectations.topics.iter().map(|(name, limits)| (name.clone(), window(limits).max(WINDOW))))
 }
 
 /// The time between two readings, with which a gap is found within one and a half times its limit.
 pub fn period(expectations: &Expectations) -> Duration {
-    let gaps = expectations.topics.values().filter_map(|limits| limits.max_gap);
-    gaps.min().map_or(MAX_PERIOD, |gap| (gap / 2).clamp(MIN_PERIOD, MAX_PERIOD))
+    let gaps = expectations.topics.values().flat_map(|limits| limits.max_gap.iter().chain(limits.transforms.values()));
+    gaps.min().map_or(MAX_PERIOD, |gap| (*gap / 2).clamp(MIN_PERIOD, MAX_PERIOD))
 }
 
-pub fn violations(expectations: &Expectations, reading: &Reading) -> Violations {
+/// Whether an expected transform has not been seen yet, and may still come within its gap. The meter has run for
+/// `elapsed` ns.
+pub fn awaits_transform(expectations: &Expectations, reading: &Reading, elapsed: u64) -> bool {
+    reading.topics.iter().any(|(name, topic)| {
+        let mut expected = expectations.topics[name].transforms.iter();
+        expected.any(|(name, gap)| !topic.transforms.contains_key(name) && Duration::from_nanos(elapsed) <= *gap)
+    })
+}
+
+pub fn violations(expectations: &Expectations, reading: &Reading, elapsed: u64) -> Violations {
     let finding = |what: String, name: &str| wrong(what, format!("shoal why {name}")).cause(Cause::Expectation);
     let mut found = Violations::new();
     for node in expectations.nodes.difference(&reading.nodes) {
-        found
-            .insert((node.clone(), "nodes"), finding(format!("the node {node} does not run"), node).of([node.clone()]));
+        let missing = finding(format!("the node {node} does not run"), node).of([node.clone()]);
+        found.insert((Part::Node, node.clone(), "nodes".into()), missing);
     }
     for (name, limits) in &expectations.topics {
         let texts = match reading.topics.get(name) {
-            Some(topic) => of_topic(name, limits, topic),
+            Some(topic) => [of_topic(name, limits, topic), of_transforms(name, limits, topic, elapsed)].concat(),
             None => vec![("topics", format!("no node publishes {name}"))],
         };
-        found.extend(texts.into_iter().map(|(key, what)| ((name.clone(), key), finding(what, name).on(name))));
+        for (key, what) in texts {
+            found.insert((Part::Topic, name.clone(), key.into()), finding(what, name).on(name));
+        }
+    }
+    found
+}
+
+fn of_transforms<'a>(name: &str, limits: &'a Limits, topic: &TopicReading, elapsed: u64) -> Vec<(&'a str, String)> {
+    let mut found = Vec::new();
+    for (transform, limit) in &limits.transforms {
+        let gap = topic.transforms.get(transform).copied().unwrap_or(elapsed);
+        let limit = limit.as_nanos() as u64;
+        if gap > limit {
+            let (gap, limit) = (latency(gap), latency(limit));
+            found.push((transform.as_str(), format!("{name} had no transform {transform} for {gap} (limit: {limit})")));
+        }
     }
     found
 }
 
 fn of_topic(name: &str, limits: &Limits, topic: &TopicReading) -> Vec<(&'static str, String)> {
-    let TopicReading { flow, age, may_be_bypassed } = topic;
+    let TopicReading { flow, age, has_reader, may_be_bypassed, .. } = topic;
     let nanos = |limit: Option<Duration>| limit.map_or(u64::MAX, |limit| limit.as_nanos() as u64);
     let (max_gap, max_age) = (nanos(limits.max_gap), nanos(limits.max_age));
     let mut found = Vec::new();
@@ -68,6 +100,8 @@ fn of_topic(name: &str, limits: &Limits, topic: &TopicReading) -> Vec<(&'static 
     if let Some((node, age)) = age.as_ref().filter(|(_, age)| *age > max_age) {
         let what = format!("a message of {name} was {} old at {node} (max-age: {})", latency(*age), latency(max_age));
         found.push(("max-age", what));
+    } else if limits.max_age.is_some() && !has_reader {
+        found.push(("max-age", format!("no node of the robot gets {name} (max-age: {})", latency(max_age))));
     }
     found
 }

@@ -1,8 +1,11 @@
 //! Writes a first file with expectations, from what a healthy robot does for some time.
 
 use super::check::MAX_PERIOD;
-use super::meter::{is_of_robot, Meter, Reading, WINDOW};
-use crate::diagnosis::observe::Snapshot;
+use super::meter::{is_of_robot, Meter, Reading, TopicReading, WINDOW};
+use super::transforms::Gaps;
+use crate::diagnosis::cause::lifecycle::is_inactive;
+use crate::diagnosis::observe::{Domain, Endpoint, Host};
+use crate::diagnosis::role::is_generated;
 use crate::diagnosis::usual::is_usual;
 use crate::format::{latency, list, rate, span};
 use crate::place;
@@ -22,38 +25,105 @@ struct Worst {
     rate: f64,
     gap: u64,
     age: Option<u64>,
+    /// The rate that is left without the slowest publisher, at the last reading.
+    rate_without_one: f64,
+    transforms: Gaps,
+}
+
+impl Worst {
+    fn new() -> Worst {
+        Worst { rate: f64::INFINITY, gap: 0, age: None, rate_without_one: 0.0, transforms: Gaps::new() }
+    }
+
+    /// A transform that appears only now has been missing for the `elapsed` ns.
+    fn add(&mut self, topic: &TopicReading, elapsed: u64) {
+        self.rate = self.rate.min(topic.flow.best_rate);
+        self.gap = self.gap.max(topic.flow.gap).max(topic.flow.silence);
+        self.age = self.age.max(topic.age.as_ref().map(|(_, age)| *age));
+        self.rate_without_one = topic.flow.slowest.map_or(0.0, |slowest| topic.flow.rate - slowest);
+        self.transforms.retain(|name, _| topic.transforms.contains_key(name));
+        for (name, gap) in &topic.transforms {
+            let worst = self.transforms.entry(name.clone()).or_insert(elapsed);
+            *worst = (*gap).max(*worst);
+        }
+    }
+}
+
+/// What runs in a domain at one moment.
+#[derive(Default)]
+struct Parts {
+    nodes: BTreeSet<String>,
+    /// The other nodes of the robot, each with the reason why the file does not expect it.
+    left_out: BTreeMap<String, &'static str>,
+    /// The topics between the nodes.
+    topics: BTreeSet<String>,
+}
+
+impl Parts {
+    fn of(place: &place::Options) -> Result<Parts, Problem> {
+        // Fails with the reason if the domain cannot be read.
+        place.observe()?;
+        let host = Host::measure(&place.place()?, Duration::ZERO);
+        Ok(host.shown(place.domain()).map(Parts::of_domain).unwrap_or_default())
+    }
+
+    fn of_domain(domain: &Domain) -> Parts {
+        let own = |kind| domain.all(kind).filter(|end| is_of_robot(&domain.snapshot, end.detail));
+        let mut parts = Parts::default();
+        for node in own(Kind::Node).filter(|node| !node.detail.name.starts_with('_')) {
+            let name = node.detail.full_name();
+            if is_generated(&name, node.pid()) {
+                parts.left_out.insert(name, "each start changes its name");
+            } else if is_inactive(domain, &name) {
+                parts.left_out.insert(name, "it is not active");
+            } else {
+                parts.nodes.insert(name);
+            }
+        }
+        parts.topics = own(Kind::Publisher).filter(|end| is_lasting(*end)).map(|end| end.detail.name.clone()).collect();
+        parts
+    }
+}
+
+/// Whether a node of the robot reads a publisher's topic, and the messages will also be seen after a restart.
+fn is_lasting(publisher: Endpoint<'_>) -> bool {
+    let (domain, name) = (publisher.domain, &publisher.detail.name);
+    let (readers, watchers): (Vec<_>, Vec<_>) =
+        domain.endpoints(Kind::Subscription, name).partition(|end| is_of_robot(&domain.snapshot, end.detail));
+    // With intra-process communication, the messages pass the middleware only while a viewer is open.
+    let is_drawn_out = watchers.iter().any(|watcher| !watcher.detail.is_passive())
+        && readers.iter().all(|reader| reader.detail.ctx_id == publisher.detail.ctx_id);
+    let is_renamed = publisher.has_generated_name() && name.starts_with(&publisher.node());
+    !(readers.is_empty() || is_drawn_out || is_renamed || is_usual(name) || is_of_action(name))
 }
 
 /// Watches the robot for this long, and returns the text of the file.
 pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> {
-    let parts = || Ok::<_, Problem>(parts_of_robot(&Snapshot::take(&place.observe()?, place.domain())));
-    let (first_nodes, topics) = parts()?;
-    let mut nodes = first_nodes.clone();
-    let mut worst =
-        BTreeMap::from_iter(topics.iter().map(|name| (name, Worst { rate: f64::INFINITY, gap: 0, age: None })));
-    let mut meter = Meter::new(topics.iter().map(|name| (name.clone(), WINDOW)));
+    let first = Parts::of(place)?;
+    let mut nodes = first.nodes.clone();
+    let mut worst = BTreeMap::from_iter(first.topics.iter().map(|name| (name, Worst::new())));
+    let mut meter = Meter::new(place, first.topics.iter().map(|name| (name.clone(), WINDOW)))?;
     let start = Instant::now();
     while start.elapsed() < time {
-        let Reading { nodes: running, topics } = meter.read(place)?;
+        let Reading { nodes: running, topics, .. } = meter.read(place)?;
         nodes.retain(|node| running.contains(node));
         worst.retain(|name, _| topics.contains_key(*name));
         for (name, worst) in &mut worst {
-            let topic = &topics[*name];
-            worst.rate = worst.rate.min(topic.flow.best_rate);
-            worst.gap = worst.gap.max(topic.flow.gap).max(topic.flow.silence);
-            worst.age = worst.age.max(topic.age.as_ref().map(|(_, age)| *age));
+            worst.add(&topics[*name], meter.elapsed());
         }
-        std::thread::sleep(MAX_PERIOD);
+        meter.wait(MAX_PERIOD);
     }
+    let last = Parts::of(place)?;
+    nodes.retain(|node| last.nodes.contains(node));
     if nodes.is_empty() {
         return Err(Problem::Usage(format!("no node of a robot runs in domain {}; start it first", place.domain())));
     }
     let time = time.as_nanos() as u64;
     let mut text = format!("# Measured for {}. Delete what runs or streams only on demand.\nnodes = [\n", span(time));
     text.extend(nodes.iter().map(|node| format!("    {node:?},\n")));
-    let (last_nodes, last_topics) = parts()?;
-    let changing = Vec::from_iter(first_nodes.union(&last_nodes).filter(|node| !nodes.contains(*node)).cloned());
+    let changing = Vec::from_iter(first.nodes.union(&last.nodes).filter(|node| !nodes.contains(*node)).cloned());
     text.extend(changing.iter().map(|node| format!("    # {node:?},\n")));
+    text.extend(last.left_out.iter().map(|(node, reason)| format!("    # {node:?},  # {reason}\n")));
     text += "]\n";
     if !changing.is_empty() {
         log::warn!(
@@ -64,7 +134,7 @@ pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> 
     // A stream has at least three messages in the measurement.
     worst.retain(|_, worst| worst.gap <= time / 3);
     text.extend(worst.iter().map(|(name, worst)| table(name, worst, time / 3)));
-    let others = Vec::from_iter(topics.union(&last_topics).filter(|name| !worst.contains_key(name)));
+    let others = Vec::from_iter(first.topics.union(&last.topics).filter(|name| !worst.contains_key(name)));
     if !others.is_empty() {
         text += "\n# These topics had no steady stream of messages through the middleware:\n";
         text.extend(others.iter().map(|name| format!("# [topics.{name:?}]\n")));
@@ -72,37 +142,26 @@ pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> 
     Ok(text)
 }
 
-/// The nodes of the robot, and the topics between them.
-fn parts_of_robot(snapshot: &Snapshot) -> (BTreeSet<String>, BTreeSet<String>) {
-    let own = Vec::from_iter(snapshot.live.iter().filter(|detail| is_of_robot(snapshot, detail)));
-    let of_kind = |kind| own.iter().filter(move |detail| detail.kind == kind);
-    let nodes = of_kind(Kind::Node).filter(|node| !is_generated(&node.name)).map(|node| node.full_name()).collect();
-    let read = BTreeSet::from_iter(of_kind(Kind::Subscription).map(|end| &end.name));
-    let topics = of_kind(Kind::Publisher).map(|end| &end.name).filter(|name| read.contains(name));
-    (nodes, topics.filter(|name| !is_usual(name) && !is_of_action(name)).cloned().collect())
-}
-
-/// Whether a node's name is hidden, or ends in a PID or an address, which the next start changes.
-fn is_generated(name: &str) -> bool {
-    let suffix = name.rsplit('_').next().unwrap_or(name);
-    let is_number =
-        suffix.len() >= 4 && suffix.chars().all(|c| c.is_ascii_hexdigit()) && suffix.contains(char::is_numeric);
-    name.starts_with('_') || name.starts_with("launch_ros_") || is_number
-}
-
-/// An age beyond `max_age` may grow without limit, as that of a subscription which is read only on demand.
-fn table(name: &str, worst: &Worst, max_age: u64) -> String {
-    let limit = |ns: u64| (ns as f64 / 1e8 * TIME_FACTOR).ceil().max(10.0 * MIN_SECONDS) / 10.0;
+/// A transform with a gap beyond `steady` is no stream. An age beyond it may grow without limit, as that of a
+/// subscription which is read only on demand.
+fn table(name: &str, worst: &Worst, steady: u64) -> String {
+    let limit = |ns: u64| {
+        let seconds = (ns as f64 / 1e8 * TIME_FACTOR).ceil().max(10.0 * MIN_SECONDS) / 10.0;
+        format!("{seconds}  # measured: {}\n", latency(ns))
+    };
     let mut text = format!("\n[topics.{name:?}]\n");
     if worst.rate.is_finite() {
         text += &format!("min-rate = {}  # measured: {}\n", rate(worst.rate * RATE_SHARE), rate(worst.rate));
     }
-    text += &format!("max-gap = {}  # measured: {}\n", limit(worst.gap), latency(worst.gap));
-    text.extend(
-        worst
-            .age
-            .filter(|age| *age <= max_age)
-            .map(|age| format!("max-age = {}  # measured: {}\n", limit(age), latency(age))),
-    );
+    text += &format!("max-gap = {}", limit(worst.gap));
+    text.extend(worst.age.filter(|age| *age <= steady).map(|age| format!("max-age = {}", limit(age))));
+    let transforms = Vec::from_iter(worst.transforms.iter().filter(|(_, gap)| **gap <= steady));
+    if !transforms.is_empty() && !name.ends_with("/tf_static") {
+        text += &format!("\n[topics.{name:?}.transforms]  # the longest gap of each\n");
+        text.extend(transforms.iter().map(|(transform, gap)| format!("{transform:?} = {}", limit(**gap))));
+    } else if worst.rate_without_one >= worst.rate * RATE_SHARE {
+        log::warn!("{name} has several publishers, and its limits would also hold without one of them");
+        text += "# These limits would also hold without one of the publishers.\n";
+    }
     text
 }

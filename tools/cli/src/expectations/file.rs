@@ -7,8 +7,12 @@
 //! min-rate = 8   # messages per second
 //! max-gap = 0.5  # seconds, or a text with a unit: "500ms"
 //! max-age = 0.2
+//!
+//! [topics."/tf".transforms]
+//! "map -> odom" = 0.5  # the longest gap
 //! ```
 
+use super::transforms;
 use crate::problem::Problem;
 use crate::seconds::seconds;
 use serde::de::value::StrDeserializer;
@@ -27,7 +31,7 @@ pub struct Expectations {
     pub topics: BTreeMap<String, Limits>,
 }
 
-#[derive(Clone, Copy, Debug, Deserialize, PartialEq)]
+#[derive(Clone, Debug, Deserialize, PartialEq)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
 pub struct Limits {
     #[serde(default, alias = "min_rate", deserialize_with = "rate")]
@@ -36,6 +40,9 @@ pub struct Limits {
     pub max_gap: Option<Duration>,
     #[serde(default, alias = "max_age", deserialize_with = "duration")]
     pub max_age: Option<Duration>,
+    /// The longest gap of each transform, by its [name](transforms::name).
+    #[serde(default, deserialize_with = "transform_gaps")]
+    pub transforms: BTreeMap<String, Duration>,
 }
 
 #[derive(Deserialize)]
@@ -61,6 +68,9 @@ impl Expectations {
         let mut topics = BTreeMap::new();
         for (name, limits) in written.topics {
             let name = toml_name(StrDeserializer::<serde::de::value::Error>::new(&name)).map_err(|e| e.to_string())?;
+            if name.ends_with("/tf_static") && !limits.transforms.is_empty() {
+                return Err(format!("the transforms of {name} are sent only once, so they have no gaps; remove them"));
+            }
             if topics.insert(name.clone(), limits).is_some() {
                 return Err(format!("the topic {name} has two tables; keep one"));
             }
@@ -81,13 +91,31 @@ fn rate<'de, D: Deserializer<'de>>(from: D) -> Result<Option<f64>, D::Error> {
 }
 
 fn duration<'de, D: Deserializer<'de>>(from: D) -> Result<Option<Duration>, D::Error> {
-    let text = match toml::Value::deserialize(from)? {
-        toml::Value::String(text) => text,
-        toml::Value::Integer(number) => number.to_string(),
-        toml::Value::Float(number) => number.to_string(),
-        other => return Err(D::Error::custom(format!("a {} is no time; give seconds", other.type_str()))),
+    time(toml::Value::deserialize(from)?).map(Some).map_err(D::Error::custom)
+}
+
+fn time(value: toml::Value) -> Result<Duration, String> {
+    match value {
+        toml::Value::String(text) => seconds(&text),
+        toml::Value::Integer(number) => seconds(&number.to_string()),
+        toml::Value::Float(number) => seconds(&number.to_string()),
+        other => Err(format!("a {} is no time; give seconds", other.type_str())),
+    }
+}
+
+fn transform_gaps<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String, Duration>, D::Error> {
+    let Ok(table) = toml::Table::deserialize(from) else {
+        return Err(D::Error::custom("give each transform with its longest gap: { \"map -> odom\" = 0.5 }"));
     };
-    seconds(&text).map(Some).map_err(D::Error::custom)
+    let mut gaps = BTreeMap::new();
+    for (key, value) in table {
+        let name = transforms::name(&key).map_err(D::Error::custom)?;
+        let gap = time(value).map_err(|problem| D::Error::custom(format!("{name}: {problem}")))?;
+        if gaps.insert(name.clone(), gap).is_some() {
+            return Err(D::Error::custom(format!("the transform {name} is listed twice; keep one")));
+        }
+    }
+    Ok(gaps)
 }
 
 #[cfg(test)]
@@ -99,6 +127,11 @@ mod tests {
         let plain = Expectations::parse("nodes = ['/a/b']\n[topics.'/scan']\nmin-rate = 8.0\nmax-gap = 0.5");
         let other = "\u{feff}nodes = ['a/b', '/a/b',]\r\n[topics.scan]\r\nmin_rate = 8\r\nmax_gap = '500ms' # é\r\n";
         assert!(plain.is_ok() && Expectations::parse(other) == plain, "{plain:?}");
+        let plain = Expectations::parse("[topics.'/tf'.transforms]\n'map -> odom' = 0.5");
+        for key in ["map->odom", "/map -> /odom", " map\u{a0}→ odom"] {
+            let other = format!("[topics.tf]\ntransforms = {{ '{key}' = '500ms' }}");
+            assert!(plain.is_ok() && Expectations::parse(&other) == plain, "{key}: {plain:?}");
+        }
     }
 
     #[test]
@@ -117,6 +150,12 @@ mod tests {
             ("nodes = [\u{201c}/a\u{201d}]", "U+201C"),
             ("[topics.scan]\nmax-gap = 0", "line 2"),
             ("[topics.scan]\nmax-gap = 0,5", "line 2"),
+            ("[topics.tf.transforms]\nodom = 1", "its parent and its child"),
+            ("[topics.tf.transforms]\n'map -> odom -> base' = 1", "its parent and its child"),
+            ("[topics.tf.transforms]\n'map -> odom' = 1\n'map->odom' = 2", "listed twice"),
+            ("[topics.tf.transforms.'map -> odom']\nmax-gap = 1", "map -> odom: a table is no time"),
+            ("[topics.tf]\ntransforms = ['map -> odom']", "with its longest gap"),
+            ("[topics.tf_static.transforms]\n'base -> laser' = 1", "sent only once"),
             ("[topics.scan]\nmax-age = true", "is no time"),
         ] {
             let error = Expectations::parse(text).expect_err(text);

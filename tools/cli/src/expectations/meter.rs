@@ -1,7 +1,9 @@
-//! Measures some topics of a domain again and again. It reads much less than `why` does, so that it can always run.
+//! Measures some topics of a domain several times a second. A reading costs much less than a measurement of `why`.
 
 use super::stream::{Flow, Sender, Stream, MIN_SPAN};
-use crate::diagnosis::observe::{full_name, owner, stamp_age, Snapshot, CLOCK, TF_LISTENER};
+use super::transforms::{gaps, Gaps};
+use crate::diagnosis::cause::pair::is_match;
+use crate::diagnosis::observe::{full_name, owner, stamp_age, Host, Monitor, Snapshot, CLOCK, TF_LISTENER};
 use crate::diagnosis::role::Role;
 use crate::place;
 use crate::problem::Problem;
@@ -9,6 +11,7 @@ use shoal_client::peek::{Lag, Peek};
 use shoal_registry::{Detail, EntityStats, Kind, ObserveError, Observer, SlotId};
 use shoal_rmw::Deadline;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// The least time over which a rate is measured.
@@ -19,6 +22,8 @@ pub const OWN_NODE: &str = "shoal_doctor";
 
 #[derive(Default)]
 pub struct Reading {
+    /// The directory of the domain that was read.
+    pub directory: Option<PathBuf>,
     /// The full names of the nodes that run.
     pub nodes: BTreeSet<String>,
     /// The measured topics that have a publisher.
@@ -29,11 +34,17 @@ pub struct TopicReading {
     pub flow: Flow,
     /// The node of the robot that gets the oldest messages, and their age in ns.
     pub age: Option<(String, u64)>,
+    /// A subscription of the robot matches a publisher.
+    pub has_reader: bool,
+    pub transforms: Gaps,
     /// All subscriptions are in the process of a publisher, so intra-process communication may hide the messages.
     pub may_be_bypassed: bool,
 }
 
 pub struct Meter {
+    monitor: Monitor,
+    /// When the meter was created, in ns of CLOCK_MONOTONIC.
+    start: u64,
     /// How old the last stamp of each topic was. While a large message is written, no stamp can be read.
     stamp_ages: HashMap<String, u64>,
     streams: BTreeMap<String, Stream>,
@@ -48,8 +59,8 @@ struct Queue {
 }
 
 impl Queue {
-    /// The age at which the last message was taken, or of the oldest one that waits.
-    fn age(&mut self, stats: &EntityStats, oldest_unread: Option<u64>, now: u64) -> Option<u64> {
+    /// The age of the oldest message that waits, or at which the last one was taken, if that was after `since`.
+    fn age(&mut self, stats: &EntityStats, oldest_unread: Option<u64>, since: u64, now: u64) -> Option<u64> {
         let has_taken = stats.newest_taken > self.newest_taken;
         // A subscription that takes nothing has waited since its first unread message, also if that is replaced.
         if has_taken || oldest_unread.is_none() || self.oldest_unread.is_none() {
@@ -57,7 +68,8 @@ impl Queue {
         }
         self.newest_taken = stats.newest_taken;
         // History was sent before the subscription existed.
-        let taken = (stats.newest_taken > stats.since).then_some(stats.last_age);
+        let is_recent = stats.newest_taken.saturating_add(stats.last_age) >= since;
+        let taken = (is_recent && stats.newest_taken > stats.since).then_some(stats.last_age);
         taken.max(self.oldest_unread.map(|time| now.saturating_sub(time)))
     }
 }
@@ -72,9 +84,27 @@ struct View {
 
 impl Meter {
     /// Each topic comes with the time over which its rate is measured.
-    pub fn new(topics: impl Iterator<Item = (String, Duration)>) -> Meter {
+    pub fn new(place: &place::Options, topics: impl Iterator<Item = (String, Duration)>) -> Result<Meter, Problem> {
         let streams = topics.map(|(name, window)| (name, Stream::new(window.as_nanos() as u64))).collect();
-        Meter { stamp_ages: HashMap::new(), streams, queues: HashMap::new() }
+        let mut monitor = Monitor::new(&place.place()?);
+        monitor.measure();
+        let start = Deadline::now().nanos();
+        Ok(Meter { monitor, start, stamp_ages: HashMap::new(), streams, queues: HashMap::new() })
+    }
+
+    /// For how many ns the meter has existed.
+    pub fn elapsed(&self) -> u64 {
+        Deadline::now().nanos() - self.start
+    }
+
+    /// Waits for the next reading, and meanwhile collects what the nodes keep only for a short time.
+    pub fn wait(&mut self, time: Duration) {
+        self.monitor.watch(time);
+    }
+
+    /// The facts of `doctor` and `why`, with the traffic since the previous call.
+    pub fn measure_host(&mut self) -> Host {
+        self.monitor.measure()
     }
 
     /// Opens the domain again each time, because nodes may have removed it and created a new one.
@@ -86,6 +116,8 @@ impl Meter {
         let snapshot = Snapshot::take(&observer, place.domain());
         let view = View { peek: Peek::new(observer.dir()), names: snapshot.node_names(), observer, snapshot };
         let mut reading = Reading { nodes: view.snapshot.nodes().map(full_name).collect(), ..Reading::default() };
+        reading.directory = Some(view.snapshot.path.clone());
+        let transforms = self.monitor.transforms(&view.snapshot);
         let mut queues = HashMap::new();
         for (name, stream) in &mut self.streams {
             let mut publishers = Vec::from_iter(view.endpoints(Kind::Publisher, name));
@@ -97,12 +129,15 @@ impl Meter {
             // A later time would count the time for reading as silence.
             let now = Deadline::now().nanos();
             let senders = Vec::from_iter(publishers.iter().map(|publisher| view.sender(publisher)));
+            let since = self.start.max(now.saturating_sub(MIN_SPAN));
             let mut ages = Vec::new();
+            let mut has_reader = false;
             for reader in view.endpoints(Kind::Subscription, name).filter(|it| is_of_robot(&view.snapshot, it)) {
+                has_reader |= publishers.iter().any(|publisher| is_match(publisher, reader));
                 let Some(stats) = view.observer.stats(reader) else { continue };
                 let unread = view.oldest_unread(reader, &publishers, &senders, stats.newest_taken.max(stats.since));
                 let mut queue = self.queues.get(&reader.slot).copied().unwrap_or_default();
-                ages.extend(queue.age(&stats, unread, now).map(|age| (owner(&view.names, reader), age)));
+                ages.extend(queue.age(&stats, unread, since, now).map(|age| (owner(&view.names, reader), age)));
                 queues.insert(reader.slot, queue);
             }
             let age = ages.into_iter().max_by_key(|(_, age)| *age);
@@ -110,9 +145,9 @@ impl Meter {
             *stamp_age = view.stamp_age(&publishers).unwrap_or(*stamp_age);
             let age = age.map(|(node, age)| (node, age.saturating_add(*stamp_age)));
             let may_be_bypassed = publishers.iter().any(|publisher| view.snapshot.has_only_own_readers(publisher));
-            reading
-                .topics
-                .insert(name.clone(), TopicReading { flow: stream.read(&senders, now), age, may_be_bypassed });
+            let transforms = gaps(publishers.iter().filter_map(|publisher| transforms.get(&publisher.slot)));
+            let flow = stream.read(&senders, now);
+            reading.topics.insert(name.clone(), TopicReading { flow, age, has_reader, transforms, may_be_bypassed });
         }
         self.queues = queues;
         Ok(reading)

@@ -1,9 +1,11 @@
 //! Passes the result of a check on to the robot: to `/diagnostics`, and to a black box. Only for this does `doctor`
 //! join the domain.
 
-use super::check::Violations;
+use super::check::{Part, Violations};
 use super::file::Expectations;
 use super::meter::OWN_NODE;
+use crate::diagnosis::observe::Host;
+use crate::format::whose;
 use crate::place;
 use crate::problem::Problem;
 use shoal_message::msg::parse_definition;
@@ -35,6 +37,15 @@ pub struct Member(Arc<Node>);
 
 impl Member {
     pub fn join(place: &place::Options) -> Result<Member, Problem> {
+        let host = Host::measure(&place.place()?, Duration::ZERO);
+        if let Some(domain) = host.shown(place.domain()).filter(|domain| !domain.is_ours) {
+            return Err(Problem::Usage(format!(
+                "the nodes of domain {} belong to {}, so they would not see a node of this command: run it like them, \
+                 or without --diagnostics and --save-black-box",
+                domain.name,
+                whose(domain.owner)
+            )));
+        }
         let (domain_id, enclave, discovery) = (place.joinable()?, "/".into(), Discovery::SystemDefault);
         let context = Context::new(ContextOptions { domain_id, enclave, discovery, security_enforced: false })?;
         Ok(Member(Node::new(&context, OWN_NODE, "/")?))
@@ -87,7 +98,8 @@ impl Diagnostics {
         body.text("");
         body.word(subjects.len() as u32);
         for (kind, name) in subjects {
-            let own = violations.iter().filter(|((it, key), _)| it == name && (*key == "nodes") == (kind == "node"));
+            let own =
+                violations.iter().filter(|((of, it, _), _)| it == name && (*of == Part::Node) == (kind == "node"));
             let texts = Vec::from_iter(own.map(|(_, finding)| finding.what.as_str()));
             let (level, message) =
                 if texts.is_empty() { (OK, "as expected".into()) } else { (ERROR, texts.join("; ")) };

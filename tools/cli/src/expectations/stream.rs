@@ -21,6 +21,8 @@ pub struct Sender {
 pub struct Flow {
     /// Messages per second, of all publishers.
     pub rate: f64,
+    /// The lowest rate of a single publisher that sends.
+    pub slowest: Option<f64>,
     /// An upper bound of the rate, or infinity while the measurement is too short.
     pub best_rate: f64,
     /// The time since the newest message, or since there has been a publisher.
@@ -52,6 +54,9 @@ impl Stream {
         self.marks.retain(|slot, _| senders.iter().any(|sender| sender.slot == *slot));
         for sender in senders {
             let (rate, best_rate) = self.rates(sender, now);
+            if rate > 0.0 && flow.slowest.is_none_or(|slowest| rate < slowest) {
+                flow.slowest = Some(rate);
+            }
             flow.rate += rate;
             flow.best_rate += best_rate;
         }

@@ -59,6 +59,15 @@ pub fn carry_out(role: &str) -> Endpoints {
                 publisher.publish(&Bytes(body)).expect("publish");
                 made._others.push(Box::new(publisher));
             }
+            "bridge" => made._others.push(Box::new(Node::new_remote(node.context(), name, "/", 1).expect("a node"))),
+            "remote" => {
+                let far = Node::new_remote(node.context(), words[2], "/", 2).expect("a node");
+                made.subscriptions.push(Subscription::new(&far, name, ty, qos, Default::default()).expect("a proxy"));
+            }
+            "remote_pub" => {
+                let far = Node::new_remote(node.context(), words[2], "/", 2).expect("a node");
+                made.publishers.push(Publisher::new(&far, name, ty, qos).expect("a proxy"));
+            }
             "denied" => made._others.push(Box::new(bridge_that_denies(node.context(), name))),
             other => panic!("{other} is no endpoint"),
         }
@@ -68,7 +77,7 @@ pub fn carry_out(role: &str) -> Endpoints {
 }
 
 /// The type and body for `tf /tf map odom` or `scan /scan laser`: the present time, and these frames. A last word
-/// such as `stamp=0` or `age=20` changes the time, in seconds, and `w=0` the quaternion.
+/// such as `stamp=0` or `age=20` changes the time, in seconds, `x=1` the translation, and `w=0` the quaternion.
 fn framed_message(words: &[&str]) -> (&'static str, Vec<u8>) {
     let is_tf = words[0] == "tf";
     let mut body = if is_tf { 1u32.to_le_bytes().to_vec() } else { Vec::new() };
@@ -83,7 +92,9 @@ fn framed_message(words: &[&str]) -> (&'static str, Vec<u8>) {
         body.extend(frame.bytes());
         body.resize((body.len() + 1).next_multiple_of(4), 0);
     }
-    body.resize(body.len().next_multiple_of(8) + 48, 0);
+    body.resize(body.len().next_multiple_of(8), 0);
+    body.extend(value(words, "x").map_or(0.0, |x| x.parse::<f64>().expect("a number")).to_le_bytes());
+    body.resize(body.len() + 40, 0);
     body.extend(value(words, "w").map_or(1.0, |w| w.parse::<f64>().expect("a number")).to_le_bytes());
     (if is_tf { "tf2_msgs/msg/TFMessage" } else { "sensor_msgs/msg/LaserScan" }, body)
 }
@@ -98,7 +109,8 @@ fn bridge_that_denies(context: &Arc<Context>, topic: &str) -> Arc<Node> {
 
 fn context(words: &[&str]) -> Arc<Context> {
     let domain_id = value(words, "domain").map_or(0, |number| number.parse().expect("a number"));
-    let discovery = if words.contains(&"off") { Discovery::Off } else { Discovery::SystemDefault };
+    let ranges = [("off", Discovery::Off), ("localhost", Discovery::Localhost)];
+    let discovery = ranges.iter().find(|(word, _)| words.contains(word)).map_or(Discovery::SystemDefault, |it| it.1);
     let options = ContextOptions { domain_id, enclave: "/".into(), discovery, security_enforced: false };
     Context::new(options).expect("the domain can be joined")
 }

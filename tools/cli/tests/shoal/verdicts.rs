@@ -225,16 +225,48 @@ fn each_command_that_finds_nothing_names_the_domain_with_the_nodes() {
 }
 
 #[test]
-fn a_missing_publisher_leads_to_the_bridge_only_with_a_sign_of_another_computer() {
+fn a_missing_publisher_leads_to_the_bridge_with_advice_only_at_a_sign_of_another_computer() {
     let root = Root::new();
     let _peer = Peer::start(&root, "base; sub /cmd_vel");
-    for arguments in [&["why", "/cmd_vel", "-v"][..], &["doctor", "-v"]] {
+    for arguments in [&["why", "/cmd_vel"][..], &["doctor"]] {
         for peers in ["", "127.0.0.1"] {
             let out = root.command("0", arguments).env("ROS_STATIC_PEERS", peers).output().expect("shoal starts");
             let text = String::from_utf8_lossy(&out.stdout);
-            assert_eq!(text.contains("--dds"), !peers.is_empty(), "{text}");
+            assert_eq!((text.contains("--dds"), text.contains("--connect")), (true, !peers.is_empty()), "{text}");
         }
     }
+}
+
+#[test]
+fn nothing_is_said_of_what_one_remote_node_takes_from_another() {
+    let root = Root::new();
+    let plans = ["bridge; remote_pub /scan lidar; remote /scan slam", "viewer; sub /scan"];
+    let [mut bridge, mut viewer] = plans.map(|plan| Peer::start(&root, plan));
+    bridge.publish();
+    viewer.take();
+    let text = String::from_utf8(root.shoal(&["why", "/scan"]).stdout).expect("UTF-8");
+    assert!(text.starts_with("Yes") && !text.contains("/slam"), "{text}");
+}
+
+#[test]
+fn a_node_that_is_limited_to_localhost_is_named_only_beside_a_bridge() {
+    let root = Root::new();
+    let _peers = ["test localhost; pub /cmd_vel", "base; pub /odom"].map(|plan| Peer::start(&root, plan));
+    let warned =
+        || doctor(&root).into_iter().find(|finding| finding["cause"] == "bridge").map(|it| it["nodes"].clone());
+    assert_eq!(warned(), None);
+    let _bridge = Peer::start(&root, "b; bridge _shoal_bridge");
+    assert_eq!(warned(), Some(serde_json::json!(["/test"])));
+}
+
+#[test]
+fn no_override_is_advised_that_would_cut_off_another_publisher() {
+    let root = Root::new();
+    let _safety = robot(&root, ["safety; pub /stop transient_local"]);
+    let _base = Peer::start(&root, "base; sub /stop");
+    assert!(awaited(&root, &["/stop"], "too-early")["findings"][0]["config"].is_string());
+    let _joystick = Peer::start(&root, "joystick; pub /stop");
+    assert!(awaited(&root, &["/stop"], "too-early")["findings"][0]["config"].is_null());
 }
 
 #[test]
@@ -262,6 +294,8 @@ fn transforms_that_do_not_form_one_tree_are_named() {
         ("b; tf /tf_static base laser", None),
         ("b; tf /tf_static base camera", Some("/lidar publishes /scan in the frame laser, which no transform has")),
         ("b; tf /tf_static body laser", Some("separate trees, with the roots body and odom")),
+        ("b; tf /tf_static base laser; tf /tf_static base laser w=-1", None),
+        ("b; tf /tf_static base laser; tf /tf_static base laser x=0.4", Some("the frame laser has several sources")),
         ("b; tf /tf_static base laser; tf /tf_static map laser", Some("/b (base -> laser) and /b (map -> laser)")),
     ] {
         let root = Root::new();

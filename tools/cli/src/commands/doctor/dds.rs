@@ -13,6 +13,7 @@ pub fn examine(place: &Place, host: &Host, selected: &str) -> Vec<Finding> {
     {
         findings.extend(apart::other_middleware(host, &domain.name));
         findings.extend(network::other_computers(host, &domain.name));
+        findings.extend(network::limited_nodes(domain));
     }
     if !host.shown(selected).is_some_and(apart::has_nodes) {
         findings.extend(apart::other_middleware(host, selected));

@@ -3,7 +3,9 @@
 use super::report;
 use crate::diagnosis::finding::{ok, Finding};
 use crate::diagnosis::kind::Cause;
+use crate::diagnosis::observe;
 use crate::expectations::check::{self, Violations};
+use crate::expectations::faults::faults;
 use crate::expectations::file::Expectations;
 use crate::expectations::meter::{Meter, WINDOW};
 use crate::expectations::reports::Member;
@@ -27,7 +29,7 @@ const SAVE_PAUSE: Duration = Duration::from_secs(60);
 #[derive(clap::Args)]
 #[command(next_help_heading = "Expectations")]
 pub struct ExpectOptions {
-    /// Check only what this TOML file expects: nodes that run, and the rate, gaps and age of topics
+    /// Check only the nodes and topics in this TOML file: their faults, and their rates, gaps and ages
     #[arg(long, value_name = "FILE")]
     pub expect: Option<PathBuf>,
     /// First wait up to this long for all expectations to hold, as while the robot starts
@@ -51,20 +53,42 @@ struct Checker<'a> {
     place: &'a place::Options,
     expectations: &'a Expectations,
     meter: Meter,
+    /// What the last measurement of the whole computer has found, and when that was.
+    faults: Violations,
+    measured_at: Instant,
+    awaits_transform: bool,
 }
 
-impl Checker<'_> {
+impl<'a> Checker<'a> {
+    fn new(place: &'a place::Options, expectations: &'a Expectations) -> Result<Checker<'a>, Problem> {
+        let meter = check::meter(place, expectations)?;
+        let faults = Violations::new();
+        Ok(Checker { place, expectations, meter, faults, measured_at: Instant::now(), awaits_transform: false })
+    }
+
     /// Checks once, after the pause between two readings.
     fn next(&mut self) -> Result<Violations, Problem> {
-        std::thread::sleep(check::period(self.expectations));
-        Ok(check::violations(self.expectations, &self.meter.read(self.place)?))
+        self.meter.wait(check::period(self.expectations));
+        let reading = self.meter.read(self.place)?;
+        let elapsed = self.meter.elapsed();
+        if self.measured_at.elapsed() >= observe::WINDOW {
+            let host = self.meter.measure_host();
+            let domain = host.domains.iter().find(|domain| Some(&domain.snapshot.path) == reading.directory.as_ref());
+            self.faults = domain.map(|domain| faults(self.expectations, &host, domain)).unwrap_or_default();
+            self.measured_at = Instant::now();
+        }
+        self.awaits_transform = check::awaits_transform(self.expectations, &reading, elapsed);
+        let mut found = check::violations(self.expectations, &reading, elapsed);
+        found.extend(self.faults.clone());
+        Ok(found)
     }
 
     /// Checks for the time of a measurement, and returns all violations of that time.
     fn measure(&mut self) -> Result<Violations, Problem> {
+        self.faults.clear();
         let (mut all, start) = (self.next()?, Instant::now());
         // A rate counts from the second reading that covers the window.
-        while start.elapsed() < WINDOW + check::period(self.expectations) {
+        while start.elapsed() < WINDOW + check::period(self.expectations) || self.awaits_transform {
             all.extend(self.next()?);
         }
         Ok(all)
@@ -86,20 +110,21 @@ impl Checker<'_> {
 
 pub fn run(place: &place::Options, file: &Path, options: &ExpectOptions, is_json: bool) -> Result<(), Problem> {
     let expectations = Expectations::read(file)?;
-    let mut checker = Checker { place, expectations: &expectations, meter: check::meter(&expectations) };
+    let mut checker = Checker::new(place, &expectations)?;
     let (start, wait) = (Instant::now(), options.wait.unwrap_or_default());
     let mut held = None;
     while held.is_none() && start.elapsed() < wait {
         held = Some(checker.measure()?).filter(Violations::is_empty);
     }
     if options.watch {
-        return watch(&mut checker, options, is_json);
+        return watch(&mut checker, held.is_some(), options, is_json);
     }
     let violations = held.map_or_else(|| checker.measure(), Ok)?;
     report::print(&checker.findings(&violations), report::Style::of(is_json, true))
 }
 
-fn watch(checker: &mut Checker<'_>, options: &ExpectOptions, is_json: bool) -> Result<(), Problem> {
+/// `has_held`: a whole measurement has just found no violation.
+fn watch(checker: &mut Checker<'_>, has_held: bool, options: &ExpectOptions, is_json: bool) -> Result<(), Problem> {
     let is_ending = Arc::new(AtomicBool::new(false));
     for signal in [SIGHUP, SIGINT, SIGTERM] {
         signal_hook::flag::register(signal, is_ending.clone())?;
@@ -112,7 +137,8 @@ fn watch(checker: &mut Checker<'_>, options: &ExpectOptions, is_json: bool) -> R
     // The scope waits for a save that is under way.
     std::thread::scope(|scope| {
         while !is_ending.load(Ordering::Relaxed) {
-            let found = checker.next()?;
+            // One reading does not show yet that all expectations hold.
+            let found = if has_held || known.is_some() { checker.next()? } else { checker.measure()? };
             let has_changed = known.as_ref().is_none_or(|known| !known.keys().eq(found.keys()));
             let is_new = |subject| known.as_ref().is_none_or(|known| !known.contains_key(subject));
             if has_changed {
@@ -155,8 +181,8 @@ fn print_change(checker: &Checker<'_>, known: &Violations, found: &Violations, i
     for (_, finding) in found.iter().filter(|(subject, _)| !known.contains_key(*subject)) {
         writeln!(out, "{time} wrong  {}", plain(&finding.what))?;
     }
-    let is_fine = |name: &String| found.keys().all(|(other, _)| other != name);
-    for name in crate::format::distinct(known.keys().map(|(name, _)| name.clone()).filter(is_fine)) {
+    let is_fine = |name: &String| found.keys().all(|(_, other, _)| other != name);
+    for name in crate::format::distinct(known.keys().map(|(_, name, _)| name.clone()).filter(is_fine)) {
         writeln!(out, "{time} ok     {name} is as expected again")?;
     }
     if found.is_empty() {

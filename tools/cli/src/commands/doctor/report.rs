@@ -12,8 +12,17 @@ fn label(remark: &Finding) -> Option<&'static str> {
         Cause::Silent | Cause::Quiet if remark.is_unseen => Some("Silent, or intra-process"),
         Cause::Silent => Some("No message yet"),
         Cause::Quiet | Cause::Overdue => Some("Stopped"),
-        Cause::Inactive => Some("Never activated"),
+        Cause::Inactive => Some("Not active"),
         _ => None,
+    }
+}
+
+/// What follows that label. One publisher of a topic may stop while the others go on.
+fn subjects(remark: &Finding) -> Vec<String> {
+    match (&remark.name, &remark.nodes[..]) {
+        (Some(name), [node]) if remark.cause != Cause::Silent => vec![format!("{name} of {node}")],
+        (Some(name), _) => vec![name.clone()],
+        (None, nodes) => nodes.to_vec(),
     }
 }
 
@@ -60,8 +69,7 @@ fn short(findings: &[Finding], width: usize) -> Vec<String> {
     );
     for heading in distinct(rest.iter().filter_map(|it| label(it)).map(str::to_owned)) {
         let remarks = rest.iter().filter(|finding| label(finding) == Some(&heading));
-        let names = remarks.flat_map(|it| it.name.clone().map_or_else(|| it.nodes.clone(), |name| vec![name]));
-        text += &format!(". {heading}: {}", list(&distinct(names)));
+        text += &format!(". {heading}: {}", list(&distinct(remarks.flat_map(|it| subjects(it)))));
     }
     let remarks = rest.iter().filter(|finding| finding.level == Level::Remark).count();
     text += &format!(". -v lists {} and {}", count(rest.len() - remarks, "check"), count(remarks, "remark"));

@@ -62,7 +62,7 @@ fn sender(topic: &Topic<'_>, end: Endpoint<'_>) -> Vec<String> {
     sentences
 }
 
-fn reader(topic: &Topic<'_>, end: Endpoint<'_>) -> Vec<String> {
+fn reader<'a>(topic: &Topic<'a>, end: Endpoint<'a>) -> Vec<String> {
     let (node, received, ty) = (end.node(), end.received(), &end.detail.type_name);
     let first = match topic.kind {
         TopicKind::Service => format!("{node} offers {} ({ty}).", topic.name),
@@ -70,7 +70,7 @@ fn reader(topic: &Topic<'_>, end: Endpoint<'_>) -> Vec<String> {
     };
     let mut sentences = vec![first, qos_sentence("It asks for", end), process_sentence(end)];
     let (unheard, heard): (Vec<Endpoint<'_>>, Vec<Endpoint<'_>>) =
-        topic.senders.iter().copied().partition(|sender| obstacle(*sender, end).is_some());
+        topic.senders_for(end).partition(|sender| obstacle(*sender, end).is_some());
     if !heard.is_empty() {
         sentences.push(format!("It hears {}.", list(&distinct(heard.iter().map(|sender| sender.node())))));
     }

@@ -17,6 +17,7 @@ pub const SHOWN: usize = 8;
 /// then the other nodes of the robot. A client that has called comes before an idle one.
 pub fn blocks<'a>(topic: &Topic<'a>, concerned: &[String], width: usize) -> Vec<Vec<String>> {
     let mut ends = if topic.kind == TopicKind::Service { topic.senders.clone() } else { topic.readers.clone() };
+    ends.retain(|end| topic.kind == TopicKind::Service || topic.senders_for(*end).next().is_some());
     ends.sort_by_key(|end| (!concerned.contains(&end.node()), Role::of(*end), end.sent().total == 0));
     ends.truncate(if topic.senders.is_empty() { 0 } else { SHOWN });
     let nodes = |ends: &[Endpoint<'_>]| list(&distinct(ends.iter().map(|end| end.started_node())));

@@ -20,7 +20,7 @@ use super::latency::paths;
 use super::observe::{Endpoint, Host};
 use super::role::Role;
 use super::space::full;
-use super::stages::{Halt, LATE};
+use super::stages::LATE;
 use crate::format::{count, distinct, latency, list, rate, span, things};
 use nothing::nothing;
 use serde_json::{json, Value};
@@ -72,9 +72,8 @@ impl Answer {
         let home = node.domain;
         let is_it = |other: &str| other == name;
         let mut findings: Vec<Finding> = full(&place.root, host).into_iter().collect();
-        let is_working = findings.is_empty() && !node.is_stopped() && topics.iter().any(has_evidence);
-        let stopped = process::halted(node, Halt::Stopped, &format!("{name} does nothing"));
-        findings.extend(stopped.filter(|_| node.is_stopped()).map(|finding| finding.of([name.to_owned()])));
+        findings.extend(process::halted_node(node, name));
+        let is_working = findings.is_empty() && topics.iter().any(has_evidence);
         let mut own = joined(topics.iter().flat_map(|topic| troubles(topic, false)).collect());
         // The node's callbacks may hold up the other nodes of its process.
         let is_neighbours = |topic: &Topic<'_>| {
@@ -186,9 +185,10 @@ impl Answer {
         if at == 0 {
             self.text = self.findings[0].what.clone();
         }
-        // Most users without a bridge have no other computer.
-        let mut network = network::other_computers(host, domain);
-        network.retain(|finding| finding.level < Level::Ok || finding.cause != Cause::NoBridge);
+        // Most users without a bridge have no other computer, so that fact comes last.
+        let is_plain = |finding: &Finding| finding.level == Level::Ok && finding.cause == Cause::NoBridge;
+        let (no_bridge, network): (Vec<_>, Vec<_>) =
+            network::other_computers(host, domain).into_iter().partition(is_plain);
         self.findings.extend(network);
         self.findings.extend(apart::hidden_users(host, domain));
         self.findings.extend(apart::other_middleware(host, domain));
@@ -200,6 +200,7 @@ impl Answer {
                 self.findings.extend(apart::other_directory(place, host, domain));
             }
         }
+        self.findings.extend(no_bridge);
         self
     }
 
@@ -250,6 +251,9 @@ fn unused(topic: &Topic<'_>) -> Finding {
         TopicKind::Service if topic.senders.is_empty() => {
             format!("{} offers {}, and nobody calls it now", list(&nodes), topic.name)
         }
+        _ if topic.endpoints().all(Endpoint::is_remote) => {
+            format!("all nodes that use {} are remote, so only their computers can see what arrives", topic.name)
+        }
         _ => format!("nothing was seen to arrive on {}", topic.name),
     };
     remark(what).cause(Cause::Unconfirmed).means(Verdict::CannotTell).on(topic.name).of(nodes)
@@ -264,7 +268,8 @@ fn from_remote(topic: &Topic<'_>) -> Option<Finding> {
 }
 
 fn all_is_well(topic: &Topic<'_>) -> String {
-    let nodes = topic.readers_in(Role::Node);
+    let mut nodes = topic.readers_in(Role::Node);
+    nodes.retain(|reader| topic.senders_for(*reader).next().is_some());
     let used: Vec<_> = topic.senders.iter().copied().filter(|sender| sender.sent().total > 0).collect();
     let [senders, readers] = [&used, &nodes].map(|ends| distinct(ends.iter().map(|end| end.started_node())));
     let (from, to, name) = (list(&senders), list(&readers), topic.name);

@@ -47,11 +47,20 @@ fn slow_service(service: Endpoint<'_>) -> Option<Finding> {
     about(service, Cause::Late, remark(what))
 }
 
+/// Whether a publisher with this period in ns would have about the rate that was counted.
+fn fits_rate(sender: Endpoint<'_>, period: u64) -> bool {
+    let share = sender.sent().per_second * period as f64 / 1e9;
+    (0.5..1.5).contains(&share)
+}
+
 /// A note if the timers of a publisher's thread are always due. Where that may also be a loop that sleeps, the CPU time
 /// has to show it.
 fn overrun(sender: Endpoint<'_>) -> Option<Finding> {
     let is_computing = sender.cpu_percent().is_some_and(|percent| percent > 90.0);
     let round = sender.timing()?.round_without_wait(sender.subject()).filter(|it| it.is_exact || is_computing)?;
+    if !fits_rate(sender, round.median) {
+        return None;
+    }
     let mut what = format!(
         "the thread of {} that publishes {} is never idle: a round of its timers or its loop takes {}",
         sender.node(),
@@ -76,7 +85,10 @@ fn interrupted(sender: Endpoint<'_>) -> Option<Finding> {
     let timing = sender.timing().filter(|_| !sender.has_bursts())?;
     let usual = timing.usual_gap(sender.subject())?;
     let is_long = |length: u64| length >= LATE.max(2 * usual);
-    let stream = format!("{} publishes {} every {}", sender.node(), sender.detail.name, latency(usual));
+    let mut stream = format!("{} publishes {}", sender.node(), sender.detail.name);
+    if fits_rate(sender, usual) {
+        stream += &format!(" every {}", latency(usual));
+    }
     if let Some(work) = timing.holding_up(sender.subject()).filter(|work| is_long(work.longest)) {
         return about(sender, Cause::Late, remark(format!("{stream}, but pauses now{}", blame(sender, work).what)));
     }

@@ -101,7 +101,7 @@ pub fn trouble(sender: Endpoint<'_>) -> Option<Finding> {
         finding.cause(Cause::Clock).means(Verdict::YesBut)
     } else {
         // A header without a frame is not filled in at all.
-        let is_unused = |bad: &BadStamp| *bad == BadStamp::Zero && frame_id(sender).is_none();
+        let is_unused = |bad: &BadStamp| *bad == BadStamp::Zero && frame_id(sender).is_none_or(|it| it.is_empty());
         let bad = BadStamp::of(Stamp::of(sender)?, sender).filter(|bad| !is_unused(bad))?;
         let what = format!("the messages of {node} on {name} have a time (header.stamp) that is {}", bad.words());
         note(what, bad.advice(&node)).cause(Cause::Stamp)

@@ -192,7 +192,7 @@ fn came_too_late(pairing: &Pairing<'_>) -> Option<Finding> {
         return Some(remark(what).cause(Cause::TooEarly));
     }
     let advice = format!("if it needs that message, set durability=TRANSIENT_LOCAL in the subscription of {to}");
-    let config =
-        override_for(pairing.reader).map(|it| QosOverride { durability: Some(Durability::TransientLocal), ..it });
+    let latched = QosOverride { durability: Some(Durability::TransientLocal), ..QosOverride::default() };
+    let config = override_for(pairing.reader, latched);
     Some(note(what, advice).cause(Cause::TooEarly).fixed_by(config))
 }

@@ -2,10 +2,14 @@
 
 use super::Cause;
 use crate::diagnosis::finding::{note, ok, wrong, Finding, Level};
-use crate::diagnosis::observe::{Domain, Host};
-use crate::format::count;
+use crate::diagnosis::observe::{full_name, Domain, Host};
+use crate::format::{count, distinct, list};
 use shoal_bridge_core::status::Status;
+use shoal_registry::Detail;
 use shoal_rmw::ignored::{self, HOW_TO_CONNECT};
+use shoal_rmw::tools::neighbours::localhost::{self, DDS_NODE, ZENOH_NODE};
+
+const NO_BRIDGE: &str = "no bridge runs, so no other computer is connected (for one on DDS: shoal bridge --dds)";
 
 /// A finding for each bridge of a domain, or one that there is none.
 pub fn other_computers(host: &Host, domain: &str) -> Vec<Finding> {
@@ -18,7 +22,7 @@ pub fn other_computers(host: &Host, domain: &str) -> Vec<Finding> {
     let fact = format!("no bridge runs in domain {domain}, so other computers are not connected");
     let finding = match setting(host, home) {
         Some(setting) => note(format!("{setting} is set, but {fact}"), HOW_TO_CONNECT),
-        None => ok(fact),
+        None => ok(NO_BRIDGE).brief(NO_BRIDGE.into()),
     };
     vec![finding.cause(Cause::NoBridge)]
 }
@@ -26,6 +30,15 @@ pub fn other_computers(host: &Host, domain: &str) -> Vec<Finding> {
 /// Those of [`other_computers`] that may need attention.
 pub fn troubles(host: &Host, domain: &str) -> Vec<Finding> {
     other_computers(host, domain).into_iter().filter(|finding| finding.level < Level::Ok).collect()
+}
+
+/// A note on the nodes that are limited to localhost, if a bridge passes their messages on.
+pub fn limited_nodes(domain: &Domain) -> Option<Finding> {
+    let is_bridge = |node: &&Detail| [DDS_NODE, ZENOH_NODE].contains(&&*node.name);
+    domain.snapshot.nodes().filter(is_bridge).find(|bridge| localhost::reaches_out(domain.dir(), bridge.ctx_id))?;
+    let nodes = distinct(domain.snapshot.nodes().filter(|node| localhost::is_limited(node)).map(full_name));
+    let finding = note(localhost::warning(&list(&nodes)), localhost::HOW_TO_ISOLATE).cause(Cause::Bridge);
+    (!nodes.is_empty()).then(|| finding.of(nodes))
 }
 
 /// Which peers a bridge has, and what it knows to keep others out.
@@ -52,7 +65,11 @@ fn peers(domain: &str, status: &Status) -> Finding {
         return ok(what);
     } else if let Some(dds) = &status.dds {
         let id = dds.domain;
-        note(what, format!("a peer needs ROS_DOMAIN_ID={id}, and a network and firewalls that pass UDP multicast"))
+        let advice = format!(
+            "a peer needs ROS_DOMAIN_ID={id}, and a network and firewalls that pass UDP multicast. Without multicast, \
+             list the peers in the bridge's ROS_STATIC_PEERS"
+        );
+        note(what, advice)
     } else {
         note(what, "a peer needs `shoal bridge --connect`, and firewalls that pass the port. DDS needs --dds instead")
     };

@@ -6,7 +6,7 @@ use crate::diagnosis::observe::Endpoint;
 use crate::diagnosis::role::Role;
 use crate::format::span;
 use shoal_bags::installed_type;
-use shoal_registry::{qos_compatible, Detail, Kind, Liveliness, PolicyKind, Qos};
+use shoal_registry::{qos_compatible, Detail, Durability, Kind, Liveliness, PolicyKind, Qos, Version};
 use shoal_rmw::tools::{
     advice_on_changed_type, changed_fields, configured_qos, ignores_own_context, QosOverride, TypeUser,
 };
@@ -73,18 +73,17 @@ fn qos(sender: Endpoint<'_>, reader: Endpoint<'_>) -> Option<Finding> {
         reasons.join("; ").replace("READER", &to).replace("SENDER", &from)
     );
     let fixes: Vec<String> = policies.iter().map(|policy| fix(*policy, offered, requested, &from, &to)).collect();
-    // Without history, a subscription would miss the latched messages of other publishers. The name of a tf2 listener
-    // changes with each start.
-    let changes_publisher = policies.contains(&PolicyKind::Durability) || reader.is_tf_listener();
+    // Without history, a subscription would miss the latched messages of other publishers. A table cannot select
+    // a node whose name changes with each start.
+    let changes_publisher =
+        policies.contains(&PolicyKind::Durability) || reader.has_generated_name() && obeys_overrides(reader);
     let (end, wanted) = if changes_publisher { (sender, requested) } else { (reader, offered) };
-    let mut config = override_for(end);
-    for policy in policies {
-        config = config.and_then(|config| match policy {
-            PolicyKind::Reliability => Some(QosOverride { reliability: Some(wanted.reliability), ..config }),
-            PolicyKind::Durability => Some(QosOverride { durability: Some(wanted.durability), ..config }),
-            _ => None,
-        });
-    }
+    let change = policies.iter().try_fold(QosOverride::default(), |change, policy| match policy {
+        PolicyKind::Reliability => Some(QosOverride { reliability: Some(wanted.reliability), ..change }),
+        PolicyKind::Durability => Some(QosOverride { durability: Some(wanted.durability), ..change }),
+        _ => None,
+    });
+    let config = change.and_then(|change| override_for(end, change));
     let tables = configured_qos().unwrap_or_default();
     let is_overridden =
         |end: &Endpoint<'_>| tables.iter().any(|it| it.selects(end.detail.kind, &end.node(), &end.detail.name));
@@ -95,10 +94,35 @@ fn qos(sender: Endpoint<'_>, reader: Endpoint<'_>) -> Option<Finding> {
     Some(wrong(what, fixes.join("; ")).cause(Cause::Qos).fixed_by(config))
 }
 
-/// A table for `SHOAL_CONFIG` that selects an endpoint, and has no policy yet. `None`: the file has no effect on it.
-pub fn override_for(end: Endpoint<'_>) -> Option<QosOverride> {
-    let (topic, node) = (end.detail.name.clone(), Some(end.node()));
-    obeys_overrides(end).then(|| QosOverride { topic, side: Some(end.detail.kind), node, ..QosOverride::default() })
+/// A table for `SHOAL_CONFIG` that gives an endpoint the policies of `change`. `None`: a node could not apply the
+/// table, or would lose a peer.
+pub fn override_for(end: Endpoint<'_>, change: QosOverride) -> Option<QosOverride> {
+    let (kind, topic) = (end.detail.kind, &end.detail.name);
+    let node = (!end.has_generated_name()).then(|| end.node());
+    let table = QosOverride { topic: topic.clone(), side: Some(kind), node, ..change };
+    let is_selected = |other: &Endpoint<'_>| table.selects(kind, &other.node(), topic) && obeys_overrides(*other);
+    let mut selected = end.domain.endpoints(kind, topic).filter(is_selected);
+    let is_safe = selected.all(|other| can_apply(other, &table) && keeps_matches(other, &table));
+    (obeys_overrides(end) && is_safe).then_some(table)
+}
+
+/// With intra-process communication, which no middleware can see, Humble's rclcpp throws at TRANSIENT_LOCAL.
+fn can_apply(end: Endpoint<'_>, table: &QosOverride) -> bool {
+    let mut contexts = end.domain.snapshot.contexts.iter();
+    let reads_tables = contexts.any(|it| it.view.id == end.detail.ctx_id && it.view.version >= Version::WITH_OVERRIDES);
+    let may_throw = end.distribution() == Some("humble") && table.durability == Some(Durability::TransientLocal);
+    reads_tables && !may_throw
+}
+
+fn keeps_matches(end: Endpoint<'_>, table: &QosOverride) -> bool {
+    let mut changed = end.detail.clone();
+    table.apply(&mut changed.qos);
+    let peers = |kind| end.domain.endpoints(kind, &end.detail.name).map(|peer| peer.detail);
+    if end.detail.kind == Kind::Publisher {
+        peers(Kind::Subscription).all(|reader| !is_match(end.detail, reader) || is_match(&changed, reader))
+    } else {
+        peers(Kind::Publisher).all(|sender| !is_match(sender, end.detail) || is_match(sender, &changed))
+    }
 }
 
 /// Whether this is a publisher or subscription of a ROS node on this computer, other than a tool.
@@ -207,7 +231,7 @@ pub fn ignores_its_own(sender: Endpoint<'_>, reader: Endpoint<'_>) -> Option<Fin
 #[cfg(test)]
 mod tests {
     use super::*;
-    use shoal_registry::{Durability, Reliability};
+    use shoal_registry::Reliability;
 
     #[test]
     fn every_policy_in_the_way_is_named_with_both_values() {

@@ -1,9 +1,9 @@
-//! How findings name a process, and the findings that a process is stopped or cut off.
+//! How findings name a process, and the findings that a process is stopped, shut down or cut off.
 
 use super::Cause;
 use crate::diagnosis::finding::{wrong, Finding};
 use crate::diagnosis::observe::{Endpoint, Process};
-use crate::diagnosis::stages::Halt;
+use crate::diagnosis::stages::{halt, Halt};
 
 /// The advice if a remote node, its link or a bridge may be the cause.
 pub const ASK_THERE: &str = "see `shoal bridge --status` for the link, and check the node on its computer";
@@ -25,6 +25,11 @@ pub fn how_to_inspect(end: Endpoint<'_>) -> String {
         .unwrap_or_default()
 }
 
+/// The finding for a node that can do nothing.
+pub fn halted_node(node: Endpoint<'_>, name: &str) -> Option<Finding> {
+    Some(halted(node, halt(node)?, &format!("{name} does nothing"))?.of([name.to_owned()]))
+}
+
 /// The finding for a node or endpoint that can do nothing. `what` says what it does not do.
 pub fn halted(end: Endpoint<'_>, halt: Halt, what: &str) -> Option<Finding> {
     Some(match halt {
@@ -33,6 +38,10 @@ pub fn halted(end: Endpoint<'_>, halt: Halt, what: &str) -> Option<Finding> {
             let whose = if end.is_remote() { "it is remote, and the bridge's" } else { "its" };
             let what = format!("{what}: {whose} process {} is stopped", described(process));
             wrong(what, how_to_continue(process)).cause(Cause::Stopped)
+        }
+        Halt::ShutDown => {
+            let what = format!("{what}: it has shut down, but its process still runs");
+            wrong(what, format!("end the process, and start it again.{}", how_to_inspect(end))).cause(Cause::Stopped)
         }
         Halt::CutOff => {
             let what = format!("{what}: it is remote, and the bridge has lost its link");

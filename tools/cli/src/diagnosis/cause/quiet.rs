@@ -70,7 +70,7 @@ fn circumstance(topic: &Topic<'_>, sender: Endpoint<'_>) -> &'static str {
     if sender.is_remote() {
         ". It is remote, and only the messages that the bridge has brought are counted"
     } else if lifecycle::is_inactive(topic.home, &sender.node()) {
-        ". It is a lifecycle node that was never activated"
+        ". It is a lifecycle node that is not active"
     } else if topic.home.snapshot.has_only_own_readers(sender.detail) {
         ". All its subscriptions are in its own process. If the nodes use rclcpp's intra-process communication, its \
          messages show only while another process subscribes, such as `ros2 topic hz`"

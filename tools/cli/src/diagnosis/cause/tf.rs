@@ -7,19 +7,26 @@ use crate::diagnosis::finding::{note, remark, wrong, Finding, Level, Verdict};
 use crate::diagnosis::frames::{Edge, Rejected, Tree};
 use crate::diagnosis::observe::{frame_id, Domain, Endpoint, TF_TYPE};
 use crate::diagnosis::role::Role;
-use crate::format::{distinct, list};
+use crate::format::{distinct, list, span};
 use shoal_registry::Kind;
 
-/// The findings for a topic `tf`, together with the `tf_static` of its namespace.
+/// The sensor data that mean nothing without a frame. A `JointState`, for example, needs none.
+const SPATIAL_TYPES: [&str; 5] = ["/LaserScan", "/MultiEchoLaserScan", "/PointCloud", "/PointCloud2", "/Range"];
+
+/// The findings for a topic `tf`, together with the `tf_static` of its namespace. Of sensor data, only the frame is
+/// checked.
 pub fn troubles(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
+    if is_asked && topic.senders.iter().any(|sender| is_sensor(*sender)) {
+        return Vec::from_iter(of_sensor_data(topic));
+    }
     let has_listener = topic.readers.iter().any(|reader| topic.role(*reader) != Role::Tool);
     let is_wanted = is_asked || has_listener && !topic.name.ends_with("_static");
     let Some(tree) = is_wanted.then(|| Tree::of(topic.home, topic.name)).flatten() else { return Vec::new() };
     let mut found: Vec<Finding> = tree.conflicts().iter().map(|edges| several_sources(edges)).collect();
     if tree.unseen.is_empty() && !tree.edges.is_empty() {
-        found.extend(several_roots(&tree));
-        found.extend(unknown_frame(&tree, topic.home));
+        found.extend(several_roots(&tree, topic.home));
     }
+    found.extend(sensors(topic.home, &tree.namespace).find_map(|sensor| unusable_frame(&tree, sensor)));
     found.extend(tree.rejected.iter().map(rejected));
     found.extend(circle(&tree));
     found.extend(tree.edges.iter().filter_map(bad_stamp));
@@ -37,6 +44,17 @@ pub fn troubles(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
     found
 }
 
+/// A finding if tf2 cannot use the frame of a topic's messages.
+fn of_sensor_data(topic: &Topic<'_>) -> Option<Finding> {
+    let listeners = topic.home.all(Kind::Subscription).filter(|end| end.detail.name.ends_with("/tf"));
+    let names = distinct(listeners.map(|end| end.detail.name.clone()));
+    let trees = names.iter().filter_map(|name| Tree::of(topic.home, name));
+    let mut around = trees.filter(|tree| topic.name.starts_with(&tree.namespace));
+    around
+        .find_map(|tree| topic.senders.iter().find_map(|sender| unusable_frame(&tree, *sender)))
+        .map(|it| it.on(topic.name))
+}
+
 /// A remark on the frames that exist, for a node that listens to tf and publishes nothing.
 pub fn frames_for(topic: &Topic<'_>, node: &str) -> Option<Finding> {
     let tree = Tree::of(topic.home, topic.name).filter(|_| !topic.name.ends_with("_static"))?;
@@ -51,10 +69,12 @@ pub fn frames_for(topic: &Topic<'_>, node: &str) -> Option<Finding> {
 /// The publishers of sensor messages in a namespace that a node reads.
 fn sensors<'a>(domain: &'a Domain, namespace: &'a str) -> impl Iterator<Item = Endpoint<'a>> {
     let is_read = move |name| domain.endpoints(Kind::Subscription, name).any(|end| Role::of(end) != Role::Tool);
-    domain.all(Kind::Publisher).filter(move |end| {
-        let is_sensor = end.detail.type_name.starts_with("sensor_msgs/");
-        end.detail.name.starts_with(namespace) && is_sensor && is_read(&end.detail.name)
-    })
+    let publishers = domain.all(Kind::Publisher).filter(|end| is_sensor(*end));
+    publishers.filter(move |end| end.detail.name.starts_with(namespace) && is_read(&end.detail.name))
+}
+
+fn is_sensor(publisher: Endpoint<'_>) -> bool {
+    publisher.detail.type_name.starts_with("sensor_msgs/")
 }
 
 fn several_sources(edges: &[&Edge<'_>]) -> Finding {
@@ -96,30 +116,46 @@ fn circle(tree: &Tree<'_>) -> Option<Finding> {
     Some(wrong(what, "publish each transform in one direction only").cause(Cause::Tf))
 }
 
-fn several_roots(tree: &Tree<'_>) -> Option<Finding> {
+fn several_roots(tree: &Tree<'_>, domain: &Domain) -> Option<Finding> {
     let roots = tree.roots();
     (roots.len() > 1).then(|| {
-        let what = format!("the frames form separate trees, with the roots {}", list(&roots));
+        let what = format!(
+            "the frames form separate trees, with the roots {}. A transform that is sent less often than every {} may \
+             be missing",
+            list(&roots),
+            span(domain.now() - domain.began())
+        );
         let advice = "a lookup between two trees fails. If a node needs one, publish the transform that connects them";
         note(what, advice).cause(Cause::Tf).level(Level::Remark)
     })
 }
 
-/// A finding if a node that listens to tf gets messages in a frame that no transform has.
-fn unknown_frame(tree: &Tree<'_>, domain: &Domain) -> Option<Finding> {
-    let (frames, tf) = (tree.frames(), format!("{}tf", tree.namespace));
+/// A finding if a node that listens to tf gets messages in a frame that it cannot look up.
+fn unusable_frame(tree: &Tree<'_>, publisher: Endpoint<'_>) -> Option<Finding> {
+    let (domain, node, name) = (publisher.domain, publisher.node(), &publisher.detail.name);
+    let tf = format!("{}tf", tree.namespace);
     let listens =
         |end: Endpoint<'_>| domain.endpoints(Kind::Subscription, &tf).any(|it| it.detail.ctx == end.detail.ctx);
-    let transformed = sensors(domain, &tree.namespace)
-        .filter(|sensor| domain.endpoints(Kind::Subscription, &sensor.detail.name).any(listens));
-    let mut framed = transformed.filter_map(|end| Some((end, frame_id(end)?)));
-    let (publisher, frame) = framed.find(|(_, frame)| !frames.contains(frame.as_str()))?;
-    let (node, name) = (publisher.node(), &publisher.detail.name);
-    let what = format!("{node} publishes {name} in the frame {frame}, which no transform has");
-    let advice = format!(
-        "publish a transform to {frame} (in the URDF, or with static_transform_publisher), or correct the frame_id"
-    );
-    Some(note(what, advice).cause(Cause::Tf).of([node]))
+    if !domain.endpoints(Kind::Subscription, name).any(listens) {
+        return None;
+    }
+    let frame = frame_id(publisher)?;
+    let (problem, advice) = if frame.is_empty() {
+        if !SPATIAL_TYPES.iter().any(|ty| publisher.detail.type_name.ends_with(ty)) {
+            return None;
+        }
+        ("without a frame (header.frame_id)".to_owned(), format!("fill in the frame_id and the stamp in {node}"))
+    } else if frame.starts_with('/') {
+        (format!("in the frame {frame}, which tf2 refuses"), "remove the slash from the frame_id".to_owned())
+    } else if tree.unseen.is_empty() && !tree.edges.is_empty() && !tree.frames().contains(frame.as_str()) {
+        let advice = format!(
+            "publish a transform to {frame} (in the URDF, or with static_transform_publisher), or correct the frame_id"
+        );
+        (format!("in the frame {frame}, which no transform has"), advice)
+    } else {
+        return None;
+    };
+    Some(note(format!("{node} publishes {name} {problem}"), advice).cause(Cause::Tf).of([node]))
 }
 
 fn bad_stamp(edge: &Edge<'_>) -> Option<Finding> {

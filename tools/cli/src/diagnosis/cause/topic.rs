@@ -100,6 +100,11 @@ impl<'a> Topic<'a> {
         self.readers.iter().copied().filter(|reader| self.role(*reader) == role).collect()
     }
 
+    /// The senders whose messages to this reader would pass this computer.
+    pub fn senders_for(&self, reader: Endpoint<'a>) -> impl Iterator<Item = Endpoint<'a>> + '_ {
+        self.senders.iter().copied().filter(move |sender| !are_both_remote(*sender, reader))
+    }
+
     /// Returns this topic, or `None` if nobody uses the name.
     pub fn filled(self) -> Option<Topic<'a>> {
         (!self.senders.is_empty() || !self.readers.is_empty()).then_some(self)
@@ -152,22 +157,24 @@ impl<'a> Topic<'a> {
         Some(remark(what).cause(Cause::OnlyViewed).on(self.name).of(viewers))
     }
 
-    /// Each reader with its matching senders. Empty if the topic has no sender.
+    /// Each reader with its matching senders, unless it has no [senders](Self::senders_for) at all.
     pub fn pairings(&self) -> Vec<Pairing<'a>> {
-        self.readers.iter().filter(|_| !self.senders.is_empty()).map(|reader| self.pairing(*reader)).collect()
+        let readers = self.readers.iter().filter(|reader| self.senders_for(**reader).next().is_some());
+        readers.map(|reader| self.pairing(*reader)).collect()
     }
 
     pub fn pairing(&self, reader: Endpoint<'a>) -> Pairing<'a> {
         let fits = |sender: &Endpoint<'a>| {
             is_match(sender.detail, reader.detail) && ignores_its_own(*sender, reader).is_none()
         };
-        let senders: Vec<_> = self.senders.iter().copied().filter(fits).collect();
-        Pairing { reader, unmatched: self.senders.len() - senders.len(), senders }
+        let (senders, unmatched): (Vec<_>, Vec<_>) = self.senders_for(reader).partition(fits);
+        Pairing { reader, unmatched: unmatched.len(), senders }
     }
 
     /// The readers that match a sender.
     pub fn readers_of(&self, sender: Endpoint<'_>) -> Vec<Endpoint<'a>> {
-        self.readers.iter().copied().filter(|reader| is_match(sender.detail, reader.detail)).collect()
+        let fits = |reader: &Endpoint<'a>| is_match(sender.detail, reader.detail) && !are_both_remote(sender, *reader);
+        self.readers.iter().copied().filter(fits).collect()
     }
 
     /// Why one reader does not get every message.
@@ -176,7 +183,8 @@ impl<'a> Topic<'a> {
         if is_usual(self.name) && (!is_asked || pairing.reader.is_tf_listener()) {
             return Vec::new();
         }
-        let mut found: Vec<_> = self.senders.iter().filter_map(|sender| obstacle(*sender, pairing.reader)).collect();
+        let mut found: Vec<_> =
+            self.senders_for(pairing.reader).filter_map(|sender| obstacle(sender, pairing.reader)).collect();
         if pairing.senders.is_empty() {
             found.extend(self.senders.iter().filter_map(|sender| ignores_its_own(*sender, pairing.reader)));
         }
@@ -207,6 +215,11 @@ impl<'a> Topic<'a> {
         }
         found
     }
+}
+
+/// Two remote endpoints reach each other past this computer, which cannot see what they exchange.
+fn are_both_remote(sender: Endpoint<'_>, reader: Endpoint<'_>) -> bool {
+    sender.is_remote() && reader.is_remote()
 }
 
 /// DDS announces a service without a type hash. A bridge shows such an endpoint again once it knows the hash, and the

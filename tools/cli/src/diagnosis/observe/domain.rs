@@ -6,6 +6,7 @@ use super::rhythm::Rhythm;
 use super::snapshot::{full_name, owner, Snapshot};
 use super::threads::Threads;
 use super::transforms::{SeenTransforms, Transforms};
+use crate::diagnosis::role::is_generated;
 use crate::diagnosis::timing::{Durations, Load, Timing, Work};
 use crate::machine::process::Process;
 use shoal_bags::PlayerState;
@@ -47,6 +48,13 @@ impl Watch {
     pub(super) fn poll(&mut self) {
         self.threads.poll();
         self.transforms.poll(&self.observer, &self.peek);
+    }
+
+    /// What the publishers of tf in this snapshot have sent up to now.
+    pub(super) fn transforms(&mut self, snapshot: &Snapshot) -> HashMap<SlotId, SeenTransforms> {
+        self.transforms.open(snapshot);
+        self.transforms.poll(&self.observer, &self.peek);
+        self.transforms.seen()
     }
 }
 
@@ -289,6 +297,17 @@ impl<'a> Endpoint<'a> {
     /// Whether a signal or a debugger has stopped the endpoint's process, or the bridge of a remote endpoint.
     pub fn is_stopped(self) -> bool {
         self.domain.process_of(self.detail.ctx_id).is_some_and(|process| process.is_stopped)
+    }
+
+    /// Whether the endpoint's context was shut down, as by `rclcpp::shutdown`.
+    pub fn has_shut_down(self) -> bool {
+        let mut contexts = self.domain.snapshot.contexts.iter();
+        !self.is_remote() && contexts.any(|it| it.view.id == self.detail.ctx_id && it.view.has_shut_down)
+    }
+
+    /// Whether the next start changes the name of the endpoint's node.
+    pub fn has_generated_name(self) -> bool {
+        is_generated(&self.node(), self.pid())
     }
 
     /// Whether the endpoint is behind a bridge: on another computer, or on another middleware.

@@ -3,17 +3,36 @@
 /// The type of `/tf` and `/tf_static`.
 pub const TF_TYPE: &str = "tf2_msgs/msg/TFMessage";
 
-/// One `geometry_msgs/TransformStamped`, without its numbers.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// One `geometry_msgs/TransformStamped`.
+#[derive(Clone, Debug, PartialEq)]
 pub struct Transform {
     pub parent: String,
     pub child: String,
     /// `header.stamp`, in ns.
     pub stamp: i64,
+    pub pose: Pose,
     /// Why tf2 ignores the transform.
     pub rejection: Option<&'static str>,
     /// From Kilted on, tf2 also ignores a transform whose quaternion does not have the length 1.
     pub is_normalized: bool,
+}
+
+/// A translation and a quaternion.
+#[derive(Clone, Copy, Debug, PartialEq)]
+pub struct Pose([f64; 7]);
+
+impl Pose {
+    /// Numbers that differ by less than this, as after rounding, are the same: a millimetre, or about a tenth of a
+    /// degree.
+    const TOLERANCE: f64 = 0.001;
+
+    /// A quaternion and its negative are the same rotation.
+    pub fn is_near(&self, other: &Pose) -> bool {
+        let agree = |parts: std::ops::Range<usize>, sign: f64| {
+            parts.into_iter().all(|part| (self.0[part] - sign * other.0[part]).abs() <= Self::TOLERANCE)
+        };
+        agree(0..3, 1.0) && (agree(3..7, 1.0) || agree(3..7, -1.0))
+    }
 }
 
 /// By how much the squared length of a quaternion may differ from 1 for tf2.
@@ -34,11 +53,11 @@ fn rejection(parent: &str, child: &str, numbers: &[f64], squared_length: f64) ->
     }
 }
 
-/// The `frame_id` of a message that begins with a header, unless that is empty.
+/// The `frame_id` of a message that begins with a header, as it was sent.
 pub(super) fn parse_frame_id(body: &[u8]) -> Option<String> {
     let mut cdr = Cdr { body, at: 0 };
     cdr.stamp()?;
-    cdr.frame().filter(|frame| !frame.is_empty())
+    cdr.text()
 }
 
 pub(super) fn parse_transforms(body: &[u8]) -> Option<Vec<Transform>> {
@@ -52,7 +71,8 @@ pub(super) fn parse_transforms(body: &[u8]) -> Option<Vec<Transform>> {
         let squared_length: f64 = numbers[3..].iter().map(|part| part * part).sum();
         let rejection = rejection(&parent, &child, &numbers, squared_length);
         let is_normalized = (squared_length - 1.0).abs() < QUATERNION_TOLERANCE;
-        transforms.push(Transform { parent, child, stamp, rejection, is_normalized });
+        let pose = Pose(numbers.try_into().ok()?);
+        transforms.push(Transform { parent, child, stamp, pose, rejection, is_normalized });
     }
     Some(transforms)
 }
@@ -83,12 +103,16 @@ impl Cdr<'_> {
         Some(seconds * 1_000_000_000 + i64::from(self.word()?))
     }
 
-    /// tf2 ignores a leading slash.
-    fn frame(&mut self) -> Option<String> {
+    fn text(&mut self) -> Option<String> {
         let length = self.word()? as usize;
         let text = String::from_utf8_lossy(self.take(length, 1)?);
-        let text = text.trim_end_matches('\0');
-        Some(text.strip_prefix('/').unwrap_or(text).escape_debug().to_string())
+        Some(text.trim_end_matches('\0').escape_debug().to_string())
+    }
+
+    /// In a transform, tf2 ignores a leading slash.
+    fn frame(&mut self) -> Option<String> {
+        let text = self.text()?;
+        Some(text.strip_prefix('/').unwrap_or(&text).to_owned())
     }
 }
 
@@ -105,6 +129,7 @@ mod tests {
             parent: "map".into(),
             child: "odom".into(),
             stamp: 2_000_000_003,
+            pose: Pose([0.0; 7]),
             rejection,
             is_normalized: false,
         };

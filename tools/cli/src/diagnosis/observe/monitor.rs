@@ -3,8 +3,9 @@
 use super::domain::{Domain, Watch};
 use super::domains::Domains;
 use super::snapshot::Snapshot;
+use super::transforms::SeenTransforms;
 use crate::machine::process::{self, FileId, Process};
-use shoal_registry::ObserveError;
+use shoal_registry::{ObserveError, SlotId};
 use shoal_rmw::tools::neighbours::{other_shm, Neighbour};
 use shoal_rmw::tools::Place;
 use std::collections::{BTreeSet, HashMap};
@@ -97,6 +98,11 @@ impl Monitor {
     /// Collects what the nodes keep only for a short time. Call this often between two measurements.
     pub fn poll(&mut self) {
         self.watches.values_mut().for_each(Watch::poll);
+    }
+
+    /// The transforms of a domain, between two measurements. Empty if the last measurement did not have the domain.
+    pub fn transforms(&mut self, snapshot: &Snapshot) -> HashMap<SlotId, SeenTransforms> {
+        self.watches.get_mut(&snapshot.registry).map(|watch| watch.transforms(snapshot)).unwrap_or_default()
     }
 
     /// Polls for this long.

@@ -78,6 +78,11 @@ impl Rhythm {
         was_stream && self.is_silent_beyond(self.longest_gap)
     }
 
+    /// Like [`has_stopped`](Self::has_stopped), also for a stream that has lasted only for a moment.
+    pub fn has_stopped_early(&self) -> bool {
+        self.usual_gap >= LOOP_GAP && self.total >= STREAM_MESSAGES && self.is_silent_beyond(self.longest_gap)
+    }
+
     /// Whether the publisher is silent for much longer than this period.
     pub fn is_silent_beyond(&self, period: u64) -> bool {
         self.silence > period.saturating_mul(MISSED_GAPS).max(MIN_SILENCE)

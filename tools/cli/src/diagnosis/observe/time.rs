@@ -125,7 +125,7 @@ fn begins_with_header(ty: &str) -> bool {
     }
 }
 
-/// The `header.frame_id` of a publisher's newest message, unless that is empty.
+/// The `header.frame_id` of a publisher's newest message. `None` without a header.
 pub fn frame_id(publisher: Endpoint<'_>) -> Option<String> {
     /// Enough for a stamp and the name of a frame.
     const HEADER_BYTES: usize = 256;

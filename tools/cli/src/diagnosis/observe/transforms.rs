@@ -26,6 +26,8 @@ pub struct SeenTransform {
     /// When it was sent, in ns of CLOCK_MONOTONIC, and by the wall clock.
     pub sent_at: u64,
     pub wall_time: i64,
+    /// The time since the one before it, or 0.
+    pub gap: u64,
     /// How many of the messages that were read had such a transform.
     pub messages: u64,
 }
@@ -120,8 +122,9 @@ impl SeenTransforms {
                     let wall_time = body.sent_by_our_clock();
                     let running = self.frames.get(&key).filter(|seen| body.sent_at < seen.sent_at + PAUSE);
                     let since = running.map_or(body.sent_at, |seen| seen.since);
-                    self.frames
-                        .insert(key, SeenTransform { transform, since, sent_at: body.sent_at, wall_time, messages });
+                    let gap = self.frames.get(&key).map_or(0, |seen| body.sent_at.saturating_sub(seen.sent_at));
+                    let seen = SeenTransform { transform, since, sent_at: body.sent_at, wall_time, gap, messages };
+                    self.frames.insert(key, seen);
                 }
             }
         }

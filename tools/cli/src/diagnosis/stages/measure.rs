@@ -7,9 +7,12 @@ use shoal_client::peek::Lag;
 use shoal_registry::{Durability, History, Kind, Qos, Reliability};
 use shoal_rmw::action_names::{is_part, GET_RESULT};
 
-fn halt(end: Endpoint<'_>) -> Option<Halt> {
+/// Why a node or endpoint can do nothing.
+pub fn halt(end: Endpoint<'_>) -> Option<Halt> {
     if end.is_stopped() {
         Some(Halt::Stopped)
+    } else if end.has_shut_down() {
+        Some(Halt::ShutDown)
     } else {
         end.is_cut_off().then_some(Halt::CutOff)
     }
@@ -37,6 +40,7 @@ impl Published {
         let sent = sender.sent();
         let rhythm = sender.rhythm().filter(|_| sender.detail.kind == Kind::Publisher);
         let deadline = Some(sender.detail.qos.deadline).filter(|deadline| *deadline != Qos::INFINITE);
+        let is_sensor = is_sensor_data(&sender.detail.type_name);
         let held_up_by = || {
             let work = sender.timing()?.holding_up(sender.subject())?;
             rhythm?.was_on_time(work.longest).then_some(work)
@@ -44,11 +48,10 @@ impl Published {
         Published {
             halt: halt(sender),
             total: sent.total,
-            has_paused: rhythm.is_some_and(|rhythm| rhythm.has_stopped()),
+            has_paused: rhythm.is_some_and(|rhythm| rhythm.has_stopped() || is_sensor && rhythm.has_stopped_early()),
             misses_deadline: rhythm.zip(deadline).is_some_and(|(it, limit)| it.is_silent_beyond(limit.unsigned_abs())),
             held_up_by: held_up_by(),
-            is_sensor: is_sensor_data(&sender.detail.type_name)
-                && rhythm.is_some_and(|rhythm| rhythm.has_always_streamed()),
+            is_sensor,
         }
     }
 }

@@ -9,6 +9,8 @@ use crate::diagnosis::timing::{Durations, Occupation, Work};
 pub enum Halt {
     /// A signal or a debugger has stopped its process.
     Stopped,
+    /// Its context was shut down.
+    ShutDown,
     /// It is on a computer to which the link is lost.
     CutOff,
 }
@@ -23,7 +25,7 @@ pub struct Published {
     pub misses_deadline: bool,
     /// The work from which its thread has not come back since the next message was due.
     pub held_up_by: Option<Occupation>,
-    /// It has streamed sensor data since it was created.
+    /// Its messages are sensor data.
     pub is_sensor: bool,
 }
 

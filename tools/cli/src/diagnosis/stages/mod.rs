@@ -8,7 +8,7 @@ mod measure;
 mod message;
 
 pub use call::{Call, CallState};
-pub use measure::Pairing;
+pub use measure::{halt, Pairing};
 pub use message::{Counts, Halt, Published, ReaderState, SenderState, Stages};
 
 /// A wait of this many ns delays a robot noticeably.

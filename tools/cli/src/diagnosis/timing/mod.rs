@@ -120,6 +120,7 @@ pub struct Response {
 
 struct Thread {
     id: Option<u32>,
+    has_ended: bool,
     waiting: Waiting,
     /// The first of the threads that take turns with this one.
     executor: usize,
@@ -192,6 +193,7 @@ impl Timing {
             let complete_since = last_run.find(|time| *time > 0).unwrap_or(now);
             let mut thread = Thread {
                 id,
+                has_ended: log.life == Life::Ended,
                 last_wait,
                 waiting,
                 executor,
@@ -370,9 +372,10 @@ impl Timing {
         })
     }
 
-    /// Whether any thread has waited for messages, or polled for them.
+    /// Whether a thread that still runs has waited for messages, or polled for them.
     pub fn has_executor(&self) -> bool {
-        self.threads.iter().any(|thread| thread.waiting != Waiting::Elsewhere || !thread.spans.is_empty())
+        let mut running = self.threads.iter().filter(|thread| !thread.has_ended);
+        running.any(|thread| thread.waiting != Waiting::Elsewhere || !thread.spans.is_empty())
     }
 
     /// The load of each thread that waits in the middleware and has done work that `is_wanted` accepts. The busiest
