@@ -9,7 +9,6 @@ use shoal_registry::{gid, ArrayUse, Durability, Gid, Kind, Qos, Reliability};
 
 use crate::domain::callbacks::on_send::CallsBack;
 use crate::domain::context::ContextPublisher;
-use crate::domain::matching::count::MatchCount;
 use crate::entities::endpoint::{enter, Entry};
 use crate::entities::events::callbacks::EventCallbacks;
 use crate::entities::events::status::EventKind;
@@ -32,7 +31,6 @@ pub struct Publisher {
     gid: Gid,
     pub(super) events: Arc<Events>,
     loanable: Loanable,
-    matches: MatchCount,
     // Keeps the node in the graph as long as its publisher exists.
     _node: Arc<Node>,
 }
@@ -62,8 +60,7 @@ impl Publisher {
         data_writer.expect_followers(topic);
         let events = Events::of_publisher(topic, &data_writer);
         let (loanable, on_events) = (Loanable::of(&ty), EventCallbacks::default());
-        let matches = MatchCount::default();
-        let publisher = Arc::new(Self { on_events, data_writer, gid, events, loanable, matches, _node: node.clone() });
+        let publisher = Arc::new(Self { on_events, data_writer, gid, events, loanable, _node: node.clone() });
         let for_context: Arc<dyn ContextPublisher> = publisher.clone();
         context.note_publisher(Arc::downgrade(&for_context));
         Ok(publisher)
@@ -279,6 +276,6 @@ impl Publisher {
     /// # Errors
     /// The context was shut down or belongs to a parent process.
     pub fn matched_subscriptions(&self) -> Result<usize> {
-        self.matches.get(self.data_writer.context(), Kind::Subscription, self.data_writer.channel(), self.qos())
+        self.events.matched_peers(self.data_writer.context())
     }
 }

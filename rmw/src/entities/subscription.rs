@@ -8,7 +8,6 @@ use shoal_shm::doorbell::DoorbellId;
 use crate::domain::callbacks::interface::{Callback, CallbackKind};
 use crate::domain::callbacks::user_callback::Watch;
 use crate::domain::context::Context;
-use crate::domain::matching::count::MatchCount;
 use crate::domain::matching::rules::FLAG_IGNORE_LOCAL;
 use crate::entities::endpoint::{enter_as, Entry};
 use crate::entities::events::callbacks::EventCallbacks;
@@ -76,7 +75,6 @@ pub struct Subscription {
     data_reader: DataReader,
     gid: Gid,
     events: Arc<Events>,
-    matches: MatchCount,
     // Keeps the node in the graph as long as its subscription exists.
     _node: Arc<Node>,
 }
@@ -164,7 +162,6 @@ impl Subscription {
             gid,
             events: Events::of_subscription(topic, &data_reader),
             data_reader,
-            matches: MatchCount::default(),
             _node: node.clone(),
         });
         if has_filter {
@@ -367,11 +364,6 @@ impl Subscription {
     /// # Errors
     /// The context was shut down or belongs to a parent process.
     pub fn matched_publishers(&self) -> Result<usize> {
-        self.matches.get(
-            self.data_reader.context(),
-            Kind::Publisher,
-            self.data_reader.channel(),
-            self.data_reader.qos(),
-        )
+        self.events.matched_peers(self.data_reader.context())
     }
 }

@@ -22,6 +22,7 @@ const ROLES: &[Role] = &[
     ("finisher", publishing::finish),
     ("day ender", publishing::end_day),
     ("subscriber", reading::subscribe),
+    ("unsubscriber", reading::unsubscribe),
     ("borrower", reading::borrow),
     ("camera", read_ahead::film),
     ("viewer", read_ahead::watch),

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use shoal_registry::Registry;
-use shoal_rmw::Publisher;
+use shoal_rmw::{EventKind, Publisher, Status};
 
 use super::scene::{options, root, Scene};
-use super::victim::Stage;
+use super::victim::{Stage, Victim};
 use crate::common::loans::{body, borrower, lender, LARGE};
 use crate::common::{context, depth, latched, node, publisher, send, subscription, take, take_all, usage};
 
@@ -28,6 +28,31 @@ pub fn borrow(stage: &Stage) {
     stage.hear();
     stage.arm();
     take(&reader);
+}
+
+/// A victim that stops while it destroys its subscription.
+pub fn unsubscribe(stage: &Stage) {
+    let context = context(stage.domain);
+    let reader = subscription(&node(&context, "victim"), "/t", depth(10));
+    stage.say("ready");
+    stage.hear();
+    stage.arm();
+    drop(reader);
+}
+
+#[test]
+fn the_matched_count_agrees_with_the_matched_event_before_the_peer_has_announced_its_change() {
+    let scene = Scene::new();
+    let mut victim = Victim::start_to_stop(&root(), scene.domain, "unsubscriber", "registry.withdraw.dying");
+    let talker = publisher(&scene.node, "/t", depth(10));
+    victim.expect("ready");
+    assert_eq!(talker.matched_subscriptions().expect("it lives"), 1);
+    victim.tell("leave");
+    victim.stops();
+    let status = talker.event(EventKind::Matched).take().expect("it lives");
+    assert!(matches!(status, Status::Matched(matched) if matched.current == 0), "{status:?}");
+    assert_eq!(talker.matched_subscriptions().expect("it lives"), 0);
+    victim.dies_there();
 }
 
 const SAMPLE: usize = 1 << 20;

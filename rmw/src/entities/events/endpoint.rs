@@ -16,6 +16,13 @@ pub(crate) struct Endpoint {
 }
 
 impl Endpoint {
+    pub(super) fn peers_kind(&self) -> Kind {
+        match self.kind {
+            Kind::Publisher => Kind::Subscription,
+            _ => Kind::Publisher,
+        }
+    }
+
     /// A counter that moves whenever a peer of the endpoint appears, changes or leaves.
     pub(super) fn peers_generation(&self) -> u64 {
         peers_generation(&self.registry, self.kind, self.channel.topic)

@@ -99,6 +99,13 @@ impl Events {
         Event { context, events: self, callbacks, kind }
     }
 
+    /// The number of peers that match now.
+    #[inline]
+    pub(crate) fn matched_peers(&self, context: &Context) -> Result<usize> {
+        let endpoint = &self.endpoint;
+        self.peers.matches.get(context, endpoint.peers_kind(), endpoint.channel, &endpoint.qos)
+    }
+
     /// Whether the publisher has a lease that a send renews, or a deadline.
     #[inline]
     pub(crate) fn depend_on_sends(&self) -> bool {

@@ -8,6 +8,7 @@ use super::count::Count;
 use super::endpoint::Endpoint;
 use super::liveliness::{LivelinessCounts, PeerLiveliness};
 use super::status::{EventKind, MatchedStatus, Status};
+use crate::domain::matching::count::MatchCount;
 use crate::domain::matching::type_mismatch::warn_of_changed_type;
 use crate::values::clock::mono_ns;
 use crate::values::spare_capacity::leave_room;
@@ -21,6 +22,7 @@ pub(super) struct PeerEvents {
     /// take no lock.
     unread: CachedFlags,
     state: Mutex<KnownPeers>,
+    pub(super) matches: MatchCount,
 }
 
 #[derive(Default)]
@@ -65,6 +67,7 @@ impl PeerEvents {
             watched: AtomicU32::new(0),
             unread: CachedFlags::default(),
             state: Mutex::new(KnownPeers::default()),
+            matches: MatchCount::default(),
         }
     }
 
@@ -139,11 +142,7 @@ impl PeerEvents {
         let state = &mut *self.state.lock();
         let known = std::mem::replace(&mut state.peers, std::mem::take(&mut state.earlier));
         state.peers.clear();
-        let peers = match endpoint.kind {
-            Kind::Publisher => Kind::Subscription,
-            _ => Kind::Publisher,
-        };
-        endpoint.registry.graph().for_each_matching(peers, endpoint.channel.topic, 0, &mut |found| {
+        endpoint.registry.graph().for_each_matching(endpoint.peers_kind(), endpoint.channel.topic, 0, &mut |found| {
             if found.state != SlotState::Live {
                 return;
             }
@@ -160,6 +159,8 @@ impl PeerEvents {
         }
         state.earlier = known;
         leave_room(&mut state.peers, &mut state.earlier);
+        // A program that takes a matched event must not get an older count afterwards.
+        self.matches.invalidate();
         self.unread.set(state.unread());
     }
 
