@@ -27,6 +27,9 @@ BUILT_ELSEWHERE: dict[tuple[str, str], list[tuple[str, str]]] = {
     ("rmw/src/domain/losses.rs", '"{}", line('): [("rmw/src/domain/losses.rs", "match cause")],
     ("rmw/src/domain/losses.rs", '"{line}"'): [("rmw/src/writing/warnings.rs", "impl Warnings")],
     ("rmw/src/domain/matching/rules.rs", '"{warning}"'): [("rmw/src/domain/matching/rules.rs", "Some(format!(")],
+    ("rmw/src/domain/neighbours/localhost.rs", '"{}: {HOW_TO_ISOLATE}"'): [
+        ("rmw/src/domain/neighbours/localhost.rs", "fn warning"),
+    ],
     ("rmw/src/reading/data_reader/orphaned_journals.rs", '"{}", unreadable('): [
         ("rmw/src/reading/data_reader/orphaned_journals.rs", "let unreadable"),
     ],

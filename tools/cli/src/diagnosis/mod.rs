@@ -16,6 +16,7 @@ pub mod cause;
 pub mod copies;
 pub mod finding;
 pub mod frames;
+pub mod generated_name;
 pub mod kind;
 pub mod latency;
 pub mod observe;

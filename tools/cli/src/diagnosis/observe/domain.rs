@@ -6,7 +6,7 @@ use super::rhythm::Rhythm;
 use super::snapshot::{full_name, owner, Snapshot};
 use super::threads::Threads;
 use super::transforms::{SeenTransforms, Transforms};
-use crate::diagnosis::role::is_generated;
+use crate::diagnosis::generated_name::is_generated;
 use crate::diagnosis::timing::{Durations, Load, Timing, Work};
 use crate::machine::process::Process;
 use shoal_bags::PlayerState;

@@ -1,0 +1,28 @@
+//! Recognizes the node names that change with each start. A file that `shoal` writes must not depend on them.
+
+/// Whether the next start changes the name of a node, because it ends in the process ID, in an address, or in a random
+/// number. tf2 gives an unnamed `static_transform_publisher` 16 random letters and digits.
+pub fn is_generated(node: &str, pid: Option<u32>) -> bool {
+    let Some((start, suffix)) = node.rsplit_once('_') else { return false };
+    let is_pid = pid.is_some_and(|pid| suffix == pid.to_string());
+    let is_long_number = suffix.len() >= 8 && suffix.chars().all(|c| c.is_ascii_hexdigit());
+    is_pid || is_long_number || start.ends_with("/static_transform_publisher") && suffix.len() == 16
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_model_number_is_no_generated_name() {
+        let generated = [
+            "/rqt_gui_py_node_4711",
+            "/transform_listener_impl_55d0c1f2a3b0",
+            "/moveit_3620417210",
+            "/robot/static_transform_publisher_XzZvHgYPxYjZZpbw",
+        ];
+        let fixed = ["/d435", "/camera_d455", "/plc_1500", "/static_transform_publisher_laser", "/launch_ros_1/base"];
+        assert_eq!(generated.map(|name| is_generated(name, Some(4711))), [true; 4]);
+        assert_eq!(fixed.map(|name| is_generated(name, Some(4711))), [false; 5]);
+    }
+}
