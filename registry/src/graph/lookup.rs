@@ -125,7 +125,7 @@ impl<'a> Graph<'a> {
 
     /// Calls `f` for every visible (JOINING, LIVE or CLOSED) slot of this kind and topic whose match key (a hash of
     /// topic and type) equals `match_key` (0: any key), in the order of the slots. Does not check whether the owners
-    /// are alive. No lock is held during `f`, so a slow callback delays nobody, but it may get outdated data.
+    /// are alive. No lock is held during `f`, so `f` blocks no other thread, but it may get outdated data.
     pub fn for_each_matching(self, kind: Kind, topic: TopicHash, match_key: u64, f: &mut dyn FnMut(Found<'_>)) {
         let mut buffer = [0; MAX_LIST];
         match generation_index(kind, topic).and_then(|list| self.index.find(self.map, list, &mut buffer)) {

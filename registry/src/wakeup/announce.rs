@@ -44,7 +44,7 @@ impl<'a> Announcer<'a> {
         self.wake_watchers();
     }
 
-    /// Increments the generation of an endpoint, so that its peers search the topic again. Wakes nobody.
+    /// Increments the generation of an endpoint, so that its peers search the topic again. Wakes no thread.
     pub(crate) fn tell_peers(self, kind: Kind, topic: TopicHash, new_slot: Option<u32>) {
         if let Some(list) = generation_index(kind, topic) {
             // ORDERING(registry.generation): Release; a peer that sees the new generation sees what has changed.

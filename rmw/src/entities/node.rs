@@ -32,6 +32,7 @@ impl Node {
     pub fn new(context: &Arc<Context>, name: &str, namespace: &str) -> Result<Arc<Self>> {
         let flags = if context.is_limited_to_localhost() { FLAG_LOCALHOST } else { 0 };
         let mut node = Self::enter(context, name, namespace, flags)?;
+        // The node's endpoints must not inherit that flag.
         node.flags = 0;
         context.note_node(&format!("{}/{name}", namespace.trim_end_matches('/')));
         Ok(Arc::new(node))

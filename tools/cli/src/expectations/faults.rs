@@ -37,7 +37,7 @@ fn of_node(node: Endpoint<'_>, name: &str) -> Option<Finding> {
 
 /// A fault belongs to its topic if that is expected, and otherwise to the first expected node that it is about.
 fn add_faults_of_topic(expectations: &Expectations, mut topic: Topic<'_>, found: &mut Violations) {
-    // Whoever opens a viewer, or carries a laptop out of range, must not make the robot fail.
+    // Viewers, tools and remote nodes come and go. Their faults count only if the file lists them.
     let is_part = |end: &Endpoint<'_>| {
         let is_watcher = Role::of(*end) != Role::Node || Role::of_name(&end.node()) != Role::Node;
         !(is_watcher || end.is_remote()) || expectations.nodes.contains(&end.node())
