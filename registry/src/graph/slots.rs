@@ -17,6 +17,9 @@ use shoal_shm::crash_point;
 use shoal_shm::futex::Deadline;
 use shoal_shm::sync::Ordering;
 
+/// For this many ms, the slot of a node that has died is reused only if no other slot is free.
+const KEEP_DEATH_MS: u64 = 600_000;
+
 /// The slots of this context.
 #[derive(Clone, Copy)]
 pub struct Slots<'a> {
@@ -161,7 +164,9 @@ impl<'a> Slots<'a> {
         for _ in 0..=MAX_SLOTS / SLOT_BATCH {
             let n = self.graph.map.slots();
             let start = self.registry.hint.load(Ordering::Relaxed).min(n);
-            let taken = self.take_in(start..n, kind).or_else(|| self.take_in(0..start, kind));
+            let free = || self.free_in(start..n).chain(self.free_in(0..start));
+            let unneeded = free().filter(|(index, _)| !self.has_recent_death(*index));
+            let taken = unneeded.chain(free()).find_map(|(index, seen)| self.try_take(index, seen, kind));
             if let Some((index, incarnation)) = taken {
                 self.registry.hint.store(index as usize + 1, Ordering::Relaxed);
                 return Ok((index, incarnation));
@@ -176,13 +181,23 @@ impl<'a> Slots<'a> {
         Err(ClaimError::Full { what: "slots (nodes and endpoints)", limit: MAX_SLOTS })
     }
 
-    /// Claims a free slot with an index in `range`, if there is one.
-    fn take_in(self, range: std::ops::Range<usize>, kind: Kind) -> Option<(u32, u32)> {
-        let free = self.graph.map.cells(range).map(|(index, cell)| (index, cell, Word(cell.load(Ordering::Relaxed))));
-        free.filter(|(.., seen)| seen.state() == Some(SlotState::Free)).find_map(|(index, cell, seen)| {
-            let claimed = Word::claimed(kind, seen.incarnation(), self.registry.index);
-            seqlock::claim(cell, seen, claimed).then_some((index as u32, seen.incarnation()))
-        })
+    /// The free slots with an index in `range`, each with its directory word.
+    fn free_in(self, range: std::ops::Range<usize>) -> impl Iterator<Item = (u32, Word)> + 'a {
+        let words = self.graph.map.cells(range).map(|(index, cell)| (index as u32, Word(cell.load(Ordering::Relaxed))));
+        words.filter(|(_, word)| word.state() == Some(SlotState::Free))
+    }
+
+    /// Whether a free slot still names a node that has died lately, which `shoal` reports. An outdated answer only
+    /// changes the choice of a slot.
+    fn has_recent_death(self, index: u32) -> bool {
+        let Some(gone) = self.graph.map.record(index).and_then(|record| record.gone()) else { return false };
+        let has_failed = gone.kind == Some(Kind::Node) && gone.died && !gone.has_succeeded;
+        has_failed && Deadline::now().nanos() / 1_000_000 < gone.at_ms + KEEP_DEATH_MS
+    }
+
+    fn try_take(self, index: u32, seen: Word, kind: Kind) -> Option<(u32, u32)> {
+        let claimed = Word::claimed(kind, seen.incarnation(), self.registry.index);
+        seqlock::claim(self.graph.map.cell(index)?, seen, claimed).then_some((index, seen.incarnation()))
     }
 
     /// Writes the hot cell (what peers access for every sample) and the detail (names and QoS) of a CLAIMED slot.
