@@ -1,7 +1,7 @@
 """The messages of the DDS bridge arrive, and their acknowledgements are late."""
 from support.case import case
 
-from .dds import Agent, connect, robot_and_laptop, send, start_bridge
+from .dds import Agent, connect, robot_and_laptop, send, start_bridge, why
 from .stage import Stage
 
 MESSAGES = 6
@@ -31,3 +31,25 @@ def late_acknowledgements(stage: Stage) -> None:
     stage.wait(lambda: count("messages") < MESSAGES and "the status lacks some messages")
     dropped = count("dropped")
     stage.check(not dropped, f"every message has arrived, but the bridge counts {dropped} as lost")
+
+
+@case("dds-departed-reader")
+def departed_reader(stage: Stage) -> None:
+    """`why` reports the possible losses of a viewer that hangs, but only until that viewer has left."""
+    def is_reported() -> bool:
+        return "possibly lost" in why(local, "/pose")
+
+    robot, laptop, _ = robot_and_laptop(stage)
+    start_bridge(stage, robot)
+    local, logger, viewer = Agent(stage, robot, "local"), Agent(stage, laptop, "logger"), Agent(stage, laptop, "viewer")
+    connect(local, logger, "/pose", {"depth": 2})
+    viewer.do("subscribe", "/pose", {"depth": 2})
+    local.expect(2, "matched", "/pose")
+    send(local, viewer, "/pose", 1)
+    logger.expect([[1]], "received", "/pose")
+    viewer.program.stop()
+    for number in range(2, MESSAGES):
+        send(local, logger, "/pose", number)
+    stage.wait(lambda: not is_reported() and "`why` does not report the viewer that hangs")
+    viewer.program.kill()
+    stage.wait(lambda: is_reported() and "`why` still reports the viewer that has left")

@@ -4,6 +4,7 @@ use crate::time::Time;
 use parking_lot::Mutex;
 use shoal_rmw::LossCause;
 use std::collections::BTreeMap;
+use std::fmt::Display;
 use std::time::Duration;
 
 /// The shortest time between two lines about the same losses.
@@ -12,8 +13,18 @@ const LOG_PERIOD: Duration = Duration::from_secs(60);
 /// The status names a loss for this long.
 pub const RECENT: Duration = Duration::from_secs(300);
 
-/// The last loss of each topic. Like the log, this belongs to the process.
-static LAST_LOSSES: Mutex<BTreeMap<String, Loss>> = Mutex::new(BTreeMap::new());
+/// The GUID of a DDS reader.
+pub type Reader = [u8; 16];
+
+/// The last loss of each topic and its readers. Like the log, this belongs to the process.
+static LAST_LOSSES: Mutex<BTreeMap<Affected, Loss>> = Mutex::new(BTreeMap::new());
+
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+struct Affected {
+    topic: String,
+    /// Empty if the loss concerns all readers.
+    readers: Vec<Reader>,
+}
 
 struct Loss {
     time: Time,
@@ -30,25 +41,31 @@ pub struct Losses {
 
 impl Losses {
     /// Logs the first loss at once, and later ones with the total. `topic` is the name in the domain.
-    pub fn report(&mut self, now: Time, topic: &str, count: u64, reason: impl std::fmt::Display) {
+    pub fn report(&mut self, now: Time, topic: &str, count: u64, reason: impl Display) {
+        self.report_for(Vec::new(), now, topic, count, reason);
+    }
+
+    /// Works like [`report`](Self::report) for messages that only these readers miss.
+    pub fn report_for(&mut self, readers: Vec<Reader>, now: Time, topic: &str, count: u64, reason: impl Display) {
         if count == 0 {
             return;
         }
         self.total = self.total.saturating_add(count);
-        self.show(now, topic, format!("lost messages (at least {} so far): {reason}", self.total));
+        self.show(readers, now, topic, format!("lost messages (at least {} so far): {reason}", self.total));
     }
 
-    /// Works like [`report`](Self::report) for messages that may have arrived. Only the status has their bound.
-    pub fn report_doubt(&mut self, now: Time, topic: &str, reason: impl std::fmt::Display) {
-        self.show(now, topic, format!("possibly lost messages: {reason}"));
+    /// Reports messages that may have arrived at a reader. Only the status has their bound.
+    pub fn report_doubt(&mut self, reader: Reader, now: Time, topic: &str, reason: impl Display) {
+        self.show(vec![reader], now, topic, format!("possibly lost messages: {reason}"));
     }
 
-    fn show(&mut self, now: Time, topic: &str, text: String) {
+    fn show(&mut self, readers: Vec<Reader>, now: Time, topic: &str, text: String) {
         if self.logged.is_none_or(|logged| now - logged >= LOG_PERIOD) {
             self.logged = Some(now);
             log::warn!("{topic:?}: {text}");
         }
-        LAST_LOSSES.lock().insert(topic.to_owned(), Loss { time: now, text, cause: LossCause::OnTheWay });
+        let loss = Loss { time: now, text, cause: LossCause::OnTheWay };
+        LAST_LOSSES.lock().insert(Affected { topic: topic.to_owned(), readers }, loss);
     }
 }
 
@@ -60,21 +77,34 @@ pub fn warn(now: Time, name: &str, text: &str) {
 /// Works like [`warn`], with another cause.
 pub fn warn_of(cause: LossCause, now: Time, name: &str, text: &str) {
     log::warn!("{name:?}: {text}");
-    LAST_LOSSES.lock().insert(name.to_owned(), Loss { time: now, text: text.to_owned(), cause });
+    let affected = Affected { topic: name.to_owned(), readers: Vec::new() };
+    LAST_LOSSES.lock().insert(affected, Loss { time: now, text: text.to_owned(), cause });
 }
 
-/// The recent losses, by the names of their topics.
+/// The last recent loss of each topic.
 pub fn recent(now: Time) -> BTreeMap<String, String> {
+    recent_for(now, |_| true)
+}
+
+/// Works like [`recent`], without the losses whose readers have all left.
+pub fn recent_for(now: Time, is_present: impl Fn(&Reader) -> bool) -> BTreeMap<String, String> {
     let mut losses = LAST_LOSSES.lock();
     losses.retain(|_, loss| now - loss.time < RECENT);
-    losses.iter().map(|(topic, loss)| (topic.clone(), loss.text.clone())).collect()
+    let mut current = Vec::from_iter(losses.iter());
+    current.retain(|(affected, _)| affected.readers.is_empty() || affected.readers.iter().any(&is_present));
+    current.sort_by_key(|(_, loss)| loss.time);
+    let mut last = BTreeMap::new();
+    for (affected, loss) in current {
+        last.insert(affected.topic.clone(), loss.text.clone());
+    }
+    last
 }
 
 /// The causes of those `troubles` that are recent losses.
 pub fn causes(troubles: &BTreeMap<String, String>) -> BTreeMap<String, String> {
     let losses = LAST_LOSSES.lock();
-    let reported = losses.iter().filter(|(topic, loss)| troubles.get(*topic) == Some(&loss.text));
-    reported.map(|(topic, loss)| (topic.clone(), loss.cause.word().to_owned())).collect()
+    let reported = losses.iter().filter(|(affected, loss)| troubles.get(&affected.topic) == Some(&loss.text));
+    reported.map(|(affected, loss)| (affected.topic.clone(), loss.cause.word().to_owned())).collect()
 }
 
 #[cfg(test)]
@@ -94,6 +124,9 @@ mod tests {
         });
         assert_eq!(logged, [None, Some(at(1000)), Some(at(1000)), Some(at(80_000))]);
         assert_eq!(recent(at(90_000))["/lossy"], "lost messages (at least 8 so far): a reason");
-        assert!(!recent(at(80_000) + RECENT).contains_key("/lossy"));
+        losses.report_doubt([1; 16], at(85_000), "/lossy", "a viewer hangs");
+        assert_eq!(recent(at(90_000))["/lossy"], "possibly lost messages: a viewer hangs");
+        assert_eq!(recent_for(at(90_000), |_| false)["/lossy"], "lost messages (at least 8 so far): a reason");
+        assert!(!recent(at(85_000) + RECENT).contains_key("/lossy"));
     }
 }

@@ -41,6 +41,10 @@ impl Graph {
         Self { read_at: now(), announcements: HashMap::new(), endpoints: Vec::new() }
     }
 
+    pub(crate) fn has(&self, endpoint: Guid) -> bool {
+        self.endpoints.iter().any(|(guid, _)| *guid == endpoint)
+    }
+
     pub(crate) fn participants(&self) -> HashSet<ParticipantId> {
         let with_endpoints = self.endpoints.iter().map(|(guid, _)| guid.participant());
         with_endpoints.chain(self.announcements.keys().copied()).collect()

@@ -3,7 +3,7 @@
 use crate::callers::new_caller;
 use crate::calls::Calls;
 use crate::discovery::Graph;
-use crate::entity::{peer_name, ParticipantId, ANNOUNCEMENT_DELAY};
+use crate::entity::{peer_name, Guid, ParticipantId, ANNOUNCEMENT_DELAY};
 use crate::environment::has_interface_list;
 use crate::error::Result;
 use crate::events::{Event, Inbox};
@@ -441,7 +441,7 @@ impl Session {
     }
 
     pub(crate) fn status(&mut self, options: &Options, caveats: Vec<String>) -> Status {
-        let mut troubles = losses::recent(now());
+        let mut troubles = losses::recent_for(now(), |reader| self.graph.has(Guid(*reader)));
         troubles.extend(self.mirrors.troubles());
         troubles.extend(self.proxies.imports.troubles().into_iter().map(|(name, text)| (name.into(), text.into())));
         Status {

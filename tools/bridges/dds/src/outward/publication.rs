@@ -402,7 +402,9 @@ impl Publication {
                 }
                 for (host, count) in skipped {
                     let reason = format!("the bridge has not sent them to {host}, because earlier ones still waited");
-                    self.host_losses.entry(host).or_default().report(now, topic, count, reason);
+                    let there = readers.iter().filter(|reader| writer.host(reader) == Some(host));
+                    let there = there.map(|reader| reader.0).collect();
+                    self.host_losses.entry(host).or_default().report_for(there, now, topic, count, reason);
                 }
                 self.review_deliveries(now, &mut **writer, relays, shared);
             }

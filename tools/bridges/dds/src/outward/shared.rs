@@ -31,7 +31,7 @@ impl Shared {
                 "newer ones have replaced them before a reliable DDS reader at {place} acknowledged them. The reader \
                  {sign}"
             );
-            losses.report_doubt(now, &self.topic, reason);
+            losses.report_doubt(reader.0, now, &self.topic, reason);
         }
     }
 }
