@@ -1,7 +1,7 @@
 //! The tree of coordinate frames that the publishers of a topic `tf` and of its `tf_static` form.
 
 use super::cause::clock::{BadStamp, OFF_BY};
-use super::observe::{Domain, Endpoint, Pose, SimTime, Stamp, Transform};
+use super::observe::{is_overdue, Domain, Endpoint, Pose, SimTime, Stamp, Transform};
 use super::stages::LAG;
 use crate::format::distinct;
 use shoal_registry::Kind;
@@ -18,6 +18,8 @@ pub struct Edge<'a> {
     pub per_second: f64,
     /// How many ns ago it was sent last.
     pub silence: u64,
+    /// It was sent steadily, and is now overdue, while its publisher goes on with other transforms.
+    pub has_stopped: bool,
     /// The newest stamp. tf2 ignores the stamps of static transforms.
     pub stamp: Option<Stamp>,
 }
@@ -95,6 +97,8 @@ impl<'a> Tree<'a> {
                 continue;
             }
             let stamp = Stamp::new(frame.transform.stamp, frame.sent_at, frame.wall_time, sim_time);
+            let silence = seen.read_at.saturating_sub(frame.sent_at);
+            let is_overdue = frame.messages > 1 && is_overdue(silence, frame.gap);
             self.edges.push(Edge {
                 parent,
                 child,
@@ -102,7 +106,8 @@ impl<'a> Tree<'a> {
                 is_static,
                 pose,
                 per_second: publisher.sent().per_second * frame.messages as f64 / seen.messages as f64,
-                silence: seen.read_at.saturating_sub(frame.sent_at),
+                silence,
+                has_stopped: !is_static && is_overdue && publisher.sent().per_second > 0.0,
                 stamp: (!is_static).then_some(stamp),
             });
         }

@@ -7,11 +7,14 @@ use crate::diagnosis::finding::{note, remark, wrong, Finding, Level, Verdict};
 use crate::diagnosis::frames::{Edge, Rejected, Tree};
 use crate::diagnosis::observe::{frame_id, Domain, Endpoint, TF_TYPE};
 use crate::diagnosis::role::Role;
-use crate::format::{distinct, list, span};
+use crate::format::{distinct, list, rate, span};
 use shoal_registry::Kind;
 
 /// The sensor data that mean nothing without a frame. A `JointState`, for example, needs none.
 const SPATIAL_TYPES: [&str; 5] = ["/LaserScan", "/MultiEchoLaserScan", "/PointCloud", "/PointCloud2", "/Range"];
+
+/// A publisher sends less than before if its rate is at most this share of its mean rate.
+const FALLEN_RATE: f64 = 0.8;
 
 /// The findings for a topic `tf`, together with the `tf_static` of its namespace. Of sensor data, only the frame is
 /// checked.
@@ -30,6 +33,10 @@ pub fn troubles(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
     found.extend(tree.rejected.iter().map(rejected));
     found.extend(circle(&tree));
     found.extend(tree.edges.iter().filter_map(bad_stamp));
+    found.extend(tree.edges.iter().filter_map(stopped));
+    if is_asked && !tree.edges.iter().any(|edge| edge.has_stopped) {
+        found.extend(topic.senders.iter().filter_map(|publisher| fallen_rate(*publisher)));
+    }
     let mut found: Vec<_> = found.into_iter().map(|finding| finding.means(Verdict::YesBut).on(topic.name)).collect();
     if is_asked {
         let fixed = format!("{}tf_static", tree.namespace);
@@ -89,6 +96,29 @@ fn rejected(it: &Rejected<'_>) -> Finding {
     let node = it.publisher.node();
     let what = format!("tf2 ignores the transform {} -> {} from {node}: {}", it.parent, it.child, it.reason);
     wrong(what, format!("correct that transform in {node}")).cause(Cause::Tf).of([node])
+}
+
+fn stopped(edge: &Edge<'_>) -> Option<Finding> {
+    let node = edge.publisher.node();
+    let what =
+        format!("{node} has not sent the transform {} -> {} for {}", edge.parent, edge.child, span(edge.silence));
+    edge.has_stopped.then(|| remark(what).cause(Cause::Tf).of([node]))
+}
+
+/// A remark on a publisher that sends less than before. A publisher keeps only its newest messages, so that is the only
+/// trace of a transform that it has stopped earlier.
+fn fallen_rate(publisher: Endpoint<'_>) -> Option<Finding> {
+    let (now, mean) = (publisher.sent().per_second, publisher.rhythm()?.mean_rate());
+    if now == 0.0 || now > FALLEN_RATE * mean || publisher.is_irregular() {
+        return None;
+    }
+    let node = publisher.node();
+    let what = format!(
+        "{node} sends {} messages per second, after {} on average. A transform that it no longer sends is not shown",
+        rate(now),
+        rate(mean)
+    );
+    Some(remark(what).cause(Cause::Tf).of([node]))
 }
 
 /// A remark on the nodes that could send transforms, and have sent none, such as a localizer without an initial pose.

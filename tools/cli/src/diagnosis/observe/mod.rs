@@ -30,7 +30,7 @@ pub use domains::domain_names;
 pub use frames::{Pose, Transform, TF_TYPE};
 pub use goals::{goals, GoalState};
 pub use monitor::{Host, Monitor, POLL_PERIOD, WINDOW};
-pub use rhythm::STREAM_MESSAGES;
+pub use rhythm::{is_overdue, STREAM_MESSAGES};
 pub use snapshot::{full_name, owner, Snapshot};
 pub use time::{frame_id, stamp_age, Clock, SimTime, Stamp};
 pub use transforms::SeenTransforms;

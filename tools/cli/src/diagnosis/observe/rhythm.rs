@@ -13,6 +13,11 @@ const LOOP_GAP: u64 = 500_000;
 const MISSED_GAPS: u64 = 5;
 const MIN_SILENCE: u64 = 2_000_000_000;
 
+/// Whether a silence is much longer than the period of a stream.
+pub fn is_overdue(silence: u64, period: u64) -> bool {
+    silence > period.saturating_mul(MISSED_GAPS).max(MIN_SILENCE)
+}
+
 /// All times are in ns.
 #[derive(Clone, Copy, Debug)]
 pub struct Rhythm {
@@ -85,7 +90,7 @@ impl Rhythm {
 
     /// Whether the publisher is silent for much longer than this period.
     pub fn is_silent_beyond(&self, period: u64) -> bool {
-        self.silence > period.saturating_mul(MISSED_GAPS).max(MIN_SILENCE)
+        is_overdue(self.silence, period)
     }
 
     /// Whether the next message was not overdue yet `ago` ns ago.
