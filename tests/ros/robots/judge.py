@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import Any
 
 from .nodes import Record
-from .plan import UNSEEN, Fault, Node, Robot
+from .plan import REMOTE_ONLY, UNSEEN, Fault, Node, Robot
 from .times import SECOND, Span, Times, as_printed
 
 MAX_LINES = 24
@@ -91,12 +91,12 @@ class Judge:
         if said.arguments[0] == "why":
             self.check(len(said.text.splitlines()) <= MAX_LINES, said, f"more than {MAX_LINES} lines")
             self.judge_sentences(said)
-        else:
+        elif not self.robot.link:
             self.check(NO_BRIDGE in words, said, f"the missing bridge is not named: {words}")
-        rest = words.replace(NO_BRIDGE, "")
-        self.check("bridge" not in rest and " -r " not in rest, said, f"a bridge or a remap: {words}")
-        is_called_silent = re.search(rf"(published nothing on|No message yet:[^.]*) {UNSEEN}", words)
-        self.check(not is_called_silent, said, f"intra-process messages are denied: {words}")
+        is_bridge_true = NO_BRIDGE not in words if self.robot.link else "bridge" not in words.replace(NO_BRIDGE, "")
+        self.check(is_bridge_true and " -r " not in words, said, f"a bridge or a remap: {words}")
+        is_called_silent = re.search(rf"(published nothing on|No message yet:[^.]*) ({UNSEEN}|{REMOTE_ONLY})", words)
+        self.check(not is_called_silent, said, f"messages that it cannot see are denied: {words}")
         if self.robot.fault or self.longest_delay(said) >= LATE:
             return
         self.check(not re.search(r"^\s+-> ", said.text, re.MULTILINE), said, f"advice for a healthy robot: {words}")
@@ -108,7 +108,7 @@ class Judge:
             self.judge_endpoint(said, endpoint)
         if answer["findings"] and answer["findings"][0]["cause"] in ("nobody", "no-server"):
             names_bridge = any(finding["what"] == NO_BRIDGE for finding in answer["findings"])
-            self.check(names_bridge, said, f"the missing bridge is not named: {answer['findings']}")
+            self.check(names_bridge != bool(self.robot.link), said, f"the missing bridge: {answer['findings']}")
         if self.robot.fault:
             if said.arguments[1] == self.robot.fault.question:
                 self.judge_fault(said, answer, self.robot.fault)
@@ -150,6 +150,11 @@ class Judge:
         for times in self.times(kind, topic, node):
             count, rate = ("sent", "per_second") if kind == "publisher" else ("taken", "taken_per_second")
             counts = times.counts(said.run.begin + SECOND, said.run.end)
+            if endpoint["remote"]:
+                # Only the messages that have passed the bridge are counted.
+                sent = sum(len(times.spans()) for times in self.times("publisher", topic))
+                self.check_number(said, f"{count} of {node} on {topic}", endpoint[count], 0, sent)
+                continue
             self.check_number(said, f"{count} of {node} on {topic}", endpoint[count], counts[0], counts[-1])
             rates = times.rates(said.run) if kind == "publisher" else times.take_rates(said.run)
             self.check_number(said, f"{rate} of {node} on {topic}", endpoint[rate], *rates)

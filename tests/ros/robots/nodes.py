@@ -1,8 +1,10 @@
 """Runs the nodes of a plan with rclpy. Each node records when it publishes and takes."""
+import collections
 import functools
 import os
 import random
 import string
+import threading
 import time
 from typing import Any
 
@@ -45,14 +47,14 @@ class RunningNode:
     def __init__(self, plan: Node, record: Record) -> None:
         self.plan = plan
         self.record = record
+        self.ticks: collections.Counter[str] = collections.Counter()
         create = rclpy.lifecycle.LifecycleNode if plan.life in TRANSITIONS else rclpy.node.Node
         self.node = create(name_of_this_start(plan))
         for transition in TRANSITIONS.get(plan.life, []):
             getattr(self.node, f"trigger_{transition}")()
-        self.outputs = {output.topic: output for output in plan.outputs}
         self.publishers = {output.topic: self.create_publisher(output) for output in plan.outputs}
         for end in plan.inputs:
-            self.node.create_subscription(end.kind, end.topic, functools.partial(self.take, end), end.depth,
+            self.node.create_subscription(end.kind, end.topic, functools.partial(self.take, end.topic), end.depth,
                                           callback_group=TimedGroup(self.times("subscription", end.topic)),
                                           raw=end.kind is tf.TF)
         for name in plan.services:
@@ -71,7 +73,7 @@ class RunningNode:
         work = self.publish_for_ever if self.plan.life == "loops" else self.publish
         for output in self.plan.outputs:
             if output.hertz:
-                self.node.create_timer(1 / output.hertz, functools.partial(work, output))
+                self.node.create_timer(1 / output.hertz, functools.partial(work, output.topic))
         for name, hertz in self.plan.calls.items():
             if hertz:
                 self.node.create_timer(1 / hertz, functools.partial(self.call, name))
@@ -81,28 +83,53 @@ class RunningNode:
             response = self.clients[name].call_async(Trigger.Request())
         response.add_done_callback(lambda _: self.times("response", name).end())
 
-    def publish(self, output: Output) -> None:
-        times = self.times("publisher", output.topic)
+    def output(self, topic: str) -> Output:
+        return next(output for output in self.plan.outputs if output.topic == topic)
+
+    def publish(self, topic: str) -> None:
+        output, times = self.output(topic), self.times("publisher", topic)
         if times.position >= output.limit:
             return
-        message = tf.transform(output.frame, output.child) if output.kind is tf.TF else output.kind()
+        self.ticks[topic] += 1
+        if output.kind is not tf.TF:
+            message = output.kind()
+        elif output.grandchild and self.ticks[topic] % 2:
+            message = tf.transform(output.child, output.grandchild)
+        elif times.position < output.child_limit:
+            message = tf.transform(output.frame, output.child)
+        else:
+            return
         if hasattr(message, "header"):
             message.header.frame_id = output.frame
             message.header.stamp = (self.node.get_clock().now() - Duration(seconds=output.stamp_age)).to_msg()
         with times.event():
-            self.publishers[output.topic].publish(message)
+            self.publishers[topic].publish(message)
 
-    def publish_for_ever(self, output: Output) -> None:
+    def publish_for_ever(self, topic: str) -> None:
         while True:
-            self.publish(output)
-            time.sleep(1 / output.hertz)
+            self.publish(topic)
+            time.sleep(1 / self.output(topic).hertz)
 
-    def take(self, end: Input, _: Any) -> None:
-        self.times("subscription", end.topic).end()
+    def take(self, topic: str, _: Any) -> None:
+        self.times("subscription", topic).end()
+        end = next(end for end in self.plan.inputs if end.topic == topic)
         if end.seconds:
             time.sleep(end.seconds)
         if end.forwards_to:
-            self.publish(self.outputs[end.forwards_to])
+            self.publish(end.forwards_to)
+
+    def spin(self, me: Me) -> None:
+        """Returns when the plan says so. The test may send a new plan with the same endpoints."""
+        def adopt_new_plan() -> None:
+            self.plan = me.hear()
+            if self.plan.life == "is deactivated":
+                self.node.trigger_deactivate()
+            executor.wake()
+        executor = rclpy.get_global_executor()
+        executor.add_node(self.node)
+        threading.Thread(target=adopt_new_plan, daemon=True).start()
+        while self.plan.life not in ("never spins", "shuts down"):
+            executor.spin_once()
 
 
 def run(me: Me, plan: Node, record: Record, variables: dict[str, str]) -> None:
@@ -117,15 +144,13 @@ def run(me: Me, plan: Node, record: Record, variables: dict[str, str]) -> None:
     me.hear()
     running.start_timers()
     if plan.life == "runs once":
-        running.publish(plan.outputs[0])
+        running.publish(plan.outputs[0].topic)
         running.node.destroy_node()
-    elif plan.life == "never spins":
-        me.hear()
-    elif plan.life == "shuts down":
+        return
+    running.spin(me)
+    if running.plan.life == "shuts down":
         rclpy.shutdown()
-        me.hear()
-    else:
-        rclpy.spin(running.node)
+    threading.Event().wait()
 
 
 def keep_a_core_busy(_: Me) -> None:

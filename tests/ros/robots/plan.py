@@ -1,4 +1,5 @@
 """Draws a robot from a seed: a chain from a lidar to the wheels, what else healthy robots have, and perhaps a fault."""
+import copy
 import random
 from dataclasses import dataclass, field
 
@@ -9,6 +10,9 @@ from .tf import TF
 
 #: A topic whose messages do not pass the middleware.
 UNSEEN = "/image_rect"
+
+#: A topic between two nodes of the remote computer.
+REMOTE_ONLY = "/corrections"
 
 #: For so many seconds each stream runs before it ends, or before a node is killed or stopped.
 STREAM_SECONDS = 1.4
@@ -27,6 +31,10 @@ class Output:
     #: The frame in the header. For tf: the parent and the child.
     frame: str = "base_link"
     child: str = ""
+    #: For tf: every second tick of the timer sends a transform from `child` to this frame instead.
+    grandchild: str = ""
+    #: After so many messages, only the transform to `grandchild` is sent.
+    child_limit: int = 1 << 30
 
 
 @dataclass
@@ -54,6 +62,8 @@ class Node:
     #: What each start appends to the name: "", "its PID" or "random letters".
     suffix: str = ""
     is_in_other_domain: bool = False
+    #: Whether it runs on another computer, behind a bridge.
+    is_remote: bool = False
 
 
 @dataclass
@@ -76,6 +86,8 @@ class Robot:
     #: Those that are unused or have paused, on purpose.
     idle: list[str] = field(default_factory=list)
     is_loaded: bool = False
+    #: The link to the remote computer: "" if there is none, "is up" or "is lost".
+    link: str = ""
     fault: Fault | None = None
 
     def add(self, name: str, *endpoints: Output | Input, life: str = "spins") -> Node:
@@ -160,7 +172,7 @@ def add_container(robot: Robot) -> None:
 
 
 def add_tf(robot: Robot) -> None:
-    robot.add("odometry", Output("/tf", TF, 30, frame="odom", child="base_link"))
+    robot.add("odometry", Output("/tf", TF, 30, frame="odom", child="base_link", grandchild="wheel"))
     robot.add("amcl", Output("/tf", TF, 10, frame="map", child="odom"))
     robot.add("costmap", Input("/tf", TF, depth=100), Input("/scan", LaserScan))
     robot.working.append("/tf")
@@ -185,21 +197,39 @@ def add_generated_names(robot: Robot) -> None:
     robot.add("helper").suffix = "its PID"
 
 
+def add_remote_computer(robot: Robot) -> None:
+    """The robot needs the GPS of that computer. The plot and the viewer are only visitors."""
+    robot.link = "is up"
+    robot.add("controller", Input("/fix", PoseStamped))
+    robot.add("gps", Output("/fix", PoseStamped, 10), Input(REMOTE_ONLY, PoseStamped))
+    robot.add("ntrip", Output(REMOTE_ONLY, PoseStamped, 5))
+    robot.add("plot", Input("/odom", PoseStamped))
+    for name in {"gps", "ntrip", "plot", "rviz2"} & robot.nodes.keys():
+        robot.nodes[name].is_remote = True
+    robot.working.append("/fix")
+    robot.idle.append(REMOTE_ONLY)
+
+
 PARTS = [add_viewer, add_idle_ends, add_multiplexer, add_spare_controller, add_paused_camera, add_script,
          add_reader_of_the_newest, add_service, add_heartbeats, add_container, add_tf, add_planner, add_logger,
          add_server, add_generated_names]
 
-#: With these faults, a node, a topic or a transform no longer works at all.
-CUTTING_FAULTS = ["qos", "type", "misspelt", "killed", "stopped", "hung", "never spins", "silent", "sensor ends",
-                  "other domain", "localizer stops", "unconfigured", "deactivated", "deaf logger", "hung server",
-                  "shut down"]
+#: With these faults, a part of the robot no longer works at all: a topic, a transform, or a node without a stream.
+CUTTING_FAULTS = {"qos": "/scan_filtered", "type": "/scan_filtered", "misspelt": "/scan_filtered", "killed": "/scan",
+                  "stopped": "/scan_filtered", "hung": "/scan_filtered", "never spins": "/scan_filtered",
+                  "silent": "/scan", "sensor ends": "/scan", "other domain": "/scan", "localizer stops": "map -> odom",
+                  "unconfigured": "/planner", "deactivated": "/planner", "deaf logger": "/logger",
+                  "hung server": "/plc_1500", "shut down": "/scan_filtered", "one transform stops": "odom -> base_link"}
+REMOTE_FAULTS = {"link is lost": "/fix", "remote sensor ends": "/fix", "remote sensor is killed": "/fix"}
+#: Only a new process can have these faults.
+STARTUP_FAULTS = ["qos", "type", "misspelt", "other domain", "unconfigured", "deaf logger"]
 FAULTS = [*CUTTING_FAULTS, "slow", "old stamps", "two servers", "stall", "two controllers", "unread responses",
           "endless timer", "no frame", "frame with a slash"]
 
 #: The part of the robot in which a fault is planted.
 FAULTY_PARTS = {"localizer stops": add_tf, "no frame": add_tf, "frame with a slash": add_tf, "two servers": add_service,
                 "unconfigured": add_planner, "deactivated": add_planner, "deaf logger": add_logger,
-                "hung server": add_server}
+                "hung server": add_server, "one transform stops": add_tf}
 
 
 def plant(robot: Robot, name: str) -> Fault:
@@ -263,6 +293,10 @@ def plant(robot: Robot, name: str) -> Fault:
             [transform] = robot.nodes["amcl"].outputs
             transform.limit = round(STREAM_SECONDS * transform.hertz)
             return Fault(name, "/tf", ("quiet",), "/amcl", is_in_timing=True)
+        case "one transform stops":
+            [transforms] = robot.nodes["odometry"].outputs
+            transforms.child_limit = round(STREAM_SECONDS * transforms.hertz)
+            return Fault(name, "/tf", ("tf",), "odom", is_in_timing=True)
         case "unconfigured" | "deactivated":
             robot.nodes["planner"].life = f"is {name}"
             return Fault(name, "/planner", ("inactive",), "/planner")
@@ -278,18 +312,33 @@ def plant(robot: Robot, name: str) -> Fault:
         case "no frame" | "frame with a slash":
             output.frame = "" if name == "no frame" else "/base_link"
             return Fault(name, "/scan", ("tf",), "/lidar")
+        case "link is lost":
+            robot.link = "is lost"
+            return Fault(name, "/fix", ("link",), "/gps")
+        case "remote sensor ends":
+            [fix] = robot.nodes["gps"].outputs
+            fix.limit = round(STREAM_SECONDS * fix.hertz)
+            return Fault(name, "/fix", ("quiet",), "/gps", is_in_timing=True)
+        case "remote sensor is killed":
+            robot.nodes["gps"].life = "is killed"
+            return Fault(name, "/fix", ("ended",), "/gps", is_in_timing=True)
     raise ValueError(f"there is no fault {name}")
 
 
-def draw_robot(seed: int, has_fault_yet: bool = True) -> Robot:
-    """Even seeds give healthy robots. Odd seeds go through the faults in turn."""
+def draw_robot(seed: int, fault: str = "", has_remote_computer: bool = False) -> Robot:
+    """A healthy robot that has the part in which this fault can be planted."""
     draw = random.Random(seed)
     robot = Robot(is_loaded=draw.random() < 0.2)
     add_chain(robot, draw)
-    fault = FAULTS[seed // 2 % len(FAULTS)] if seed % 2 else ""
     for add_part in PARTS:
         if draw.random() < 0.5 or add_part is FAULTY_PARTS.get(fault):
             add_part(robot)
-    if fault and has_fault_yet:
-        robot.fault = plant(robot, fault)
+    if has_remote_computer:
+        add_remote_computer(robot)
+    return robot
+
+
+def with_fault(healthy: Robot, fault: str) -> Robot:
+    robot = copy.deepcopy(healthy)
+    robot.fault = plant(robot, fault)
     return robot

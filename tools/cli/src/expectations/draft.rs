@@ -6,6 +6,7 @@ use super::transforms::Gaps;
 use crate::diagnosis::cause::lifecycle::is_inactive;
 use crate::diagnosis::generated_name::is_generated;
 use crate::diagnosis::observe::{Domain, Endpoint, Host};
+use crate::diagnosis::role::Role;
 use crate::diagnosis::usual::is_usual;
 use crate::format::{latency, list, rate, span};
 use crate::place;
@@ -55,7 +56,7 @@ struct Parts {
     nodes: BTreeSet<String>,
     /// The other nodes of the robot, each with the reason why the file does not expect it.
     left_out: BTreeMap<String, &'static str>,
-    /// The topics between the nodes.
+    /// The topics that the nodes of this computer get from a node.
     topics: BTreeSet<String>,
 }
 
@@ -68,11 +69,17 @@ impl Parts {
     }
 
     fn of_domain(domain: &Domain) -> Parts {
-        let own = |kind| domain.all(kind).filter(|end| is_of_robot(&domain.snapshot, end.detail));
+        let is_remote_part = |end: &Endpoint<'_>| {
+            let node = if end.detail.kind == Kind::Node { end.detail.full_name() } else { end.node() };
+            end.is_remote() && Role::of_name(&node) == Role::Node
+        };
+        let is_part = |end: &Endpoint<'_>| is_of_robot(&domain.snapshot, end.detail) || is_remote_part(end);
         let mut parts = Parts::default();
-        for node in own(Kind::Node).filter(|node| !node.detail.name.starts_with('_')) {
+        for node in domain.all(Kind::Node).filter(is_part).filter(|node| !node.detail.name.starts_with('_')) {
             let name = node.detail.full_name();
-            if is_generated(&name, node.pid()) {
+            if node.is_remote() {
+                parts.left_out.insert(name, "it is remote");
+            } else if is_generated(&name, node.pid()) {
                 parts.left_out.insert(name, "each start changes its name");
             } else if is_inactive(domain, &name) {
                 parts.left_out.insert(name, "it is not active");
@@ -80,7 +87,8 @@ impl Parts {
                 parts.nodes.insert(name);
             }
         }
-        parts.topics = own(Kind::Publisher).filter(|end| is_lasting(*end)).map(|end| end.detail.name.clone()).collect();
+        let publishers = domain.all(Kind::Publisher).filter(|end| is_part(end) && is_lasting(*end));
+        parts.topics = publishers.map(|end| end.detail.name.clone()).collect();
         parts
     }
 }

@@ -97,7 +97,8 @@ fn inhabited(host: &Host, domain: &Domain) -> Vec<Finding> {
 /// A remark on a topic whose publishers have sent nothing to the nodes that subscribe.
 fn never_published(topic: &Topic<'_>) -> Option<Finding> {
     let is_silent = !topic.senders.is_empty() && topic.senders.iter().all(|sender| sender.sent().total == 0);
-    if !is_silent || topic.is_background() || topic.readers_in(Role::Node).is_empty() {
+    let has_reader = topic.readers_in(Role::Node).into_iter().any(|reader| topic.senders_for(reader).next().is_some());
+    if !is_silent || topic.is_background() || !has_reader {
         return None;
     }
     let nodes = distinct(topic.senders.iter().map(|sender| sender.node()));

@@ -4,7 +4,7 @@ use super::report;
 use crate::diagnosis::finding::{ok, Finding};
 use crate::diagnosis::kind::Cause;
 use crate::diagnosis::observe;
-use crate::expectations::check::{self, Violations};
+use crate::expectations::check::{self, Subject, Violations};
 use crate::expectations::faults::faults;
 use crate::expectations::file::Expectations;
 use crate::expectations::meter::{Meter, WINDOW};
@@ -15,6 +15,7 @@ use crate::problem::Problem;
 use crate::seconds::from_zero;
 use shoal_bags::full_topic;
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -53,8 +54,9 @@ struct Checker<'a> {
     place: &'a place::Options,
     expectations: &'a Expectations,
     meter: Meter,
-    /// What the last measurement of the whole computer has found, and when that was.
-    faults: Violations,
+    /// The recent violations, each with the time at which it was last found.
+    recent: BTreeMap<Subject, (Finding, Instant)>,
+    /// When the faults of the whole computer were last measured.
     measured_at: Instant,
     awaits_transform: bool,
 }
@@ -62,33 +64,41 @@ struct Checker<'a> {
 impl<'a> Checker<'a> {
     fn new(place: &'a place::Options, expectations: &'a Expectations) -> Result<Checker<'a>, Problem> {
         let meter = check::meter(place, expectations)?;
-        let faults = Violations::new();
-        Ok(Checker { place, expectations, meter, faults, measured_at: Instant::now(), awaits_transform: false })
+        let recent = BTreeMap::new();
+        Ok(Checker { place, expectations, meter, recent, measured_at: Instant::now(), awaits_transform: false })
     }
 
-    /// Checks once, after the pause between two readings.
+    /// How long it takes to measure everything. A rate counts from the second reading that covers the window.
+    fn measuring_time(&self) -> Duration {
+        WINDOW + check::period(self.expectations)
+    }
+
+    /// Checks once, after the pause between two readings. A violation lasts until a whole measurement has not found it:
+    /// one reading does not show that a restarted node works.
     fn next(&mut self) -> Result<Violations, Problem> {
         self.meter.wait(check::period(self.expectations));
         let reading = self.meter.read(self.place)?;
         let elapsed = self.meter.elapsed();
+        let mut found = check::violations(self.expectations, &reading, elapsed);
+        self.awaits_transform = check::awaits_transform(self.expectations, &reading, elapsed);
         if self.measured_at.elapsed() >= observe::WINDOW {
             let host = self.meter.measure_host();
-            let domain = host.domains.iter().find(|domain| Some(&domain.snapshot.path) == reading.directory.as_ref());
-            self.faults = domain.map(|domain| faults(self.expectations, &host, domain)).unwrap_or_default();
+            if let Some(domain) = host.domains.iter().find(|it| Some(&it.snapshot.path) == reading.directory.as_ref()) {
+                found.extend(faults(self.expectations, &host, domain));
+            }
             self.measured_at = Instant::now();
         }
-        self.awaits_transform = check::awaits_transform(self.expectations, &reading, elapsed);
-        let mut found = check::violations(self.expectations, &reading, elapsed);
-        found.extend(self.faults.clone());
-        Ok(found)
+        let (now, measuring_time) = (Instant::now(), self.measuring_time());
+        self.recent.retain(|_, (_, found_at)| now - *found_at < measuring_time);
+        self.recent.extend(found.into_iter().map(|(subject, finding)| (subject, (finding, now))));
+        Ok(self.recent.iter().map(|(subject, (finding, _))| (subject.clone(), finding.clone())).collect())
     }
 
     /// Checks for the time of a measurement, and returns all violations of that time.
     fn measure(&mut self) -> Result<Violations, Problem> {
-        self.faults.clear();
+        self.recent.clear();
         let (mut all, start) = (self.next()?, Instant::now());
-        // A rate counts from the second reading that covers the window.
-        while start.elapsed() < WINDOW + check::period(self.expectations) || self.awaits_transform {
+        while start.elapsed() < self.measuring_time() || self.awaits_transform {
             all.extend(self.next()?);
         }
         Ok(all)
