@@ -102,6 +102,23 @@ def a_message_that_was_late_before_the_check_does_not_fail_it(t: Trial) -> None:
     t.equal(violations(written(t, "[topics.task]\nmax-age = 0.5")), [], "the violations")
 
 
+@case(cores=0.2)
+def a_burst_that_was_skipped_before_the_check_does_not_fail_it(t: Trial) -> None:
+    def mission(me: Me) -> None:
+        ros.start("mission")
+        inbox = Inbox(Int32, "/task")
+        publish = ros.numbers("/task", ros.qos())
+        for number in range(50):
+            publish(number)
+        ros.spin_until(lambda: 49 in inbox.got)
+        me.tell("taken")
+        ros.spin_for_ever()
+    t.fork(mission).expect()
+    t.check("in bursts" in shoal.run("doctor"), "doctor does not report the burst")
+    said = shoal.run("doctor", "--expect", written(t, "nodes = ['/mission']"))
+    t.check("all expectations hold" in said, said)
+
+
 @case(timed=True, cores=0.2)
 def a_watch_reports_a_stopped_lidar_saves_the_black_box_and_ends(t: Trial) -> None:
     driver, _ = start_robot(t, lidar(), mapper())

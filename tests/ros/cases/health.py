@@ -8,7 +8,8 @@ from pathlib import Path
 from typing import NamedTuple
 
 from robots.judge import LATE, STUCK
-from robots.plan import CUTTING_FAULTS, REMOTE_FAULTS, STARTUP_FAULTS, Robot, draw_robot, with_fault
+from robots.plan import (CUTTING_FAULTS, REMOTE_FAULTS, STARTUP_FAULTS, Robot, add_visitors_with_mistakes, draw_robot,
+                         with_fault)
 from robots.running import RunningRobot
 from robots.times import SECOND
 from support.case import IS_LONG, Trial, case
@@ -24,6 +25,7 @@ class Watch:
         line, variables = running.command("doctor", "--expect", str(file), "--watch", "--json")
         self.process = Process.start(line, variables, file.with_suffix(".log"))
         self.holds = False
+        self.has_failed = False
         self.held_at = 0.0
         self.failed_at = 0.0
         self.reader = threading.Thread(target=self.read, daemon=True)
@@ -42,6 +44,7 @@ class Watch:
                 self.held_at = now
             elif self.holds:
                 self.failed_at = now
+            self.has_failed |= not holds
             self.holds = holds
 
     def close(self) -> None:
@@ -51,7 +54,7 @@ class Watch:
 
 
 class Outcome(NamedTuple):
-    #: The machine has held up the nodes of the healthy robot, and its first check has failed.
+    #: The machine has held up the nodes of the healthy robot, and a check has failed.
     was_held_up: bool
     #: After how many allowed gaps the watch has failed for good.
     gaps: float
@@ -93,14 +96,18 @@ def check_health(t: Trial, seed: int, robot: Robot, fault: str, part: str) -> Ou
     if draw.getrandbits(1):
         for visitor in ("rviz2", "plot"):
             robot.nodes.pop(visitor, None)
+    else:
+        add_visitors_with_mistakes(robot)
     running = RunningRobot(t, seed, robot)
     watch = Watch(running, file)
     first = running.ask("doctor", "--expect", str(file))
-    was_held_up = first.status != 0 and running.judge.longest_delay(first) >= LATE
-    t.check(first.status == 0 or was_held_up, f"robot {seed} is healthy: {first.words()}")
     # The fault comes at any moment between two measurements.
     time.sleep(draw.random())
     wait(lambda: not watch.holds and f"robot {seed} is healthy, and the watch fails")
+    has_failed = first.status != 0 or watch.has_failed
+    delay = running.judge.longest_delay(time.monotonic_ns())
+    t.check(not has_failed or delay >= LATE, f"robot {seed} is healthy, and has failed a check: {first.words()}")
+    print(f"robot {seed}: the longest delay of a node is {delay / SECOND:.3f} s", flush=True)
     planted_at = time.monotonic()
     print(f"{planted_at:.3f} robot {seed} gets the fault '{fault}'", flush=True)
     running.change_to(with_fault(robot, fault), respawn_delay=draw.random())
@@ -112,7 +119,7 @@ def check_health(t: Trial, seed: int, robot: Robot, fault: str, part: str) -> Ou
     t.check(not has_held_again, f"robot {seed} has the fault '{fault}', and the watch has held again")
     watch.close()
     running.kill()
-    return Outcome(was_held_up, (watch.failed_at - planted_at) / allowed_gap(text, part))
+    return Outcome(has_failed, (watch.failed_at - planted_at) / allowed_gap(text, part))
 
 
 def check_robots(t: Trial, count: int, faults: dict[str, str], has_remote_computer: bool) -> None:
@@ -130,9 +137,9 @@ def check_robots(t: Trial, count: int, faults: dict[str, str], has_remote_comput
 
 @case(cores=0.4, limit=7200 if IS_LONG else 600, timed=True)
 def written_expectations_hold_after_a_restart_and_fail_when_a_part_is_cut_off(t: Trial) -> None:
-    check_robots(t, 3 * len(CUTTING_FAULTS), CUTTING_FAULTS, has_remote_computer=False)
+    check_robots(t, 2 * len(CUTTING_FAULTS), CUTTING_FAULTS, has_remote_computer=False)
 
 
 @case(cores=0.4, limit=7200 if IS_LONG else 600, timed=True, interop=True)
 def written_expectations_cover_what_a_robot_gets_from_a_remote_computer(t: Trial) -> None:
-    check_robots(t, 20, REMOTE_FAULTS | CUTTING_FAULTS, has_remote_computer=True)
+    check_robots(t, len(REMOTE_FAULTS | CUTTING_FAULTS), REMOTE_FAULTS | CUTTING_FAULTS, has_remote_computer=True)

@@ -54,15 +54,15 @@ class Judge:
             self.wrong.append(f"`shoal {' '.join(said.arguments)}`: {what}")
 
     def judge(self, said: Said) -> None:
-        self.was_delayed |= self.longest_delay(said) >= LATE
+        self.was_delayed |= self.longest_delay(said.run.end) >= LATE
         if "--json" in said.arguments:
             self.judge_json(said, json.loads(said.text))
         else:
             self.judge_text(said)
 
-    def longest_delay(self, said: Said) -> float:
-        """By how many ns a timer, a message or a call has been later than planned, up to the end of a command."""
-        return max(delay for node in self.robot.nodes.values() for delay in self.delays(node, said.run.end))
+    def longest_delay(self, now: int) -> float:
+        """By how many ns a timer, a message or a call has been later than planned, up to this time."""
+        return max(delay for node in self.robot.nodes.values() for delay in self.delays(node, now))
 
     def delays(self, node: Node, now: int) -> Iterator[float]:
         def waits(sent: list[Times], received: Times) -> Iterator[int]:
@@ -76,7 +76,7 @@ class Judge:
             if output.hertz and output.limit:
                 has_ended = len(times.all()) == output.limit or node.life == "is killed"
                 yield times.longest_gap(self.started, times.all()[-1] if has_ended else now) - SECOND / output.hertz
-        for end in node.inputs:
+        for end in (end for end in node.inputs if not end.is_mistake):
             times = self.record[name, "subscription", end.topic]
             if end.seconds * SECOND < LATE:
                 yield from waits(self.times("publisher", end.topic), times)
@@ -97,7 +97,7 @@ class Judge:
         self.check(is_bridge_true and " -r " not in words, said, f"a bridge or a remap: {words}")
         is_called_silent = re.search(rf"(published nothing on|No message yet:[^.]*) ({UNSEEN}|{REMOTE_ONLY})", words)
         self.check(not is_called_silent, said, f"messages that it cannot see are denied: {words}")
-        if self.robot.fault or self.longest_delay(said) >= LATE:
+        if self.robot.fault or self.longest_delay(said.run.end) >= LATE:
             return
         self.check(not re.search(r"^\s+-> ", said.text, re.MULTILINE), said, f"advice for a healthy robot: {words}")
         if said.arguments[0] == "doctor":
@@ -113,7 +113,7 @@ class Judge:
             if said.arguments[1] == self.robot.fault.question:
                 self.judge_fault(said, answer, self.robot.fault)
             return
-        delay = self.longest_delay(said)
+        delay = self.longest_delay(said.run.end)
         true_causes = [cause for cause, least in DELAYS.items() if delay >= least]
         findings = [finding for finding in answer["findings"] if finding["cause"] not in true_causes]
         alarms = [finding for finding in findings if finding["level"] == "wrong" or finding["advice"]]
@@ -135,7 +135,7 @@ class Judge:
         is_delayed = any(delay >= LATE for node in others for delay in self.delays(node, said.run.end))
         may_be_hidden = fault.is_in_timing and is_delayed and not self.is_fault_named
         self.check(answer["verdict"] != "yes" or may_be_hidden, said, f"a plain yes for the fault '{fault.name}'")
-        may_take_time = (fault.is_in_timing or "stuck" in fault.causes) and self.longest_delay(said) >= LATE
+        may_take_time = (fault.is_in_timing or "stuck" in fault.causes) and self.longest_delay(said.run.end) >= LATE
         self.check(self.is_fault_named or may_take_time, said, f"'{fault.name}' is not named: {answer['findings']}")
 
     def check_number(self, said: Said, what: str, value: float, least: float, most: float) -> None:

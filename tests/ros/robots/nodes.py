@@ -25,7 +25,7 @@ Record = dict[tuple[str, str, str], Times]
 
 #: The transitions by which a lifecycle node gets to its state.
 TRANSITIONS = {"is unconfigured": [], "is active": ["configure", "activate"],
-               "is deactivated": ["configure", "activate", "deactivate"]}
+               "is deactivated": ["configure", "activate", "deactivate"], "hangs in its activation": ["configure"]}
 
 
 def new_record(nodes: list[Node]) -> Record:
@@ -43,22 +43,29 @@ def name_of_this_start(plan: Node) -> str:
     return plan.name + {"": "", "its PID": f"_{os.getpid()}", "random letters": f"_{letters}"}[plan.suffix]
 
 
+class MissingDevice(rclpy.lifecycle.ManagedEntity):
+    def on_activate(self, _: object) -> None:
+        threading.Event().wait()
+
+
 class RunningNode:
     def __init__(self, plan: Node, record: Record) -> None:
         self.plan = plan
         self.record = record
         self.ticks: collections.Counter[str] = collections.Counter()
+        self.stamps: dict[str, int] = {}
         create = rclpy.lifecycle.LifecycleNode if plan.life in TRANSITIONS else rclpy.node.Node
         self.node = create(name_of_this_start(plan))
         for transition in TRANSITIONS.get(plan.life, []):
             getattr(self.node, f"trigger_{transition}")()
         self.publishers = {output.topic: self.create_publisher(output) for output in plan.outputs}
         for end in plan.inputs:
-            self.node.create_subscription(end.kind, end.topic, functools.partial(self.take, end.topic), end.depth,
+            self.node.create_subscription(end.kind, end.topic, functools.partial(self.take, end.topic),
+                                          ros.latched() if end.is_latched else end.depth,
                                           callback_group=TimedGroup(self.times("subscription", end.topic)),
                                           raw=end.kind is tf.TF)
         for name in plan.services:
-            self.node.create_service(Trigger, name, lambda _, response: response)
+            self.node.create_service(Trigger, name, self.answer)
         # No executor spins a second node.
         self.caller = rclpy.node.Node(f"{plan.name}_calls") if plan.life == "takes no response" else self.node
         self.clients = {name: self.caller.create_client(Trigger, name) for name in plan.calls}
@@ -78,7 +85,14 @@ class RunningNode:
             if hertz:
                 self.node.create_timer(1 / hertz, functools.partial(self.call, name))
 
+    def answer(self, _: Trigger.Request, response: Trigger.Response) -> Trigger.Response:
+        time.sleep(self.plan.service_seconds)
+        return response
+
     def call(self, name: str) -> None:
+        is_pending = self.times("response", name).position < self.times("request", name).position
+        if is_pending and self.plan.waits_for_responses:
+            return
         with self.times("request", name).event():
             response = self.clients[name].call_async(Trigger.Request())
         response.add_done_callback(lambda _: self.times("response", name).end())
@@ -91,12 +105,14 @@ class RunningNode:
         if times.position >= output.limit:
             return
         self.ticks[topic] += 1
+        if not output.is_frozen or topic not in self.stamps:
+            self.stamps[topic] = time.time_ns()
         if output.kind is not tf.TF:
             message = output.kind()
         elif output.grandchild and self.ticks[topic] % 2:
             message = tf.transform(output.child, output.grandchild)
         elif times.position < output.child_limit:
-            message = tf.transform(output.frame, output.child)
+            message = tf.transform(output.frame, output.child, self.stamps[topic])
         else:
             return
         if hasattr(message, "header"):
@@ -147,6 +163,9 @@ def run(me: Me, plan: Node, record: Record, variables: dict[str, str]) -> None:
         running.publish(plan.outputs[0].topic)
         running.node.destroy_node()
         return
+    if plan.life == "hangs in its activation":
+        running.node.add_managed_entity(MissingDevice())
+        threading.Thread(target=running.node.trigger_activate, daemon=True).start()
     running.spin(me)
     if running.plan.life == "shuts down":
         rclpy.shutdown()

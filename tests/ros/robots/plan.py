@@ -35,6 +35,8 @@ class Output:
     grandchild: str = ""
     #: After so many messages, only the transform to `grandchild` is sent.
     child_limit: int = 1 << 30
+    #: For tf: the stamp no longer changes.
+    is_frozen: bool = False
 
 
 @dataclass
@@ -42,6 +44,9 @@ class Input:
     topic: str
     kind: type
     depth: int = 10
+    is_latched: bool = False
+    #: A healthy robot has it, although it matches no publisher.
+    is_mistake: bool = False
     #: How long the callback sleeps.
     seconds: float = 0
     #: The output that the callback publishes.
@@ -56,8 +61,12 @@ class Node:
     services: list[str] = field(default_factory=list)
     #: Services, each with the rate of the calls.
     calls: dict[str, float] = field(default_factory=dict)
+    #: Whether it makes a call only when the last one has its response.
+    waits_for_responses: bool = False
+    #: How long the callback of each service sleeps.
+    service_seconds: float = 0
     #: "spins", "never spins", "runs once", "is killed", "is stopped", "shuts down", "takes no response" or "loops".
-    #: For a lifecycle node: "is active", "is unconfigured" or "is deactivated".
+    #: For a lifecycle node: "is active", "is unconfigured", "is deactivated" or "hangs in its activation".
     life: str = "spins"
     #: What each start appends to the name: "", "its PID" or "random letters".
     suffix: str = ""
@@ -188,13 +197,22 @@ def add_logger(robot: Robot) -> None:
 
 def add_server(robot: Robot) -> None:
     robot.add("plc_1500").services.append("/gripper")
-    robot.add("sequencer").calls["/gripper"] = 3
+    sequencer = robot.add("sequencer")
+    sequencer.calls["/gripper"] = 3
+    sequencer.waits_for_responses = True
     robot.working.append("/gripper")
 
 
 def add_generated_names(robot: Robot) -> None:
     robot.add("static_transform_publisher").suffix = "random letters"
     robot.add("helper").suffix = "its PID"
+
+
+def add_visitors_with_mistakes(robot: Robot) -> None:
+    """`doctor` reports them, but the robot works."""
+    robot.add("rqt_gui", Input("/odom", Twist, is_mistake=True), Output("/cmd_vel", Twist, is_reliable=False))
+    if robot.link:
+        robot.nodes["plot"].inputs.append(Input("/scan", LaserScan, is_latched=True, is_mistake=True))
 
 
 def add_remote_computer(robot: Robot) -> None:
@@ -219,17 +237,26 @@ CUTTING_FAULTS = {"qos": "/scan_filtered", "type": "/scan_filtered", "misspelt":
                   "stopped": "/scan_filtered", "hung": "/scan_filtered", "never spins": "/scan_filtered",
                   "silent": "/scan", "sensor ends": "/scan", "other domain": "/scan", "localizer stops": "map -> odom",
                   "unconfigured": "/planner", "deactivated": "/planner", "deaf logger": "/logger",
-                  "hung server": "/plc_1500", "shut down": "/scan_filtered", "one transform stops": "odom -> base_link"}
-REMOTE_FAULTS = {"link is lost": "/fix", "remote sensor ends": "/fix", "remote sensor is killed": "/fix"}
+                  "hung server": "/plc_1500", "shut down": "/scan_filtered", "one transform stops": "odom -> base_link",
+                  "hung activation": "/planner", "qos of the logger": "/logger", "stopped logger": "/logger",
+                  "hung callback of a server": "/plc_1500", "no frame": "/lidar", "frame with a slash": "/lidar",
+                  "frozen stamps": "map -> odom"}
+REMOTE_FAULTS = {"link is lost": "/fix", "remote sensor ends": "/fix", "remote sensor is killed": "/fix",
+                 "qos of a remote sensor": "/logger"}
 #: Only a new process can have these faults.
-STARTUP_FAULTS = ["qos", "type", "misspelt", "other domain", "unconfigured", "deaf logger"]
+STARTUP_FAULTS = ["qos", "type", "misspelt", "other domain", "unconfigured", "deaf logger", "hung activation",
+                  "qos of the logger", "qos of a remote sensor"]
 FAULTS = [*CUTTING_FAULTS, "slow", "old stamps", "two servers", "stall", "two controllers", "unread responses",
-          "endless timer", "no frame", "frame with a slash"]
+          "endless timer"]
 
-#: The part of the robot in which a fault is planted.
-FAULTY_PARTS = {"localizer stops": add_tf, "no frame": add_tf, "frame with a slash": add_tf, "two servers": add_service,
-                "unconfigured": add_planner, "deactivated": add_planner, "deaf logger": add_logger,
-                "hung server": add_server, "one transform stops": add_tf}
+#: The faults that need a part of the robot.
+FAULTS_OF_PARTS = {
+    add_tf: ["localizer stops", "no frame", "frame with a slash", "one transform stops", "frozen stamps"],
+    add_service: ["two servers"],
+    add_planner: ["unconfigured", "deactivated", "hung activation"],
+    add_logger: ["deaf logger", "qos of the logger", "stopped logger", "qos of a remote sensor"],
+    add_server: ["hung server", "hung callback of a server"],
+}
 
 
 def plant(robot: Robot, name: str) -> Fault:
@@ -296,13 +323,31 @@ def plant(robot: Robot, name: str) -> Fault:
         case "one transform stops":
             [transforms] = robot.nodes["odometry"].outputs
             transforms.child_limit = round(STREAM_SECONDS * transforms.hertz)
-            return Fault(name, "/tf", ("tf",), "odom", is_in_timing=True)
+            return Fault(name, "/tf", ("tf",), "base_link", is_in_timing=True)
         case "unconfigured" | "deactivated":
             robot.nodes["planner"].life = f"is {name}"
             return Fault(name, "/planner", ("inactive",), "/planner")
         case "deaf logger":
             robot.nodes["logger"].inputs[0].kind = Twist
             return Fault(name, "/odom", ("type",), "/logger")
+        case "hung activation":
+            robot.nodes["planner"].life = "hangs in its activation"
+            return Fault(name, "/planner", ("inactive",), "/planner")
+        case "qos of the logger":
+            robot.nodes["logger"].inputs[0].is_latched = True
+            return Fault(name, "/odom", ("qos",), "/logger")
+        case "qos of a remote sensor":
+            robot.add("logger", Input("/fix", PoseStamped, is_latched=True))
+            return Fault(name, "/fix", ("qos",), "/logger")
+        case "stopped logger":
+            robot.nodes["logger"].life = "is stopped"
+            return Fault(name, "/odom", ("stopped",), "/logger")
+        case "hung callback of a server":
+            robot.nodes["plc_1500"].service_seconds = 3600
+            return Fault(name, "/gripper", ("unanswered",), "/plc_1500", is_in_timing=True)
+        case "frozen stamps":
+            robot.nodes["amcl"].outputs[0].is_frozen = True
+            return Fault(name, "/tf", ("stamp",), "/amcl", is_in_timing=True)
         case "hung server":
             robot.nodes["plc_1500"].life = "never spins"
             return Fault(name, "/gripper", ("stuck",), "/plc_1500")
@@ -331,7 +376,7 @@ def draw_robot(seed: int, fault: str = "", has_remote_computer: bool = False) ->
     robot = Robot(is_loaded=draw.random() < 0.2)
     add_chain(robot, draw)
     for add_part in PARTS:
-        if draw.random() < 0.5 or add_part is FAULTY_PARTS.get(fault):
+        if draw.random() < 0.5 or fault in FAULTS_OF_PARTS.get(add_part, []):
             add_part(robot)
     if has_remote_computer:
         add_remote_computer(robot)

@@ -68,7 +68,8 @@ class RunningRobot:
                 counts[node, "publisher", output.topic] = min(count, output.limit)
             counts |= {(node, "request", name): 1 for name, hertz in plan.calls.items() if hertz}
             if not robot.fault:
-                counts |= {(node, "subscription", end.topic): 1 for end in plan.inputs if end.topic in robot.working}
+                working = [end for end in plan.inputs if end.topic in robot.working and not end.is_mistake]
+                counts |= {(node, "subscription", end.topic): 1 for end in working}
                 counts |= {(node, "response", name): 1 for name in plan.calls if name in robot.working}
         missing = [key for key, count in counts.items() if len(self.record[key].all()) < count]
         filtered = ("/filter", "publisher", "/scan_filtered")

@@ -34,14 +34,14 @@ def rename_type() -> Members:
     return renamed
 
 
-def transform(parent: str, child: str) -> bytes:
-    """A message with one identity transform, stamped now."""
+def transform(parent: str, child: str, stamp: int = 0) -> bytes:
+    """A message with one identity transform. The stamp is in ns, and by default the present time."""
     body = bytearray()
 
     def add(layout: str, *values: object) -> None:
         body.extend(bytes(-len(body) % struct.calcsize(layout[0])))
         body.extend(struct.pack("<" + layout, *values))
-    add("IiI", 1, *divmod(time.time_ns(), 1_000_000_000))
+    add("IiI", 1, *divmod(stamp or time.time_ns(), 1_000_000_000))
     for frame in (parent, child):
         add(f"I{len(frame) + 1}s", len(frame) + 1, frame.encode())
     add("ddddddd", 0, 0, 0, 0, 0, 0, 1)

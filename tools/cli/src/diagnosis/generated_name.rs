@@ -9,6 +9,16 @@ pub fn is_generated(node: &str, pid: Option<u32>) -> bool {
     is_pid || is_long_number || start.ends_with("/static_transform_publisher") && suffix.len() == 16
 }
 
+/// Whether `node` has the generated name that the next start of `earlier` would have.
+pub fn is_new_name_of(node: &str, pid: Option<u32>, earlier: &str) -> bool {
+    let (Some((start, _)), Some((earlier_start, suffix))) = (node.rsplit_once('_'), earlier.rsplit_once('_')) else {
+        return false;
+    };
+    // The PID of the earlier process is no longer known.
+    let earlier_pid = suffix.parse().ok();
+    start == earlier_start && is_generated(node, pid) && is_generated(earlier, earlier_pid)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -24,5 +34,12 @@ mod tests {
         let fixed = ["/d435", "/camera_d455", "/plc_1500", "/static_transform_publisher_laser", "/launch_ros_1/base"];
         assert_eq!(generated.map(|name| is_generated(name, Some(4711))), [true; 4]);
         assert_eq!(fixed.map(|name| is_generated(name, Some(4711))), [false; 5]);
+    }
+
+    #[test]
+    fn a_node_with_a_generated_name_replaces_only_its_like() {
+        let earlier = ["/helper_4690", "/helper_left", "/other_4690"];
+        assert_eq!(earlier.map(|name| is_new_name_of("/helper_4711", Some(4711), name)), [true, false, false]);
+        assert!(!is_new_name_of("/camera_2", Some(4711), "/camera_1"));
     }
 }

@@ -61,6 +61,12 @@ impl Role {
     }
 }
 
+/// Whether a node or endpoint belongs to a viewer or a tool.
+pub fn is_watcher(end: Endpoint<'_>) -> bool {
+    let node = if end.detail.kind == Kind::Node { end.detail.full_name() } else { end.node() };
+    Role::of(end) != Role::Node || Role::of_name(&node) != Role::Node
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -49,6 +49,12 @@ pub fn awaits_transform(expectations: &Expectations, reading: &Reading, elapsed:
     })
 }
 
+/// Whether a rate that has a limit is not known yet.
+pub fn awaits_rate(expectations: &Expectations, reading: &Reading) -> bool {
+    let is_limited = |name: &String| expectations.topics[name].min_rate.is_some();
+    reading.topics.iter().any(|(name, topic)| is_limited(name) && topic.flow.best_rate.is_infinite())
+}
+
 pub fn violations(expectations: &Expectations, reading: &Reading, elapsed: u64) -> Violations {
     let finding = |what: String, name: &str| wrong(what, format!("shoal why {name}")).cause(Cause::Expectation);
     let mut found = Violations::new();

@@ -1,12 +1,14 @@
 //! Writes a first file with expectations, from what a healthy robot does for some time.
 
 use super::check::MAX_PERIOD;
-use super::meter::{is_of_robot, Meter, Reading, TopicReading, WINDOW};
+use super::faults::faults;
+use super::file::Expectations;
+use super::meter::{Meter, Reading, TopicReading, WINDOW};
 use super::transforms::Gaps;
 use crate::diagnosis::cause::lifecycle::is_inactive;
 use crate::diagnosis::generated_name::is_generated;
 use crate::diagnosis::observe::{Domain, Endpoint, Host};
-use crate::diagnosis::role::Role;
+use crate::diagnosis::role::is_watcher;
 use crate::diagnosis::usual::is_usual;
 use crate::format::{latency, list, rate, span};
 use crate::place;
@@ -20,6 +22,8 @@ use std::time::{Duration, Instant};
 const RATE_SHARE: f64 = 0.7;
 const TIME_FACTOR: f64 = 3.0;
 const MIN_SECONDS: f64 = 0.5;
+
+const GENERATED: &str = "its name looks as if each start changes it";
 
 /// The worst figures of a topic. Times are in ns.
 struct Worst {
@@ -58,6 +62,8 @@ struct Parts {
     left_out: BTreeMap<String, &'static str>,
     /// The topics that the nodes of this computer get from a node.
     topics: BTreeSet<String>,
+    /// Those that a restart may take away, each with the reason.
+    left_out_topics: BTreeMap<String, &'static str>,
 }
 
 impl Parts {
@@ -69,40 +75,44 @@ impl Parts {
     }
 
     fn of_domain(domain: &Domain) -> Parts {
-        let is_remote_part = |end: &Endpoint<'_>| {
-            let node = if end.detail.kind == Kind::Node { end.detail.full_name() } else { end.node() };
-            end.is_remote() && Role::of_name(&node) == Role::Node
-        };
-        let is_part = |end: &Endpoint<'_>| is_of_robot(&domain.snapshot, end.detail) || is_remote_part(end);
         let mut parts = Parts::default();
-        for node in domain.all(Kind::Node).filter(is_part).filter(|node| !node.detail.name.starts_with('_')) {
+        for node in domain.all(Kind::Node).filter(|node| !is_watcher(*node) && !node.detail.name.starts_with('_')) {
             let name = node.detail.full_name();
             if node.is_remote() {
                 parts.left_out.insert(name, "it is remote");
             } else if is_generated(&name, node.pid()) {
-                parts.left_out.insert(name, "each start changes its name");
+                parts.left_out.insert(name, GENERATED);
             } else if is_inactive(domain, &name) {
                 parts.left_out.insert(name, "it is not active");
             } else {
                 parts.nodes.insert(name);
             }
         }
-        let publishers = domain.all(Kind::Publisher).filter(|end| is_part(end) && is_lasting(*end));
-        parts.topics = publishers.map(|end| end.detail.name.clone()).collect();
+        for publisher in domain.all(Kind::Publisher).filter(|end| !is_watcher(*end)) {
+            parts.add_topic(publisher);
+        }
+        parts.left_out_topics.retain(|name, _| !parts.topics.contains(name));
         parts
     }
-}
 
-/// Whether a node of the robot reads a publisher's topic, and the messages will also be seen after a restart.
-fn is_lasting(publisher: Endpoint<'_>) -> bool {
-    let (domain, name) = (publisher.domain, &publisher.detail.name);
-    let (readers, watchers): (Vec<_>, Vec<_>) =
-        domain.endpoints(Kind::Subscription, name).partition(|end| is_of_robot(&domain.snapshot, end.detail));
-    // With intra-process communication, the messages pass the middleware only while a viewer is open.
-    let is_drawn_out = watchers.iter().any(|watcher| !watcher.detail.is_passive())
-        && readers.iter().all(|reader| reader.detail.ctx_id == publisher.detail.ctx_id);
-    let is_renamed = publisher.has_generated_name() && name.starts_with(&publisher.node());
-    !(readers.is_empty() || is_drawn_out || is_renamed || is_usual(name) || is_of_action(name))
+    /// Adds a publisher's topic if a node of this computer reads it.
+    fn add_topic(&mut self, publisher: Endpoint<'_>) {
+        let name = publisher.detail.name.clone();
+        let subscriptions = publisher.domain.endpoints(Kind::Subscription, &name);
+        let (others, readers): (Vec<_>, Vec<_>) = subscriptions.partition(|end| is_watcher(*end) || end.is_remote());
+        if readers.is_empty() || is_usual(&name) || is_of_action(&name) {
+            return;
+        }
+        let is_drawn_out = others.iter().any(|other| !other.detail.is_passive())
+            && readers.iter().all(|reader| reader.detail.ctx_id == publisher.detail.ctx_id);
+        if is_drawn_out {
+            self.left_out_topics.insert(name, "it may pass the middleware only while a viewer or recorder runs");
+        } else if publisher.has_generated_name() && name.starts_with(&publisher.node()) {
+            self.left_out_topics.insert(name, GENERATED);
+        } else {
+            self.topics.insert(name);
+        }
+    }
 }
 
 /// Watches the robot for this long, and returns the text of the file.
@@ -146,6 +156,14 @@ pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> 
     if !others.is_empty() {
         text += "\n# These topics had no steady stream of messages through the middleware:\n";
         text.extend(others.iter().map(|name| format!("# [topics.{name:?}]\n")));
+    }
+    for (name, reason) in &last.left_out_topics {
+        text += &format!("\n# [topics.{name:?}]  # {reason}\n");
+    }
+    let reading = meter.read(place)?;
+    let expectations = Expectations::parse(&text).map_err(Problem::Usage)?;
+    for fault in faults(&expectations, &meter.measure_host(), &reading).values() {
+        log::warn!("this fault fails the check: {}", fault.what);
     }
     Ok(text)
 }

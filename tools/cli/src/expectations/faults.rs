@@ -2,16 +2,22 @@
 
 use super::check::{Part, Violations};
 use super::file::Expectations;
+use super::meter::Reading;
 use crate::diagnosis::cause::survey::troubles;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
-use crate::diagnosis::cause::{lifecycle, process};
+use crate::diagnosis::cause::{lifecycle, process, tf};
 use crate::diagnosis::finding::{Finding, Level};
-use crate::diagnosis::observe::{Domain, Endpoint, Host};
-use crate::diagnosis::role::Role;
+use crate::diagnosis::kind::Cause;
+use crate::diagnosis::observe::{Endpoint, Host};
+use crate::diagnosis::role::is_watcher;
 use shoal_registry::Kind;
 
-pub fn faults(expectations: &Expectations, host: &Host, domain: &Domain) -> Violations {
+/// The faults in the domain of a reading.
+pub fn faults(expectations: &Expectations, host: &Host, reading: &Reading) -> Violations {
     let mut found = Violations::new();
+    let Some(domain) = host.domains.iter().find(|it| Some(&it.snapshot.path) == reading.directory.as_ref()) else {
+        return found;
+    };
     for node in domain.all(Kind::Node) {
         let name = node.detail.full_name();
         if expectations.nodes.contains(&name) {
@@ -37,20 +43,26 @@ fn of_node(node: Endpoint<'_>, name: &str) -> Option<Finding> {
 
 /// A fault belongs to its topic if that is expected, and otherwise to the first expected node that it is about.
 fn add_faults_of_topic(expectations: &Expectations, mut topic: Topic<'_>, found: &mut Violations) {
-    // Viewers, tools and remote nodes come and go. Their faults count only if the file lists them.
-    let is_part = |end: &Endpoint<'_>| {
-        let is_watcher = Role::of(*end) != Role::Node || Role::of_name(&end.node()) != Role::Node;
-        !(is_watcher || end.is_remote()) || expectations.nodes.contains(&end.node())
-    };
-    let outsiders = Vec::from_iter(topic.endpoints().filter(|end| !is_part(end)).map(Endpoint::node));
+    let is_listed = |end: &Endpoint<'_>| expectations.nodes.contains(&end.node());
     let is_expected = topic.kind == TopicKind::Topic && expectations.topics.contains_key(topic.name);
-    if topic.readers.iter().any(is_part) {
-        topic.readers.retain(is_part);
+    // Viewers, tools and remote readers come and go. Their faults count only if the file lists them.
+    let mut visitors =
+        remove_visitors(&mut topic.readers, |end| !is_listed(end) && (is_watcher(*end) || end.is_remote()));
+    visitors.extend(remove_visitors(&mut topic.senders, |end| !is_listed(end) && is_watcher(*end)));
+    // A remote sender matters only together with a node of this computer.
+    let remote =
+        Vec::from_iter(topic.senders.iter().filter(|end| end.is_remote() && !is_listed(end)).map(|end| end.node()));
+    let mut faults = troubles(&topic, false);
+    faults.retain(|fault| is_present_fault(&topic, fault));
+    if is_expected {
+        faults.extend(tf::of_spatial_data(&topic));
     }
-    for fault in troubles(&topic, false) {
-        if fault.level != Level::Wrong || fault.nodes.iter().any(|node| outsiders.contains(node)) {
+    for fault in faults {
+        let is_only_remote = !fault.nodes.is_empty() && fault.nodes.iter().all(|node| remote.contains(node));
+        if is_only_remote || fault.nodes.iter().any(|node| visitors.contains(node)) {
             continue;
         }
+        let fault = fault.level(Level::Wrong);
         let started = topic.endpoints().filter(|end| fault.nodes.contains(&end.node())).map(Endpoint::started_node);
         let node = fault.nodes.iter().cloned().chain(started).find(|node| expectations.nodes.contains(node));
         if is_expected {
@@ -58,5 +70,25 @@ fn add_faults_of_topic(expectations: &Expectations, mut topic: Topic<'_>, found:
         } else if let Some(node) = node {
             found.entry((Part::Node, node, fault.cause.word())).or_insert(fault);
         }
+    }
+}
+
+/// Removes the visitors, unless no other endpoint would remain. Returns the nodes of all visitors.
+fn remove_visitors(ends: &mut Vec<Endpoint<'_>>, is_visitor: impl Fn(&Endpoint<'_>) -> bool) -> Vec<String> {
+    let visitors = ends.iter().filter(|end| is_visitor(end)).map(|end| end.node()).collect();
+    if !ends.iter().all(&is_visitor) {
+        ends.retain(|end| !is_visitor(end));
+    }
+    visitors
+}
+
+fn is_present_fault(topic: &Topic<'_>, finding: &Finding) -> bool {
+    let is_behind = |reader: &Endpoint<'_>| reader.received().missed > 0 || reader.received().has_unread;
+    match finding.cause {
+        // `doctor` cannot tell a slow callback from one that hangs, and what is unknown does not hold.
+        Cause::Unanswered => true,
+        // `doctor` also reports the last burst, however long ago that was.
+        Cause::SlowReader if !topic.readers.iter().any(is_behind) => false,
+        _ => finding.level == Level::Wrong,
     }
 }

@@ -1,7 +1,7 @@
 //! Measures some topics of a domain several times a second. A reading costs much less than a measurement of `why`.
 
 use super::stream::{Flow, Sender, Stream, MIN_SPAN};
-use super::transforms::{gaps, Gaps};
+use super::transforms::{Gaps, Transforms};
 use crate::diagnosis::cause::pair::is_match;
 use crate::diagnosis::observe::{full_name, owner, stamp_age, Host, Monitor, Snapshot, CLOCK, TF_LISTENER};
 use crate::diagnosis::role::Role;
@@ -48,6 +48,7 @@ pub struct Meter {
     /// How old the last stamp of each topic was. While a large message is written, no stamp can be read.
     stamp_ages: HashMap<String, u64>,
     streams: BTreeMap<String, Stream>,
+    transforms: HashMap<String, Transforms>,
     queues: HashMap<SlotId, Queue>,
 }
 
@@ -89,7 +90,14 @@ impl Meter {
         let mut monitor = Monitor::new(&place.place()?);
         monitor.measure();
         let start = Deadline::now().nanos();
-        Ok(Meter { monitor, start, stamp_ages: HashMap::new(), streams, queues: HashMap::new() })
+        Ok(Meter {
+            monitor,
+            start,
+            stamp_ages: HashMap::new(),
+            streams,
+            transforms: HashMap::new(),
+            queues: HashMap::new(),
+        })
     }
 
     /// For how many ns the meter has existed.
@@ -117,7 +125,7 @@ impl Meter {
         let view = View { peek: Peek::new(observer.dir()), names: snapshot.node_names(), observer, snapshot };
         let mut reading = Reading { nodes: view.snapshot.nodes().map(full_name).collect(), ..Reading::default() };
         reading.directory = Some(view.snapshot.path.clone());
-        let transforms = self.monitor.transforms(&view.snapshot);
+        let seen = self.monitor.transforms(&view.snapshot);
         let mut queues = HashMap::new();
         for (name, stream) in &mut self.streams {
             let mut publishers = Vec::from_iter(view.endpoints(Kind::Publisher, name));
@@ -145,7 +153,8 @@ impl Meter {
             *stamp_age = view.stamp_age(&publishers).unwrap_or(*stamp_age);
             let age = age.map(|(node, age)| (node, age.saturating_add(*stamp_age)));
             let may_be_bypassed = publishers.iter().any(|publisher| view.snapshot.has_only_own_readers(publisher));
-            let transforms = gaps(publishers.iter().filter_map(|publisher| transforms.get(&publisher.slot)));
+            let seen = publishers.iter().filter_map(|publisher| seen.get(&publisher.slot));
+            let transforms = self.transforms.entry(name.clone()).or_default().read(seen, self.start, now);
             let flow = stream.read(&senders, now);
             reading.topics.insert(name.clone(), TopicReading { flow, age, has_reader, transforms, may_be_bypassed });
         }
@@ -185,7 +194,7 @@ impl View {
 }
 
 /// Whether a node or endpoint is a part of the robot on this computer, and of no viewer or tool.
-pub fn is_of_robot(snapshot: &Snapshot, end: &Detail) -> bool {
+fn is_of_robot(snapshot: &Snapshot, end: &Detail) -> bool {
     let is_watcher = |node: &Detail| Role::of_name(&node.name) != Role::Node;
     let Some(node) = snapshot.nodes().find(|node| node.slot == end.node.unwrap_or(end.slot)) else { return false };
     let serves_watcher =

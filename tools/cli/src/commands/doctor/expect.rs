@@ -59,13 +59,22 @@ struct Checker<'a> {
     /// When the faults of the whole computer were last measured.
     measured_at: Instant,
     awaits_transform: bool,
+    awaits_rate: bool,
 }
 
 impl<'a> Checker<'a> {
     fn new(place: &'a place::Options, expectations: &'a Expectations) -> Result<Checker<'a>, Problem> {
         let meter = check::meter(place, expectations)?;
         let recent = BTreeMap::new();
-        Ok(Checker { place, expectations, meter, recent, measured_at: Instant::now(), awaits_transform: false })
+        Ok(Checker {
+            place,
+            expectations,
+            meter,
+            recent,
+            measured_at: Instant::now(),
+            awaits_transform: false,
+            awaits_rate: false,
+        })
     }
 
     /// How long it takes to measure everything. A rate counts from the second reading that covers the window.
@@ -81,11 +90,9 @@ impl<'a> Checker<'a> {
         let elapsed = self.meter.elapsed();
         let mut found = check::violations(self.expectations, &reading, elapsed);
         self.awaits_transform = check::awaits_transform(self.expectations, &reading, elapsed);
+        self.awaits_rate = check::awaits_rate(self.expectations, &reading);
         if self.measured_at.elapsed() >= observe::WINDOW {
-            let host = self.meter.measure_host();
-            if let Some(domain) = host.domains.iter().find(|it| Some(&it.snapshot.path) == reading.directory.as_ref()) {
-                found.extend(faults(self.expectations, &host, domain));
-            }
+            found.extend(faults(self.expectations, &self.meter.measure_host(), &reading));
             self.measured_at = Instant::now();
         }
         let (now, measuring_time) = (Instant::now(), self.measuring_time());
@@ -99,6 +106,10 @@ impl<'a> Checker<'a> {
         self.recent.clear();
         let (mut all, start) = (self.next()?, Instant::now());
         while start.elapsed() < self.measuring_time() || self.awaits_transform {
+            all.extend(self.next()?);
+        }
+        // Publishers that keep being replaced never get a rate.
+        while self.awaits_rate && start.elapsed() < 2 * self.measuring_time() {
             all.extend(self.next()?);
         }
         Ok(all)

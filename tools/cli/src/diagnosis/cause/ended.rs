@@ -3,6 +3,7 @@
 use super::process::ASK_THERE;
 use super::Cause;
 use crate::diagnosis::finding::{guess, note, remark, wrong, Finding, Level};
+use crate::diagnosis::generated_name::is_new_name_of;
 use crate::diagnosis::observe::{full_name, Domain, Endpoint, Host, TF_LISTENER};
 use crate::diagnosis::role::Role;
 use crate::diagnosis::usual::is_usual;
@@ -97,7 +98,8 @@ fn has_successor(host: &Host, home: &Domain, node: &str, ended: &Detail) -> bool
         Kind::Node => has_node(domain),
         kind => domain.endpoints(kind, &ended.name).any(|end| end.node() == node),
     };
-    has_node(home) || host.domains.iter().any(has_same)
+    let is_renamed = |live: Endpoint<'_>| is_new_name_of(&full_name(live.detail), live.pid(), node);
+    has_node(home) || host.domains.iter().any(has_same) || home.all(Kind::Node).any(is_renamed)
 }
 
 /// A note for each node of the domain that has ended without a shutdown.

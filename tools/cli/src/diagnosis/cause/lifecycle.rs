@@ -9,23 +9,21 @@ use shoal_registry::Kind;
 /// A node publishes an event at the start and at the end of each transition. Its first transition configures it.
 const EVENTS_UNTIL_CONFIGURED: u64 = 2;
 
-/// The labels of the states in which a node stays while it is not active.
-const IDLE_STATES: [&str; 3] = ["unconfigured", "inactive", "finalized"];
 const MAX_EVENT_BYTES: usize = 1024;
 
-/// Whether this is a lifecycle node of this computer that is not active.
+/// Whether this is a lifecycle node of this computer that is not active, also if it is in a transition.
 pub fn is_inactive(domain: &Domain, node: &str) -> bool {
     let mut publishers = domain.endpoints(Kind::Publisher, &format!("{node}/transition_event"));
     publishers.any(|publisher| {
-        let is_idle = || publisher.newest_body(MAX_EVENT_BYTES).is_some_and(|event| leads_to_idle_state(&event));
+        let is_idle = || publisher.newest_body(MAX_EVENT_BYTES).is_some_and(|event| !leads_to_active(&event));
         !publisher.is_remote() && (publisher.sent().total <= EVENTS_UNTIL_CONFIGURED || is_idle())
     })
 }
 
 /// The label of the goal state is the last field of `lifecycle_msgs/msg/TransitionEvent`.
-fn leads_to_idle_state(event: &[u8]) -> bool {
+fn leads_to_active(event: &[u8]) -> bool {
     let text = String::from_utf8_lossy(event);
-    IDLE_STATES.iter().any(|label| text.trim_end_matches('\0').ends_with(label))
+    text.trim_end_matches('\0').ends_with("\0active")
 }
 
 /// A remark on the lifecycle nodes that `is_wanted` accepts and that are not active. Their publishers and subscriptions

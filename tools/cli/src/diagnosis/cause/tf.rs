@@ -62,6 +62,14 @@ fn of_sensor_data(topic: &Topic<'_>) -> Option<Finding> {
         .map(|it| it.on(topic.name))
 }
 
+/// Like [`of_sensor_data`], for the types that mean nothing without a frame.
+pub fn of_spatial_data(topic: &Topic<'_>) -> Option<Finding> {
+    if !topic.senders.iter().any(|sender| is_spatial(*sender)) {
+        return None;
+    }
+    of_sensor_data(topic)
+}
+
 /// A remark on the frames that exist, for a node that listens to tf and publishes nothing.
 pub fn frames_for(topic: &Topic<'_>, node: &str) -> Option<Finding> {
     let tree = Tree::of(topic.home, topic.name).filter(|_| !topic.name.ends_with("_static"))?;
@@ -82,6 +90,10 @@ fn sensors<'a>(domain: &'a Domain, namespace: &'a str) -> impl Iterator<Item = E
 
 fn is_sensor(publisher: Endpoint<'_>) -> bool {
     publisher.detail.type_name.starts_with("sensor_msgs/")
+}
+
+fn is_spatial(publisher: Endpoint<'_>) -> bool {
+    SPATIAL_TYPES.iter().any(|ty| publisher.detail.type_name.ends_with(ty))
 }
 
 fn several_sources(edges: &[&Edge<'_>]) -> Finding {
@@ -171,7 +183,7 @@ fn unusable_frame(tree: &Tree<'_>, publisher: Endpoint<'_>) -> Option<Finding> {
     }
     let frame = frame_id(publisher)?;
     let (problem, advice) = if frame.is_empty() {
-        if !SPATIAL_TYPES.iter().any(|ty| publisher.detail.type_name.ends_with(ty)) {
+        if !is_spatial(publisher) {
             return None;
         }
         ("without a frame (header.frame_id)".to_owned(), format!("fill in the frame_id and the stamp in {node}"))

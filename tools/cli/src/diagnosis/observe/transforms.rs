@@ -3,7 +3,7 @@
 
 use super::frames::{parse_transforms, Transform, TF_TYPE};
 use super::snapshot::Snapshot;
-use shoal_client::peek::Peek;
+use shoal_client::peek::{Body, Peek};
 use shoal_registry::{Detail, Kind, Observer, SlotId};
 use shoal_rmw::Deadline;
 use shoal_shm::ring;
@@ -16,6 +16,8 @@ const MAX_BYTES: usize = 1 << 20;
 const MAX_FRAMES: usize = 10_000;
 /// A transform that was not sent for so many ns has paused.
 const PAUSE: u64 = 2_000_000_000;
+/// A gap is kept for so many ns, unless a longer one follows.
+const RECENT: u64 = 1_000_000_000;
 
 /// The newest transform that a publisher has sent between two frames.
 #[derive(Clone, Debug)]
@@ -26,10 +28,47 @@ pub struct SeenTransform {
     /// When it was sent, in ns of CLOCK_MONOTONIC, and by the wall clock.
     pub sent_at: u64,
     pub wall_time: i64,
-    /// The time since the one before it, or 0.
+    /// When its stamp was sent for the first time. tf2 ignores a repeated stamp.
+    pub updated_at: u64,
+    /// The longest recent time between two stamps, or 0, and when that has ended.
     pub gap: u64,
+    pub gap_end: u64,
     /// How many of the messages that were read had such a transform.
     pub messages: u64,
+}
+
+impl SeenTransform {
+    fn first(transform: Transform, body: &Body) -> SeenTransform {
+        let (sent_at, wall_time) = (body.sent_at, body.sent_by_our_clock());
+        SeenTransform {
+            transform,
+            since: sent_at,
+            sent_at,
+            wall_time,
+            updated_at: sent_at,
+            gap: 0,
+            gap_end: sent_at,
+            messages: 1,
+        }
+    }
+
+    fn add(&mut self, transform: Transform, body: &Body) {
+        if body.sent_at >= self.sent_at + PAUSE {
+            self.since = body.sent_at;
+        }
+        if transform.stamp != self.transform.stamp {
+            let gap = body.sent_at.saturating_sub(self.updated_at);
+            if gap >= self.gap || body.sent_at >= self.gap_end + RECENT {
+                self.gap = gap;
+                self.gap_end = body.sent_at;
+            }
+            self.updated_at = body.sent_at;
+        }
+        self.transform = transform;
+        self.sent_at = body.sent_at;
+        self.wall_time = body.sent_by_our_clock();
+        self.messages += 1;
+    }
 }
 
 /// What was read of one publisher.
@@ -117,14 +156,10 @@ impl SeenTransforms {
                 }
                 // A static transform that was corrected stays in its publisher's history.
                 self.rejected.retain(|(child, _), _| *child != key.0);
-                let messages = self.frames.get(&key).map_or(0, |seen| seen.messages) + 1;
-                if messages > 1 || self.frames.len() < MAX_FRAMES {
-                    let wall_time = body.sent_by_our_clock();
-                    let running = self.frames.get(&key).filter(|seen| body.sent_at < seen.sent_at + PAUSE);
-                    let since = running.map_or(body.sent_at, |seen| seen.since);
-                    let gap = self.frames.get(&key).map_or(0, |seen| body.sent_at.saturating_sub(seen.sent_at));
-                    let seen = SeenTransform { transform, since, sent_at: body.sent_at, wall_time, gap, messages };
-                    self.frames.insert(key, seen);
+                if let Some(seen) = self.frames.get_mut(&key) {
+                    seen.add(transform, body);
+                } else if self.frames.len() < MAX_FRAMES {
+                    self.frames.insert(key, SeenTransform::first(transform, body));
                 }
             }
         }
