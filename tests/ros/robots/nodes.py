@@ -117,6 +117,7 @@ class RunningNode:
             return
         if hasattr(message, "header"):
             message.header.frame_id = output.frame
+        if hasattr(message, "header") and output.stamp_age is not None:
             message.header.stamp = (self.node.get_clock().now() - Duration(seconds=output.stamp_age)).to_msg()
         with times.event():
             self.publishers[topic].publish(message)

@@ -27,7 +27,8 @@ class Output:
     #: The timer stops after so many messages.
     limit: int = 1 << 30
     is_reliable: bool = True
-    stamp_age: float = 0
+    #: In seconds. None: the stamp is 0.
+    stamp_age: float | None = 0
     #: The frame in the header. For tf: the parent and the child.
     frame: str = "base_link"
     child: str = ""
@@ -240,7 +241,7 @@ CUTTING_FAULTS = {"qos": "/scan_filtered", "type": "/scan_filtered", "misspelt":
                   "hung server": "/plc_1500", "shut down": "/scan_filtered", "one transform stops": "odom -> base_link",
                   "hung activation": "/planner", "qos of the logger": "/logger", "stopped logger": "/logger",
                   "hung callback of a server": "/plc_1500", "no frame": "/lidar", "frame with a slash": "/lidar",
-                  "frozen stamps": "map -> odom"}
+                  "frozen stamps": "map -> odom", "no stamp": "/lidar"}
 REMOTE_FAULTS = {"link is lost": "/fix", "remote sensor ends": "/fix", "remote sensor is killed": "/fix",
                  "qos of a remote sensor": "/logger"}
 #: Only a new process can have these faults.
@@ -251,7 +252,7 @@ FAULTS = [*CUTTING_FAULTS, "slow", "old stamps", "two servers", "stall", "two co
 
 #: The faults that need a part of the robot.
 FAULTS_OF_PARTS = {
-    add_tf: ["localizer stops", "no frame", "frame with a slash", "one transform stops", "frozen stamps"],
+    add_tf: ["localizer stops", "no frame", "frame with a slash", "one transform stops", "frozen stamps", "no stamp"],
     add_service: ["two servers"],
     add_planner: ["unconfigured", "deactivated", "hung activation"],
     add_logger: ["deaf logger", "qos of the logger", "stopped logger", "qos of a remote sensor"],
@@ -298,6 +299,9 @@ def plant(robot: Robot, name: str) -> Fault:
             return Fault(name, "/scan", ("domain",), "/lidar")
         case "old stamps":
             output.stamp_age = 30
+            return Fault(name, "/scan", ("stamp",), "/lidar", is_in_timing=True)
+        case "no stamp":
+            output.stamp_age = None
             return Fault(name, "/scan", ("stamp",), "/lidar", is_in_timing=True)
         case "two servers":
             lidar.services.append("/battery")

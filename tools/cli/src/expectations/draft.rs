@@ -23,6 +23,8 @@ const RATE_SHARE: f64 = 0.7;
 const TIME_FACTOR: f64 = 3.0;
 const MIN_SECONDS: f64 = 0.5;
 
+const ON_DEMAND: &str = "Delete the nodes that run on demand, and keep only the max-age of such topics.";
+const INACTIVE: &str = "it is not active";
 const GENERATED: &str = "its name looks as if each start changes it";
 
 /// The worst figures of a topic. Times are in ns.
@@ -83,7 +85,7 @@ impl Parts {
             } else if is_generated(&name, node.pid()) {
                 parts.left_out.insert(name, GENERATED);
             } else if is_inactive(domain, &name) {
-                parts.left_out.insert(name, "it is not active");
+                parts.left_out.insert(name, INACTIVE);
             } else {
                 parts.nodes.insert(name);
             }
@@ -137,7 +139,7 @@ pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> 
         return Err(Problem::Usage(format!("no node of a robot runs in domain {}; start it first", place.domain())));
     }
     let time = time.as_nanos() as u64;
-    let mut text = format!("# Measured for {}. Delete what runs or streams only on demand.\nnodes = [\n", span(time));
+    let mut text = format!("# Measured for {}. {ON_DEMAND}\nnodes = [\n", span(time));
     text.extend(nodes.iter().map(|node| format!("    {node:?},\n")));
     let changing = Vec::from_iter(first.nodes.union(&last.nodes).filter(|node| !nodes.contains(*node)).cloned());
     text.extend(changing.iter().map(|node| format!("    # {node:?},\n")));
@@ -148,6 +150,11 @@ pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> 
             "{} did not run all the time, and the file lacks their topics; repeat this when the robot is up",
             list(&changing)
         );
+    }
+    let inactive = last.left_out.iter().filter(|(_, reason)| **reason == INACTIVE);
+    let inactive = Vec::from_iter(inactive.map(|(node, _)| node.clone()));
+    if !inactive.is_empty() {
+        log::warn!("the file leaves out the lifecycle nodes that are not active: {}", list(&inactive));
     }
     // A stream has at least three messages in the measurement.
     worst.retain(|_, worst| worst.gap <= time / 3);

@@ -53,21 +53,33 @@ pub fn troubles(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
 
 /// A finding if tf2 cannot use the frame of a topic's messages.
 fn of_sensor_data(topic: &Topic<'_>) -> Option<Finding> {
+    let unusable = |tree: Tree<'_>| topic.senders.iter().find_map(|sender| unusable_frame(&tree, *sender));
+    Some(trees_around(topic).into_iter().find_map(unusable)?.on(topic.name))
+}
+
+/// A finding if one of the topic's readers listens to tf, and cannot use the frame or the stamp of messages that mean
+/// nothing without a frame.
+pub fn of_spatial_data(topic: &Topic<'_>) -> Option<Finding> {
+    let sender = topic.senders.iter().copied().find(|sender| is_spatial(*sender))?;
+    let trees = trees_around(topic);
+    let tree = trees.iter().find(|tree| topic.readers.iter().any(|reader| listens_to(tree, *reader)))?;
+    let bad_stamp = || clock::trouble(sender).filter(|finding| finding.cause == Cause::Stamp);
+    Some(unusable_frame(tree, sender).or_else(bad_stamp)?.on(topic.name))
+}
+
+/// The trees that have a listener, in the namespaces of a topic.
+fn trees_around<'a>(topic: &Topic<'a>) -> Vec<Tree<'a>> {
     let listeners = topic.home.all(Kind::Subscription).filter(|end| end.detail.name.ends_with("/tf"));
     let names = distinct(listeners.map(|end| end.detail.name.clone()));
     let trees = names.iter().filter_map(|name| Tree::of(topic.home, name));
-    let mut around = trees.filter(|tree| topic.name.starts_with(&tree.namespace));
-    around
-        .find_map(|tree| topic.senders.iter().find_map(|sender| unusable_frame(&tree, *sender)))
-        .map(|it| it.on(topic.name))
+    trees.filter(|tree| topic.name.starts_with(&tree.namespace)).collect()
 }
 
-/// Like [`of_sensor_data`], for the types that mean nothing without a frame.
-pub fn of_spatial_data(topic: &Topic<'_>) -> Option<Finding> {
-    if !topic.senders.iter().any(|sender| is_spatial(*sender)) {
-        return None;
-    }
-    of_sensor_data(topic)
+/// Whether the process of an endpoint listens to the tree.
+fn listens_to(tree: &Tree<'_>, end: Endpoint<'_>) -> bool {
+    let tf = format!("{}tf", tree.namespace);
+    let mut listeners = end.domain.endpoints(Kind::Subscription, &tf);
+    listeners.any(|listener| listener.detail.ctx == end.detail.ctx)
 }
 
 /// A remark on the frames that exist, for a node that listens to tf and publishes nothing.
@@ -174,11 +186,8 @@ fn several_roots(tree: &Tree<'_>, domain: &Domain) -> Option<Finding> {
 
 /// A finding if a node that listens to tf gets messages in a frame that it cannot look up.
 fn unusable_frame(tree: &Tree<'_>, publisher: Endpoint<'_>) -> Option<Finding> {
-    let (domain, node, name) = (publisher.domain, publisher.node(), &publisher.detail.name);
-    let tf = format!("{}tf", tree.namespace);
-    let listens =
-        |end: Endpoint<'_>| domain.endpoints(Kind::Subscription, &tf).any(|it| it.detail.ctx == end.detail.ctx);
-    if !domain.endpoints(Kind::Subscription, name).any(listens) {
+    let (node, name) = (publisher.node(), &publisher.detail.name);
+    if !publisher.domain.endpoints(Kind::Subscription, name).any(|reader| listens_to(tree, reader)) {
         return None;
     }
     let frame = frame_id(publisher)?;
