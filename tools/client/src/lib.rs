@@ -9,6 +9,7 @@
 //! | let one thread of the domain work at a time | [`LockStep`] |
 //! | claim work items for a consumer on another computer | [`RelayedQueue`] |
 //! | parse durations and sizes as users write them | [`parse_seconds`], [`parse_size`] |
+//! | end on the usual signals, but survive under `nohup` | [`ending_signals`] |
 #![forbid(unsafe_code)]
 
 pub mod counts;
@@ -18,6 +19,7 @@ mod first_messages;
 mod lock_step;
 pub mod peek;
 mod relayed_queue;
+mod signals;
 mod size;
 mod tap;
 
@@ -27,5 +29,6 @@ pub use first_messages::{FirstMessages, FoundPublisher};
 pub use lock_step::driver::{EndedNode, LockStep, StepOptions};
 pub use lock_step::error::StepError;
 pub use relayed_queue::RelayedQueue;
+pub use signals::ending_signals;
 pub use size::parse_size;
 pub use tap::{Tap, TapOptions};

@@ -130,9 +130,15 @@ fn run<P: Program>(cli: Cli) -> Result<u8, Failure> {
     if let Some(obstacle) = options.link.obstacle() {
         log::info!("{obstacle}");
     }
+    if let Some(rule) = options.view.rules.leaving_parameter_events_open() {
+        log::warn!(
+            "--deny {rule} leaves /parameter_events open, through which peers can set use_sim_time in those nodes. Add \
+             --deny /parameter_events,direction=in"
+        );
+    }
     let bridge = P::start(options)?;
     let stop = bridge.stopper();
-    supervisor::on_signals(move || stop.stop())?;
+    supervisor::on_signals(move |_| stop.stop())?;
     let Exit::Restart(reason) = bridge.run(supervisor::beat)? else { return Ok(0) };
     log::warn!("{reason}");
     Ok(START_AGAIN)

@@ -158,6 +158,10 @@ impl Rule {
         self.peer.is_some()
     }
 
+    pub(crate) fn has_same_peer(&self, other: &Rule) -> bool {
+        self.peer == other.peer
+    }
+
     /// Whether the rule only names topics, services or actions, without a direction or a peer.
     pub(crate) fn is_plain(&self) -> bool {
         !self.is_of_nodes() && self.direction.is_none() && self.peer.is_none()

@@ -162,6 +162,18 @@ impl Rules {
         self.deny.iter().find(is_inward).or(self.allow.iter().find(|rule| rule.is_of_nodes() && !admits_all))
     }
 
+    /// A `--deny` rule that blocks all services of some nodes, while peers can still reach those nodes through
+    /// `/parameter_events`.
+    pub(crate) fn leaving_parameter_events_open(&self) -> Option<&Rule> {
+        let events = Crossing::of(Kind::Publisher, PARAMETER_EVENTS, Direction::In, None);
+        let is_open_for = |rule: &Rule| {
+            let is_closed_too = |other: &Rule| other.has_same_peer(rule) && events.is_denied_by(other);
+            self.permit(events, Peer::Any).is_ok() && !self.deny.iter().any(is_closed_too)
+        };
+        let is_inward = |rule: &Rule| rule.direction != Some(Direction::Out);
+        self.deny.iter().find(|rule| is_inward(rule) && rule.names_all_services() && is_open_for(rule))
+    }
+
     /// Whether any rule has a `peer=`.
     pub fn are_about_peers(&self) -> bool {
         self.all().any(Rule::has_peer)
@@ -200,6 +212,21 @@ mod tests {
         assert_eq!(topics(&rules(&["action:/fib"], &[])), ["/fib/_action/status"]);
         assert_eq!(topics(&rules(&["service:/scan"], &[])).len(), 0);
         assert!(passes(&rules(&["service:/scan"], &[]), Kind::Client, "/scan", In));
+    }
+
+    #[test]
+    fn a_rule_that_leaves_nodes_open_through_parameter_events_is_found() {
+        let is_open = |allow: &[&str], deny: &[&str]| rules(allow, deny).leaving_parameter_events_open().is_some();
+        for open in ["/arm/**", "/arm/*", "service:/**", "/arm/**,direction=in", "/arm/**,peer=guest"] {
+            assert!(is_open(&[], &[open]), "{open}");
+            assert!(
+                !is_open(&[], &[open, "/parameter_events,direction=in"]) && !is_open(&["/scan"], &[open]),
+                "{open}"
+            );
+        }
+        for closed in ["/arm/set_param*", "topic:/arm/**", "/arm/**,direction=out", "/**", "/**,peer=guest", "/scan"] {
+            assert!(!is_open(&[], &[closed]), "{closed}");
+        }
     }
 
     #[test]

@@ -5,8 +5,8 @@
 
 use nix::sys::signal::{kill, Signal};
 use nix::unistd::{getppid, Pid};
+use shoal_client::ending_signals;
 use shoal_rmw::procfs;
-use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use std::io::{self, Read, Write};
 use std::path::Path;
@@ -69,11 +69,11 @@ pub fn beat() {
 ///
 /// # Errors
 /// The signal handlers or the thread cannot be set up.
-pub fn on_signals(mut obey: impl FnMut() + Send + 'static) -> io::Result<()> {
-    let mut signals = Signals::new([SIGHUP, SIGINT, SIGTERM])?;
+pub fn on_signals(mut obey: impl FnMut(Signal) + Send + 'static) -> io::Result<()> {
+    let mut signals = Signals::new(ending_signals())?;
     std::thread::Builder::new().name("signals".into()).spawn(move || {
-        for _ in signals.forever() {
-            obey();
+        for signal in signals.forever().filter_map(|number| Signal::try_from(number).ok()) {
+            obey(signal);
         }
     })?;
     Ok(())
@@ -102,7 +102,14 @@ struct End {
 pub fn supervise() -> io::Result<u8> {
     let (program, (tell, events)) = (std::env::current_exe()?, channel());
     let signals = tell.clone();
-    on_signals(move || drop(signals.send(Event::Signal)))?;
+    on_signals(move |signal| {
+        if signal == Signal::SIGHUP {
+            log::warn!("the bridge ends on SIGHUP, as when its terminal is closed. To keep it, start it with nohup");
+        } else {
+            log::info!("the bridge ends on {signal}");
+        }
+        drop(signals.send(Event::Signal));
+    })?;
     let (mut has_worked, mut pause) = (false, MIN_RESTART_PAUSE);
     loop {
         let begun = Instant::now();
@@ -110,10 +117,12 @@ pub fn supervise() -> io::Result<u8> {
         has_worked |= end.has_worked;
         match end {
             End { was_asked: true, .. } => return Ok(0),
-            // The first worker has reported what is wrong with the settings.
-            End { status, .. } if status.success() || !has_worked && status.code() == Some(2) => {
-                return Ok(if status.success() { 0 } else { 2 });
+            End { status, .. } if status.success() => {
+                log::info!("the bridge ends, because its worker process has got a signal");
+                return Ok(0);
             }
+            // The first worker has reported what is wrong with the settings.
+            End { status, .. } if !has_worked && status.code() == Some(2) => return Ok(2),
             End { hung_for: Some(seconds), .. } => {
                 log::warn!("the bridge has made no progress for {seconds} s, and starts again")
             }

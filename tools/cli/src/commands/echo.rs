@@ -11,6 +11,7 @@ use crate::seconds::seconds;
 use crate::waiting::{Wanted, Watch};
 use crate::{contents, place};
 use shoal_bags::{full_topic, DecodeError, Decoder};
+use shoal_client::ending_signals;
 use shoal_client::{FirstMessages, FoundPublisher, Tap, TapOptions};
 use shoal_rmw::action_names::{self, FEEDBACK};
 use shoal_rmw::tools::{kept, Start};
@@ -18,7 +19,6 @@ use shoal_rmw::{
     graph, wait, Context, ContextOptions, Discovery, Durability, EventKind, GuardCondition, Kind, Node, Reliability,
     Subscription, TypeHash, TypeInfo, Waitable,
 };
-use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use signal_hook::iterator::Signals;
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::Write;
@@ -320,7 +320,7 @@ fn queue_depth(publishers: &[FoundPublisher]) -> u32 {
 /// The first signal sets the returned flag and triggers `stop`, so that the node leaves the domain in order. A second
 /// signal ends the process, because the main thread may be blocked on its output.
 fn stop_on_signals(stop: &Arc<GuardCondition>) -> std::io::Result<Arc<AtomicBool>> {
-    let mut signals = Signals::new([SIGHUP, SIGINT, SIGTERM])?;
+    let mut signals = Signals::new(ending_signals())?;
     let is_stopped = Arc::new(AtomicBool::new(false));
     let (stop, flag) = (Arc::downgrade(stop), Arc::clone(&is_stopped));
     std::thread::Builder::new().name("signals".into()).spawn(move || {

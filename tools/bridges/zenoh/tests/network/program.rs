@@ -34,6 +34,10 @@ impl Process {
         until(words, || Some(count()).filter(|count| *count > 0))
     }
 
+    pub fn signal(&self, signal: libc::c_int) {
+        self.0.signal(signal);
+    }
+
     /// Ends it with SIGTERM.
     pub fn stop(mut self) {
         self.0.signal(libc::SIGTERM);

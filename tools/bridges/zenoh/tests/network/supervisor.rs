@@ -2,10 +2,11 @@
 
 use crate::common::*;
 use crate::pair::{pair, until_taken, Computer};
+use crate::program::{program, Process};
 use crate::running::{endpoint, until};
 use nix::sys::signal::{kill, Signal};
 use nix::unistd::Pid;
-use shoal_test_support::TempDir;
+use shoal_test_support::{through, TempDir};
 
 fn worker(computer: &Computer) -> Pid {
     Pid::from_raw(computer.status().worker_pid.cast_signed())
@@ -69,6 +70,20 @@ fn no_worker_outlives_its_bridge_also_if_it_hangs() {
         }
         let stat = || std::fs::read_to_string(format!("/proc/{worker}/stat"));
         until("the end of the worker", || stat().map_or(true, |stat| stat.contains(") Z ")).then_some(()));
+    }
+}
+
+#[test]
+fn a_bridge_logs_why_it_ends_and_survives_a_hang_up_under_nohup() {
+    for (wrapper, reason) in [("env", "ends on SIGHUP"), ("nohup", "ends on SIGTERM")] {
+        let bridge = Process::of(&mut through(&[wrapper], &program(domain(), &["--listen", &endpoint()])));
+        bridge.until_said("listens");
+        bridge.signal(libc::SIGHUP);
+        if wrapper == "nohup" {
+            // Signals are handled in the order of their numbers.
+            bridge.signal(libc::SIGTERM);
+        }
+        assert_eq!((bridge.until_said(reason), bridge.until_said("the bridge ends")), (1, 1));
     }
 }
 

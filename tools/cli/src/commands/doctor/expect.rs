@@ -14,7 +14,7 @@ use crate::place;
 use crate::problem::Problem;
 use crate::seconds::from_zero;
 use shoal_bags::full_topic;
-use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
+use shoal_client::ending_signals;
 use std::collections::BTreeMap;
 use std::io::Write;
 use std::path::{Path, PathBuf};
@@ -147,7 +147,7 @@ pub fn run(place: &place::Options, file: &Path, options: &ExpectOptions, is_json
 /// `has_held`: a whole measurement has just found no violation.
 fn watch(checker: &mut Checker<'_>, has_held: bool, options: &ExpectOptions, is_json: bool) -> Result<(), Problem> {
     let is_ending = Arc::new(AtomicBool::new(false));
-    for signal in [SIGHUP, SIGINT, SIGTERM] {
+    for signal in ending_signals() {
         signal_hook::flag::register(signal, is_ending.clone())?;
     }
     let needs_node = options.diagnostics || options.save_black_box.is_some();

@@ -2,12 +2,13 @@
 
 use super::keys;
 use shoal_bags::PlayControl;
-use signal_hook::consts::{SIGCONT, SIGHUP, SIGINT, SIGTERM, SIGUSR2};
+use shoal_client::ending_signals;
+use signal_hook::consts::{SIGCONT, SIGUSR2};
 use signal_hook::iterator::Signals;
 
 /// Starts a thread that turns signals into requests to the player.
 pub fn obey(control: PlayControl) -> std::io::Result<()> {
-    let mut signals = Signals::new([SIGCONT, SIGHUP, SIGINT, SIGTERM, SIGUSR2])?;
+    let mut signals = Signals::new(ending_signals().into_iter().chain([SIGCONT, SIGUSR2]))?;
     std::thread::Builder::new().name("signals".into()).spawn(move || {
         for signal in signals.forever() {
             match signal {

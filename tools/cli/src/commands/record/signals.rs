@@ -1,12 +1,13 @@
 //! Signals that control the recorder. `docker stop` sends SIGTERM, and closing a terminal sends SIGHUP.
 
 use shoal_bags::Control;
-use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM, SIGURG, SIGUSR1, SIGUSR2};
+use shoal_client::ending_signals;
+use signal_hook::consts::{SIGURG, SIGUSR1, SIGUSR2};
 use signal_hook::iterator::Signals;
 
 /// Starts a thread that turns signals into requests to the recorder.
 pub fn obey(control: Control) -> std::io::Result<()> {
-    let mut signals = Signals::new([SIGHUP, SIGINT, SIGTERM, SIGURG, SIGUSR1, SIGUSR2])?;
+    let mut signals = Signals::new(ending_signals().into_iter().chain([SIGURG, SIGUSR1, SIGUSR2]))?;
     std::thread::Builder::new().name("signals".into()).spawn(move || {
         for signal in signals.forever() {
             match signal {

@@ -4,7 +4,7 @@ use super::bag::numbers;
 use super::robot::{files, publish, Commanded, Robot};
 use nix::sys::signal::Signal;
 use shoal_rmw::Qos;
-use shoal_test_support::{domain_root, may, privileged, through, Right};
+use shoal_test_support::{domain_root, may, privileged, through, until, Process, Right};
 use std::process::Stdio;
 
 #[test]
@@ -20,6 +20,29 @@ fn each_signal_that_ends_programs_closes_the_bag_with_everything_that_was_sent()
         assert_eq!(recording.wait(), Some(0), "{signal}: {:#?}", recording.said());
         assert_eq!(numbers(&files(&robot.bag())[0], "/t"), (0..500).collect::<Vec<_>>(), "{signal}");
         assert!(recording.said().last().is_some_and(|line| line.contains("500 messages in 1 file")));
+    }
+}
+
+#[test]
+fn under_nohup_each_long_running_command_still_ignores_a_hang_up() {
+    let robot = Robot::new();
+    let publisher = robot.publisher("/t", Qos::default());
+    let mut recording = robot.record(&["/t"]);
+    recording.hear("records /t");
+    publish(&publisher, 0..1);
+    recording.signal(Signal::SIGTERM);
+    assert_eq!(recording.wait(), Some(0));
+    std::fs::write(robot.bag().with_file_name("robot.toml"), "nodes = ['/a']").expect("a file");
+    for line in ["record -o other /t", "play bag --start-paused", "echo /t", "doctor --expect robot.toml --watch"] {
+        let command = robot.shoal(&Vec::from_iter(line.split(' ')));
+        let process = Process::start(through(&["nohup"], &command).stdin(Stdio::null()));
+        let has = |mask: &str, signal: Signal| {
+            let status = std::fs::read_to_string(format!("/proc/{}/status", process.id())).expect("it runs");
+            let bits = status.lines().find_map(|line| line.strip_prefix(mask)).expect(mask);
+            u64::from_str_radix(bits.trim(), 16).expect("a mask") & 1 << (signal as u64 - 1) != 0
+        };
+        until("its signal handlers", || has("SigCgt:", Signal::SIGTERM));
+        assert!(has("SigIgn:", Signal::SIGHUP), "{line}");
     }
 }
 
