@@ -15,6 +15,7 @@ use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::files::LeftFile;
 use shoal_bridge_core::local::recorded::RecordedCalls;
 use shoal_bridge_core::local::services::{Attempt, Call, CallId};
+use shoal_bridge_core::member::Site;
 use shoal_bridge_core::time::{least, Time};
 use shoal_rmw::{Context, Gid, Node, Service};
 use std::collections::{HashMap, HashSet};
@@ -33,13 +34,13 @@ const LONG_REQUEST: usize = 64 << 10;
 #[derive(Clone, Copy, PartialEq)]
 struct RemoteService {
     gid: Gid,
-    /// The service is behind a bridge, which recognizes a repeated request.
-    has_bridge: bool,
+    /// The site of a service behind a bridge. That bridge recognizes a repeated request.
+    site: Option<Site>,
 }
 
 impl RemoteService {
     fn of(entity: &Entity) -> Self {
-        Self { gid: entity.gid, has_bridge: entity.site().is_some() }
+        Self { gid: entity.gid, site: entity.site() }
     }
 }
 
@@ -216,7 +217,7 @@ impl Calls {
                 }
                 return give_up(call, "its client has left, and it may not have been executed");
             };
-            let is_tracked = !is_result(call) && services.members(&call.group).all(|service| service.has_bridge);
+            let is_tracked = !is_result(call) && services.members(&call.group).all(|service| service.site.is_some());
             let limit = if call.request.len() > LONG_REQUEST { MAX_FAILURES_OF_LONG } else { MAX_FAILURES };
             if !is_result(call) {
                 if is_repeated && !is_tracked && !call.may_repeat() {
@@ -229,9 +230,18 @@ impl Calls {
             }
             let present = || services.members(&call.group).filter(|service| !self.absent.contains(&service.gid));
             let is_present = present().next().is_some();
-            let mut appearances = present().filter_map(|service| self.newcomers.get(&service.gid));
-            if appearances.any(|appeared| *appeared > call.taken) && !call.may_repeat() {
-                return give_up(call, "it would reach a service that is newer than the request");
+            let is_newer =
+                |service: &RemoteService| self.newcomers.get(&service.gid).is_some_and(|at| *at > call.taken);
+            for newer in present().filter(|service| is_newer(service) && !call.may_repeat()) {
+                // The bridge that has got the request for an older service does not execute it again.
+                let is_older_there =
+                    |it: &&RemoteService| is_repeated && is_tracked && it.site == newer.site && !is_newer(it);
+                if !services.members(&call.group).any(|service| is_older_there(&service)) {
+                    return give_up(call, "it would reach a service that is newer than the request");
+                }
+                if !present().any(|service| is_older_there(&service)) {
+                    return Attempt::Later;
+                }
             }
             let Some(service) = services.forwarder(&call.group).filter(|_| is_present && has_room) else {
                 return Attempt::Later;

@@ -201,6 +201,26 @@ fn a_service_that_has_started_during_an_outage_gets_no_earlier_request() {
 }
 
 #[test]
+fn a_second_service_does_not_end_the_open_call_of_the_first() {
+    let pair = pair(&PATIENT, &PATIENT);
+    let (first, caller) = call_ends(&pair, "/save_map");
+    ask(&caller, 1);
+    let running = until_asked(&first, 1);
+    let second = service(&pair.robot.node, "/save_map");
+    until("the second service", || {
+        ask(&caller, 2);
+        request(&second)
+    });
+    pair.cable.pull();
+    until_cut_off(&pair.laptop);
+    answer(&first, running);
+
+    pair.cable.plug_in();
+    assert_eq!(until_answered(&caller, 1), [1]);
+    assert!(std::iter::from_fn(|| request(&second)).all(|(body, _)| body == [2]));
+}
+
+#[test]
 fn a_response_beyond_the_quota_ends_its_call_with_a_warning() {
     let pair = pair(&[], &["--quota", "message=100K"]);
     for name in ["/map", RESULT] {
