@@ -10,6 +10,7 @@ use shoal_registry::Reliability;
 use shoal_shm::ring::SlotMeta;
 
 use super::fate::Fate;
+use super::remote_losses::Step;
 use super::samples::Samples;
 use super::setup::ReaderSetup;
 use super::sources::Sources;
@@ -143,9 +144,10 @@ impl RelayedSeen {
             return;
         }
         let replaced = sources.ledger.fates().replaced;
-        let last = early.and_then(|_| self.last_of(origin));
-        let step = last.map_or(0, |last| u64::from(sequence.wrapping_sub(last)));
-        sources.count_early_copy(index, step, replaced - self.replaced);
+        if sources.setup.qos.reliability == Reliability::BestEffort {
+            let gap = self.last_of(origin).map(|last| u64::from(sequence.wrapping_sub(last)) - 1);
+            sources.count_gap(index, Step { gap, replaced: replaced - self.replaced, is_early: early.is_some() });
+        }
         self.replaced = replaced;
         self.origins.retain(|(known, _)| *known != origin);
         if self.origins.len() == ORIGINS {

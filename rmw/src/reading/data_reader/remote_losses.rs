@@ -14,7 +14,9 @@ pub(crate) struct RemoteLosses {
     /// The losses from before the reader joined that it still has to count.
     missing_history: u64,
     /// How many messages the reader has got or counted ahead of the proxy's reliable ones, through early copies.
-    pub(super) ahead: u64,
+    ahead: u64,
+    /// How many of the proxy's losses the reader has counted before it has come to their gaps.
+    before_gaps: u64,
 }
 
 impl RemoteLosses {
@@ -22,7 +24,7 @@ impl RemoteLosses {
     pub(super) fn at_join(record: Record<'_>, window: u64) -> Self {
         let (live, history) = (record.lost_on_the_way(), record.lost_history());
         let missing_history = live.saturating_add(history).saturating_sub(record.lost_before_history()).min(window);
-        Self { live, history, missing_history, ahead: 0 }
+        Self { live, history, missing_history, ahead: 0, before_gaps: 0 }
     }
 
     /// The losses of live messages that the reader has counted, or that came before it joined.
@@ -38,8 +40,38 @@ impl RemoteLosses {
         self.history += history;
         let known = live.min(self.ahead);
         self.ahead -= known;
+        self.before_gaps += live - known;
         let wants_history = setup.start != Start::Now && setup.joined_at > record.history_counted_at();
         let history = if wants_history { history } else { 0 };
         (live - known).saturating_add(history).saturating_add(std::mem::take(&mut self.missing_history))
     }
+
+    /// A best-effort reader has come to a message. Returns how many losses it has to count that the proxy has not
+    /// reported. Call [`take_new`](Self::take_new) first, so that each gap counts once, whichever shows it first.
+    pub(super) fn pass(&mut self, step: Step) -> u64 {
+        let Some(gap) = step.gap else {
+            self.ahead = 0;
+            self.before_gaps = 0;
+            return 0;
+        };
+        let counted = gap.min(self.before_gaps);
+        self.before_gaps -= counted;
+        if !step.is_early {
+            self.ahead = 0;
+            return 0;
+        }
+        self.ahead += gap - counted + 1;
+        (gap - counted).saturating_sub(step.replaced)
+    }
+}
+
+/// What lies between two messages that a reader has got from a remote publisher.
+#[derive(Clone, Copy)]
+pub(super) struct Step {
+    /// How many numbers are missing. `None`: there was no earlier message.
+    pub(super) gap: Option<u64>,
+    /// How many messages newer ones have replaced meanwhile.
+    pub(super) replaced: u64,
+    /// The second message is an early copy.
+    pub(super) is_early: bool,
 }

@@ -23,6 +23,7 @@ use shoal_registry::{Found, HotCell, KnownSlot, KEEP_ALL_DEPTH};
 
 use super::fate::Fate;
 use super::hooks::Hooks;
+use super::remote_losses::Step;
 use super::setup::ReaderSetup;
 use acknowledgements::{Acknowledgements, Arrival};
 use classes::ActiveClasses;
@@ -407,9 +408,9 @@ impl Sources {
         self.ledger.count_lost_on_the_way(&mut self.list, classes);
     }
 
-    /// See [`Ledger::count_early_copy`].
-    pub(super) fn count_early_copy(&mut self, index: usize, step: u64, replaced: u64) {
-        self.ledger.count_early_copy(&mut self.list[index], step, replaced);
+    /// See [`Ledger::count_gap`].
+    pub(super) fn count_gap(&mut self, index: usize, step: Step) {
+        self.ledger.count_gap(&mut self.list[index], step);
     }
 }
 

@@ -8,6 +8,7 @@ use super::list::SourceList;
 use super::source::Source;
 use super::window::Window;
 use crate::reading::data_reader::fate::{Fate, Fates, LossCause};
+use crate::reading::data_reader::remote_losses::Step;
 use crate::reading::data_reader::setup::ReaderSetup;
 
 pub(crate) struct Ledger {
@@ -86,22 +87,21 @@ impl Ledger {
     pub(super) fn count_lost_on_the_way(&mut self, list: &mut SourceList, classes: u64) {
         for bit in bits(classes) {
             for index in list.class(bit) {
-                let source = &mut list[index];
-                let slot = source.id.slot().filter(|_| source.is_remote && source.is_reading());
-                let Some(record) = slot.and_then(|slot| self.setup.context.registry().graph().record(slot)) else {
-                    continue;
-                };
-                let new = source.remote_losses.take_new(record, &self.setup);
-                self.count(new, Fate::Lost(LossCause::OnTheWay));
+                self.count_losses_of_proxy(&mut list[index]);
             }
         }
     }
 
-    /// Counts the messages before an early copy as lost, except the `replaced` ones. The copy's number is `step` above
-    /// that of the last message. A `step` of zero stands for an ordinary message.
-    pub(super) fn count_early_copy(&mut self, source: &mut Source, step: u64, replaced: u64) {
-        let losses = &mut source.remote_losses;
-        losses.ahead = if step == 0 { 0 } else { losses.ahead + step };
-        self.count(step.saturating_sub(1 + replaced), Fate::Lost(LossCause::OnTheWay));
+    fn count_losses_of_proxy(&mut self, source: &mut Source) {
+        let slot = source.id.slot().filter(|_| source.is_remote && source.is_reading());
+        let Some(record) = slot.and_then(|slot| self.setup.context.registry().graph().record(slot)) else { return };
+        let new = source.remote_losses.take_new(record, &self.setup);
+        self.count(new, Fate::Lost(LossCause::OnTheWay));
+    }
+
+    /// Counts the messages that a best-effort reader has missed before an early copy, unless the proxy has counted them.
+    pub(super) fn count_gap(&mut self, source: &mut Source, step: Step) {
+        self.count_losses_of_proxy(source);
+        self.count(source.remote_losses.pass(step), Fate::Lost(LossCause::OnTheWay));
     }
 }

@@ -332,6 +332,37 @@ fn early_copies_replace_no_unread_message_of_a_reliable_or_a_best_effort_subscri
 }
 
 #[test]
+fn a_best_effort_subscription_counts_each_loss_once_whenever_it_takes_and_asks() {
+    for schedule in 0..16 {
+        let mut bridge = Bridge::new(depth(5));
+        let best_effort = Qos { reliability: Reliability::BestEffort, ..depth(10) };
+        let watcher = subscription(&bridge.local, "/t", best_effort);
+        let topic = bridge.inward.topic("/t");
+        topic.lock().add_reader(watcher.gid(), best_effort);
+        bridge.discover_writer();
+        bridge.receive(&[(1, 1)]);
+        let mut taken = take_all(&watcher).concat();
+        let mut act = |bit: u8| match schedule & bit {
+            0 => {}
+            1 | 4 => taken.extend(take_all(&watcher).concat()),
+            _ => drop(lost(&watcher)),
+        };
+        for number in [3, 6] {
+            let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
+            topic.lock().receive(at(1), watcher.gid(), info, payload(number));
+            act(1);
+            bridge.receive(&[(number.into(), number)]);
+            act(2);
+            bridge.receive(&[(u64::from(number) + 1, number + 1)]);
+            act(4);
+            act(8);
+        }
+        taken.extend(take_all(&watcher).concat());
+        assert_eq!((taken, lost(&watcher)), (vec![1, 3, 4, 6, 7], 2), "schedule {schedule:04b}");
+    }
+}
+
+#[test]
 fn a_restart_that_looks_like_a_repeated_history_is_reported() {
     let history = [(2, 12), (3, 13)];
     let cases: [(&[(u64, u8)], bool); 3] = [(&history, false), (&[(2, 2)], true), (&[(2, 2), (3, 3)], true)];
