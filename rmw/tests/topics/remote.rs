@@ -64,6 +64,22 @@ fn a_message_that_two_bridges_publish_takes_one_place_in_the_queue() {
 }
 
 #[test]
+fn a_subscription_that_rejoins_a_publisher_on_dds_logs_that_its_history_may_be_short() {
+    shoal_test_support::isolated(|| {
+        logged::listen();
+        let domain = domain();
+        let reader = subscription(&node(&context(domain), "r"), "/log", latched(5));
+        // The proxy of a DDS writer has no depth.
+        let proxy = publisher(&remote(&context(domain)), "/log", latched(0));
+        pass(&proxy, 9, 1, false);
+        assert_eq!(numbers(&reader), [1]);
+        reader.bounds().rejoin(&proxy.gid()).expect("it matches");
+        let is_logged = || logged::said().iter().any(|line| line.contains("/log has rejoined a publisher on DDS"));
+        shoal_test_support::until("the warning", is_logged);
+    });
+}
+
+#[test]
 fn a_latched_message_that_is_passed_on_twice_comes_once() {
     let domain = domain();
     let reader = subscription(&node(&context(domain), "r"), "/map", latched(5));

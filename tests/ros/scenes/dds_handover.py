@@ -7,11 +7,10 @@ from typing import Any
 
 from support import system
 from support.case import case
-from support.expected_failures import EXPECTED_FAILURES
 from support.process import Process
 from support.target import at_most
 
-from .dds import LATCHED, Agent, connect, running_link, send, start_bridge
+from .dds import LATCHED, Agent, connect, running_link, send, start_bridge, why
 from .dds_proxies import endpoints
 from .network import Link
 from .stage import PORT, Stage
@@ -22,7 +21,7 @@ LONGEST_SILENCE = 5
 #: When DDS takes over, it repeats no message that is older than this many seconds.
 REPEATED = 1.5
 
-UNCOUNTED_LOSS = "a handover to DDS can lose a message without counting it"
+UNCOUNTED_PERIOD = "the messages between the last one through Zenoh and the first one through DDS"
 
 MISSIONS = [7, 8, 9]
 HISTORY = LATCHED | {"depth": 10}
@@ -78,7 +77,7 @@ class Flow:
             return "" if peers == [1, 1] else f"the two ends of {self.topic} have {peers} peers"
         self.stage.wait(missing)
         self.send()
-        return self._judge_handover()
+        return self._judge_handover(to_dds)
 
     def has_newest(self) -> bool:
         return self.published in self._received()
@@ -87,8 +86,8 @@ class Flow:
         received = [number for number in self._received() if number in self.settled]
         self.stage.equal(received, self.settled, f"the messages of {self.topic} outside the handovers")
 
-    def _judge_handover(self) -> list[str]:
-        """Each message in transit has to arrive once, or to be counted as lost."""
+    def _judge_handover(self, to_dds: bool) -> list[str]:
+        """Each message in transit has to arrive once, or to be reported as lost."""
         received = self._received()
         copies = [received.count(number) for number in self.in_transit]
         self.stage.say(f"copies of the messages {self.in_transit} of {self.topic}: {copies}")
@@ -98,7 +97,9 @@ class Flow:
         self.lost += counted
         failures = []
         if (uncounted := copies.count(0) - counted) > 0:
-            failures.append(f"during a handover, {uncounted} messages of {self.topic} were lost and not counted")
+            # No bridge knows how many messages were published while it took over, so it reports the period.
+            if not to_dds or UNCOUNTED_PERIOD not in why(self.subscriber, self.topic):
+                failures.append(f"during a handover, {uncounted} messages of {self.topic} were lost and not reported")
             if sum(count == 0 for count, _ in itertools.groupby(copies)) > 1:
                 failures.append(f"during a handover, {self.topic} had more than one gap")
         if repeated := sum(count > 1 for count in copies):
@@ -150,14 +151,13 @@ def silent_zenoh(stage: Stage) -> None:
 
 @case("dds-late-handover")
 def late_handover(stage: Stage) -> None:
-    """Messages are published after Zenoh has ended and before DDS takes over. Each arrives, or is counted as lost.
+    """Messages are published after Zenoh has ended and before DDS takes over. Each arrives, or is reported as lost.
 
     The publisher of /pose publishes two messages in that time, and each other publisher one.
     """
     while not hand_over_late(stage):
         stage.say("the machine has delayed the takeover beyond the time that DDS repeats, so the scene starts again")
         stage.close()
-    stage.wrong = EXPECTED_FAILURES.judge("hosts dds-late-handover", stage.wrong)
 
 
 def hand_over_late(stage: Stage) -> bool:
@@ -203,10 +203,6 @@ def hand_over_late(stage: Stage) -> bool:
     return True
 
 
-def is_known_loss(failure: str) -> bool:
-    return failure.endswith("lost and not counted") and EXPECTED_FAILURES.excuse(UNCOUNTED_LOSS)
-
-
 @case("dds-handover")
 def handover(stage: Stage) -> None:
     """A filtered Zenoh link takes nothing from DDS, and DDS takes over from a stopped and from a killed Zenoh bridge.
@@ -245,9 +241,7 @@ def handover(stage: Stage) -> None:
         bridges = stage.join(link, patience)
         check_handover(flows, to_dds=False)
         end(bridges[ending])
-        earlier = len(stage.wrong)
         check_handover(flows, to_dds=True)
-        stage.wrong[earlier:] = [failure for failure in stage.wrong[earlier:] if not is_known_loss(failure)]
         stop(bridges[1 - ending])
     b.do("subscribe", "/mission", HISTORY)
     b.until(lambda received: MISSIONS[-1] in received[1], "received", "/mission")

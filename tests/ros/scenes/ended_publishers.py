@@ -42,7 +42,10 @@ def stalled_bridge(stage: Stage, host: Host) -> Iterator[None]:
 
 @case("ended-behind-bridge", cores=1)
 def ended_behind_bridge(stage: Stage) -> None:
-    """A remote subscription counts the messages of publishers that were dropped before a bridge read them."""
+    """A bridge counts the messages of publishers that were dropped before it read them, and `why` reports that."""
+    def dropped() -> int:
+        return sum(topic["dropped"] for topic in stage.status(robot)[0]["topics"] if topic["name"] == "/events")
+
     robot = Host("robot", foreign=False, shm_size="16m")
     stage.hosts.append(robot)
     laptop = stage.host("laptop")
@@ -60,12 +63,13 @@ def ended_behind_bridge(stage: Stage) -> None:
     listener.expect(1, "publishers_of", "/events")
     talker.do("publish", "/events", -1)
     listener.until(lambda received: -1 in received[0], "received", "/events")
-    missed, lost = len(set(numbers) - set(listener.do("received", "/events")[0])), listener.do("lost", "/events")
+    missed = len(set(numbers) - set(listener.do("received", "/events")[0]))
     stage.check(missed > 0, "no publisher was dropped")
-    stage.check(lost >= missed, f"the remote subscription has missed {missed} messages, but counts only {lost} as lost")
-    stage.check(lost <= missed, f"the remote subscription counts {lost - missed} more messages than it has missed")
-    stage.note(f"{missed} messages missed, {lost} counted as lost")
-    stage.wrong = EXPECTED_FAILURES.judge("hosts ended-behind-bridge", stage.wrong)
+    stage.wait(lambda: dropped() < missed and f"{missed} messages are missing, but the bridge counts {dropped()}")
+    stage.equal(dropped(), missed, "the messages that the bridge counts as dropped")
+    stage.check(listener.do("lost", "/events") <= missed, "the remote subscription counts more than it has missed")
+    answer = why(talker, "/events")
+    stage.check(f"lost messages (at least {missed} so far)" in answer, f"after {missed} losses, why answers {answer}")
 
 
 @case("ended-stream")

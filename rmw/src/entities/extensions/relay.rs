@@ -72,6 +72,12 @@ impl Relay {
         self.reader.poll()
     }
 
+    /// How many samples were dropped with their ended publishers before the relay has read them. A
+    /// [`poll`](Self::poll) updates this count.
+    pub fn lost(&self) -> u64 {
+        self.data_reader().lost()
+    }
+
     /// Appends to `out` the first of these samples that the publisher still has, with its encapsulation header.
     /// `Ok(None)`: the publisher has none of them.
     ///

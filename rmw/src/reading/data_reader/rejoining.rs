@@ -35,9 +35,22 @@ impl Joiner<'_> {
         let has_key_history = sources[index].has_key_history && !sources.window.is_bounded;
         let reach = sources.window.reach();
         let start = if has_key_history { 0 } else { sources.setup.restart_at(cell.qos(), head, reach) };
+        if sources[index].is_remote && sources.setup.has_unknown_history(cell.qos()) {
+            warn_of_short_history(sources);
+        }
         samples.journals.begin(sources, index, (start, head), None);
         sources.reset_count(index);
         sources.acknowledge(index);
+    }
+}
+
+fn warn_of_short_history(sources: &Sources) {
+    if let Some(own) = sources.registry.graph().detail(sources.setup.slot) {
+        sources.setup.context.loss_log().warn_later(format!(
+            "a subscription of {} has rejoined a publisher on DDS, and may get only the newest message of its history. \
+             For the whole history, create a new subscription",
+            own.name
+        ));
     }
 }
 

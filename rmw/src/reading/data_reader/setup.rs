@@ -159,9 +159,14 @@ impl ReaderSetup {
     /// DDS does not announce the depth of a writer. So its proxy has none, and repeats the history only for a new reader.
     /// For an earlier reader, the history is what the proxy still has within that reader's own depth.
     pub(super) fn restart_at(&self, offered: HotQos, head: u64, window: u64) -> u64 {
-        if self.wants_history(offered) && kept(offered.history(), offered.depth()) == 0 {
+        if self.has_unknown_history(offered) {
             return head.saturating_sub(window.min(self.depth.into()));
         }
         self.start_at(offered, head, window)
+    }
+
+    /// Whether the reader wants the history of a writer that has no depth, such as the proxy of a DDS writer.
+    pub(super) fn has_unknown_history(&self, offered: HotQos) -> bool {
+        self.wants_history(offered) && kept(offered.history(), offered.depth()) == 0
     }
 }

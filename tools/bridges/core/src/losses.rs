@@ -77,6 +77,11 @@ pub fn warn(now: Time, name: &str, text: &str) {
 /// Works like [`warn`], with another cause.
 pub fn warn_of(cause: LossCause, now: Time, name: &str, text: &str) {
     log::warn!("{name:?}: {text}");
+    add_to_status(cause, now, name, text);
+}
+
+/// Works like [`warn_of`] for a loss that the caller logs for several topics at once.
+pub fn add_to_status(cause: LossCause, now: Time, name: &str, text: &str) {
     let affected = Affected { topic: name.to_owned(), readers: Vec::new() };
     LAST_LOSSES.lock().insert(affected, Loss { time: now, text: text.to_owned(), cause });
 }

@@ -8,10 +8,11 @@ use crate::imports::{Import, Imports, NodeKey};
 use crate::routes::Routes;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::handover::{Carrier, Handover};
+use shoal_bridge_core::losses;
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::time::{now, Time};
 use shoal_bridge_core::view::View;
-use shoal_rmw::{Context, Kind, Node};
+use shoal_rmw::{Context, Kind, LossCause, Node};
 use std::collections::{BTreeSet, HashMap, HashSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -140,7 +141,7 @@ impl Proxies {
             if let Err(reason) =
                 node.and_then(|node| routes.inward.add_writer(now(), writer, &node, &endpoint, false, None))
             {
-                log::warn!("the last messages of a publisher of {:?} are lost: {reason}", endpoint.name);
+                losses::warn(now(), &endpoint.name, &format!("the last messages of a publisher are lost: {reason}"));
             }
             routes.inward.remove_writer(writer, &endpoint.name);
         }
@@ -217,7 +218,10 @@ impl Proxies {
     }
 }
 
-/// Logs the topics that move between the bridges, as far as their messages may suffer.
+const LOST_IN_HANDOVER: &str =
+    "DDS has taken over, and the messages between the last one through Zenoh and the first one through DDS may be lost";
+
+/// Reports the topics that move between the bridges, as far as their messages may suffer.
 fn report_handovers(before: &Imports, imports: &Imports) {
     let directions = [(before, imports, false), (imports, before, true)];
     for (shown, left, is_to_dds) in directions {
@@ -226,6 +230,9 @@ fn report_handovers(before: &Imports, imports: &Imports) {
         let moved: Vec<_> = moved.filter(|(_, endpoint)| endpoint.kind == Kind::Publisher).collect();
         let topics: BTreeSet<_> = moved.iter().map(|(_, endpoint)| &endpoint.name).collect();
         let Some(first) = topics.first() else { continue };
+        for topic in topics.iter().filter(|_| is_to_dds) {
+            losses::add_to_status(LossCause::Interruption, now(), topic, LOST_IN_HANDOVER);
+        }
         let text = format!("{} topics of another robot, such as {first:?}, move from {direction}", topics.len());
         if moved.iter().any(|(guid, _)| !shown.exact_bridges.contains(&guid.participant())) {
             log::warn!("{text}. Messages may be lost without being counted, or arrive again. Upgrade that robot");

@@ -2,6 +2,9 @@
 //! them. Each message is sent once, however many relays read it.
 
 use super::stream::Ring;
+use crate::losses::Losses;
+use crate::time::Time;
+use crate::traffic::{Counter, Traffic};
 use shoal_rmw::tools::{PublisherProgress, Relay};
 use shoal_rmw::{Gid, Qos, Result};
 use std::collections::BTreeMap;
@@ -74,11 +77,14 @@ pub struct Outbound<Id, T> {
     pub relays: Relays<Id>,
     /// By the publishers' GIDs. The caller removes a publisher after it has called [`LocalPublisher::forget`].
     pub publications: BTreeMap<Gid, T>,
+    /// The messages of publishers that were dropped unread, since the last report.
+    unreported: u64,
+    losses: Losses,
 }
 
 impl<Id, T> Default for Outbound<Id, T> {
     fn default() -> Self {
-        Self { relays: Relays::new(), publications: BTreeMap::new() }
+        Self { relays: Relays::new(), publications: BTreeMap::new(), unreported: 0, losses: Losses::default() }
     }
 }
 
@@ -95,9 +101,14 @@ impl<Id: Ord + Copy, T: Sending<Id>> Outbound<Id, T> {
     /// The context was shut down.
     pub fn poll(&mut self, mut on_match: impl FnMut(Id, &Relay, &mut T)) -> Result<bool> {
         let mut polled = Vec::new();
+        let mut lost = 0;
         for (reader, relay) in self.relays.iter_mut().filter(|(_, relay)| relay.has_news()) {
+            let lost_before = relay.lost();
             polled.extend(relay.poll()?.into_iter().map(|progress| (*reader, progress)));
+            // Several relays miss the same messages.
+            lost = lost.max(relay.lost() - lost_before);
         }
+        self.unreported += lost;
         for &(reader, progress) in &polled {
             let new = |qos| T::new(LocalPublisher { progress, qos, join_points: JoinPoints::new() });
             let relay = &self.relays[&reader];
@@ -121,6 +132,15 @@ impl<Id: Ord + Copy, T: Sending<Id>> Outbound<Id, T> {
             }
         }
         Ok(!polled.is_empty())
+    }
+
+    /// Counts and reports the losses that [`poll`](Self::poll) has found. `topic` is the name in the domain.
+    pub fn report_losses(&mut self, now: Time, topic: &str, counter: &Counter) {
+        let lost = std::mem::take(&mut self.unreported);
+        if lost > 0 {
+            counter.add(Traffic::dropped(lost));
+            self.losses.report(now, topic, lost, "too many of their publishers have ended before the bridge read them");
+        }
     }
 
     /// Removes a subscription. Returns the publishers that no subscription matches any more.

@@ -170,7 +170,7 @@ impl Topic {
     /// Applies the main loop's changes, and reads how far the publishers have come.
     pub(super) fn update(&mut self, now: Time) -> Result<()> {
         self.apply_changes()?;
-        let Outbound { relays, publications } = &mut self.outbound;
+        let Outbound { relays, publications, .. } = &mut self.outbound;
         publications.retain(|gid, publication| {
             let crosses = !self.retired.contains_key(gid)
                 && attach_mirror(now, publication, &self.mirrors, &self.fallbacks, &self.shared);
@@ -181,6 +181,7 @@ impl Topic {
         });
         // A writer that was just found may have come with a watcher, whose history has to be written first.
         self.apply_changes()?;
+        self.outbound.report_losses(now, &self.shared.topic, &self.shared.counter);
         if self.has_ended {
             self.departed.give_up(now, &self.shared);
         }
@@ -261,7 +262,7 @@ impl Topic {
     /// Sends the new messages of all publishers, and returns when there is more to do without a new message.
     pub(super) fn send(&mut self, now: Time) -> Result<Option<Time>> {
         self.retire_publications(now);
-        let Outbound { relays, publications } = &mut self.outbound;
+        let Outbound { relays, publications, .. } = &mut self.outbound;
         let mut due = None;
         for turn in [(Excluded(self.last_spender), Unbounded), (Unbounded, Included(self.last_spender))] {
             for (gid, publication) in publications.range_mut(turn) {
@@ -287,7 +288,7 @@ impl Topic {
 
     /// Ends the publications whose publishers have left, and whose messages are all written.
     fn retire_publications(&mut self, now: Time) {
-        let Outbound { relays, publications } = &mut self.outbound;
+        let Outbound { relays, publications, .. } = &mut self.outbound;
         publications.retain(|gid, publication| {
             if !publication.is_complete() {
                 return true;
@@ -343,7 +344,7 @@ fn attach_mirror(
             match Mirror::new(&fallback.factory, endpoint, &shared.budget.policy, now) {
                 Ok(mirror) => publication.mirror = Some(mirror),
                 Err(reason) => {
-                    log::warn!("the last messages of a publisher of {:?} are lost: {reason}", fallback.reader.name);
+                    losses::warn(now, &shared.topic, &format!("the last messages of a publisher are lost: {reason}"));
                     return false;
                 }
             }

@@ -15,10 +15,10 @@ use crate::link::clocks::warn_of_skew;
 use crate::routes::inbox::{Event, Inbox};
 use parking_lot::{Mutex, MutexGuard};
 use shoal_bridge_core::local::publisher::Affected;
-use shoal_bridge_core::memory;
 use shoal_bridge_core::time::{now, wall};
 use shoal_bridge_core::traffic::Counter;
 use shoal_bridge_core::transit::Transit;
+use shoal_bridge_core::{losses, memory};
 use shoal_bridge_feed::ends::Tally;
 use shoal_rmw::tools::Relayed;
 use shoal_rmw::Gid;
@@ -115,11 +115,11 @@ impl RemotePublisher {
         }
         let local = &mut self.target.proxy.lock().local;
         self.target.counter.add(local.count_lost(lost));
-        log::warn!(
-            "{:?}: {missed} messages were published while no bridge ran, or during a long outage. {lost} are lost, and \
-             {latched} reach only transient-local subscriptions",
-            local.endpoint().name
+        let text = format!(
+            "{missed} messages were published while no bridge ran, or during a long outage. {lost} are lost, and {latched} \
+             reach only transient-local subscriptions"
         );
+        losses::warn(now(), &local.endpoint().name, &text);
     }
 
     fn publish(&mut self, next: Vec<Next<Message>>, inbox: &Inbox) {

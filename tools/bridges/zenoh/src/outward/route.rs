@@ -8,7 +8,7 @@ use crate::gateway::links::Links;
 use crate::link::outbox::Outbox;
 use crate::routes::exports::Exports;
 use shoal_bridge_core::local::outbound::{Outbound, Sending};
-use shoal_bridge_core::losses::Losses;
+use shoal_bridge_core::losses::{self, Losses};
 use shoal_bridge_core::policy::{Budget, Policy};
 use shoal_bridge_core::time::{least, now, Time};
 use shoal_bridge_core::traffic::Counter;
@@ -25,6 +25,9 @@ const AGAIN: Duration = Duration::from_secs(1);
 /// How often the route checks whether the previous publisher of a journal has been sent completely.
 const SUCCESSOR: Duration = Duration::from_millis(20);
 
+const ENDED_DURING_RESTART: &str =
+    "a publisher has ended while the bridge was restarted, so its last messages may be lost";
+
 /// The measured clock offset and round-trip latency for each site.
 pub(super) type Paths = HashMap<Option<Site>, Path>;
 
@@ -39,6 +42,8 @@ pub(super) struct Route {
     budget: Option<Budget>,
     /// The progress that an earlier bridge has recorded in the ledger, a file for its successor.
     inherited: Page,
+    /// The route has not forwarded anything yet.
+    is_new: bool,
     counter: Counter,
     losses: Losses,
     due: Option<Time>,
@@ -54,6 +59,7 @@ impl Route {
             absent: HashSet::new(),
             budget: None,
             inherited,
+            is_new: true,
             counter,
             losses: Losses::default(),
             due: None,
@@ -170,7 +176,10 @@ impl Route {
 
     /// Sends the pending messages, and returns the time at which to call again.
     pub(super) fn forward(&mut self, outbox: &Outbox, exports: &Exports, paths: &mut Paths) -> Result<Option<Time>> {
-        if !self.read_progress()? && !self.is_held_up && self.due.is_none_or(|due| due > now()) {
+        let has_progress = self.read_progress()?;
+        self.outbound.report_losses(now(), &self.destination.name, &self.counter);
+        self.report_ended_publishers(exports);
+        if !has_progress && !self.is_held_up && self.due.is_none_or(|due| due > now()) {
             return Ok(self.due);
         }
         self.due = None;
@@ -207,6 +216,14 @@ impl Route {
                     self.last = *gid;
                 }
             }
+        }
+    }
+
+    /// Reports the publishers that an earlier bridge has read, and that have ended before this bridge could go on.
+    fn report_ended_publishers(&mut self, exports: &Exports) {
+        let has_ended = |gid: &Gid| !exports.knows(gid) && !self.outbound.publications.contains_key(gid);
+        if std::mem::take(&mut self.is_new) && self.inherited.arrived.keys().any(has_ended) {
+            losses::warn(now(), &self.destination.name, ENDED_DURING_RESTART);
         }
     }
 

@@ -159,14 +159,22 @@ fn a_clock_that_differs_is_told_once_and_costs_no_message() {
 #[test]
 fn a_new_bridge_warns_of_the_time_without_one() {
     let mut pair = pair(&[], &[]);
-    let _ends = pair.topic("/t", depth(10));
+    let (ending, subscription) = pair.topic("/t", depth(10));
+    send(&ending, [1]);
+    until_taken(&subscription, 1);
     let folder = pair.robot.node.context().dir().path_of(".");
     let files = || std::fs::read_dir(&folder).expect("the domain").flatten();
     let is_ledger = |name: &str| name.strip_prefix("ledger.").is_some_and(|site| u64::from_str_radix(site, 16).is_ok());
-    until("the ledger", || files().find(|file| is_ledger(&file.file_name().to_string_lossy())));
+    let has_publisher = |ledger: Vec<u8>| ledger.windows(16).any(|bytes| bytes == ending.gid().0);
+    let ledger = || files().find(|file| is_ledger(&file.file_name().to_string_lossy()));
+    until("the ledger", || std::fs::read(ledger()?.path()).is_ok_and(has_publisher).then_some(()));
     pair.robot.bridge = None;
+    send(&ending, [2]);
+    drop(ending);
     pair.robot.start_bridge();
     pair.robot.bridge.as_ref().expect("it runs").until_said("its unsent messages are lost");
+    let trouble = until("the loss in the status", || pair.robot.status().troubles().get("/t").cloned());
+    assert!(trouble.contains("has ended while the bridge was restarted"), "{trouble}");
 }
 
 #[test]
