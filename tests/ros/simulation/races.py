@@ -256,6 +256,24 @@ def a_hang_shows_all_threads_but_no_idle_worker(t: Trial) -> None:
     t.check("no stack" not in report.messages, f"{report}")
 
 
+#: The static function comes after an exported one, whose symbol stays in a stripped library.
+DRIVER = """
+#include <unistd.h>
+int never_called(void) { return 3; }
+static void wait_for_reply(void) { for (;;) pause(); }
+void driver_read(void) { wait_for_reply(); }
+"""
+
+
+@case()
+def a_hang_in_a_stripped_library_names_only_functions_that_were_called(t: Trial) -> None:
+    library = compiled(t, DRIVER, "-shared", "-fPIC", "-s", name="libdriver.so")
+    program = compiled(t, "void driver_read(void); int main(void) { driver_read(); }", "-xnone", library)
+    report = sim(t, "--shrink", "--seed=0", program)
+    functions = re.findall(r"(\w+) in libdriver.so", report.messages)
+    t.equal([re.sub("0x.*", "an address", name) for name in functions], ["an address", "driver_read"], f"{report}")
+
+
 @case()
 def seeds_vary_the_order_of_objects_in_a_set(t: Trial) -> None:
     code = "numbers = {object(): n for n in range(4)}; assert [numbers[key] for key in set(numbers)] == ORDER"

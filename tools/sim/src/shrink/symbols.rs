@@ -4,6 +4,7 @@ use crate::linux::page::Library;
 use crate::protocol::places;
 use crate::stack::Frame;
 use addr2line::Loader;
+use object::{Object, ObjectSymbol, ReadCache};
 use std::collections::HashMap;
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -84,10 +85,33 @@ impl fmt::Display for Line {
     }
 }
 
+struct Binary {
+    loader: Loader,
+    /// The size of each symbol, by its address.
+    sizes: HashMap<u64, u64>,
+}
+
+impl Binary {
+    fn open(path: &str) -> Option<Self> {
+        let contents = ReadCache::new(std::fs::File::open(path).ok()?);
+        let file = object::File::parse(&contents).ok()?;
+        let symbols = file.symbols().chain(file.dynamic_symbols()).filter(|symbol| symbol.size() > 0);
+        let sizes = symbols.map(|symbol| (symbol.address(), symbol.size())).collect();
+        Some(Self { loader: Loader::new(path).ok()?, sizes })
+    }
+
+    /// The loader finds the nearest symbol before an address. In a stripped binary, that may be another function.
+    fn function_at(&self, address: u64) -> Option<String> {
+        let symbol = self.loader.find_symbol_info(address)?;
+        let is_inside = address - symbol.address() < *self.sizes.get(&symbol.address())?;
+        is_inside.then(|| short_name(&addr2line::demangle_auto(symbol.name().into(), None)))
+    }
+}
+
 /// The debug information of each binary, read at its first use.
 #[derive(Default)]
 pub struct Symbols {
-    loaders: HashMap<String, Option<Loader>>,
+    binaries: HashMap<String, Option<Binary>>,
     known: HashMap<Frame, Vec<Line>>,
 }
 
@@ -112,12 +136,14 @@ impl Symbols {
             Frame::Compiled { binary, address } => (binary, *address),
         };
         let bare = Line { file: binary.clone(), number: 0, function: format!("{address:#x}") };
-        let Some(loader) = self.loaders.entry(binary.clone()).or_insert_with(|| Loader::new(binary).ok()) else {
+        let Some(binary) = self.binaries.entry(binary.clone()).or_insert_with(|| Binary::open(binary)) else {
             return vec![bare];
         };
-        let symbol = loader.find_symbol(address).map(|symbol| addr2line::demangle_auto(symbol.into(), None));
-        let bare = Line { function: symbol.map_or(bare.function, |name| short_name(&name)), ..bare };
-        let lines = if bare.is_of_system_binary() { Vec::new() } else { source_lines(loader, address, &bare.function) };
+        let bare = Line { function: binary.function_at(address).unwrap_or(bare.function), ..bare };
+        if bare.is_of_system_binary() {
+            return vec![bare];
+        }
+        let lines = source_lines(&binary.loader, address, &bare.function);
         if lines.is_empty() {
             return vec![bare];
         }
