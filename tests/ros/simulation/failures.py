@@ -65,6 +65,16 @@ def a_report_names_the_request_that_has_overtaken_a_message(t: Trial) -> None:
     t.note(f"the request has overtaken the message: {is_overtaken}")
 
 
+@case(limit=1200)
+def a_report_blames_no_early_message_of_a_stream_if_only_the_last_one_matters(t: Trial) -> None:
+    repeats = sim(t, "--seeds=12", "python3", str(HERE / "nodes.py"), "expects_its_last_message").repeats()
+    t.check(repeats, "the seeds have not found the race")
+    for words in repeats[:3]:
+        report = sim(t, "--shrink", *words)
+        blamed = re.findall(r", before \S+ handles message (\d+)", report.messages)
+        t.check(report.status == 1 and blamed in ([], ["5"]), f"{report}")
+
+
 @case()
 def shrinking_names_a_failure_that_needs_no_delay(t: Trial) -> None:
     for words, status, text in [

@@ -197,6 +197,18 @@ def plans_after_a_change(node: Node) -> None:
     os._exit(handled != ["plan", "change", "plan"])
 
 
+def expects_its_last_message(node: Node) -> None:
+    """Trusts that the last of five messages is handled within 10 ms. The others may be late."""
+    handled: list[String] = []
+    node.create_subscription(String, "stream", handled.append, 5)
+    stream = node.create_publisher(String, "stream", 5)
+    threading.Thread(target=spin_quietly, args=[lambda: rclpy.spin(node)], daemon=True).start()
+    for _ in range(5):
+        stream.publish(String())
+        time.sleep(0.01)
+    os._exit(len(handled) != 5)
+
+
 def calls_in_a_callback(node: Node) -> None:
     node.create_service(Empty, "ping", lambda _, response: response)
     client = node.create_client(Empty, "ping")

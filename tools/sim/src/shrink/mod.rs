@@ -3,7 +3,7 @@
 //! A seed's run is an undisturbed run with a list of holds, so a replay of that list is the same run. Each hold is named
 //! by its process, its action or place, and a count. Most names stay valid when other holds are removed. `search` removes
 //! them while the [symptom](crate::symptom) remains, and `simplify` turns the rest into options that a user can keep. A
-//! last run shows the stacks for `sources`, and `order` compares its actions with those of runs without the failure.
+//! last run shows the stacks for `sources`, and `order` compares its actions with those of the undisturbed run.
 
 mod order;
 mod reduce;
@@ -72,7 +72,7 @@ fn report(trials: &mut Trials, failure: Trial, plain: Trial) -> Result<(String, 
         );
         return Ok((text, failure));
     };
-    let order = order::describe(&trial, &Vec::from_iter([&plain].into_iter().chain(&trials.near_misses)))?;
+    let order = order::describe(&trial, &plain)?;
     Ok((format!("fails if {}", conditions(trials, &trial, &order)?), trial))
 }
 

@@ -9,11 +9,9 @@ use crate::run::Runner;
 use crate::symptom::{Baseline, Symptom};
 use crate::terminal::Progress;
 use crate::trial::Trial;
-use std::collections::VecDeque;
 
 /// So many seeds are tried, to find one that passes.
 const MAX_SEEDS: u64 = 12;
-const MAX_NEAR_MISSES: usize = 4;
 /// With more holds, the seed is the better command.
 const MAX_PRINTED_HOLDS: usize = 200;
 
@@ -23,8 +21,6 @@ pub struct Trials<'a> {
     pub base: Plan,
     pub baseline: Baseline,
     wanted: Option<Symptom>,
-    /// The latest runs that have ended like the undisturbed one. They differ little from the failure.
-    pub near_misses: VecDeque<Trial>,
     /// The fewest holds that have failed so far, and their command line.
     best: Option<(usize, String)>,
     pub count: u32,
@@ -38,7 +34,6 @@ impl<'a> Trials<'a> {
             base: Plan { deadline: Deadline::of_options(runner.options), ..Plan::of_seed(0, Purpose::Shrink) },
             baseline: Baseline::default(),
             wanted: None,
-            near_misses: VecDeque::new(),
             best: None,
             count: 0,
             progress: Progress::new(!runner.options.quiet),
@@ -123,10 +118,6 @@ impl<'a> Trials<'a> {
         if self.is_wanted(&trial) {
             self.note(&trial)?;
             return Ok(Some(trial));
-        }
-        if self.baseline.is_like(&trial.digest()) {
-            self.near_misses.push_front(trial);
-            self.near_misses.truncate(MAX_NEAR_MISSES);
         }
         Ok(None)
     }
