@@ -123,6 +123,11 @@ impl Options {
         self.delay.iter().chain(&self.switch)
     }
 
+    /// `ros2 launch` ends with status 0 even if a node has crashed.
+    pub(crate) fn is_ros2_launch(&self) -> bool {
+        matches!(&self.command[..], [program, verb, ..] if Path::new(program).ends_with("ros2") && verb == "launch")
+    }
+
     /// The longest time for which a seed delays an action.
     pub(crate) fn longest_delay(&self, action: Action) -> u64 {
         if action == Action::Start {

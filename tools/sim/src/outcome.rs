@@ -43,6 +43,8 @@ pub struct Outcome {
     pub uncontrolled: Vec<String>,
     /// The reports of proven and likely deadlocks.
     pub deadlocks: Vec<String>,
+    /// The reports of crashed processes.
+    pub crashes: Vec<String>,
     /// Whether every thread has come to wait without a timeout.
     pub has_stood_still: bool,
     pub has_own_network: bool,

@@ -60,6 +60,7 @@ pub fn run(runner: &Runner, mut count: u64) -> Result<u8, Error> {
         unrepeatable: 0,
         warnings: HashSet::new(),
     };
+    search.warn(0, plain.outcome.crashes.clone());
     if plain.outcome.reason == Reason::Duration {
         say("even without a seed, the command runs until --duration. If it should end by itself, use --timeout");
     } else if plain.outcome.status != 0 && interrupts::count() == 0 {
@@ -159,9 +160,13 @@ impl Search<'_> {
         self.done += 1;
         self.unrepeatable += u64::from(!outcome.uncontrolled.is_empty());
         let uncontrolled = outcome.uncontrolled.iter().map(|cause| format!("not repeatable: {cause}"));
-        for warning in uncontrolled.chain(outcome.deadlocks.iter().cloned()) {
+        self.warn(outcome.seed, uncontrolled.chain(outcome.deadlocks.iter().chain(&outcome.crashes).cloned()));
+    }
+
+    fn warn(&mut self, seed: u64, warnings: impl IntoIterator<Item = String>) {
+        for warning in warnings {
             if self.warnings.insert(warning.clone()) {
-                say(format_args!("seed {}: {warning}", outcome.seed));
+                say(format_args!("seed {seed}: {warning}"));
             }
         }
     }

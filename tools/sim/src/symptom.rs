@@ -1,5 +1,5 @@
 //! Tells failures apart. Nearly each has the status 1, so the output has to decide: the first test that it calls failed,
-//! and the first error. Lines that a passing run prints too do not count.
+//! the first error, and the first crash. Lines that a passing run prints too do not count.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::fmt;
@@ -25,6 +25,8 @@ enum Alarm {
     Detail,
     /// It has a word that passing runs use, too.
     Complaint,
+    /// The supervisor names a process that has crashed.
+    Crash,
 }
 
 fn is_of_hang(line: &str) -> bool {
@@ -38,6 +40,9 @@ fn is_heading(line: &str) -> bool {
 }
 
 fn alarm_of(line: &str) -> Option<Alarm> {
+    if line.starts_with("shoal sim: crash: ") {
+        return Some(Alarm::Crash);
+    }
     if line.starts_with("shoal sim: ") {
         return is_of_hang(line).then_some(Alarm::Error);
     }
@@ -277,6 +282,7 @@ impl Symptom {
         if lines.is_empty() && status < KILLED {
             lines.extend(first(Alarm::Complaint).or(output.last_lines.iter().find(is_new)));
         }
+        lines.extend(first(Alarm::Crash));
         Self {
             status,
             names_a_test: first(Alarm::Verdict).is_some(),

@@ -1,7 +1,7 @@
 //! Shows a signal handler how its signal was sent. In a run, each signal comes from the supervisor, as a
 //! [`FORWARDED_SIGNAL`]. glibc, for one, ignores its own two signals unless they come from `tgkill`.
 
-use crate::protocol::FORWARDED_SIGNAL;
+use crate::protocol::{FAULTS, FORWARDED_SIGNAL};
 use crate::system::{call, hidden, input, number, output, SIGSET_SIZE};
 use core::ffi::{c_int, CStr};
 use core::mem::transmute;
@@ -10,8 +10,6 @@ use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 const SIG_IGN: usize = 1;
 /// With these, glibc cancels a thread, and changes the user of all threads.
 const GLIBC_SIGNALS: [usize; 2] = [32, 33];
-/// SIGILL, SIGTRAP, SIGABRT, SIGBUS, SIGFPE and SIGSEGV. The handlers of faults look at the stack, and stay as they are.
-const FAULTS: [usize; 6] = [4, 5, 6, 7, 8, 11];
 
 /// The handlers that [`on_signal`] stands for, by the signal.
 static HANDLERS: [AtomicUsize; 65] = [const { AtomicUsize::new(0) }; 65];
@@ -84,7 +82,8 @@ unsafe extern "C" fn sigaction(signal: c_int, new: *const Action, old: *mut Acti
     type Set = unsafe extern "C" fn(c_int, Option<&Action>, *mut Action) -> c_int;
     let index = signal as usize;
     let wrapped_before = HANDLERS.get(index).map(|handler| handler.load(Relaxed));
-    let can_wrap = wrapped_before.is_some() && !FAULTS.contains(&index) && !GLIBC_SIGNALS.contains(&index);
+    // The handlers of faults look at the stack, and stay as they are.
+    let can_wrap = wrapped_before.is_some() && !FAULTS.contains(&signal) && !GLIBC_SIGNALS.contains(&index);
     // SAFETY: the caller passes an action and room for one, or null. The C library has the function.
     unsafe {
         let mut new = new.as_ref().copied();

@@ -4,8 +4,8 @@ use crate::clock::Timeval;
 use crate::handlers::Info;
 use crate::idle::Wait;
 use crate::kinds::kind_of;
-use crate::protocol::{event, Timespec};
-use crate::supervisor::{now, report_io};
+use crate::protocol::{event, request, Timespec, FAULTS};
+use crate::supervisor::{ask, now, report_io};
 use crate::system::{call, input, number, output, to_c, Polled, EAGAIN, EINVAL, POLLIN, SIGSET_SIZE};
 use crate::{places, terminals};
 use core::ffi::{c_int, c_uint};
@@ -185,11 +185,24 @@ pub unsafe extern "C" fn sigtimedwait(set: usize, info: *mut Info, timeout: Opti
     })
 }
 
+/// Only the parent of a process reliably learns which signal has ended it.
+fn report_crash(child: isize, signal: c_int) {
+    if child > 0 && FAULTS.contains(&signal) {
+        ask(request::CRASH, [child as usize, signal as usize]);
+    }
+}
+
 #[no_mangle]
-pub unsafe extern "C" fn wait4(pid: c_int, status: usize, options: c_int, usage: usize) -> c_int {
+pub unsafe extern "C" fn wait4(pid: c_int, status: Option<&mut c_int>, options: c_int, usage: usize) -> c_int {
+    const SIGNAL_BITS: c_int = 0x7f;
+    let mut own_status = 0;
+    let status = status.unwrap_or(&mut own_status);
     // SAFETY: these are the caller's arguments, with WNOHANG.
-    let attempt = || unsafe { call(number::WAIT4, [pid as usize, status, (options | WNOHANG) as usize, usage]) };
-    to_c(Wait::blocking(options & WNOHANG == 0, event::CHILD).retry(0, attempt)) as c_int
+    let attempt =
+        || unsafe { call(number::WAIT4, [pid as usize, output(status), (options | WNOHANG) as usize, usage]) };
+    let child = Wait::blocking(options & WNOHANG == 0, event::CHILD).retry(0, attempt);
+    report_crash(child, *status & SIGNAL_BITS);
+    to_c(child) as c_int
 }
 
 /// A `siginfo_t`.
@@ -197,7 +210,10 @@ type SignalInfo = [c_int; 32];
 
 #[no_mangle]
 extern "C" fn waitid(kind: c_uint, id: c_uint, info: Option<&mut SignalInfo>, options: c_int) -> c_int {
+    const CODE_FIELD: usize = 2;
     const PID_FIELD: usize = 4;
+    const STATUS_FIELD: usize = 6;
+    const KILLED_OR_DUMPED: [c_int; 2] = [2, 3];
     let mut own_info = [0; 32];
     let info = info.unwrap_or(&mut own_info);
     let attempt = || {
@@ -208,7 +224,11 @@ extern "C" fn waitid(kind: c_uint, id: c_uint, info: Option<&mut SignalInfo>, op
             error => error,
         }
     };
-    to_c(Wait::blocking(options & WNOHANG == 0, event::CHILD).retry(0, attempt).min(0)) as c_int
+    let child = Wait::blocking(options & WNOHANG == 0, event::CHILD).retry(0, attempt);
+    if KILLED_OR_DUMPED.contains(&info[CODE_FIELD]) {
+        report_crash(child, info[STATUS_FIELD]);
+    }
+    to_c(child.min(0)) as c_int
 }
 
 #[no_mangle]

@@ -48,8 +48,10 @@ pub fn kill_descendants(spared: &[Pid]) {
 }
 
 pub enum Reaped {
-    /// A child with its status as a shell shows it.
-    Child(Pid, u8),
+    /// A child with its exit status.
+    Exited(Pid, u8),
+    /// A child with the signal that has ended it.
+    Killed(Pid, i32),
     AllAlive,
     NoChildren,
 }
@@ -62,8 +64,8 @@ pub fn reap() -> Reaped {
     match unsafe { libc::waitpid(-1, &mut status, libc::WNOHANG) } {
         0 => Reaped::AllAlive,
         ..0 => Reaped::NoChildren,
-        pid if libc::WIFEXITED(status) => Reaped::Child(Pid::from_raw(pid), libc::WEXITSTATUS(status) as u8),
-        pid => Reaped::Child(Pid::from_raw(pid), 128 + libc::WTERMSIG(status) as u8),
+        pid if libc::WIFEXITED(status) => Reaped::Exited(Pid::from_raw(pid), libc::WEXITSTATUS(status) as u8),
+        pid => Reaped::Killed(Pid::from_raw(pid), libc::WTERMSIG(status)),
     }
 }
 

@@ -100,6 +100,8 @@ pub mod request {
     pub const CLIENTS: i32 = -7017;
     /// The thread has read the times of a file that has changed during the run.
     pub const FILE_TIME: i32 = -7018;
+    /// A wait has returned a child (first argument) that has died of one of the [`FAULTS`](super::FAULTS) (second).
+    pub const CRASH: i32 = -7019;
 }
 
 /// The bits of an answer that makes a thread send further requests.
@@ -164,6 +166,9 @@ pub const FORWARDED_SIGNAL: u64 = 0x5348_4f41 << 32;
 
 /// Makes a thread send [`request::STACK`], at the end of a run that hangs. It is a real-time signal.
 pub const STACK_SIGNAL: i32 = 61;
+
+/// The signals of a crash: SIGILL, SIGTRAP, SIGABRT, SIGBUS, SIGFPE and SIGSEGV.
+pub const FAULTS: [i32; 6] = [4, 5, 6, 7, 8, 11];
 
 /// A `sockaddr_storage`. All zero stands for no address.
 pub type Address = [u8; 128];

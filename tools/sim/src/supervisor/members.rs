@@ -184,6 +184,12 @@ impl Members {
         process.actor.nodes.first().unwrap_or(&process.program)
     }
 
+    /// Whether a process has created a node, or was started by `ros2 launch` or `ros2 run`.
+    pub fn is_node(&self, pid: Pid) -> bool {
+        let parent = self.parents.get(&pid).and_then(|parent| self.processes.get(parent));
+        !self.processes[&pid].actor.nodes.is_empty() || parent.is_some_and(|parent| parent.program == "ros2")
+    }
+
     pub fn threads_of(&self, pid: Pid) -> impl Iterator<Item = ThreadId> + '_ {
         self.threads.iter().filter(move |(_, thread)| thread.pid == pid).map(|(id, _)| *id)
     }

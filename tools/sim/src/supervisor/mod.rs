@@ -9,6 +9,7 @@ mod actions;
 mod actors;
 mod contacts;
 mod course;
+mod crashes;
 mod deadlocks;
 mod ending;
 mod futex;
@@ -115,6 +116,7 @@ pub fn supervise(setting: Setting) -> Result<Outcome, Error> {
         spin_limit: Duration::from_nanos(options.spin_limit),
         command: pid,
         command_status: None,
+        crashes: Default::default(),
         failure: None,
         progress: Progress::new(!options.quiet && plan.purpose != Purpose::Search && !plan.purpose.is_of_shrinking()),
         started: Instant::now(),
@@ -187,7 +189,7 @@ fn conclude(course: Course, setting: Setting) -> Result<Outcome, Error> {
     for mistake in &mistakes {
         world.journal.say(mistake);
     }
-    let status = match (reason, command_status) {
+    let mut status = match (reason, command_status) {
         (Reason::Deadlock | Reason::Timeout(_) | Reason::CpuTimeout(_), _) => HUNG,
         (Reason::Mistake, _) => FAILED,
         (_, 0) if !mistakes.is_empty() => FAILED,
@@ -195,6 +197,14 @@ fn conclude(course: Course, setting: Setting) -> Result<Outcome, Error> {
         (Reason::Duration, status) if is_of_search && status == 128 + libc::SIGINT as u8 && mistakes.is_empty() => 0,
         (_, status) => status,
     };
+    // These lines come last, so that none of them splits a line in which a test framework names a test.
+    let crashes = std::mem::take(&mut world.crashes).reports(status != 0);
+    for crash in &crashes {
+        world.journal.say(crash);
+    }
+    if status == 0 && !crashes.is_empty() && setting.options.is_ros2_launch() {
+        status = 1;
+    }
     if status != 0 && !matches!(reason, Reason::Interrupt | Reason::Duration) && !setting.plan.purpose.is_of_shrinking()
     {
         for hint in std::mem::take(&mut world.journal.hints) {
@@ -209,6 +219,7 @@ fn conclude(course: Course, setting: Setting) -> Result<Outcome, Error> {
         schedule: world.journal.close()?,
         uncontrolled: world.journal.uncontrolled,
         deadlocks: server.actions.deadlocks.reports(),
+        crashes,
         has_stood_still: server.actions.deadlocks.is_at_a_standstill,
         has_own_network: matches!(setting.network, Network::Own { .. }),
         longest_delay: server.actions.holds.longest,

@@ -14,6 +14,7 @@ use crate::linux::listener::{name_of, Answer, Call};
 use crate::protocol::{event, offset_of_clock, request, Timespec, CPUS, RESTARTED, SECOND};
 use crate::scheduler::{Awaited, ThreadId, Wake};
 use nix::errno::Errno;
+use nix::unistd::Pid;
 use std::collections::HashSet;
 use std::fs::File;
 use std::os::fd::AsFd;
@@ -141,6 +142,7 @@ impl<'a> Server<'a> {
             (Some(request::FILE_TIME), _) => {
                 world.hint(id, "has asked for the times of a new file. File times are real, and the clock is virtual");
             }
+            (Some(request::CRASH), _) => world.crashes.add_signal(Pid::from_raw(a as i32), b as i32),
             _ => {}
         }
         0
@@ -259,7 +261,8 @@ impl<'a> Server<'a> {
 
 /// Whether nothing in the run may depend on a call. The replay of a seed makes other such calls than the seed.
 fn is_traceless(call: &Call) -> bool {
-    matches!(call.request(), Some(request::PLACE | request::STACK | request::CLIENTS | request::FILE_TIME))
+    use request::{CLIENTS, CRASH, FILE_TIME, PLACE, STACK};
+    matches!(call.request(), Some(PLACE | STACK | CLIENTS | FILE_TIME | CRASH))
 }
 
 /// Whether a call leaves the schedule as it is: it takes no time, and is no scheduling point. How many of these a

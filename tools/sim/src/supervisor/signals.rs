@@ -61,6 +61,9 @@ impl Signals {
         };
         let Some(index) = (0..self.queue.len()).find(can_send) else { return false };
         let Signal { pid, tid, number, timer_value, sender } = self.queue.remove(index);
+        if matches!(number, libc::SIGINT | libc::SIGTERM) {
+            world.crashes.stopping.insert(pid);
+        }
         prepare_for_handlers(world);
         match timer_value {
             Some(value) => family::send_timer_signal(pid, number, value),

@@ -231,8 +231,10 @@ pub fn settle(world: &mut World, pid: Pid, restarts: Restarts) {
 pub fn reap(world: &mut World) -> bool {
     loop {
         match family::reap() {
-            Reaped::Child(pid, status) if pid == world.command => world.command_status = Some(status),
-            Reaped::Child(..) => {}
+            Reaped::Exited(pid, status) if pid == world.command => world.command_status = Some(status),
+            Reaped::Killed(pid, signal) if pid == world.command => world.command_status = Some(128 + signal as u8),
+            Reaped::Exited(..) => {}
+            Reaped::Killed(pid, signal) => world.crashes.add_signal(pid, signal),
             Reaped::AllAlive if is_status_held_back(world) => interrupts::sleep(MAX_PAUSE),
             Reaped::AllAlive => return true,
             Reaped::NoChildren => return false,

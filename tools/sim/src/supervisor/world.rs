@@ -1,6 +1,7 @@
 //! The state of a run, and the calls that come in.
 
 use super::actors::Actor;
+use super::crashes::Crashes;
 use super::journal::Journal;
 use super::members::{Control, Lineage, Members, Process, Stage};
 use crate::error::Error;
@@ -49,6 +50,7 @@ pub struct World {
     pub spin_limit: Duration,
     pub command: Pid,
     pub command_status: Option<u8>,
+    pub crashes: Crashes,
     /// An error after which the run cannot go on.
     pub failure: Option<Error>,
     pub progress: Progress,
@@ -101,6 +103,9 @@ impl World {
     }
 
     pub fn remove(&mut self, id: ThreadId) {
+        if let Some(thread) = self.members.threads.get(&id) {
+            self.crashes.names.insert(thread.pid, self.members.name_of(thread.pid).into());
+        }
         self.members.remove(id);
         self.scheduler.remove(id);
         self.changes += 1;
