@@ -121,6 +121,19 @@ def a_failing_run_names_the_real_time_of_a_new_file(t: Trial) -> None:
 
 
 @case()
+def a_failing_run_names_the_cpu_clock_that_it_has_read(t: Trial) -> None:
+    for reading, status, has_hint in [
+        ("time.process_time()", 1, True),
+        ("time.thread_time()", 1, True),
+        ("time.clock_gettime(time.pthread_getcpuclockid(threading.get_ident()))", 1, True),
+        ("time.process_time()", 0, False),
+        ("time.monotonic()", 1, False),
+    ]:
+        run = sim(t, "python3", "-S", "-c", f"import sys, threading, time; {reading}; sys.exit({status})")
+        t.equal((run.status, "has read a CPU clock" in run.messages), (status, has_hint), f"{reading}: {run}")
+
+
+@case()
 def tmpdir_and_the_list_of_cpus_are_the_same_in_each_run(t: Trial) -> None:
     script = "ls $TMPDIR; echo text > $TMPDIR/file; cat /sys/devices/system/cpu/online; echo $TMPDIR"
     first, second = (passes(t, "sh", "-c", script) for _ in range(2))

@@ -3,11 +3,11 @@
 use crate::actions::report;
 use crate::idle::sleep_until;
 use crate::places;
-use crate::protocol::{from_clock, offset_of_clock, Action, Timespec, SECOND, WALL_OFFSET};
-use crate::supervisor::{now, page, point};
+use crate::protocol::{from_clock, offset_of_clock, request, Action, Timespec, SECOND, WALL_OFFSET};
+use crate::supervisor::{ask, now, page, point};
 use crate::system::{EINTR, EINVAL};
 use core::ffi::c_int;
-use core::sync::atomic::Ordering::Relaxed;
+use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 /// How long it takes to read a clock. So no two readings are equal.
 const READING_TIME: u64 = 100;
@@ -44,7 +44,14 @@ fn read_clock() -> u64 {
 
 #[no_mangle]
 pub extern "C" fn clock_gettime(clock: c_int, result: &mut Timespec) -> c_int {
+    const PROCESS_CPU_TIME: c_int = 2;
+    const THREAD_CPU_TIME: c_int = 3;
+    static IS_REPORTED: AtomicBool = AtomicBool::new(false);
     *result = Timespec::new(read_clock() + offset_of_clock(clock));
+    // The CPU clock of another process or thread has a negative number.
+    if matches!(clock, ..0 | PROCESS_CPU_TIME | THREAD_CPU_TIME) && !IS_REPORTED.swap(true, Relaxed) {
+        ask(request::CPU_CLOCK, []);
+    }
     0
 }
 

@@ -102,6 +102,8 @@ pub mod request {
     pub const FILE_TIME: i32 = -7018;
     /// A wait has returned a child (first argument) that has died of one of the [`FAULTS`](super::FAULTS) (second).
     pub const CRASH: i32 = -7019;
+    /// The thread has read the CPU time of a process or a thread.
+    pub const CPU_CLOCK: i32 = -7020;
 }
 
 /// The bits of an answer that makes a thread send further requests.

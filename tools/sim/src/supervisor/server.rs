@@ -143,6 +143,9 @@ impl<'a> Server<'a> {
                 world.hint(id, "has asked for the times of a new file. File times are real, and the clock is virtual");
             }
             (Some(request::CRASH), _) => world.crashes.add_signal(Pid::from_raw(a as i32), b as i32),
+            (Some(request::CPU_CLOCK), _) => {
+                world.hint(id, "has read a CPU clock, which follows the virtual time. Waiting counts as CPU time");
+            }
             _ => {}
         }
         0
@@ -261,8 +264,8 @@ impl<'a> Server<'a> {
 
 /// Whether nothing in the run may depend on a call. The replay of a seed makes other such calls than the seed.
 fn is_traceless(call: &Call) -> bool {
-    use request::{CLIENTS, CRASH, FILE_TIME, PLACE, STACK};
-    matches!(call.request(), Some(PLACE | STACK | CLIENTS | FILE_TIME | CRASH))
+    use request::{CLIENTS, CPU_CLOCK, CRASH, FILE_TIME, PLACE, STACK};
+    matches!(call.request(), Some(PLACE | STACK | CLIENTS | FILE_TIME | CRASH | CPU_CLOCK))
 }
 
 /// Whether a call leaves the schedule as it is: it takes no time, and is no scheduling point. How many of these a
