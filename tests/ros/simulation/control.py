@@ -75,6 +75,18 @@ def all_processes_end_with_the_supervisor_or_its_parent(t: Trial) -> None:
 
 
 @case()
+def a_run_under_nohup_survives_a_hang_up(t: Trial) -> None:
+    """A shell passes the hang-up of its terminal on to the process group of each job."""
+    process = start(t, "sh", "-c", ENDLESS, prefix=["nohup"], start_new_session=True)
+    assert process.stdout
+    process.stdout.readline()
+    os.killpg(process.pid, signal.SIGHUP)
+    process.terminate()
+    run = finish(process)
+    t.check(run.status == 9, f"the command has not ended by its own trap: {run}")
+
+
+@case()
 def an_ordinary_user_gets_the_same_schedule(t: Trial) -> None:
     if os.geteuid() != 0:
         t.note("all cases run as an ordinary user")
