@@ -77,7 +77,7 @@ enum Command {
     Validate(validate::Options),
     /// Close a bag whose recorder was killed
     Repair(repair::Options),
-    /// Run a command with all its nodes on a virtual clock: the same run each time, or many seeds to find races
+    /// Run a command and its nodes on a virtual clock, to repeat a run or to find races (experimental)
     Sim(Box<shoal_sim::Options>),
     /// Connect a domain with other computers over Eclipse Zenoh, in the format of rmw_zenoh_cpp, or with DDS (--dds)
     #[command(disable_help_flag = true)]
