@@ -33,7 +33,8 @@ const LONG: Choice = Choice { only: String::new(), runs: 100, busy_loops: 2, see
 const SHORT: Choice = Choice { only: String::new(), runs: 3, busy_loops: 0, seeds: 30, faults: false };
 
 /// The cases of the gate.
-const SAMPLE: [&str; 18] = [
+const SAMPLE: [&str; 19] = [
+    "a_crash_fails_ros2_launch",
     "the_status_is_that_of_the_command",
     "a_race_between_programs_of_one_name",
     "a_race_between_two_free_mutexes",

@@ -12,7 +12,6 @@ from .choices import BOUND, LINK_TROUBLES, Combination
 #: The titles of known faults. Their symptoms are excused only while they are listed.
 DEAD_MAP = "a dead map that a DDS bridge is copying pushes out live messages"
 FALSE_LOSS = "a bounded subscription counts the history for another subscription as lost"
-ENDED_STREAM = "why cannot tell that a stream to a remote subscription has ended"
 
 #: The words with which a log explains a loss by a shortage of memory.
 MEMORY_CAUSES = ["shared memory was short", "before its filter saw them"]

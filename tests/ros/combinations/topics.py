@@ -258,12 +258,8 @@ class TopicRun:
         """The publisher was closed in order. The stock `ros2 topic pub --once` and `--times` deliver a few messages and
         end in the same way, with success. So a few messages are no evidence of a fault, but an ended stream is."""
         has_few = 0 < len(self.reader.arrivals()) < STREAM_MESSAGES and not self.combination.is_tool
-        is_stream = len(self.reader.arrivals()) >= STREAM_MESSAGES
-        is_known = is_stream and self.combination.place == "zenoh" and model.ENDED_STREAM in EXPECTED_FAILURES
-        answer = self.verdicts.expect(host, DO_NOT_ARRIVE, "the publisher has ended",
-                                      by_cause={"ended": ("cannot-tell",)} if has_few or is_known else None)
-        if answer and answer["verdict"] not in DO_NOT_ARRIVE and not has_few:
-            EXPECTED_FAILURES.excuse(model.ENDED_STREAM)
+        self.verdicts.expect(host, DO_NOT_ARRIVE, "the publisher has ended",
+                             by_cause={"ended": ("cannot-tell",)} if has_few else None)
 
     def _check_verdict(self) -> None:
         """All has settled. In two of three combinations, a tool watches the topic beside the reader."""

@@ -93,7 +93,6 @@ def ended_stream(stage: Stage) -> None:
     listener.expect([list(range(12))], "received", "/events")
     answer = why(talker, "/events")
     stage.check(answer.startswith("No"), f"after 12 messages, `shoal why` answers {answer}")
-    stage.wrong = EXPECTED_FAILURES.judge("hosts ended-stream", stage.wrong)
 
 
 class FullRobot:

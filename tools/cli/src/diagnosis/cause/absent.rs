@@ -200,7 +200,14 @@ fn is_of_robot(end: Endpoint<'_>) -> bool {
 
 /// Whether a subscription has taken messages, but no stream of them.
 fn has_taken_few(end: Endpoint<'_>) -> bool {
-    (1..STREAM_MESSAGES).contains(&end.received().since_start.taken.into())
+    let mut taken = u64::from(end.received().since_start.taken);
+    if end.is_remote() {
+        // A bridge does not confirm what is taken after the publisher has ended, but counts what it has sent.
+        let topics = end.domain.bridges().into_iter().flat_map(|bridge| bridge.topics);
+        let sent = topics.filter(|topic| topic.name == end.detail.name && topic.direction == "out");
+        taken = sent.map(|topic| topic.traffic.messages).fold(taken, u64::max);
+    }
+    (1..STREAM_MESSAGES).contains(&taken)
 }
 
 /// A finding that nodes with this domain ID have another `/dev/shm`. Their topics are not visible from here.
