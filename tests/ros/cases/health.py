@@ -65,6 +65,8 @@ def is_complete(text: str, robot: Robot) -> bool:
     topics = ["/scan", "/scan_filtered", "/cmd_vel", "/odom"]
     if robot.link:
         topics.append("/fix")
+    if "scanner" in robot.nodes:
+        topics.append("/scan_top")
     starts = [f'[topics."{topic}"]' for topic in topics]
     if "/tf" in robot.working:
         starts += ['"map -> odom" = ', '"odom -> base_link" = ']

@@ -146,3 +146,24 @@ def shoal_remembers_a_killed_node_while_other_nodes_come_and_go(t: Trial) -> Non
             t.check(f"the node {name} ended" in answer, f"after {number + 1} more nodes: {answer}")
     t.check("the node /lidar ended" in shoal.run("doctor"), "doctor does not name the killed node")
     box.stop()
+
+
+@case(cores=0.2)
+def a_node_with_a_generated_name_replaces_only_one_that_has_ended_before_it(t: Trial) -> None:
+    def run_worker(me: Me) -> None:
+        ros.start(f"worker_{os.getpid()}")
+        me.tell("up")
+        ros.spin_for_ever()
+
+    def is_reported() -> bool:
+        return f"the node /worker_{first.pid} ended" in shoal.run("doctor")
+    first, sibling = t.fork(run_worker), t.fork(run_worker)
+    first.expect()
+    sibling.expect()
+    # A successor may begin a second before a death is noticed.
+    time.sleep(1)
+    first.kill()
+    wait(lambda: "a moment ago" in why(f"/worker_{first.pid}")["answer"] and "no process has noticed the death")
+    t.check(is_reported(), "the sibling hides the death")
+    t.fork(run_worker).expect()
+    t.check(not is_reported(), "the successor is not recognized")

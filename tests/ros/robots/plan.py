@@ -221,9 +221,12 @@ def add_remote_computer(robot: Robot) -> None:
     robot.link = "is up"
     robot.add("controller", Input("/fix", PoseStamped))
     robot.add("gps", Output("/fix", PoseStamped, 10), Input(REMOTE_ONLY, PoseStamped))
+    if "costmap" in robot.nodes:
+        robot.add("scanner", Output("/scan_top", LaserScan, 10))
+        robot.add("costmap", Input("/scan_top", LaserScan))
     robot.add("ntrip", Output(REMOTE_ONLY, PoseStamped, 5))
     robot.add("plot", Input("/odom", PoseStamped))
-    for name in {"gps", "ntrip", "plot", "rviz2"} & robot.nodes.keys():
+    for name in {"gps", "scanner", "ntrip", "plot", "rviz2"} & robot.nodes.keys():
         robot.nodes[name].is_remote = True
     robot.working.append("/fix")
     robot.idle.append(REMOTE_ONLY)
@@ -243,7 +246,7 @@ CUTTING_FAULTS = {"qos": "/scan_filtered", "type": "/scan_filtered", "misspelt":
                   "hung callback of a server": "/plc_1500", "no frame": "/lidar", "frame with a slash": "/lidar",
                   "frozen stamps": "map -> odom", "no stamp": "/lidar"}
 REMOTE_FAULTS = {"link is lost": "/fix", "remote sensor ends": "/fix", "remote sensor is killed": "/fix",
-                 "qos of a remote sensor": "/logger"}
+                 "qos of a remote sensor": "/logger", "no frame in a remote scan": "/scanner"}
 #: Only a new process can have these faults.
 STARTUP_FAULTS = ["qos", "type", "misspelt", "other domain", "unconfigured", "deaf logger", "hung activation",
                   "qos of the logger", "qos of a remote sensor"]
@@ -252,7 +255,8 @@ FAULTS = [*CUTTING_FAULTS, "slow", "old stamps", "two servers", "stall", "two co
 
 #: The faults that need a part of the robot.
 FAULTS_OF_PARTS = {
-    add_tf: ["localizer stops", "no frame", "frame with a slash", "one transform stops", "frozen stamps", "no stamp"],
+    add_tf: ["localizer stops", "no frame", "frame with a slash", "one transform stops", "frozen stamps", "no stamp",
+             "no frame in a remote scan"],
     add_service: ["two servers"],
     add_planner: ["unconfigured", "deactivated", "hung activation"],
     add_logger: ["deaf logger", "qos of the logger", "stopped logger", "qos of a remote sensor"],
@@ -361,6 +365,9 @@ def plant(robot: Robot, name: str) -> Fault:
         case "no frame" | "frame with a slash":
             output.frame = "" if name == "no frame" else "/base_link"
             return Fault(name, "/scan", ("tf",), "/lidar")
+        case "no frame in a remote scan":
+            robot.nodes["scanner"].outputs[0].frame = ""
+            return Fault(name, "/scan_top", ("tf",), "/scanner")
         case "link is lost":
             robot.link = "is lost"
             return Fault(name, "/fix", ("link",), "/gps")

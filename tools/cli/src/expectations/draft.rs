@@ -48,7 +48,6 @@ impl Worst {
         self.gap = self.gap.max(topic.flow.gap).max(topic.flow.silence);
         self.age = self.age.max(topic.age.as_ref().map(|(_, age)| *age));
         self.rate_without_one = topic.flow.slowest.map_or(0.0, |slowest| topic.flow.rate - slowest);
-        self.transforms.retain(|name, _| topic.transforms.contains_key(name));
         for (name, gap) in &topic.transforms {
             let worst = self.transforms.entry(name.clone()).or_insert(elapsed);
             *worst = (*gap).max(*worst);

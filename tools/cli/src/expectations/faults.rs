@@ -53,7 +53,9 @@ fn add_faults_of_topic(expectations: &Expectations, mut topic: Topic<'_>, found:
     let remote =
         Vec::from_iter(topic.senders.iter().filter(|end| end.is_remote() && !is_listed(end)).map(|end| end.node()));
     let mut faults = troubles(&topic, false);
-    faults.retain(|fault| is_present_fault(&topic, fault));
+    // `doctor` cannot tell a slow callback from one that hangs, and what is unknown does not hold.
+    let has_listed_caller = topic.senders.iter().any(|client| is_listed(client) && client.sent().total > 0);
+    faults.retain(|fault| is_present_fault(&topic, fault) || fault.cause == Cause::Unanswered && has_listed_caller);
     if is_expected {
         faults.extend(tf::of_spatial_data(&topic));
     }
@@ -83,12 +85,8 @@ fn remove_visitors(ends: &mut Vec<Endpoint<'_>>, is_visitor: impl Fn(&Endpoint<'
 }
 
 fn is_present_fault(topic: &Topic<'_>, finding: &Finding) -> bool {
+    // `doctor` also reports the last burst, however long ago that was.
     let is_behind = |reader: &Endpoint<'_>| reader.received().missed > 0 || reader.received().has_unread;
-    match finding.cause {
-        // `doctor` cannot tell a slow callback from one that hangs, and what is unknown does not hold.
-        Cause::Unanswered => true,
-        // `doctor` also reports the last burst, however long ago that was.
-        Cause::SlowReader if !topic.readers.iter().any(is_behind) => false,
-        _ => finding.level == Level::Wrong,
-    }
+    let is_past = finding.cause == Cause::SlowReader && !topic.readers.iter().any(is_behind);
+    finding.level == Level::Wrong && !is_past
 }

@@ -99,7 +99,7 @@ impl Ledger {
         self.count(new, Fate::Lost(LossCause::OnTheWay));
     }
 
-    /// Counts the messages that a best-effort reader has missed before an early copy, unless the proxy has counted them.
+    /// Counts what a best-effort reader has missed before an early copy, unless the proxy has counted that.
     pub(super) fn count_gap(&mut self, source: &mut Source, step: Step) {
         self.count_losses_of_proxy(source);
         self.count(source.remote_losses.pass(step), Fate::Lost(LossCause::OnTheWay));

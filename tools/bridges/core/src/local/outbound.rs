@@ -77,14 +77,24 @@ pub struct Outbound<Id, T> {
     pub relays: Relays<Id>,
     /// By the publishers' GIDs. The caller removes a publisher after it has called [`LocalPublisher::forget`].
     pub publications: BTreeMap<Gid, T>,
-    /// The messages of publishers that were dropped unread, since the last report.
-    unreported: u64,
+    /// How many messages were dropped unread with their publishers, and how many of them are reported.
+    lost: u64,
+    reported: u64,
+    /// For each relay, the value of `lost` when it came. Several relays miss the same messages.
+    lost_before: BTreeMap<Id, u64>,
     losses: Losses,
 }
 
 impl<Id, T> Default for Outbound<Id, T> {
     fn default() -> Self {
-        Self { relays: Relays::new(), publications: BTreeMap::new(), unreported: 0, losses: Losses::default() }
+        Self {
+            relays: Relays::new(),
+            publications: BTreeMap::new(),
+            lost: 0,
+            reported: 0,
+            lost_before: BTreeMap::new(),
+            losses: Losses::default(),
+        }
     }
 }
 
@@ -101,14 +111,11 @@ impl<Id: Ord + Copy, T: Sending<Id>> Outbound<Id, T> {
     /// The context was shut down.
     pub fn poll(&mut self, mut on_match: impl FnMut(Id, &Relay, &mut T)) -> Result<bool> {
         let mut polled = Vec::new();
-        let mut lost = 0;
         for (reader, relay) in self.relays.iter_mut().filter(|(_, relay)| relay.has_news()) {
-            let lost_before = relay.lost();
+            let lost_before = *self.lost_before.entry(*reader).or_insert(self.reported);
             polled.extend(relay.poll()?.into_iter().map(|progress| (*reader, progress)));
-            // Several relays miss the same messages.
-            lost = lost.max(relay.lost() - lost_before);
+            self.lost = self.lost.max(lost_before + relay.lost());
         }
-        self.unreported += lost;
         for &(reader, progress) in &polled {
             let new = |qos| T::new(LocalPublisher { progress, qos, join_points: JoinPoints::new() });
             let relay = &self.relays[&reader];
@@ -136,7 +143,7 @@ impl<Id: Ord + Copy, T: Sending<Id>> Outbound<Id, T> {
 
     /// Counts and reports the losses that [`poll`](Self::poll) has found. `topic` is the name in the domain.
     pub fn report_losses(&mut self, now: Time, topic: &str, counter: &Counter) {
-        let lost = std::mem::take(&mut self.unreported);
+        let lost = self.lost - std::mem::replace(&mut self.reported, self.lost);
         if lost > 0 {
             counter.add(Traffic::dropped(lost));
             self.losses.report(now, topic, lost, "too many of their publishers have ended before the bridge read them");
@@ -146,6 +153,7 @@ impl<Id: Ord + Copy, T: Sending<Id>> Outbound<Id, T> {
     /// Removes a subscription. Returns the publishers that no subscription matches any more.
     pub fn remove(&mut self, reader: Id) -> Vec<T> {
         self.relays.remove(&reader);
+        self.lost_before.remove(&reader);
         let mut unmatched = Vec::new();
         for (gid, publication) in &mut self.publications {
             let join_points = &mut publication.publisher().join_points;

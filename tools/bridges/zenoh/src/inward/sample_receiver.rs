@@ -116,8 +116,8 @@ impl RemotePublisher {
         let local = &mut self.target.proxy.lock().local;
         self.target.counter.add(local.count_lost(lost));
         let text = format!(
-            "{missed} messages were published while no bridge ran, or during a long outage. {lost} are lost, and {latched} \
-             reach only transient-local subscriptions"
+            "{missed} messages were published while no bridge ran, or during a long outage. {lost} are lost, and \
+             {latched} reach only transient-local subscriptions"
         );
         losses::warn(now(), &local.endpoint().name, &text);
     }

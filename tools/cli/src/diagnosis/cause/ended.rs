@@ -51,7 +51,8 @@ impl Ended {
         for (detail, ago, died) in dead.chain(destroyed).chain(departed).filter(|(detail, ..)| is_wanted(detail)) {
             let node = node_of(detail, home);
             let runs = home.snapshot.nodes().any(|live| Some(live.slot) == detail.node);
-            let is_restarted = !runs && has_successor(host, home, &node, detail);
+            let is_renamed = ago.is_some_and(|ago| has_renamed_successor(home, &node, now - ago));
+            let is_restarted = !runs && (is_renamed || has_successor(host, home, &node, detail));
             let is_tool = Role::of_name(&node) != Role::Node || node.contains(ZENOH_NODE);
             let is_watcher = detail.kind != Kind::Publisher && is_tool;
             if !is_restarted && !is_watcher && !node.contains(TF_LISTENER) {
@@ -98,8 +99,15 @@ fn has_successor(host: &Host, home: &Domain, node: &str, ended: &Detail) -> bool
         Kind::Node => has_node(domain),
         kind => domain.endpoints(kind, &ended.name).any(|end| end.node() == node),
     };
-    let is_renamed = |live: Endpoint<'_>| is_new_name_of(&full_name(live.detail), live.pid(), node);
-    has_node(home) || host.domains.iter().any(has_same) || home.all(Kind::Node).any(is_renamed)
+    has_node(home) || host.domains.iter().any(has_same)
+}
+
+/// Whether a `node` with a generated name has been started again since its `end`.
+fn has_renamed_successor(home: &Domain, node: &str, end: u64) -> bool {
+    home.all(Kind::Node).any(|live| {
+        let since = home.observer().stats(live.detail).map_or(0, |stats| stats.since);
+        since.saturating_add(NOTICED_WITHIN) > end && is_new_name_of(&full_name(live.detail), live.pid(), node)
+    })
 }
 
 /// A note for each node of the domain that has ended without a shutdown.

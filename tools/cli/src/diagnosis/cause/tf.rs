@@ -60,11 +60,20 @@ fn of_sensor_data(topic: &Topic<'_>) -> Option<Finding> {
 /// A finding if one of the topic's readers listens to tf, and cannot use the frame or the stamp of messages that mean
 /// nothing without a frame.
 pub fn of_spatial_data(topic: &Topic<'_>) -> Option<Finding> {
-    let sender = topic.senders.iter().copied().find(|sender| is_spatial(*sender))?;
-    let trees = trees_around(topic);
-    let tree = trees.iter().find(|tree| topic.readers.iter().any(|reader| listens_to(tree, *reader)))?;
-    let bad_stamp = || clock::trouble(sender).filter(|finding| finding.cause == Cause::Stamp);
-    Some(unusable_frame(tree, sender).or_else(bad_stamp)?.on(topic.name))
+    if !topic.senders.iter().any(|sender| is_spatial(*sender)) {
+        return None;
+    }
+    for tree in trees_around(topic) {
+        let Some(reader) = topic.readers.iter().find(|reader| listens_to(&tree, **reader)) else { continue };
+        let unusable = |sender: &Endpoint<'_>| {
+            unusable_frame(&tree, *sender).or_else(|| clock::trouble(*sender).filter(|it| it.cause == Cause::Stamp))
+        };
+        if let Some(mut finding) = topic.senders.iter().find_map(unusable) {
+            finding.nodes.push(reader.node());
+            return Some(finding.on(topic.name));
+        }
+    }
+    None
 }
 
 /// The trees that have a listener, in the namespaces of a topic.
