@@ -9,6 +9,9 @@ use std::time::Duration;
 /// The most messages that a publisher keeps for the recorder.
 pub(super) const MAX_DEPTH: u32 = 65_536;
 
+/// As many bytes as a publisher keeps for a recorder that sets no bound.
+pub(super) const DEFAULT_BUFFER: u64 = 256 << 20;
+
 /// The settings of a recording.
 #[derive(Clone, Debug)]
 pub struct RecordOptions {
@@ -113,7 +116,7 @@ impl RecordOptions {
             max_files: None,
             flush_interval: Duration::from_secs(1),
             min_free: 256 << 20,
-            buffer: 256 << 20,
+            buffer: DEFAULT_BUFFER,
             paused: false,
             snapshots: None,
             black_box: None,

@@ -140,6 +140,19 @@ fn one_large_message_does_not_shorten_the_queue_of_later_small_ones() {
 }
 
 #[test]
+fn the_buffer_holds_from_the_first_message() {
+    let robot = Robot::new();
+    let camera = robot.publisher("/camera", Qos::default());
+    let send = |number| assert!(camera.publish(&Number(number, 60_000)).is_ok());
+    let mut recorder = robot.record_on_command(&["-a", "--buffer", "1M"]);
+    send(0);
+    recorder.ask("join");
+    while_stopped(&mut recorder, || (1..100).for_each(send));
+    recorder.finish();
+    assert_eq!(numbers(&files(&robot.bag())[0], "/camera"), [0].into_iter().chain(84..100).collect::<Vec<_>>());
+}
+
+#[test]
 fn messages_that_expire_before_the_recorder_takes_them_count_as_lost() {
     let robot = Robot::new();
     let lifespan = Duration::from_millis(1);
