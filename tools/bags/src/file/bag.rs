@@ -328,6 +328,11 @@ impl BagWriter {
         self.topics[usize::from(channel) - 1].1 > 0
     }
 
+    /// The same for the open file.
+    pub(crate) fn file_has_messages_of(&self, channel: u16) -> bool {
+        self.open.as_ref().is_some_and(|file| file.index.counts.contains_key(&channel))
+    }
+
     /// Removes a topic of which the bag has no messages. A later topic gets its channel ID.
     pub(crate) fn remove_topic(&mut self, channel: u16) {
         self.free_channels.insert(channel);

@@ -110,12 +110,12 @@ impl Discovery {
         let begun = Instant::now();
         self.is_due = false;
         let offered = self.offered(node)?;
-        self.seen.note_scan(|key| offered.contains_key(key));
-        let mut read = HashSet::new();
-        if self.ignores_leaves {
-            let entries = graph::entries(node.context())?.into_iter();
-            read.extend(entries.filter(|entry| entry.kind == Kind::Subscription).map(|entry| entry.name));
-        }
+        let needs_graph = self.ignores_leaves || self.span.is_some();
+        let entries = if needs_graph { graph::entries(node.context())? } else { Vec::new() };
+        let topics_of = |kind| entries.iter().filter(move |entry| entry.kind == kind).map(|entry| entry.name.as_str());
+        let running: HashSet<_> = topics_of(Kind::Publisher).collect();
+        self.seen.note_scan(|key| offered.contains_key(key), |key| running.contains(key.name.as_str()));
+        let read: HashSet<_> = topics_of(Kind::Subscription).collect();
         let found: Vec<Found> =
             offered.into_iter().filter_map(|(key, offered)| self.consider(key, offered, &read)).collect();
         for Found { key, publishers, new } in &found {
@@ -157,7 +157,7 @@ impl Discovery {
     }
 
     /// Decides whether a topic is recorded. `read`: the topics that have a subscription.
-    fn consider(&mut self, key: Key, offered: Offered, read: &HashSet<String>) -> Option<Found> {
+    fn consider(&mut self, key: Key, offered: Offered, read: &HashSet<&str>) -> Option<Found> {
         let was_recorded = self.seen.is_recorded(&key);
         if was_recorded == Some(true) {
             return Some(Found { key, publishers: offered.publishers, new: None });
@@ -166,7 +166,7 @@ impl Discovery {
             return None;
         }
         let is_wanted =
-            self.selection.has(&key.name, &key.type_name) && (!self.ignores_leaves || read.contains(&key.name));
+            self.selection.has(&key.name, &key.type_name) && (!self.ignores_leaves || read.contains(key.name.as_str()));
         self.seen.insert(key.clone(), is_wanted);
         if !is_wanted {
             return None;
@@ -227,13 +227,18 @@ impl Discovery {
         self.missed() != before
     }
 
-    /// The topics that a black box may forget, because they have had no publisher for its whole span. With a fixed list
-    /// of topics there are none, because no scan would add them again.
+    /// The topics that have had no running publisher for the whole span of a black box.
     pub(super) fn ended(&self) -> impl Iterator<Item = &Key> {
-        self.span.filter(|_| !self.is_fixed).into_iter().flat_map(|span| self.seen.absent_for(span))
+        self.span.into_iter().flat_map(|span| self.seen.absent_for(span))
     }
 
-    /// Forgets topics that have [`ended`](Self::ended). If they come again, they are new.
+    /// The ended topics that a black box may forget. The next scan would add one again that still has an ended
+    /// publisher. With a fixed list of topics there are none, because no scan would add them again.
+    pub(super) fn gone(&self) -> impl Iterator<Item = &Key> {
+        self.ended().filter(|key| !self.is_fixed && !self.seen.is_found(key))
+    }
+
+    /// Forgets topics that are [`gone`](Self::gone). If they come again, they are new.
     pub(super) fn forget(&mut self, keys: &[Key]) {
         if keys.is_empty() {
             return;

@@ -11,6 +11,7 @@ use super::split_events;
 use crate::error::{Error, Result};
 use crate::file::chunk::Chunk;
 use crate::topic::idl;
+use crate::topic::offer::TRANSFORMS;
 use shoal_client::Tap;
 use shoal_rmw::{Node, Subscription};
 use std::collections::BTreeMap;
@@ -120,6 +121,12 @@ impl Intake {
     /// Whether the bag would lack nothing without this topic.
     pub(super) fn is_unused(&self, key: &Key, output: &Output) -> bool {
         self.postponed.is_empty() && self.find(key).ok().is_none_or(|index| self.topics[index].is_unused(output))
+    }
+
+    /// Whether the open file has messages of this topic, which the next file would not repeat without a publisher.
+    pub(super) fn ends_with_file(&self, key: &Key, output: &Output) -> bool {
+        let is_in_file = |index: usize| output.bag.file_has_messages_of(self.topics[index].channel);
+        key.type_name != TRANSFORMS && self.find(key).is_ok_and(is_in_file)
     }
 
     /// Unsubscribes from an [unused](Self::is_unused) topic, and removes it from the bag.

@@ -52,6 +52,8 @@ pub(super) struct Output {
     initial_size: u64,
     /// How many messages of the open file are no reason to end it: the repeated ones, and the split events.
     pub(super) idle_messages: u64,
+    /// The open file of a black box has messages of a topic that has had no publisher for the whole span.
+    pub(super) has_ended_topic: bool,
     /// When the open file got its first new message.
     first_message: Option<Duration>,
     /// The time of the episode's newest message, by the clock that measures the duration of files.
@@ -89,6 +91,7 @@ impl Output {
             max_duration,
             initial_size: 0,
             idle_messages: 0,
+            has_ended_topic: false,
             first_message: None,
             newest_message: None,
             snapshots: options.snapshots.map(|limits| SnapshotBuffer::new(limits, options.uses_sim_time)),
@@ -147,6 +150,7 @@ impl Output {
         let path = self.bag.begin_file(latched)?;
         self.initial_size = self.bag.size_of_file();
         self.idle_messages = latched.len() as u64;
+        self.has_ended_topic = false;
         self.first_message = None;
         Ok(path)
     }
@@ -196,7 +200,8 @@ impl Output {
         // file until the new messages outweigh that. More copies of a large map would also push out recent messages.
         let overhead = self.initial_size + self.bag.cost_of_descriptions();
         let is_mostly_repeated = self.bag.is_always_complete && overhead > SMALL_OVERHEAD + (size - self.initial_size);
-        is_at_limit || is_large || (is_old && !is_mostly_repeated)
+        // Topics that come and go add to the overhead faster than to the messages, and would keep the file for ever.
+        is_at_limit || is_large || (is_old && (!is_mostly_repeated || self.has_ended_topic))
     }
 
     /// Writes the messages to the file, or keeps them for a snapshot.

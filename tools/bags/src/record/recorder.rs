@@ -282,7 +282,7 @@ impl Recorder {
     /// Call this right after a scan. A publisher that the scan has missed then has no message in the bag yet, and the
     /// next scan subscribes to it again.
     fn forget_ended_topics(&mut self) {
-        let unused = self.discovery.ended().filter(|key| self.intake.is_unused(key, &self.output));
+        let unused = self.discovery.gone().filter(|key| self.intake.is_unused(key, &self.output));
         let unused: Vec<_> = unused.cloned().collect();
         for key in &unused {
             self.intake.remove(key, &mut self.output);
@@ -370,9 +370,10 @@ impl Recorder {
         }
         self.reported = Instant::now();
         self.check_domain()?;
-        if self.discovery.ended().any(|key| self.intake.is_unused(key, &self.output)) {
+        if self.discovery.gone().any(|key| self.intake.is_unused(key, &self.output)) {
             self.discovery.is_due = true;
         }
+        self.output.has_ended_topic = self.discovery.ended().any(|key| self.intake.ends_with_file(key, &self.output));
         if let Some(black_box) = &mut self.black_box {
             black_box.warn_of_hangs(&self.context, on_event);
             self.output.update_black_box(on_event)?;

@@ -15,8 +15,10 @@ pub(super) struct SeenTopics {
 
 struct Known {
     is_recorded: bool,
-    /// The first of the latest scans that have not found the topic.
+    /// The first of the latest scans that have found no running publisher.
     absent_since: Option<Instant>,
+    /// The last scan has found a publisher. That may be an ended one whose process has not freed its slot yet.
+    is_found: bool,
 }
 
 impl SeenTopics {
@@ -26,21 +28,28 @@ impl SeenTopics {
     }
 
     pub(super) fn insert(&mut self, key: Key, is_recorded: bool) {
-        self.known.insert(key, Known { is_recorded, absent_since: None });
+        self.known.insert(key, Known { is_recorded, absent_since: None, is_found: true });
     }
 
-    /// Notes which topics a scan has found.
-    pub(super) fn note_scan(&mut self, is_found: impl Fn(&Key) -> bool) {
+    /// Notes which topics a scan has found, and which of them have a running publisher.
+    pub(super) fn note_scan(&mut self, is_found: impl Fn(&Key) -> bool, is_running: impl Fn(&Key) -> bool) {
         let now = Instant::now();
         for (key, known) in &mut self.known {
-            known.absent_since = if is_found(key) { None } else { known.absent_since.or(Some(now)) };
+            known.is_found = is_found(key);
+            known.absent_since =
+                if known.is_found && is_running(key) { None } else { known.absent_since.or(Some(now)) };
         }
     }
 
-    /// The topics that have had no publisher for this long, as of the last scan.
+    /// The topics that have had no running publisher for this long, as of the last scan.
     pub(super) fn absent_for(&self, time: Duration) -> impl Iterator<Item = &Key> {
         let is_absent = move |known: &Known| known.absent_since.is_some_and(|since| since.elapsed() >= time);
         self.known.iter().filter(move |(_, known)| is_absent(known)).map(|(key, _)| key)
+    }
+
+    /// Whether the last scan has found a publisher of this topic, if only an ended one.
+    pub(super) fn is_found(&self, key: &Key) -> bool {
+        self.known.get(key).is_some_and(|known| known.is_found)
     }
 
     /// Makes topics count as new when they come again. They stay among the [`names`](Self::names) only if `notes`

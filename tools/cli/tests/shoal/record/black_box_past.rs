@@ -2,6 +2,7 @@
 
 use super::black_box::{entries, numbers_in, saved};
 use super::robot::{clock, latched, number, publish, Commanded, Number, Robot};
+use nix::sys::signal::Signal;
 use shoal_registry::Observer;
 use shoal_rmw::{Kind, Publisher, Qos, TypeHash, TypeInfo};
 use shoal_shm::segment::Access;
@@ -86,6 +87,36 @@ fn restarting_nodes_leave_nothing_once_the_span_has_passed() {
     let bag = scene.save();
     assert_eq!(numbers_in(&bag, "/past/run_3"), (40..50).collect::<Vec<_>>());
     scene.robot.says(&["validate", "--strict", bag.to_str().expect("a plain name")]);
+    scene.recorder.finish();
+}
+
+#[test]
+fn a_large_map_does_not_keep_the_messages_of_ended_topics() {
+    let mut scene = Scene::new();
+    let map = scene.robot.publisher("/map", latched(1));
+    map.publish(&Number(0, 4_000_000)).expect("publishing works");
+    // Saving begins a file with the map, which the other messages never outweigh.
+    scene.save();
+    // A publisher that ends before the recorder has read it keeps its slot in the registry.
+    scene.recorder.0.signal(Signal::SIGSTOP as i32);
+    publish(&scene.robot.publisher("/past", latched(1)), 0..1);
+    scene.recorder.0.signal(Signal::SIGCONT as i32);
+    let current = scene.robot.bag().join("current");
+    let mut second = 1;
+    let mut advance = |scene: &mut Scene| {
+        second += 10;
+        publish(&scene.time, second..second + 1);
+        publish(&scene.steady, 0..1);
+        scene.recorder.ask("join");
+    };
+    until("the end of the file", || {
+        // The messages of all these rounds together are far smaller than the map.
+        advance(&mut scene);
+        current.join("current_2.mcap").exists()
+    });
+    advance(&mut scene);
+    let bag = scene.save();
+    assert_eq!([numbers_in(&bag, "/past"), numbers_in(&bag, "/map")], [vec![], vec![0]]);
     scene.recorder.finish();
 }
 
