@@ -1,20 +1,24 @@
 """Writes, damages and reads the files of a bag, with stock libraries."""
 import collections
 import contextlib
+import io
 import json
 import random
 import sqlite3
 import struct
 import zlib
 from pathlib import Path
-from typing import NamedTuple
+from typing import Any, NamedTuple
 
 from combinations import payload
+from mcap.data_stream import ReadDataStream
+from mcap.opcode import Opcode
 from mcap.reader import make_reader
-from mcap.records import Channel, ChunkIndex, Metadata
+from mcap.records import Channel, Chunk, ChunkIndex, Metadata
 from mcap.records import Message as McapMessage
-from mcap.stream_reader import StreamReader
-from mcap.writer import CompressionType, Writer
+from mcap.stream_reader import MAGIC_SIZE, StreamReader, breakup_chunk
+from mcap.writer import CompressionType, IndexType, Writer
+from rosbags.rosbag2 import Reader
 
 from .plan import SECOND, Message, Plan, Topic
 
@@ -49,13 +53,16 @@ def contents(message: Message) -> bytes:
 def profiles(topic: Topic) -> str:
     seconds, nanoseconds = divmod(topic.lifespan, SECOND)
     return (f"- history: 1\n  depth: {topic.history or 10}\n  reliability: 1\n"
-            f"  durability: {1 if topic.history else 2}\n  lifespan:\n    sec: {seconds}\n    nsec: {nanoseconds}")
+            f"  durability: {1 if topic.history else 2}\n  lifespan:\n    sec: {seconds}\n    nsec: {nanoseconds}\n"
+            "  deadline: {sec: 0, nsec: 0}\n  liveliness: 1\n  liveliness_lease_duration: {sec: 0, nsec: 0}\n"
+            "  avoid_ros_namespace_conventions: false")
 
 
 def write_mcap(path: Path, plan: Plan, topics: list[Topic], messages: list[Message]) -> None:
     with path.open("wb") as file:
-        writer = Writer(file, 100_000, CompressionType[plan.storage.upper()], enable_crcs=plan.has_chunk_checksums,
-                        enable_data_crcs=not plan.has_chunk_checksums)
+        indexes = IndexType.CHUNK if plan.damage == "no message indexes" else IndexType.ALL
+        writer = Writer(file, 100_000, CompressionType[plan.storage.upper()], indexes,
+                        enable_crcs=plan.has_chunk_checksums, enable_data_crcs=not plan.has_chunk_checksums)
         writer.start("ros2")
         schema = writer.register_schema(TYPE, "ros2msg", b"")
         channels = {topic: writer.register_channel(topic.name, "cdr", schema, {"offered_qos_profiles": profiles(topic)})
@@ -96,6 +103,17 @@ def totals(messages: list[Message], factor: int = 1) -> dict[str, object]:
             "duration": {"nanoseconds": messages[-1].time - messages[0].time}, "message_count": factor * len(messages)}
 
 
+def rewrite(metadata: dict[str, Any], kind: str) -> None:
+    if kind == "no storage identifier":
+        metadata["storage_identifier"] = ""
+    elif kind == "no start time":
+        del metadata["starting_time"]
+    elif kind == "no topics":
+        metadata["topics_with_message_count"] = []
+    elif kind == "other folder":
+        metadata["relative_file_paths"] = [f"old/{name}" for name in metadata["relative_file_paths"]]
+
+
 def write(folder: Path, plan: Plan) -> Files:
     folder.mkdir()
     is_sqlite = plan.storage == "sqlite3"
@@ -113,7 +131,9 @@ def write(folder: Path, plan: Plan) -> Files:
                   for topic, count in counts.items()]
         metadata = {"version": 5, "storage_identifier": "sqlite3" if is_sqlite else "mcap", **totals(plan.messages),
                     "topics_with_message_count": topics, "relative_file_paths": [path.name for path in files],
+                    "compression_format": "", "compression_mode": "",
                     "files": [{"path": path.name, **totals(messages, factor)} for path, messages in files.items()]}
+        rewrite(metadata, plan.damage)
         (folder / "metadata.yaml").write_text(json.dumps({"rosbag2_bagfile_information": metadata}))
     return files
 
@@ -150,6 +170,31 @@ def read(path: Path) -> tuple[list[Found], int]:
             elif isinstance(record, Metadata) and record.name == "shoal":
                 repeated = int(record.metadata["repeated"])
     return found, repeated
+
+
+def read_bag(folder: Path) -> list[bytes]:
+    """The messages that `rosbags` finds through metadata.yaml and the indexes."""
+    with Reader(folder) as reader:
+        return [bytes(data) for _, _, data in reader.messages()]
+
+
+def count_with_checksum(path: Path) -> int:
+    """How many messages of an MCAP file, which may be truncated, are covered by a checksum."""
+    total = covered = 0
+    file = io.BytesIO(path.read_bytes()[MAGIC_SIZE:])
+    while len(head := file.read(9)) == 9:
+        opcode, length = struct.unpack("<BQ", head)
+        body = file.read(length)
+        if len(body) < length:
+            break
+        if opcode == Opcode.CHUNK:
+            chunk = Chunk.read(ReadDataStream(io.BytesIO(body)))
+            count = sum(isinstance(record, McapMessage) for record in breakup_chunk(chunk))
+            total += count
+            covered += count if chunk.uncompressed_crc else 0
+        elif opcode == Opcode.DATA_END and any(body):
+            return total
+    return covered
 
 
 def chunks(path: Path) -> list[ChunkIndex]:

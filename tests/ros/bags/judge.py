@@ -2,13 +2,13 @@
 import collections
 import random
 import shutil
-import sys
-from collections.abc import Sequence
 from pathlib import Path
+
+from rosbags.rosbag2 import ReaderError
 
 from . import files
 from .files import Files, Found
-from .plan import BEGIN, LENGTH, SECOND, Message, Plan, Topic, played_from
+from .plan import BEGIN, LENGTH, REWRITES, SECOND, Message, Plan, Topic, played_from
 from .running import Ended, Playback, play_and_record, run
 
 #: `shoal` may read and write this multiple of its job.
@@ -126,7 +126,9 @@ class Judge:
     def judge(self) -> None:
         bag = files.write(self.bag, self.plan)
         if self.plan.damage:
-            special = {"fewer messages": self.judge_fewer_messages, "attachment": self.judge_attachment}
+            special = {"fewer messages": self.judge_fewer_messages, "attachment": self.judge_attachment,
+                       "only zeros": self.judge_only_zeros, "all missing": self.judge_all_missing,
+                       **dict.fromkeys(REWRITES, self.judge_rewritten)}
             special.get(self.plan.damage, self.judge_damaged)(bag)
             return
         self.judge_info(bag)
@@ -286,10 +288,52 @@ class Judge:
         self.judge_repair(path, bag[path], bag[path])
         self.check(not files.attachments(path), "the repair keeps an altered attachment")
 
-    def judge_repair(self, path: Path, messages: list[Message], spared: list[Message]) -> None:
-        is_short_copy = "short copy" in run("validate", path).text
+    def judge_only_zeros(self, bag: Files) -> None:
+        """A power cut has left the size of the last file, but none of its bytes."""
+        *closed, last = bag
+        last.write_bytes(bytes(last.stat().st_size))
+        self.check("`shoal repair`" in run("validate", self.bag).text, "validate has no advice on a file of zeros")
+        self.repair()
+        self.check_stock_reader([files.contents(message) for path in closed for message in bag[path]])
+
+    def judge_all_missing(self, bag: Files) -> None:
+        for path in bag:
+            path.unlink()
+        for command in "info", "play", "tail", "validate", "repair":
+            said = run(command, self.bag)
+            self.check(said.status == 2 and next(iter(bag)).name in said.text, f"{command} names no file: {said.text}")
+
+    def judge_rewritten(self, bag: Files) -> None:
+        validated = run("validate", "--strict", self.bag)
+        self.check(validated.status == 0 and "`shoal repair`" in validated.text, f"no advice: {validated.text[-500:]}")
+        self.repair()
+        self.check_stock_reader([files.contents(message) for message in self.plan.messages])
+        self.check("`shoal repair`" not in run("validate", self.bag).text, "the bag needs another repair")
+        self.judge_info(bag)
+
+    def repair(self) -> Ended:
         repaired = run("repair", self.bag)
         self.check(repaired.status == 0, f"the repair fails: {repaired.text}")
+        return repaired
+
+    def check_stock_reader(self, expected: list[bytes]) -> None:
+        try:
+            found = files.read_bag(self.bag)
+        except ReaderError as error:
+            self.wrong.append(f"rosbags refuses the repaired bag: {error}")
+        else:
+            self.check(sorted(found) == sorted(expected), f"rosbags reads {len(found)} of {len(expected)} messages")
+
+    def judge_repair(self, path: Path, messages: list[Message], spared: list[Message]) -> None:
+        is_short_copy = "short copy" in run("validate", path).text
+        checked = len(messages) if self.plan.has_chunk_checksums else 0
+        if self.plan.damage == "cut":
+            checked = files.count_with_checksum(path)
+        repaired = self.repair()
+        if "no metadata.yaml is written" not in repaired.text:
+            self.check_stock_reader([found.data for file in self.bag.glob("*.mcap") for found in files.read(file)[0]])
+        if path.exists():
+            self.check(files.count_with_checksum(path) <= checked, "the repair gives unchecked messages a checksum")
         kept = [self.original_of(found) for found in files.read(path)[0]] if path.exists() else []
         self.check(set(spared) <= set(kept), f"the repair loses {len(set(spared) - set(kept))} undamaged messages")
         if kept == messages:
@@ -304,6 +348,8 @@ class Judge:
         if None in kept or is_short_copy or self.plan.damage in ("zeros", "bit"):
             alone = path.rename(self.folder / "alone.mcap")
             self.check("is incomplete" in run("info", alone).text, "the repaired file passes as complete")
+            statuses = run("validate", alone).status, run("validate", "--strict", alone).status
+            self.check(statuses == (0, 1), f"without and with --strict, a marked file has the statuses {statuses}")
 
 
 def owed_around(absence: tuple[int, int], played: list[Message], published: dict[int, int],

@@ -10,6 +10,9 @@ MILLISECOND = 1_000_000
 BEGIN = 1_700_000_000 * SECOND
 LENGTH = 10 * SECOND
 
+#: How other tools have rewritten bags, so that stock readers refuse them or find no messages. No message is damaged.
+REWRITES = ["no storage identifier", "no start time", "no topics", "other folder", "no message indexes"]
+
 
 class Topic(NamedTuple):
     name: str
@@ -85,9 +88,10 @@ def draw_plan(draw: random.Random) -> Plan:
     has_metadata = draw.random() < (0.6 if file_count == 1 else 0.9)
     damages = ["cut"]
     if file_count > 1 and has_metadata:
-        damages.append("missing")
+        damages += ["missing", "only zeros"]
     if has_metadata:
-        damages.append("fewer messages")
+        rewrites = [kind for kind in REWRITES if storage != "sqlite3" or kind != "no message indexes"]
+        damages += ["fewer messages", draw.choice(["all missing", *rewrites])]
     if storage != "sqlite3":
         # SQLite has no checksums, so no program can notice these.
         damages += ["zeros", "zeros at the end", "bit", "attachment"]

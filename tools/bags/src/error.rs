@@ -49,6 +49,14 @@ pub enum Error {
         /// The folder.
         path: PathBuf,
     },
+    /// A folder has `metadata.yaml`, but no recording.
+    #[error(
+        "{} is missing, as is any other file that metadata.yaml lists; copy or download the whole bag", path.display()
+    )]
+    Missing {
+        /// The first listed file.
+        path: PathBuf,
+    },
     /// A folder has bags, but is not one itself.
     #[error("{} is not a bag, but has bags; name one, such as {examples}", path.display())]
     Bags {
@@ -146,6 +154,14 @@ pub enum Error {
     /// The topic cannot get a channel.
     #[error("a bag has room for 65,535 topics; record the others to a second bag")]
     TooManyTopics,
+    /// The recorder would wait for ever for a publisher of this name.
+    #[error("'{name}' has {} characters, but no topic can have more than {limit}; correct the name", name.len())]
+    LongName {
+        /// The name in its full form.
+        name: String,
+        /// The most characters of a name.
+        limit: usize,
+    },
     /// The files of the domain were removed during a recording.
     #[error(
         "the files of the domain were removed during the recording, so the bag lacks the nodes that started afterwards"

@@ -12,6 +12,7 @@ use crate::read::gaps;
 use crate::read::listing::Listing;
 use crate::read::metadata::Metadata;
 use crate::record::report::Losses;
+use crate::repair::stock;
 use crate::topic::name::full_topic;
 use shoal_message::msg::full_type_name;
 use std::collections::BTreeSet;
@@ -186,14 +187,20 @@ fn add_files(info: &mut Info, files: &[PathBuf], bag: &Bag) -> Result<()> {
 pub fn remarks(path: &Path, contents: &[Contents]) -> Result<Vec<String>> {
     let mut bag = Bag::find(path)?;
     let unlisted = std::mem::take(&mut bag.unlisted);
+    let listed: Vec<_> = contents.iter().filter(|file| !unlisted.contains(&file.path)).cloned().collect();
     let mut edits = BTreeSet::new();
-    for channel in contents.iter().filter(|file| !unlisted.contains(&file.path)).flat_map(|file| &file.channels) {
+    for channel in listed.iter().flat_map(|file| &file.channels) {
         let edit = bag.listing.edit(channel);
         let name = &channel.name;
         edits.extend(edit.warning);
         edits.extend(edit.type_name.map(|listed| format!("{name} has the type {listed} in metadata.yaml")));
         edits.extend(edit.encoding.map(|listed| format!("{name} has the format {listed} in metadata.yaml")));
         edits.extend(edit.profiles.map(|_| format!("{name} has another QoS in metadata.yaml")));
+    }
+    if !stock::accepts(&bag, &listed) {
+        edits.insert(
+            "metadata.yaml has missing or wrong entries that other programs need; `shoal repair` corrects it".into(),
+        );
     }
     Ok(edits.into_iter().chain(gaps::of_bags(&[bag], |_| true)).collect())
 }

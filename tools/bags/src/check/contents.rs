@@ -34,6 +34,10 @@ pub struct Contents {
     pub fault_count: u64,
     /// Whether messages were found that have no checksum, so that a change of their bytes is no fault.
     pub lacks_checksums: bool,
+    /// Whether chunks were found that have no message indexes. Some readers skip such chunks.
+    pub lacks_indexes: bool,
+    /// Why a repair has marked the file as incomplete.
+    pub repair_mark: Option<String>,
 }
 
 /// A topic of a file, with the number of its readable messages.
@@ -102,6 +106,11 @@ impl Contents {
         self.ending == Ending::Closed && self.fault_count == 0
     }
 
+    /// Whether a repair would rewrite the file.
+    pub(crate) fn needs_repair(&self) -> bool {
+        !self.is_whole() || self.lacks_indexes
+    }
+
     /// The contents of a closed MCAP file without faults, taken from its index.
     pub(crate) fn of_index(path: &Path, bytes: u64, index: &Index) -> Contents {
         let topics = index.channels.values().map(|channel| {
@@ -120,6 +129,8 @@ impl Contents {
             faults: Vec::new(),
             fault_count: 0,
             lacks_checksums: false,
+            lacks_indexes: false,
+            repair_mark: None,
         }
     }
 
@@ -130,7 +141,8 @@ impl Contents {
             at => Ending::Open { at: at.unwrap_or(scan.length) },
         };
         let lacks_checksums = scan.unchecked_end.is_some();
-        Contents { ending, lacks_checksums, ..Contents::of_index(path, scan.length, &scan.index) }.with(scan.faults)
+        let indexed = Contents::of_index(path, scan.length, &scan.index);
+        Contents { ending, lacks_checksums, lacks_indexes: scan.lacks_indexes, ..indexed }.with(scan.faults)
     }
 
     /// Replaces the list of faults.

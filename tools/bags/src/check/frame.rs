@@ -154,7 +154,8 @@ pub(crate) fn find(file: &File, mut at: u64, length: u64) -> Result<u64> {
     Ok(length)
 }
 
-fn is_zero(file: &File, mut at: u64, length: u64) -> Result<bool> {
+/// Whether all bytes from `at` up to `length` are zero.
+pub(crate) fn is_zero(file: &File, mut at: u64, length: u64) -> Result<bool> {
     let mut buffer = vec![0; PIECE];
     while at < length {
         let size = buffer.len().min((length - at) as usize);

@@ -23,6 +23,7 @@ pub(crate) mod summary;
 use crate::error::{at, Error, Result};
 use crate::file::format::{self, Storage};
 use crate::file::lock;
+use crate::read::notes::repair_mark;
 use contents::Contents;
 use scan::Scan;
 use std::fs::File;
@@ -33,7 +34,8 @@ use std::path::Path;
 /// # Errors
 /// The file cannot be read, or is not an MCAP file, an SQLite bag or a journal.
 pub fn validate(path: &Path) -> Result<Contents> {
-    read(path, true)
+    let contents = read(path, true)?;
+    Ok(Contents { repair_mark: repair_mark(path), ..contents })
 }
 
 /// The contents of a file, from its index if it has one. Reading only the index finds no faults.

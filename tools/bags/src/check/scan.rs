@@ -12,7 +12,7 @@ use super::summary;
 use crate::file::fields::{self, MESSAGE_FIELDS, PRIVATE};
 use crate::file::frame::{chunk_header, Frame};
 use crate::file::index::Index;
-use crate::file::items::{Item, Items};
+use crate::file::items::{Item, Items, MAX_KEPT_BYTES};
 use crate::file::records::HEAD;
 use mcap::records::{op, ChunkHeader, ChunkIndex, Header, MessageHeader, Record};
 use std::collections::{BTreeMap, VecDeque};
@@ -21,12 +21,17 @@ use std::io::{Error, ErrorKind, Result};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 
+/// The kind of the error for messages that are intact, but too large for the readers. Such a file is refused, because a
+/// repair would leave out whatever counts as damage.
+const TOO_LARGE: ErrorKind = ErrorKind::Unsupported;
+
 /// A section of a file, classified by how a repair treats it.
 pub(crate) enum Section {
     /// An undamaged chunk with correct message indexes.
     Chunk { index: ChunkIndex, tally: Tally },
     /// Messages without a usable index: those of a chunk, which may be truncated, or one message outside of chunks.
-    Messages { compression: String, data: Range<u64> },
+    /// `is_checked`: a checksum has shown that their bytes are unchanged.
+    Messages { compression: String, data: Range<u64>, is_checked: bool },
     /// An attachment or metadata.
     Extra(Frame, Extra),
     /// An application-specific record, which a repair copies unchanged.
@@ -61,6 +66,8 @@ pub(crate) struct Scan<'a> {
     parts: VecDeque<Section>,
     /// The end of the last record with messages that have no checksum.
     pub(crate) unchecked_end: Option<u64>,
+    /// A chunk has messages, but its writer has added no message indexes.
+    pub(crate) lacks_indexes: bool,
     pub(crate) faults: Faults,
     /// Whether the file has its closing part.
     pub(crate) is_closed: bool,
@@ -80,6 +87,7 @@ impl<'a> Scan<'a> {
             chunk: None,
             parts: VecDeque::new(),
             unchecked_end: None,
+            lacks_indexes: false,
             faults: Faults::default(),
             is_closed: false,
             end: None,
@@ -214,6 +222,7 @@ impl<'a> Scan<'a> {
         let trouble = match self.read_messages(&header, data.end, &mut tally) {
             Ok((0, Ok(()))) => is_wrong.then_some(ChunkFault::WrongLength),
             Ok((unknown, Ok(()))) => Some(ChunkFault::UnknownTopics(unknown)),
+            Err(error) if error.kind() == TOO_LARGE => return Err(error),
             Ok((_, Err(error))) | Err(error) => Some(ChunkFault::Corrupted(error.to_string())),
         };
         if header.uncompressed_crc == 0 {
@@ -230,6 +239,10 @@ impl<'a> Scan<'a> {
         let mut items = Items::new(&header.compression, self.source.until(end), 0)?;
         let mut unknown = 0;
         while let Some(item) = items.next(|_| false)? {
+            if let Item::Message(_, at, _) = item {
+                // The player reads a long chunk message by message, unless the chunk is compressed.
+                check_size(items.position() - if header.compression.is_empty() { at } else { 0 })?;
+            }
             match item {
                 Item::Message(message, at, _) if self.index.channels.contains_key(&message.channel_id) => {
                     tally.add(&message, at);
@@ -278,15 +291,16 @@ impl<'a> Scan<'a> {
             self.parts.push_back(Section::Chunk { index, tally });
             return;
         }
-        self.parts.push_back(Section::Messages { compression: header.compression, data });
+        let is_checked = header.uncompressed_crc != 0;
+        self.parts.push_back(Section::Messages { compression: header.compression, data, is_checked });
         match trouble {
             Some(ChunkFault::UnknownTopics(count)) => {
                 self.faults.add(start, format!("no topic is known for {count} messages of the chunk"));
                 self.parts.push_back(Section::Damaged(start..end));
             }
             Some(_) => self.faults.add(start, "the chunk can be read, but the length of its messages is wrong"),
-            // Some writers write no indexes.
-            None if is_cut || offsets.is_empty() => {}
+            None if is_cut => {}
+            None if offsets.is_empty() => self.lacks_indexes = true,
             None => self.faults.add(start, "the indexes of the chunk do not fit its messages"),
         }
     }
@@ -297,12 +311,17 @@ impl<'a> Scan<'a> {
         self.source.skip_to(data)?;
         let mut tally = Tally::default();
         match self.read_messages(&header, self.length, &mut tally) {
+            Err(error) if error.kind() == TOO_LARGE => return Err(error),
             Err(error) if error.kind() != ErrorKind::UnexpectedEof => {
                 self.damaged(start..self.length, &format!("the last chunk is damaged: {error}"));
             }
             _ => {
                 self.count(&tally);
-                self.parts.push_back(Section::Messages { compression: header.compression, data: data..self.length });
+                if tally.times.is_some() {
+                    self.unchecked_end = Some(self.length);
+                }
+                let (compression, data) = (header.compression, data..self.length);
+                self.parts.push_back(Section::Messages { compression, data, is_checked: false });
             }
         }
         Ok(())
@@ -316,6 +335,7 @@ impl<'a> Scan<'a> {
 
     /// Reads a message that is stored outside of any chunk.
     fn read_message(&mut self, frame: &Frame) -> Result<()> {
+        check_size(frame.length())?;
         let mut fields = [0; MESSAGE_FIELDS as usize];
         self.file.read_exact_at(&mut fields, frame.body())?;
         let header = fields::message_header(&mut &fields[..]).ok();
@@ -328,7 +348,8 @@ impl<'a> Scan<'a> {
         tally.add(&header, 0);
         self.unchecked_end = Some(frame.end);
         self.count(&tally);
-        self.parts.push_back(Section::Messages { compression: String::new(), data: frame.start..frame.end });
+        let (compression, data) = (String::new(), frame.start..frame.end);
+        self.parts.push_back(Section::Messages { compression, data, is_checked: false });
         Ok(())
     }
 
@@ -359,4 +380,15 @@ impl<'a> Scan<'a> {
         }
         Ok(())
     }
+}
+
+fn check_size(bytes: u64) -> Result<()> {
+    if bytes <= MAX_KEPT_BYTES {
+        return Ok(());
+    }
+    let text = format!(
+        "it has a message or a compressed chunk of at least {bytes} bytes, and shoal reads none of more than 1 GB; \
+         use `ros2 bag` for this file"
+    );
+    Err(Error::new(TOO_LARGE, text))
 }

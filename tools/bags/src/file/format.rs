@@ -1,6 +1,7 @@
 //! Detects the format of a file from its first bytes.
 
 use super::packed::{self, Packing};
+use crate::check::frame::is_zero;
 use crate::error::{at, Error, Result};
 use std::fs::File;
 use std::io::{ErrorKind, Read};
@@ -64,6 +65,9 @@ pub(crate) fn of(path: &Path, file: &File) -> Result<(Storage, Option<Packing>)>
         begin if begin == SQLITE => return Ok((Storage::Sqlite, packing)),
         begin if begin.starts_with(b"SHOALJNL") && packing.is_none() => return Ok((Storage::Journal, None)),
         [] => "empty, so it is not an MCAP file",
+        _ if is_blank(file) => {
+            "not an MCAP file: it has only zeros, as after a power cut; `shoal repair` of its folder leaves it out"
+        }
         begin if begin.starts_with(b"#ROSBAG") => {
             "a bag of ROS 1; make an MCAP bag of it with the PyPI package rosbags: \
              rosbags-convert --src OLD.bag --dst NEW_FOLDER --dst-storage mcap --dst-typestore ros2_jazzy (or your \
@@ -75,6 +79,11 @@ pub(crate) fn of(path: &Path, file: &File) -> Result<(Storage, Option<Packing>)>
         _ => "not an MCAP file: it does not begin with the MCAP magic bytes",
     };
     Err(Error::Foreign { path: path.to_owned(), what })
+}
+
+/// Whether a file has no bytes other than zeros.
+pub(crate) fn is_blank(file: &File) -> bool {
+    file.metadata().and_then(|found| is_zero(file, 0, found.len())).unwrap_or(false)
 }
 
 /// The error for a file in which no MCAP header was found.

@@ -82,6 +82,11 @@ impl<'a> Items<'a> {
         }
     }
 
+    /// The offset in the chunk at which the last record ends.
+    pub(crate) fn position(&self) -> u64 {
+        self.at
+    }
+
     /// Checks the size and the checksum of a chunk whose records were all read.
     pub(crate) fn confirm(self, header: &ChunkHeader) -> Result<()> {
         let found = self.from.into_inner();

@@ -172,6 +172,11 @@ impl McapWriter {
 
     /// Writes a chunk whose channels the file already describes. If writing fails, the file is unchanged.
     pub(crate) fn write(&mut self, chunk: &mut Chunk) -> Result<()> {
+        self.write_chunk(chunk, true)
+    }
+
+    /// Like [`write`](Self::write). MCAP's value for a missing checksum is 0.
+    pub(crate) fn write_chunk(&mut self, chunk: &mut Chunk, has_checksum: bool) -> Result<()> {
         if chunk.is_empty() {
             return Ok(());
         }
@@ -189,7 +194,7 @@ impl McapWriter {
             message_start_time: first,
             message_end_time: last,
             uncompressed_size: chunk.size() as u64,
-            uncompressed_crc: crc.finalize(),
+            uncompressed_crc: if has_checksum { crc.finalize() } else { 0 },
             compression: name.into(),
             compressed_size,
         };
@@ -256,8 +261,14 @@ impl McapWriter {
     }
 
     /// Writes the summary and the footer, which closes the file.
-    pub(crate) fn finish(mut self) -> Result<Written> {
-        let closing = self.index.closing(self.end, self.crc.clone().finalize()).map_err(at("write", &self.path))?;
+    pub(crate) fn finish(self) -> Result<Written> {
+        self.close(true)
+    }
+
+    /// Like [`finish`](Self::finish). The checksum of the data section covers all messages.
+    pub(crate) fn close(mut self, has_data_checksum: bool) -> Result<Written> {
+        let crc = if has_data_checksum { self.crc.clone().finalize() } else { 0 };
+        let closing = self.index.closing(self.end, crc).map_err(at("write", &self.path))?;
         let written = match self.open_end.take() {
             Some(open_end) => open_end.close(&self.file, &self.index, &closing),
             None => self.write_at_end(&[&closing]),

@@ -38,6 +38,14 @@ pub enum PlayError {
         /// The topics that the bag has.
         found: String,
     },
+    /// The publishers would not fit into a domain.
+    #[error("{count} topics are selected, but a domain has room for {limit}; select fewer with --topics or --regex")]
+    TooManyTopics {
+        /// How many topics are selected.
+        count: usize,
+        /// The most topics that are played.
+        limit: usize,
+    },
     /// The start offset is after the end of the bag.
     #[error("the bag is {length:.1} s long; give a smaller --start-offset than {offset:.1}")]
     TooLate {

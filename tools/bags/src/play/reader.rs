@@ -20,6 +20,9 @@ use std::collections::HashSet;
 /// The most damage reports that the user sees. Further ones are only counted.
 const MAX_DAMAGE_REPORTS: usize = 10;
 
+/// A domain has room for 65,536 nodes and endpoints. The rest is for the player's services, and for subscriptions.
+const MAX_TOPICS: usize = 65_000;
+
 /// A step back of more than this many nanoseconds begins another episode. Files of one episode may overlap a little.
 const MAX_OVERLAP_NS: u64 = 50_000_000;
 
@@ -86,6 +89,9 @@ impl Prefetcher {
                 None => PlayError::Empty { path },
             });
         };
+        if merge.topics.list.len() > MAX_TOPICS {
+            return Err(PlayError::TooManyTopics { count: merge.topics.list.len(), limit: MAX_TOPICS });
+        }
         if merge.is_described {
             checks::has_topics(&merge.topics, options)?;
         }

@@ -71,7 +71,10 @@ impl Bag {
         }
         if !listed.iter().any(|file| file.exists()) {
             bag.deviations.push(format!("{name} is ignored, because none of the files that it lists exists"));
-            return Ok(Bag { tracks: loose(path, there)?, ..bag });
+            return match (loose(path, there), listed.first()) {
+                (Err(Error::Empty { .. }), Some(first)) => Err(Error::Missing { path: first.clone() }),
+                (tracks, _) => Ok(Bag { tracks: tracks?, ..bag }),
+            };
         }
         let later = later_files(path, &metadata, &listed);
         if let Some(last) = later.last().filter(|last| state_of(last) == State::Closed) {
@@ -215,8 +218,9 @@ pub fn files(bag: &Path) -> Result<Files> {
     Ok(Files { present: bag.present(), missing: bag.missing(), unlisted: bag.unlisted, listing: bag.listing })
 }
 
-pub(crate) fn is_empty(file: &Path) -> bool {
-    file.metadata().is_ok_and(|found| found.len() == 0)
+/// Whether a file has no bytes or only zeros, as after a power cut.
+pub(crate) fn is_empty(path: &Path) -> bool {
+    path.is_file() && File::open(path).is_ok_and(|file| format::is_blank(&file))
 }
 
 /// The `metadata.yaml` next to a file of `shoal record`, if it describes the same recording.

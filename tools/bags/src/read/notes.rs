@@ -7,7 +7,7 @@ use super::numbered::{leading_entry, recording_of};
 use crate::record::report::{Losses, INCOMPLETE};
 use crate::topic::yaml::Node;
 use std::collections::BTreeMap;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 pub(crate) const KEY: &str = "custom_data";
 
@@ -29,9 +29,14 @@ pub(crate) fn of_files<'a>(files: impl IntoIterator<Item = &'a PathBuf>) -> Node
     notes
 }
 
+/// The reasons with which a repair has marked a file.
+pub(crate) fn repair_mark(file: &Path) -> Option<String> {
+    leading_entry(file, REPAIR_RECORD, INCOMPLETE)
+}
+
 /// Adds the reasons with which repairs have marked these files.
 pub(super) fn add_repairs<'a>(notes: &mut Node, files: impl Iterator<Item = &'a PathBuf>) {
-    for reason in files.filter_map(|file| leading_entry(file, REPAIR_RECORD, INCOMPLETE)) {
+    for reason in files.filter_map(|file| repair_mark(file)) {
         add_reasons(notes, reason.split_terminator("; "));
     }
 }

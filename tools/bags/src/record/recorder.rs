@@ -33,6 +33,9 @@ const REPORT: Duration = Duration::from_secs(1);
 /// The least time between two counts of the losses. Each new count replaces `metadata.yaml`.
 const LOSS_PERIOD: Duration = Duration::from_millis(100);
 
+/// The longest name that a publisher can have (`RMW_TOPIC_MAX_NAME_LENGTH`).
+const MAX_NAME_LENGTH: usize = 247;
+
 /// A sentence about the topics that have sent nothing to a passive recorder.
 fn unheard_topics(options: &RecordOptions, output: &Output) -> Option<String> {
     let silent = output.bag.topics_without_messages().filter(|name| options.is_passive_for(name));
@@ -67,8 +70,12 @@ impl Recorder {
     /// Joins the domain as a node, and creates the bag's folder.
     ///
     /// # Errors
-    /// The domain cannot be joined, the folder cannot be created or is not empty, or the disk of a black box is full.
+    /// A topic's name is too long, the domain cannot be joined, the folder cannot be created or is not empty, or the
+    /// disk of a black box is full.
     pub fn new(mut options: RecordOptions) -> Result<Recorder> {
+        if let Some(name) = options.topics.names().find(|name| name.len() > MAX_NAME_LENGTH) {
+            return Err(Error::LongName { name: name.clone(), limit: MAX_NAME_LENGTH });
+        }
         let context = Context::new(ContextOptions {
             domain_id: options.domain_id,
             enclave: "/".into(),

@@ -5,6 +5,7 @@
 
 use super::description;
 use super::file::{repair, Repaired};
+use super::stock;
 use crate::check::contents::{Contents, Ending};
 use crate::check::{summarize, validate};
 use crate::error::{at, Error, Result};
@@ -24,7 +25,7 @@ pub enum RepairEvent {
     Whole(PathBuf),
     /// This file was repaired.
     Repaired(PathBuf, Box<Repaired>),
-    /// This file is missing or empty, so it was removed from `metadata.yaml`.
+    /// This file is missing or has no data, so it was removed from `metadata.yaml`.
     LeftOut(PathBuf),
     /// The files lack messages that the recorder has written. The text says so.
     ShortCopy(String),
@@ -32,6 +33,10 @@ pub enum RepairEvent {
     Incomplete(String),
     /// The files of this folder overlap in time, so they are not one recording and get no `metadata.yaml`.
     Loose(PathBuf),
+    /// The files of this folder differ in their format or compression, or have one that rosbag2 lacks.
+    Mixed(PathBuf),
+    /// This file of a bag cannot be repaired, so `metadata.yaml` stays as it is.
+    Obstacle(PathBuf),
     /// A bag of `shoal record` had no `metadata.yaml`, and its last file is not closed or is from an older release. So
     /// the recorder's last counts of lost messages may be missing.
     LossesUnknown,
@@ -54,16 +59,23 @@ pub fn repair_bag(path: &Path, tell: &mut dyn FnMut(RepairEvent)) -> Result<()> 
         Err(Error::Description { path, .. }) => Bag::in_folder(folder_of(&path), None)?,
         found => found?,
     };
-    let (mut checked, mut failure) = (Vec::new(), None);
+    let (mut checked, mut failure, mut obstacles) = (Vec::new(), None, Vec::new());
     for file in bag.present().iter().filter(|file| bag.folder.is_none() || !is_empty(file)) {
         match check(file, &bag) {
             Ok(contents) => checked.push(contents),
-            Err(error) => failure = failure.or(Some(error)),
+            Err(error) => {
+                if !matches!(error, Error::Growing { .. } | Error::Outside { .. }) {
+                    obstacles.push(RepairEvent::Obstacle(file.clone()));
+                }
+                failure = failure.or(Some(error));
+            }
         }
     }
     if checked.is_empty() {
-        return Err(failure.unwrap_or(Error::Empty { path: path.to_owned() }));
+        let what = "a bag whose files are all empty or have only zeros, so nothing can be repaired";
+        return Err(failure.unwrap_or(Error::Foreign { path: path.to_owned(), what }));
     }
+    obstacles.into_iter().for_each(&mut *tell);
     let counts = &bag.listing.counts;
     let shortfall = counts.shortfall_of(checked.iter(), bag.files().count());
     for text in checked.iter().filter_map(|file| counts.short_copy_of(file)).chain(shortfall) {
@@ -78,10 +90,10 @@ pub fn repair_bag(path: &Path, tell: &mut dyn FnMut(RepairEvent)) -> Result<()> 
     for file in bag.unlisted.iter().filter(|file| file.extension().is_some_and(|end| end == "mcap")) {
         failure = failure.or(check(file, &bag).map(|contents| checked.push(contents)).err());
     }
-    for Contents { path, .. } in checked.iter().filter(|file| file.is_whole()) {
+    for Contents { path, .. } in checked.iter().filter(|file| !file.needs_repair()) {
         tell(RepairEvent::Whole(path.clone()));
     }
-    for file in checked.iter().filter(|file| !file.is_whole()) {
+    for file in checked.iter().filter(|file| file.needs_repair()) {
         let repaired = repair(&file.path, counts.short_copy_of(file).is_some())?;
         tell(RepairEvent::Repaired(file.path.clone(), Box::new(repaired)));
     }
@@ -99,7 +111,7 @@ fn check(path: &Path, bag: &Bag) -> Result<Contents> {
         require_inside(&real, bag)?;
     }
     let contents = validate(path)?;
-    if !contents.is_whole() {
+    if contents.needs_repair() {
         require_inside(&real, bag)?;
     }
     if contents.ending == Ending::Growing {
@@ -156,13 +168,16 @@ fn describe(bag: &Bag, checked: &[Contents], tell: &mut dyn FnMut(RepairEvent)) 
     let known = |file: &Path| checked.iter().find(|known| known.path.file_name() == file.file_name()).cloned();
     let mut files =
         files.iter().map(|file| known(file).map_or_else(|| summarize(file), Ok)).collect::<Result<Vec<_>>>()?;
+    if !stock::has_format(&files) {
+        tell(RepairEvent::Mixed(folder.clone()));
+    }
     // A running recorder updates `metadata.yaml` itself. Journals and folders of mixed formats have none.
     let is_other = |file: &Contents| file.storage == Storage::Journal || file.storage != files[0].storage;
     if files.iter().any(|file| file.ending == Ending::Growing || is_other(file)) {
         return Ok(None);
     }
     let is_recorded = files.iter().all(|file| is_own(&file.path));
-    let is_as_listed = left_out.is_empty() && bag.deviations.is_empty();
+    let is_as_listed = left_out.is_empty() && bag.deviations.is_empty() && stock::accepts(bag, &files);
     if is_as_listed && bag.metadata.as_ref().is_some_and(|metadata| is_right(metadata, &files, is_recorded)) {
         return Ok(None);
     }

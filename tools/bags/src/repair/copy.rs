@@ -38,7 +38,7 @@ impl<'a> RepairedCopy<'a> {
         while let Some(part) = scan.next().map_err(at("read", path))? {
             rewrite.add(part, &scan.index)?;
         }
-        rewrite.finish(&scan.index)?;
+        rewrite.finish(&scan.index, scan.unchecked_end.is_none())?;
         copy.file.sync_all().map_err(at("write", &copy.hidden))?;
         Ok(copy)
     }
@@ -48,7 +48,7 @@ impl<'a> RepairedCopy<'a> {
         let scan = Scan::read(&self.file).map_err(at("read", &self.hidden))?;
         let found = scan.map(|scan| Contents::of(self.path, scan, false));
         found
-            .filter(|after| after.is_whole() && after.topics == before.topics)
+            .filter(|after| !after.needs_repair() && after.topics == before.topics)
             .ok_or_else(|| Error::Unconfirmed { path: self.path.to_owned() })
     }
 

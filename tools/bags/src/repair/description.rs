@@ -1,6 +1,7 @@
 //! Updates `metadata.yaml` after a repair. Counts, times and the lists of files and topics change, and
-//! `custom_data` notes the damage. Other keys stay.
+//! `custom_data` notes the damage. Other keys stay, unless stock readers would refuse them.
 
+use super::stock;
 use crate::check::contents::{Contents, TopicContents};
 use crate::error::{at, Error, Result};
 use crate::file::description::Description;
@@ -19,13 +20,14 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// From this metadata version on, QoS profiles are a YAML list instead of a string.
-const PROFILES_AS_LIST: u32 = 9;
+pub(super) const PROFILES_AS_LIST: u32 = 9;
 
 /// The new text of `metadata.yaml` for `files`, which must not be empty. The text is parsed again to verify it.
 pub(super) fn text(folder: &Path, bag: &Bag, files: &[Contents], damage: &[String]) -> Result<String> {
     let mut root =
         bag.metadata.as_ref().map_or_else(|| fresh(files, bag.notes()), |before| Ok(before.0.root.clone()))?;
     let mut top = root.at(TOP).clone();
+    stock::correct(&mut top, folder, files)?;
     let messages = files.iter().map(Contents::messages).sum();
     set_totals(&mut top, files.iter().fold(None, |times, file| span(times, file.times)), messages);
     set_topics(&mut top, files, &bag.listing);
@@ -76,7 +78,7 @@ fn keep(path: &Path, text: &[u8]) -> Result<PathBuf> {
 
 /// New metadata with the storage, compression, custom data and ROS distribution that `files` show. It has no file
 /// names, topics or counts yet.
-fn fresh(files: &[Contents], noted: &Node) -> Result<Node> {
+pub(super) fn fresh(files: &[Contents], noted: &Node) -> Result<Node> {
     let empty = Description { topics: &[], files: &[], distribution: "", notes: &[] }.text();
     let mut top = yaml::parse(&empty).map_err(Error::Incomplete)?.root;
     let Some(first) = files.iter().find(|file| file.messages() > 0).or(files.first()) else { return Ok(top) };
@@ -134,7 +136,7 @@ fn numbered_profiles(channel: &TopicContents) -> Vec<Node> {
 }
 
 /// Whether an entry of `topics_with_message_count` has the name and the type of a channel.
-fn is_entry_of(entry: &Node, channel: &TopicContents) -> bool {
+pub(super) fn is_entry_of(entry: &Node, channel: &TopicContents) -> bool {
     let listed = entry.at("topic_metadata");
     full_topic(listed.at("name").text()) == full_topic(&channel.name)
         && full_type_name(listed.at("type").text()) == full_type_name(&channel.type_name)
@@ -163,25 +165,29 @@ fn set_topics(top: &mut Node, files: &[Contents], listing: &Listing) {
     for (entry, count) in entries.iter_mut().zip(counts) {
         entry.set("message_count", Node::number(count));
     }
-    let version = top.at("version").text().parse().unwrap_or(0);
+    let version = stock::version(top);
     entries.extend(unlisted.iter().map(|channel| new_topic(channel, version)));
     top.set("topics_with_message_count", Node::List(entries));
 }
 
-fn new_topic(topic: &TopicContents, version: u32) -> Node {
-    let numbered = numbered_profiles(topic);
-    let profiles = if version >= PROFILES_AS_LIST {
-        Node::List(yaml::parse(&topic.profiles).map(|found| found.root.items().to_vec()).unwrap_or_default())
+/// QoS profiles in the form of this metadata version.
+pub(super) fn profiles_for(text: &str, version: u32) -> Node {
+    let numbered = profile::with_numbers(&Node::Text(text.into()));
+    if version >= PROFILES_AS_LIST {
+        Node::List(yaml::parse(text).map(|found| found.root.items().to_vec()).unwrap_or_default())
     } else if numbered.is_empty() {
         Node::Text(String::new())
     } else {
         Node::Text(Node::List(numbered).document().trim_end().to_owned())
-    };
+    }
+}
+
+pub(super) fn new_topic(topic: &TopicContents, version: u32) -> Node {
     let described = Node::map([
         ("name", Node::Text(topic.name.clone())),
         ("type", Node::Text(topic.type_name.clone())),
         ("serialization_format", Node::Text(topic.encoding.clone())),
-        ("offered_qos_profiles", profiles),
+        ("offered_qos_profiles", profiles_for(&topic.profiles, version)),
         ("type_description_hash", Node::Text(topic.type_hash.clone())),
     ]);
     Node::map([("topic_metadata", described), ("message_count", Node::number(topic.messages))])
@@ -189,13 +195,13 @@ fn new_topic(topic: &TopicContents, version: u32) -> Node {
 
 /// Updates the lists of files. A file that is already listed keeps the spelling of its path.
 fn set_files(top: &mut Node, folder: &Path, files: &[Contents]) {
+    let version = stock::version(top);
     let key = |name: &Node| metadata::resolve(folder, name.text()).file_name().map(ToOwned::to_owned);
     let names: BTreeMap<_, _> = top.at("relative_file_paths").items().iter().map(|name| (key(name), name)).collect();
     let entries: BTreeMap<_, _> = top.at("files").items().iter().map(|entry| (key(entry.at("path")), entry)).collect();
     let described = files.iter().map(|file| {
         let own = file.path.file_name().map(ToOwned::to_owned);
-        let new = || Node::Text(own.clone().unwrap_or_default().to_string_lossy().into_owned());
-        let name = names.get(&own).map_or_else(new, |name| (*name).clone());
+        let name = names.get(&own).map_or_else(|| stock::name_of(&file.path, folder, version), |name| (*name).clone());
         let mut entry = entries.get(&own).map_or_else(|| Node::map([("path", name.clone())]), |entry| (*entry).clone());
         set_totals(&mut entry, file.times, file.messages());
         (name, entry)

@@ -21,7 +21,7 @@ pub struct Repaired {
     pub is_changed: bool,
 }
 
-/// Repairs and closes one MCAP file. [`repair_bag`](crate::repair_bag) also updates `metadata.yaml`.
+/// Repairs, indexes and closes one MCAP file. [`repair_bag`](crate::repair_bag) also updates `metadata.yaml`.
 ///
 /// Only an incomplete record at the end of the file is removed. Damaged chunks and other unreadable bytes stay in the
 /// file, in a record that readers skip. Such a file is marked as incomplete, and so is a short copy. The disk needs room
@@ -47,7 +47,7 @@ pub fn repair(path: &Path, is_short_copy: bool) -> Result<Repaired> {
     let scan = Scan::read(&old).map_err(at("read", path))?;
     let scan = scan.ok_or_else(|| format::error(path, &old))?;
     let before = Contents::of(path, scan, false);
-    if before.is_whole() {
+    if !before.needs_repair() {
         return Ok(Repaired { after: before.clone(), before, is_changed: false });
     }
     let mut damage = Vec::new();

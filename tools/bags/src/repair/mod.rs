@@ -8,5 +8,6 @@ mod copy;
 mod description;
 pub(crate) mod file;
 mod rewrite;
+pub(crate) mod stock;
 #[cfg(test)]
 mod tests;

@@ -1,4 +1,6 @@
 //! Writes the sections of a scanned file to the repaired copy.
+//!
+//! Messages get a checksum only if one has confirmed them in the old file.
 
 use crate::check::scan::Section;
 use crate::error::{at, Result};
@@ -33,6 +35,8 @@ pub(super) struct Rewrite<'a> {
     writer: McapWriter,
     /// Messages that are not written yet.
     chunk: Chunk,
+    /// A checksum has confirmed the messages in `chunk`.
+    is_checked: bool,
 }
 
 impl<'a> Rewrite<'a> {
@@ -41,7 +45,7 @@ impl<'a> Rewrite<'a> {
         let mut out = mcap::MAGIC.to_vec();
         push(&mut out, op::HEADER, header).map_err(at("write", path))?;
         writer.append(&out)?;
-        Ok(Rewrite { old, writer, chunk: Chunk::default() })
+        Ok(Rewrite { old, writer, chunk: Chunk::default(), is_checked: true })
     }
 
     /// Notes why the file is incomplete, which its new checksums no longer show. Call this before the first section.
@@ -52,7 +56,11 @@ impl<'a> Rewrite<'a> {
 
     /// Writes a section. `known` has the schemas and channels that the old file has up to that section.
     pub(super) fn add(&mut self, part: Section, known: &Index) -> Result<()> {
-        if let Section::Messages { compression, data } = part {
+        if let Section::Messages { compression, data, is_checked } = part {
+            if is_checked != self.is_checked {
+                self.flush()?;
+                self.is_checked = is_checked;
+            }
             return self.add_messages(&compression, data, known);
         }
         self.flush()?;
@@ -137,18 +145,19 @@ impl<'a> Rewrite<'a> {
     }
 
     fn flush(&mut self) -> Result<()> {
-        self.writer.write(&mut self.chunk)?;
+        self.writer.write_chunk(&mut self.chunk, self.is_checked)?;
         self.chunk.clear();
         Ok(())
     }
 
-    /// Writes the remaining messages, the summary and the footer.
-    pub(super) fn finish(mut self, known: &Index) -> Result<()> {
+    /// Writes the remaining messages, the summary and the footer. `are_all_checked`: checksums have confirmed all
+    /// messages of the old file.
+    pub(super) fn finish(mut self, known: &Index, are_all_checked: bool) -> Result<()> {
         self.flush()?;
         for channel in known.channels.keys() {
             self.writer.describe_as(known, *channel)?;
         }
-        self.writer.finish().map(drop)
+        self.writer.close(are_all_checked).map(drop)
     }
 }
 

@@ -130,6 +130,12 @@ impl Selection {
         (!(has_others || *all_topics || *all_services || *all_actions || matching.is_some())).then_some(&named.topics)
     }
 
+    /// The topics, services and actions that are selected by name.
+    pub(crate) fn names(&self) -> impl Iterator<Item = &String> {
+        let Names { topics, services, actions, .. } = &self.wanted.named;
+        topics.iter().chain(services).chain(actions)
+    }
+
     /// Whether a topic is selected.
     pub fn has(&self, topic: &str, type_name: &str) -> bool {
         let Wanted { named, excluded, .. } = &self.wanted;

@@ -24,12 +24,24 @@ fn text(event: &RepairEvent) -> String {
     let shown = |path: &Path| plain(&path.to_string_lossy()).into_owned();
     match event {
         RepairEvent::Whole(path) => format!("{} is whole; there is nothing to repair.\n", shown(path)),
-        RepairEvent::LeftOut(path) => format!("{} is missing or empty, so the bag does not list it.\n", shown(path)),
+        RepairEvent::LeftOut(path) => {
+            format!("{} is missing or has no data, so the bag does not list it.\n", shown(path))
+        }
         RepairEvent::ShortCopy(text) => format!("{}.\n", plain(text)),
         RepairEvent::Incomplete(text) => format!("It marks the bag as incomplete: {}.\n", plain(text)),
         RepairEvent::Loose(path) => {
             format!("The files in {} overlap in time, so no metadata.yaml is written.\n", shown(path))
         }
+        RepairEvent::Mixed(path) => format!(
+            "Other programs cannot read {} as one bag: its files need the same format, and all or none have to be \
+             compressed with zstd. Decompress the files, or move some to another folder.\n",
+            shown(path)
+        ),
+        RepairEvent::Obstacle(path) => format!(
+            "A file cannot be repaired, so metadata.yaml is not changed, and other programs may refuse the bag. To do \
+             without that file, move {} to another folder, and repair again.\n",
+            shown(path)
+        ),
         RepairEvent::LossesUnknown => {
             "It does not count the messages that were lost since the last file began.\n".into()
         }

@@ -11,7 +11,7 @@ use std::path::PathBuf;
 pub struct Options {
     /// The folder of a bag or a journal, or one file
     file: PathBuf,
-    /// Fail also if only the end of a file is missing
+    /// Fail also if only the end of a file is missing, or if a repair has marked a file as incomplete
     #[arg(long)]
     strict: bool,
     /// Print a line of JSON
@@ -59,7 +59,8 @@ pub fn run(options: &Options) -> Result<(), Problem> {
     }
     errors.into_iter().next().map_or(Ok(()), Err)?;
     let is_wrong = |contents: &&Contents| {
-        contents.fault_count > 0 || bag.short_copy(contents).is_some() || options.strict && !contents.is_whole()
+        let is_incomplete = !contents.is_whole() || contents.repair_mark.is_some();
+        contents.fault_count > 0 || bag.short_copy(contents).is_some() || options.strict && is_incomplete
     };
     match found.iter().filter(is_wrong).count() + missing.len() {
         0 if shortfall.is_some() => Err(Problem::NotWhole("the bag is".into())),
@@ -100,8 +101,12 @@ fn text(contents: &Contents, bag: &Files) -> String {
         format!("  {}   {}   {}", topic.name, topic.type_name, count(topic.messages as usize, "message"))
     }));
     if contents.lacks_checksums {
-        lines.push("  its messages have no checksums, so altered bytes may go unnoticed".into());
+        lines.push("  some or all of its messages have no checksums, so altered bytes may go unnoticed".into());
     }
+    if contents.lacks_indexes {
+        lines.push("  it has no message indexes, so other programs may skip messages; `shoal repair` adds them".into());
+    }
+    lines.extend(contents.repair_mark.iter().map(|reason| format!("  a repair has marked it as incomplete: {reason}")));
     lines.iter().map(|line| format!("{}\n", plain(line))).collect::<String>() + &faults(contents)
 }
 
@@ -136,5 +141,7 @@ fn as_json(contents: &Contents) -> Value {
         "faults": contents.faults.iter().map(|one| json!({"at": one.at, "what": one.what})).collect::<Vec<_>>(),
         "fault_count": contents.fault_count,
         "lacks_checksums": contents.lacks_checksums,
+        "lacks_indexes": contents.lacks_indexes,
+        "repair_mark": contents.repair_mark,
     })
 }

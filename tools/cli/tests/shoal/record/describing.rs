@@ -199,3 +199,38 @@ fn a_new_description_has_the_custom_data_that_the_files_have() {
     let text = description(&robot);
     assert!(text.contains("driver: bob") && text.contains("ros_distro: iron"), "{text}");
 }
+
+#[test]
+fn a_repair_corrects_what_rosbag2_refuses() {
+    for (old, new, corrected) in [
+        ("  files: []\n", "", "- path: x.mcap"),
+        ("type_description_hash: '', ", "", "type_description_hash: \"RIHS01_"),
+        ("offered_qos_profiles: []", "offered_qos_profiles: ''", "offered_qos_profiles: []"),
+        ("version: 9", "version: 3", "- \"bag/x.mcap\""),
+        ("[x.mcap]", "[x.mcap.zstd]", "- \"x.mcap\""),
+        ("compression_mode: ''", "compression_mode: FILE", "compression_mode: \"\""),
+    ] {
+        let robot = Robot::new();
+        written::bag(&robot.bag(), &["x.mcap"], Mode::Plain);
+        std::fs::write(robot.bag().join("metadata.yaml"), description(&robot).replace(old, new)).expect("a file");
+        assert!(robot.says(&["validate", "--strict", "bag"]).contains("`shoal repair` corrects"), "{new}");
+        robot.says(&["repair", "bag"]);
+        assert!(description(&robot).contains(corrected), "{new}: {}", description(&robot));
+        assert!(!robot.says(&["repair", "bag"]).contains("was written"), "{new}");
+    }
+}
+
+#[test]
+fn a_repair_says_why_other_programs_still_refuse_the_bag() {
+    for (name, mode) in [("y.db3", Mode::Plain), ("y.mcap", Mode::File)] {
+        let robot = Robot::new();
+        written::file(&robot.bag().join("x.mcap"), Mode::Plain, &five("/a"));
+        written::file(&robot.bag().join(name), mode, &five("/a"));
+        assert!(robot.says(&["repair", "bag"]).contains("Other programs cannot read bag as one bag"), "{name}");
+    }
+    let robot = Robot::new();
+    let files = written::bag(&robot.bag(), &["x_0.mcap", "x_1.mcap"], Mode::Plain);
+    std::fs::write(&files[1], "stale bytes of another file").expect("a file");
+    let (status, said) = robot.run(&["repair", "bag"]);
+    assert!(status == Some(2) && said.contains("move bag/x_1.mcap to another folder"), "{said}");
+}

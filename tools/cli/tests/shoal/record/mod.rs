@@ -18,6 +18,7 @@ mod gaps;
 mod joining;
 mod journals;
 mod late_joiners;
+mod limits;
 mod names;
 mod opening;
 mod options;

@@ -99,12 +99,14 @@ pub fn bag(folder: &Path, names: &[&str], mode: Mode) -> Vec<PathBuf> {
     let (listed, count) = (listed.join(", "), 5 * names.len());
     let (format, mode) =
         if mode == Mode::Plain { ("''", "''".into()) } else { ("zstd", format!("{mode:?}").to_uppercase()) };
+    let storage = if names[0].ends_with(".db3") { "sqlite3" } else { "mcap" };
     let text = format!(
         "rosbag2_bagfile_information:\n  compression_format: {format}\n  compression_mode: {mode}\n  \
-         custom_data: {{driver: 'no: 7'}}\n  duration: {{nanoseconds: {}}}\n  message_count: {count}\n  \
+         custom_data: {{driver: 'no: 7'}}\n  duration: {{nanoseconds: {}}}\n  files: []\n  message_count: {count}\n  \
          relative_file_paths: [{listed}]\n  ros_distro: rosbags\n  starting_time: {{nanoseconds_since_epoch: 10}}\n  \
-         storage_identifier: mcap\n  topics_with_message_count:\n  - message_count: {count}\n    topic_metadata: \
-         {{name: /a, offered_qos_profiles: [], serialization_format: cdr, type: test/Number}}\n  version: 9\n",
+         storage_identifier: {storage}\n  topics_with_message_count:\n  - message_count: {count}\n    topic_metadata: \
+         {{name: /a, offered_qos_profiles: [], serialization_format: cdr, type_description_hash: '', \
+         type: test/Number}}\n  version: 9\n",
         count - 1
     );
     std::fs::write(folder.join("metadata.yaml"), text).expect("a file");

@@ -1,0 +1,140 @@
+//! What stock readers, such as rosbag2 and `rosbags`, need of `metadata.yaml`. Our own readers need less, because they
+//! ask the files.
+
+use super::description::{fresh, is_entry_of, new_topic, profiles_for, PROFILES_AS_LIST};
+use crate::check::contents::{Contents, TopicContents};
+use crate::error::Result;
+use crate::file::packed::Packing;
+use crate::read::bag::Bag;
+use crate::read::metadata::{folder_of, resolve, TOP};
+use crate::topic::yaml::Node;
+use std::path::{Path, PathBuf};
+
+const TOPICS: &str = "topics_with_message_count";
+const PROFILES: &str = "offered_qos_profiles";
+
+/// The keys that rosbag2 requires, each from a metadata version on.
+const KEYS: [(&str, u32); 10] = [
+    ("version", 0),
+    ("duration", 0),
+    ("starting_time", 0),
+    ("message_count", 0),
+    (TOPICS, 0),
+    ("compression_format", 3),
+    ("compression_mode", 3),
+    ("files", 5),
+    ("custom_data", 6),
+    ("ros_distro", 8),
+];
+
+/// The same for each topic.
+const TOPIC_KEYS: [(&str, u32); 3] = [("serialization_format", 0), (PROFILES, 4), ("type_description_hash", 7)];
+
+/// Before this version, the name of each file begins with the name of the bag's folder.
+const NAMES_WITHOUT_FOLDER: u32 = 4;
+
+/// Whether the `metadata.yaml` of a bag with these files needs no correction. True if the bag has none.
+pub(crate) fn accepts(bag: &Bag, files: &[Contents]) -> bool {
+    let (Some(folder), Some(metadata)) = (&bag.folder, &bag.metadata) else { return true };
+    let listed = metadata.0.root.at(TOP);
+    let mut corrected = listed.clone();
+    let lacks_topics = listed.at(TOPICS).items().is_empty() && files.iter().any(|file| file.messages() > 0);
+    correct(&mut corrected, folder, files).is_ok() && corrected == *listed && !lacks_topics
+}
+
+/// Whether `metadata.yaml` can describe these files: it has one storage format and one compression for all.
+pub(super) fn has_format(files: &[Contents]) -> bool {
+    let is_alike = |pair: &[Contents]| (pair[0].storage, pair[0].packing) == (pair[1].storage, pair[1].packing);
+    files.windows(2).all(is_alike) && files.iter().all(|file| file.packing != Some(Packing::Gzip))
+}
+
+/// Adds the missing keys to the entries below [`TOP`], and corrects the format and the names of the files. The caller
+/// sets the counts and the times.
+pub(super) fn correct(top: &mut Node, folder: &Path, files: &[Contents]) -> Result<()> {
+    let Some(first) = files.first() else { return Ok(()) };
+    for (key, since) in KEYS {
+        if version(top) >= since && !has(top, key) {
+            top.set(key, fresh(files, &Node::map([]))?.at(TOP).at(key).clone());
+        }
+    }
+    if files.iter().all(|file| file.storage.name() != top.at("storage_identifier").text()) {
+        top.set("storage_identifier", Node::Plain(first.storage.name().into()));
+    }
+    correct_files(top, folder);
+    let mut entries = top.at(TOPICS).items().to_vec();
+    for entry in &mut entries {
+        correct_topic(entry, files, version(top));
+    }
+    top.set(TOPICS, Node::List(entries));
+    Ok(())
+}
+
+pub(super) fn version(top: &Node) -> u32 {
+    top.at("version").text().parse().unwrap_or(0)
+}
+
+fn has(node: &Node, key: &str) -> bool {
+    node.entries().iter().any(|(known, _)| known == key)
+}
+
+fn correct_topic(entry: &mut Node, files: &[Contents], version: u32) {
+    let mut topic = entry.at("topic_metadata").clone();
+    for (key, since) in TOPIC_KEYS {
+        if version >= since && !has(&topic, key) {
+            let unknown = TopicContents { encoding: "cdr".into(), ..TopicContents::default() };
+            let channel = files.iter().flat_map(|file| &file.channels).find(|channel| is_entry_of(entry, channel));
+            topic.set(key, new_topic(channel.unwrap_or(&unknown), version).at("topic_metadata").at(key).clone());
+        }
+    }
+    match topic.at(PROFILES) {
+        list @ Node::List(_) if version < PROFILES_AS_LIST => {
+            topic.set(PROFILES, profiles_for(&list.document(), version))
+        }
+        Node::Text(text) if version >= PROFILES_AS_LIST => topic.set(PROFILES, profiles_for(text, version)),
+        _ => {}
+    }
+    entry.set("topic_metadata", topic);
+    if !has(entry, "message_count") {
+        entry.set("message_count", Node::number(0));
+    }
+}
+
+/// Renames the files of the folder that rosbag2 would not find, and states whether they are compressed as a whole.
+fn correct_files(top: &mut Node, folder: &Path) {
+    let version = version(top);
+    let mut names = top.at("relative_file_paths").items().to_vec();
+    let mut packings = Vec::new();
+    for name in &mut names {
+        let ours = resolve(folder, name.text());
+        // rosbag2 leaves a decompressed copy next to a compressed file. Our readers prefer that copy.
+        let theirs = base(folder, version).join(name.text()).canonicalize().ok();
+        let theirs = theirs.filter(|theirs| ours.canonicalize().is_ok_and(|ours| ours.parent() == theirs.parent()));
+        if theirs.is_none() && ours.is_file() && folder_of(&ours) == folder {
+            *name = name_of(&ours, folder, version);
+        }
+        let file = std::fs::File::open(theirs.unwrap_or(ours));
+        packings.extend(file.and_then(|file| Packing::of(&file)));
+    }
+    top.set("relative_file_paths", Node::List(names));
+    let is_by_file = top.at("compression_mode").text().eq_ignore_ascii_case("file");
+    let (mode, format) = match packings.first() {
+        _ if packings.windows(2).any(|pair| pair[0] != pair[1]) => return,
+        Some(None) if is_by_file => ("", ""),
+        Some(Some(Packing::Zstd)) if !is_by_file => ("FILE", "zstd"),
+        _ => return,
+    };
+    top.set("compression_mode", Node::Text(mode.into()));
+    top.set("compression_format", Node::Text(format.into()));
+}
+
+/// The folder in which rosbag2 looks up the listed names.
+fn base(folder: &Path, version: u32) -> PathBuf {
+    folder.join(if version < NAMES_WITHOUT_FOLDER { ".." } else { "" })
+}
+
+/// The name under which `metadata.yaml` lists a file of its folder.
+pub(super) fn name_of(file: &Path, folder: &Path, version: u32) -> Node {
+    let real = folder.canonicalize().unwrap_or_default();
+    let prefix = real.file_name().filter(|_| version < NAMES_WITHOUT_FOLDER).unwrap_or_default();
+    Node::Text(Path::new(prefix).join(file.file_name().unwrap_or_default()).to_string_lossy().into_owned())
+}
