@@ -21,8 +21,7 @@ def report(work: str, name: str, plan: Plan, draw: random.Random, examine: Calla
         judge = Judge(Path(folder), plan, draw)
         examine(judge)
     wrong = [f"{name}: {what} ({plan.describe()})" for what in judge.wrong]
-    known = {title: f"{name}: {what}" for title, what in judge.known.items()}
-    verdict = {"wrong": wrong, "known": known, "is_damaged": bool(plan.damage), "multiples": judge.multiples}
+    verdict = {"wrong": wrong, "is_damaged": bool(plan.damage), "multiples": judge.multiples}
     print(json.dumps(verdict), flush=True)
 
 

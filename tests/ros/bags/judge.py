@@ -31,10 +31,6 @@ RATE = 40
 #: The exit statuses with which a command reports damage. A panic has another one.
 FAILURES = (1, 2)
 
-#: Titles in .ci/expected-failures.txt.
-LIFESPAN = "a late start reads two lifespans of a latched topic"
-LOOSE_FILES = "a late start reads the latched messages of each file without metadata.yaml"
-
 
 def bytes_of(messages: list[Message]) -> int:
     return sum(message.size + BYTES_PER_MESSAGE for message in messages)
@@ -44,23 +40,17 @@ def last_time(bag: Files) -> int:
     return max(message.time for messages in bag.values() for message in messages)
 
 
-def bytes_to_play(bag: Files, start: int, is_recording: bool, faults: Sequence[str] = ()) -> int:
+def bytes_to_play(bag: Files, start: int) -> int:
     """The job of a player: the indexes, and the chunks or rows of the messages that it has to look at.
 
-    These are the played ones, and the one that shows whether latched messages were replaced. Each of the known
-    `faults` adds what the player reads because of it."""
+    These are the played ones, and the one that shows whether latched messages were replaced."""
     def widened(topic: Topic) -> Topic:
-        if LIFESPAN in faults and topic.history and topic.lifespan:
-            return Topic(topic.name, sys.maxsize if is_recording else topic.history + 1, 2 * topic.lifespan)
         return topic._replace(history=topic.history and topic.history + 1)
 
     def needed(messages: list[Message]) -> list[Message]:
         return played_from(start, [message._replace(topic=widened(message.topic)) for message in messages])
 
-    if LOOSE_FILES not in faults or next(iter(bag)).with_name("metadata.yaml").exists():
-        of_bag = needed([message for messages in bag.values() for message in messages])
-    else:
-        of_bag = [message for messages in bag.values() for message in needed(messages)]
+    of_bag = needed([message for messages in bag.values() for message in messages])
     job = 0
     for path, messages in bag.items():
         if path.suffix == ".mcap":
@@ -95,8 +85,6 @@ class Judge:
         self.bag = folder / "drive"
         self.originals = {files.contents(message): message for message in plan.messages}
         self.wrong: list[str] = []
-        #: What is wrong, by the title of the known fault that explains it.
-        self.known: dict[str, str] = {}
         #: The largest multiple of its job that each command has taken.
         self.multiples: dict[str, float] = {}
 
@@ -108,16 +96,6 @@ class Judge:
         multiple = multiple_of(spent, job, file_count)
         self.multiples[command] = max(multiple, self.multiples.get(command, 0))
         self.check(multiple <= MULTIPLE, f"{command} takes {spent} bytes, {multiple:.1f} times its job")
-
-    def check_player_work(self, spent: int, bag: Files, start: int) -> None:
-        is_recording = next(iter(bag)).parent != self.bag
-        job = bytes_to_play(bag, start, is_recording)
-        if (multiple := multiple_of(spent, job, len(bag))) > MULTIPLE:
-            for faults in [LIFESPAN], [LOOSE_FILES], [LIFESPAN, LOOSE_FILES]:
-                if multiple_of(spent, bytes_to_play(bag, start, is_recording, faults), len(bag)) <= MULTIPLE:
-                    self.known |= {fault: f"play takes {multiple:.1f} times its job: {fault}" for fault in faults}
-                    return
-        self.check_work("play", spent, job, len(bag))
 
     def original_of(self, found: Found) -> Message | None:
         original = self.originals.get(found.data)
@@ -153,7 +131,7 @@ class Judge:
         """Records until the last message is a small job. A delayed recorder writes its whole backlog as one chunk."""
         while True:
             recorded = self.judge_playback(bag, BEGIN, 10, "early", self.plan.options)
-            job = bytes_to_play(recorded, last_time(recorded), is_recording=True)
+            job = bytes_to_play(recorded, last_time(recorded))
             if 2 * MULTIPLE * job < bytes_of(self.plan.messages):
                 return recorded
             shutil.rmtree(next(iter(recorded)).parent)
@@ -177,7 +155,7 @@ class Judge:
         played = played_from(start, messages)
         is_played = playback.player.status == 0 and playback.player.answer["messages"] == len(played)
         self.check(is_played, f"{source.name} from {start} on has {len(played)} messages: {playback.player.text}")
-        self.check_player_work(playback.player.bytes_read, bag, start)
+        self.check_work("play", playback.player.bytes_read, bytes_to_play(bag, start), len(bag))
         recorded, published = self.read_recording(output, playback.recorder)
         owed = played
         if playback.absence:

@@ -15,7 +15,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 /// The version of shoal's additions to MCAP and rosbag2, which `docs/reference/bag-format.md` describes.
-pub(crate) const FORMAT: &str = "4";
+pub(crate) const FORMAT: &str = "5";
 
 /// The name of shoal's own metadata record, and its key for what all files of one recording have in common.
 pub(crate) const OWN_RECORD: &str = "shoal";

@@ -25,7 +25,8 @@ fn add(chunk: &mut Chunk, channel: u16, received: u64, text: &str) {
     let added: Result<_, ()> = chunk.add(|out| {
         out.extend_from_slice(&[0, 1, 0, 0]);
         out.extend_from_slice(text.as_bytes());
-        let sender = (channel == 1).then_some(Sender { id: 7, depth: 2, lifespan: Qos::INFINITE });
+        let lifespan = if channel == 1 { Qos::INFINITE } else { 500 };
+        let sender = (channel != 2).then_some(Sender { id: 7, depth: 2, lifespan });
         Ok(Some(Stamp { channel, sequence: received as u32, received, published: received - 1, sender }))
     });
     assert!(added.is_ok());
@@ -38,12 +39,14 @@ fn write(folder: &Path, compression: Compression) -> PathBuf {
     bag.id = 0x0123_4567_89ab_cdef;
     assert_eq!(bag.add_topic(topic("/Known", Some("string data\n"))), Some(1));
     assert_eq!(bag.add_topic(topic("/Unknown", None)), Some(2));
+    assert_eq!(bag.add_topic(topic("/Expiring", None)), Some(3));
     let mut latched = Chunk::default();
     add(&mut latched, 1, 1000, "latched");
     let file = bag.begin_file(&mut latched).expect("a file");
     let mut chunk = Chunk::default();
     add(&mut chunk, 1, 1003, "third");
     add(&mut chunk, 2, 1002, "second");
+    add(&mut chunk, 3, 1004, "fourth");
     bag.write(&mut chunk).expect("it is written");
     bag.close_file().expect("it is closed");
     file
@@ -93,4 +96,13 @@ fn a_file_has_what_the_sample_of_its_format_has() {
 fn compression_changes_nothing_but_the_size() {
     let (none, zstd) = (TempDir::on_disk(), TempDir::on_disk());
     assert!(records(&write(&none, Compression::None)) == records(&write(&zstd, Compression::Zstd)));
+}
+
+#[test]
+fn the_sample_of_each_format_is_whole() {
+    for format in 1..=FORMAT.parse::<u32>().expect("a number") {
+        let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/samples/format_{format}.mcap"));
+        let found = crate::validate(&sample).expect("it can be read");
+        assert!(!found.needs_repair() && found.messages() >= 3, "{found:?}");
+    }
 }

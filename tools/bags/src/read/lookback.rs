@@ -10,18 +10,23 @@ use super::topics::{Channels, ReplacedBefore, Topics};
 use mcap::records::{ChunkIndex, Record};
 use std::collections::{BTreeMap, BTreeSet};
 
+/// For some chunks: the log time at which each begins, and its number of a topic's messages before the start.
+type Counted = Vec<(u64, u64)>;
+
 /// A search through the files of one track.
 pub(super) struct Lookback {
     /// How many more messages each topic needs, by its index.
     missing: BTreeMap<usize, u64>,
     pub(super) replaced_before: ReplacedBefore,
+    /// What was counted of each topic in the files of other recorders.
+    counted: BTreeMap<usize, Counted>,
 }
 
 impl Lookback {
     pub(super) fn new(topics: &Topics) -> Lookback {
         let latched = (0..topics.list.len()).filter(|topic| topics.earliest(*topic) < topics.start);
         let missing = latched.map(|topic| (topic, topics.list[topic].needed_before_start())).collect();
-        Lookback { missing, replaced_before: ReplacedBefore::new() }
+        Lookback { missing, replaced_before: ReplacedBefore::new(), counted: BTreeMap::new() }
     }
 
     pub(super) fn is_done(&self) -> bool {
@@ -38,12 +43,21 @@ impl Lookback {
             let Some(missing) = self.missing.get_mut(&number) else { continue };
             let topic = &channels.topics.list[number];
             let replaced_before = if is_own {
-                // The file repeats what earlier files have, so the search ends here.
-                let Some(depth) = outline.histories.get(channel).filter(|_| topic.has_recorded_qos()) else { continue };
-                let mut needed = if topic.keys.is_some() { u64::MAX } else { *depth };
-                count_back(source, &outline.earlier, *channel, start, &mut needed)
+                let Some(history) = outline.histories.get(channel).filter(|_| topic.has_recorded_qos()) else {
+                    continue;
+                };
+                let mut needed = if topic.keys.is_some() { u64::MAX } else { history.depth.into() };
+                // The file repeats what earlier files have, so the search ends here, unless it needs the originals.
+                let (first_chunk, repeated) = outline.repeated;
+                let is_usable =
+                    |chunk: &&ChunkIndex| !history.expires || repeated == 0 || chunk.chunk_start_offset != first_chunk;
+                let counted =
+                    count_back(source, outline.earlier.iter().filter(is_usable), *channel, start, &mut needed);
+                earliest(&counted).filter(|_| !history.expires || needed == 0)
             } else if outline.repeated.1 == 0 {
-                count_back(source, &outline.earlier, *channel, start, missing).filter(|_| *missing == 0)
+                let counted = self.counted.entry(number).or_default();
+                counted.extend(count_back(source, outline.earlier.iter(), *channel, start, missing));
+                earliest(counted).filter(|_| *missing == 0)
             } else {
                 // Another tool has rewritten the file, so any of its messages may be a repeated one.
                 continue;
@@ -54,24 +68,52 @@ impl Lookback {
             }
         }
     }
+
+    /// Combines the searches through tracks of other recorders. These name no publishers, so their messages share one
+    /// history for each topic, and replace each other.
+    pub(super) fn share(searches: &mut [&mut Lookback], topics: &Topics) {
+        let mut all: BTreeMap<usize, Counted> = BTreeMap::new();
+        for (topic, counted) in searches.iter().flat_map(|search| &search.counted) {
+            all.entry(*topic).or_default().extend(counted);
+        }
+        for (topic, mut counted) in all {
+            counted.sort_unstable();
+            let mut missing = topics.list[topic].needed_before_start();
+            let filling = counted.iter().rfind(|(_, count)| {
+                missing = missing.saturating_sub(*count);
+                missing == 0
+            });
+            if let Some((time, _)) = filling {
+                for search in searches.iter_mut() {
+                    search.replaced_before.insert(topic, *time);
+                }
+            }
+        }
+    }
 }
 
-/// Subtracts the messages of a channel before `start` from `missing`, chunk by chunk, until none is missing. Returns the
-/// earliest log time of these chunks. `None`: the chunks have no such message.
-fn count_back(source: &OpenMcap, chunks: &[ChunkIndex], channel: u16, start: u64, missing: &mut u64) -> Option<u64> {
-    let mut earliest: Option<u64> = None;
-    for chunk in chunks.iter().rev() {
-        let count = count_before(source, chunk, channel, start).unwrap_or(0);
-        if count == 0 {
-            continue;
-        }
-        earliest = Some(chunk.message_start_time.min(earliest.unwrap_or(u64::MAX)));
+fn earliest(counted: &Counted) -> Option<u64> {
+    counted.iter().map(|(time, _)| *time).min()
+}
+
+/// Subtracts the messages of a channel before `start` from `missing`, from the last chunk on, until none is missing.
+fn count_back<'a>(
+    source: &OpenMcap,
+    chunks: impl DoubleEndedIterator<Item = &'a ChunkIndex>,
+    channel: u16,
+    start: u64,
+    missing: &mut u64,
+) -> Counted {
+    let mut counted = Counted::new();
+    for chunk in chunks.rev() {
+        let Some(count @ 1..) = count_before(source, chunk, channel, start) else { continue };
+        counted.push((chunk.message_start_time, count));
         *missing = missing.saturating_sub(count);
         if *missing == 0 {
             break;
         }
     }
-    earliest
+    counted
 }
 
 fn count_before(source: &OpenMcap, chunk: &ChunkIndex, channel: u16, start: u64) -> Option<u64> {

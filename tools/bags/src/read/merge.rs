@@ -10,6 +10,7 @@ use super::lookback::Lookback;
 use super::mcap_file::McapFile;
 use super::message::{Message, Messages, Survey, Trouble};
 use super::metadata::{self, Metadata};
+use super::numbered::is_own;
 use super::repeats::{Fingerprint, Repeats};
 use super::store::Store;
 use super::topics::{Known, ReplacedBefore, Topics};
@@ -69,7 +70,7 @@ struct Track {
 
 impl Track {
     /// Finds the latched messages that later ones have replaced by the start. Reading reports the unreadable files.
-    fn look_back(&self, topics: &mut Topics) -> ReplacedBefore {
+    fn look_back(&self, topics: &mut Topics) -> Lookback {
         let mut lookback = Lookback::new(topics);
         for (path, listing) in self.files.iter().rev() {
             if lookback.is_done() {
@@ -83,7 +84,12 @@ impl Track {
                 file.look_back(topics, &mut lookback);
             }
         }
-        lookback.replaced_before
+        lookback
+    }
+
+    /// Whether the files may name the publishers of their messages, as those of `shoal record` do.
+    fn may_have_senders(&self) -> bool {
+        self.files.iter().any(|(path, _)| is_own(path) || packed::is_packed(path))
     }
 }
 
@@ -171,6 +177,7 @@ impl Merge {
         let is_packed = packed::is_packed(path);
         // Decompressing every file of a long bag would delay playback, so the times come from `metadata.yaml`.
         if let Some(times) = metadata.and_then(Metadata::times).filter(|_| is_packed && self.unpacked.is_some()) {
+            self.topics.has_repeats = true;
             return Ok(Survey { times: Some(times), is_described: false, messages: None });
         }
         let store = Store::open(path)?;
@@ -185,15 +192,31 @@ impl Merge {
     pub(crate) fn start_at(&mut self, start: u64, has_episodes: bool) {
         self.topics.start = start;
         for track in &mut self.tracks {
-            let skips = start > track.first && !has_episodes;
-            track.replaced_before = if skips { track.look_back(&mut self.topics) } else { ReplacedBefore::new() };
+            track.replaced_before.clear();
             track.opened = 0;
             track.open = None;
             track.next = None;
         }
+        if !has_episodes {
+            self.look_back();
+        }
         self.due = self.tracks.iter().enumerate().map(|(number, track)| Reverse((track.first, number))).collect();
         self.taken = None;
         self.repeats = Repeats::default();
+    }
+
+    /// Finds the replaced latched messages of each track that begins before the start.
+    fn look_back(&mut self) {
+        let start = self.topics.start;
+        let earlier = self.tracks.iter_mut().filter(|track| track.first < start);
+        let mut searches: Vec<_> = earlier.map(|track| (track.look_back(&mut self.topics), track)).collect();
+        if searches.len() > 1 {
+            let sharing = searches.iter_mut().filter(|(_, track)| !track.may_have_senders());
+            Lookback::share(&mut sharing.map(|(search, _)| search).collect::<Vec<_>>(), &self.topics);
+        }
+        for (search, track) in searches {
+            track.replaced_before = search.replaced_before;
+        }
     }
 
     /// The next selected message, decompressed. `None`: all messages have been read.

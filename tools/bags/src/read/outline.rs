@@ -7,7 +7,7 @@ use super::topics::Channels;
 use crate::check::closing::footer;
 use crate::file::fields::repeated;
 use crate::file::frame::{self, Frame};
-use crate::file::histories::Histories;
+use crate::file::histories::{Histories, History};
 use mcap::records::{op, ChunkHeader, ChunkIndex, Record};
 use std::collections::BTreeMap;
 use std::io::{Read, Result};
@@ -37,7 +37,7 @@ pub(super) struct Outline {
     /// The indexed chunks that begin before the start and may have selected messages, in file order.
     pub(super) earlier: Vec<ChunkIndex>,
     /// What `shoal record` has noted of the file's latched channels.
-    pub(super) histories: BTreeMap<u16, u64>,
+    pub(super) histories: BTreeMap<u16, History>,
     /// Whether the writer closed the file.
     pub(super) is_closed: bool,
     /// Whether all topics of the file are known.
@@ -55,6 +55,7 @@ impl Outline {
     /// Reads the layout. Chunks without a selected channel are skipped.
     pub(super) fn read(source: &OpenMcap, channels: &mut Channels<'_>) -> Result<Outline> {
         let mut outline = Outline::find(source, channels)?;
+        channels.topics.has_repeats |= outline.repeated.1 > 0;
         let has_messages = !outline.ranges.is_empty() && outline.count != Some(0);
         outline.times = outline.times.or(has_messages.then_some((0, 0)));
         Ok(outline)

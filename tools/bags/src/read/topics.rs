@@ -75,8 +75,7 @@ impl Topic {
     fn lookback(&self) -> u64 {
         let offer = self.offer();
         match offer.durability {
-            // A file may repeat a message with a later log time. Only the original shows the message's age.
-            Durability::TransientLocal if self.has_recorded_qos() => (offer.lifespan as u64).saturating_mul(2),
+            Durability::TransientLocal if self.has_recorded_qos() => offer.lifespan as u64,
             Durability::TransientLocal => u64::MAX,
             _ => 0,
         }
@@ -116,6 +115,8 @@ pub(crate) struct Topics {
     pub(crate) notes: Vec<(String, Node)>,
     /// Messages before this log time are read only if their topic is latched.
     pub(crate) start: u64,
+    /// A file may repeat latched messages of earlier files.
+    pub(super) has_repeats: bool,
     /// The selected topics. A topic with several types has an entry for each type.
     pub(crate) list: Vec<Topic>,
     /// The index of each topic in `list`, by name, type, hash and encoding.
@@ -140,6 +141,7 @@ impl Topics {
             overrides: Overrides::default(),
             notes: Vec::new(),
             start: 0,
+            has_repeats: false,
             list: Vec::new(),
             places: HashMap::new(),
             keys: HashMap::new(),
@@ -217,7 +219,9 @@ impl Topics {
 
     /// No message of a topic with an earlier log time is needed.
     pub(super) fn earliest(&self, topic: usize) -> u64 {
-        self.start.saturating_sub(self.lookbacks[topic])
+        // A repeated message has a later log time. Only the original shows the message's age.
+        let lifespans = if self.has_repeats { 2 } else { 1 };
+        self.start.saturating_sub(self.lookbacks[topic].saturating_mul(lifespans))
     }
 }
 

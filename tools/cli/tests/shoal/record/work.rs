@@ -68,6 +68,29 @@ fn a_start_offset_in_a_recorded_bag_reads_back_only_as_far_as_its_publishers_nee
 }
 
 #[test]
+fn a_start_offset_reads_the_original_of_a_repeated_message_that_may_have_expired() {
+    // The messages are 1,000 seconds apart, and the second file repeats number 2 with a log time of 4,000 seconds.
+    for (offset, played) in [("3100", vec![2, 3]), ("3900", vec![3])] {
+        let robot = Robot::new();
+        let time = Publisher::new(&robot.node, "/clock", clock(), Qos::default()).expect("a publisher");
+        let publisher = robot.publisher("/t", Qos { lifespan: 1_500_000_000_000, ..latched(1) });
+        let mut recorder = robot.record_on_command(&["/t", "--use-sim-time"]);
+        for (number, second) in [(0, 1000), (1, 2000), (2, 3000), (3, 5000)] {
+            if number == 3 {
+                publish(&time, 4000..4001);
+                recorder.ask("split");
+            }
+            publish(&time, second..second + 1);
+            publisher.publish(&Number(number, FILLING)).expect("publishing works");
+            recorder.flush();
+        }
+        recorder.finish();
+        corrupt(&files(&robot.bag())[0], 1);
+        assert_eq!(robot.played("/t", &["bag", "--start-offset", offset, "--rate=1000"]), played, "{offset}");
+    }
+}
+
+#[test]
 fn info_takes_the_counts_of_an_sqlite_bag_from_its_metadata_only_while_they_are_true() {
     let robot = Robot::new();
     let file = written::bag(&robot.bag(), &["a.db3"], Mode::Plain).remove(0);
