@@ -7,8 +7,10 @@ import time
 from pathlib import Path
 from typing import Any
 
+import rclpy.task
 from robots import nodes
 from robots.plan import Input, Node, Output
+from robots.tf import TF
 from sensor_msgs.msg import LaserScan
 from support import ros, shoal
 from support.case import Trial, case
@@ -116,6 +118,40 @@ def a_burst_that_was_skipped_before_the_check_does_not_fail_it(t: Trial) -> None
     t.fork(mission).expect()
     t.check("in bursts" in shoal.run("doctor"), "doctor does not report the burst")
     said = shoal.run("doctor", "--expect", written(t, "nodes = ['/mission']"))
+    t.check("all expectations hold" in said, said)
+
+
+@case(cores=0.2)
+def a_service_that_defers_its_response_does_not_fail_the_check(t: Trial) -> None:
+    def dock(me: Me) -> None:
+        async def undock(_: object, response: Any) -> Any:
+            await rclpy.task.Future()
+            return response
+        ros.start("dock").create_service(ros.EmptySrv, "/undock", undock)
+        me.tell("up")
+        ros.spin_for_ever()
+
+    def app(me: Me) -> None:
+        client = ros.start("app").create_client(ros.EmptySrv, "/undock")
+        assert client.wait_for_service(PATIENCE)
+        client.call_async(ros.EmptySrv.Request())
+        me.tell("called")
+        ros.spin_for_ever()
+    t.fork(dock).expect()
+    t.fork(app).expect()
+    poll(lambda: shoal.run("doctor"), lambda said: "has not answered" in said)
+    said = shoal.run("doctor", "--expect", written(t, "nodes = ['/dock', '/app']"))
+    t.check("all expectations hold" in said, said)
+
+
+@case(cores=0.2)
+def a_frame_without_a_transform_fails_only_a_topic_with_max_age(t: Trial) -> None:
+    odometry = Node("odometry", outputs=[Output("/tf", TF, 10, frame="odom", child="base")])
+    start_robot(t, lidar(), odometry, Node("mapper", inputs=[Input("/scan", LaserScan), Input("/tf", TF)]))
+    poll(lambda: shoal.run("doctor"), lambda said: "which no transform has" in " ".join(said.split()))
+    said = shoal.run("doctor", "--expect", written(t, "[topics.scan]\nmax-age = 60"))
+    t.check("remove its max-age" in " ".join(said.split()), said)
+    said = shoal.run("doctor", "--expect", written(t, "[topics.scan]\nmax-gap = 60"), "--wait", str(PATIENCE / 2))
     t.check("all expectations hold" in said, said)
 
 

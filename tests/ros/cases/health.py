@@ -8,8 +8,7 @@ from pathlib import Path
 from typing import NamedTuple
 
 from robots.judge import LATE, STUCK
-from robots.plan import (CUTTING_FAULTS, REMOTE_FAULTS, STARTUP_FAULTS, Robot, add_visitors_with_mistakes, draw_robot,
-                         with_fault)
+from robots.plan import CUTTING_FAULTS, REMOTE_FAULTS, STARTUP_FAULTS, Robot, add_mistakes, draw_robot, with_fault
 from robots.running import RunningRobot
 from robots.times import SECOND
 from support.case import IS_LONG, Trial, case
@@ -99,7 +98,7 @@ def check_health(t: Trial, seed: int, robot: Robot, fault: str, part: str) -> Ou
         for visitor in ("rviz2", "plot"):
             robot.nodes.pop(visitor, None)
     else:
-        add_visitors_with_mistakes(robot)
+        add_mistakes(robot)
     running = RunningRobot(t, seed, robot)
     watch = Watch(running, file)
     first = running.ask("doctor", "--expect", str(file))

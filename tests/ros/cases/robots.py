@@ -151,7 +151,10 @@ def shoal_remembers_a_killed_node_while_other_nodes_come_and_go(t: Trial) -> Non
 @case(cores=0.2)
 def a_node_with_a_generated_name_replaces_only_one_that_has_ended_before_it(t: Trial) -> None:
     def run_worker(me: Me) -> None:
-        ros.start(f"worker_{os.getpid()}")
+        node = ros.start(f"worker_{os.getpid()}")
+        # A node notices the death of its publishers.
+        node.create_subscription(LaserScan, "/work", lambda _: None, 10)
+        node.create_publisher(LaserScan, "/work", 10).publish(LaserScan())
         me.tell("up")
         ros.spin_for_ever()
 

@@ -16,7 +16,7 @@ from support import ros
 from support.process import Me
 
 from . import tf
-from .plan import Input, Node, Output
+from .plan import Node, Output
 from .times import TimedGroup, Times
 
 #: The times by the node, the kind of event, and the topic or service. The kinds are "publisher", "subscription",
@@ -106,7 +106,7 @@ class RunningNode:
             return
         self.ticks[topic] += 1
         if not output.is_frozen or topic not in self.stamps:
-            self.stamps[topic] = time.time_ns()
+            self.stamps[topic] = time.time_ns() - round((output.stamp_age or 0) * 1e9)
         if output.kind is not tf.TF:
             message = output.kind()
         elif output.grandchild and self.ticks[topic] % 2:

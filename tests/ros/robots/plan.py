@@ -209,8 +209,8 @@ def add_generated_names(robot: Robot) -> None:
     robot.add("helper").suffix = "its PID"
 
 
-def add_visitors_with_mistakes(robot: Robot) -> None:
-    """`doctor` reports them, but the robot works."""
+def add_mistakes(robot: Robot) -> None:
+    """Those of visitors. `doctor` reports them, but the robot works."""
     robot.add("rqt_gui", Input("/odom", Twist, is_mistake=True), Output("/cmd_vel", Twist, is_reliable=False))
     if robot.link:
         robot.nodes["plot"].inputs.append(Input("/scan", LaserScan, is_latched=True, is_mistake=True))
@@ -244,7 +244,7 @@ CUTTING_FAULTS = {"qos": "/scan_filtered", "type": "/scan_filtered", "misspelt":
                   "hung server": "/plc_1500", "shut down": "/scan_filtered", "one transform stops": "odom -> base_link",
                   "hung activation": "/planner", "qos of the logger": "/logger", "stopped logger": "/logger",
                   "hung callback of a server": "/plc_1500", "no frame": "/lidar", "frame with a slash": "/lidar",
-                  "frozen stamps": "map -> odom", "no stamp": "/lidar"}
+                  "frozen stamps": "map -> odom", "no stamp": "/lidar", "old transforms": "map -> odom"}
 REMOTE_FAULTS = {"link is lost": "/fix", "remote sensor ends": "/fix", "remote sensor is killed": "/fix",
                  "qos of a remote sensor": "/logger", "no frame in a remote scan": "/scanner"}
 #: Only a new process can have these faults.
@@ -256,7 +256,7 @@ FAULTS = [*CUTTING_FAULTS, "slow", "old stamps", "two servers", "stall", "two co
 #: The faults that need a part of the robot.
 FAULTS_OF_PARTS = {
     add_tf: ["localizer stops", "no frame", "frame with a slash", "one transform stops", "frozen stamps", "no stamp",
-             "no frame in a remote scan"],
+             "no frame in a remote scan", "old transforms"],
     add_service: ["two servers"],
     add_planner: ["unconfigured", "deactivated", "hung activation"],
     add_logger: ["deaf logger", "qos of the logger", "stopped logger", "qos of a remote sensor"],
@@ -353,6 +353,9 @@ def plant(robot: Robot, name: str) -> Fault:
         case "hung callback of a server":
             robot.nodes["plc_1500"].service_seconds = 3600
             return Fault(name, "/gripper", ("unanswered",), "/plc_1500", is_in_timing=True)
+        case "old transforms":
+            robot.nodes["amcl"].outputs[0].stamp_age = 30
+            return Fault(name, "/tf", ("stamp",), "/amcl", is_in_timing=True)
         case "frozen stamps":
             robot.nodes["amcl"].outputs[0].is_frozen = True
             return Fault(name, "/tf", ("stamp",), "/amcl", is_in_timing=True)

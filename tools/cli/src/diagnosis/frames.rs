@@ -26,7 +26,7 @@ pub struct Edge<'a> {
 
 impl Edge<'_> {
     /// Whether the edge still competes with other sources of its frame.
-    fn is_current(&self) -> bool {
+    pub fn is_current(&self) -> bool {
         self.is_static || self.silence < OFF_BY
     }
 

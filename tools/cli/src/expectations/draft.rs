@@ -169,7 +169,7 @@ pub fn draft(place: &place::Options, time: Duration) -> Result<String, Problem> 
     let reading = meter.read(place)?;
     let expectations = Expectations::parse(&text).map_err(Problem::Usage)?;
     for fault in faults(&expectations, &meter.measure_host(), &reading).values() {
-        log::warn!("this fault fails the check: {}", fault.what);
+        log::warn!("this fault fails the check: {}; {}", fault.what, fault.advice);
     }
     Ok(text)
 }

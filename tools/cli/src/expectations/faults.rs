@@ -1,8 +1,9 @@
 //! The faults that `doctor` and `why` find, as far as they concern the expected nodes and topics.
 
 use super::check::{Part, Violations};
-use super::file::Expectations;
+use super::file::{Expectations, Limits};
 use super::meter::Reading;
+use super::transforms;
 use crate::diagnosis::cause::survey::troubles;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::cause::{lifecycle, process, tf};
@@ -10,6 +11,7 @@ use crate::diagnosis::finding::{Finding, Level};
 use crate::diagnosis::kind::Cause;
 use crate::diagnosis::observe::{Endpoint, Host};
 use crate::diagnosis::role::is_watcher;
+use crate::diagnosis::timing::Work;
 use shoal_registry::Kind;
 
 /// The faults in the domain of a reading.
@@ -44,7 +46,7 @@ fn of_node(node: Endpoint<'_>, name: &str) -> Option<Finding> {
 /// A fault belongs to its topic if that is expected, and otherwise to the first expected node that it is about.
 fn add_faults_of_topic(expectations: &Expectations, mut topic: Topic<'_>, found: &mut Violations) {
     let is_listed = |end: &Endpoint<'_>| expectations.nodes.contains(&end.node());
-    let is_expected = topic.kind == TopicKind::Topic && expectations.topics.contains_key(topic.name);
+    let limits = expectations.topics.get(topic.name).filter(|_| topic.kind == TopicKind::Topic);
     // Viewers, tools and remote readers come and go. Their faults count only if the file lists them.
     let mut visitors =
         remove_visitors(&mut topic.readers, |end| !is_listed(end) && (is_watcher(*end) || end.is_remote()));
@@ -54,11 +56,9 @@ fn add_faults_of_topic(expectations: &Expectations, mut topic: Topic<'_>, found:
         Vec::from_iter(topic.senders.iter().filter(|end| end.is_remote() && !is_listed(end)).map(|end| end.node()));
     let mut faults = troubles(&topic, false);
     // `doctor` cannot tell a slow callback from one that hangs, and what is unknown does not hold.
-    let has_listed_caller = topic.senders.iter().any(|client| is_listed(client) && client.sent().total > 0);
-    faults.retain(|fault| is_present_fault(&topic, fault) || fault.cause == Cause::Unanswered && has_listed_caller);
-    if is_expected {
-        faults.extend(tf::of_spatial_data(&topic));
-    }
+    let may_hang = topic.senders.iter().any(is_listed) && topic.readers.iter().any(|server| is_in_callback(*server));
+    faults.retain(|fault| is_present_fault(&topic, fault) || fault.cause == Cause::Unanswered && may_hang);
+    faults.extend(limits.into_iter().flat_map(|limits| unusable_by_tf(&topic, limits)));
     for fault in faults {
         let is_only_remote = !fault.nodes.is_empty() && fault.nodes.iter().all(|node| remote.contains(node));
         if is_only_remote || fault.nodes.iter().any(|node| visitors.contains(node)) {
@@ -67,12 +67,31 @@ fn add_faults_of_topic(expectations: &Expectations, mut topic: Topic<'_>, found:
         let fault = fault.level(Level::Wrong);
         let started = topic.endpoints().filter(|end| fault.nodes.contains(&end.node())).map(Endpoint::started_node);
         let node = fault.nodes.iter().cloned().chain(started).find(|node| expectations.nodes.contains(node));
-        if is_expected {
+        if limits.is_some() {
             found.insert((Part::Topic, topic.name.to_owned(), fault.cause.word()), fault);
         } else if let Some(node) = node {
             found.entry((Part::Node, node, fault.cause.word())).or_insert(fault);
         }
     }
+}
+
+/// `doctor` only notes these, because it cannot see what a node looks up. The file says what has to be current.
+fn unusable_by_tf(topic: &Topic<'_>, limits: &Limits) -> Vec<Finding> {
+    let mut found = Vec::new();
+    if !limits.transforms.is_empty() {
+        found =
+            tf::outdated(topic, |parent, child| limits.transforms.contains_key(&transforms::name_of(parent, child)));
+    }
+    if let Some(mut finding) = limits.max_age.and_then(|_| tf::of_spatial_data(topic)) {
+        finding.advice += &format!(". If no node transforms {}, remove its max-age from the file", topic.name);
+        found.push(finding);
+    }
+    found
+}
+
+fn is_in_callback(reader: Endpoint<'_>) -> bool {
+    let occupation = reader.timing().and_then(|timing| timing.occupation(reader.subject(), reader.domain.began()));
+    occupation.is_some_and(|it| it.is_running && it.work == Work::Callback(reader.subject()))
 }
 
 /// Removes the visitors, unless no other endpoint would remain. Returns the nodes of all visitors.

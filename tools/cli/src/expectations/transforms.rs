@@ -8,12 +8,16 @@ const ARROW: &str = "->";
 /// For each transform, the longer of its recent gaps and its present silence, in ns.
 pub type Gaps = BTreeMap<String, u64>;
 
+pub fn name_of(parent: &str, child: &str) -> String {
+    format!("{parent} {ARROW} {child}")
+}
+
 /// The name of a transform, however it is typed: `map -> odom`. tf2 ignores a slash before a frame.
 pub fn name(text: &str) -> Result<String, String> {
     let arrows = text.replace('→', ARROW);
     let frames = arrows.split(ARROW).map(str::trim).map(|frame| frame.strip_prefix('/').unwrap_or(frame));
     match Vec::from_iter(frames)[..] {
-        [parent, child] if !parent.is_empty() && !child.is_empty() => Ok(format!("{parent} {ARROW} {child}")),
+        [parent, child] if !parent.is_empty() && !child.is_empty() => Ok(name_of(parent, child)),
         _ => Err(format!("{text:?} is not the name of a transform; give its parent and its child: \"map -> odom\"")),
     }
 }
@@ -32,7 +36,7 @@ impl Transforms {
         let mut gaps = Gaps::new();
         for publisher in publishers {
             for ((child, parent), seen) in &publisher.frames {
-                let Ok(name) = name(&format!("{parent} {ARROW} {child}")) else { continue };
+                let Ok(name) = name(&name_of(parent, child)) else { continue };
                 let ended_gap = if seen.gap_end >= start { seen.gap } else { 0 };
                 let gap = publisher.read_at.saturating_sub(seen.updated_at).max(ended_gap);
                 let shortest = gaps.entry(name.clone()).or_insert(gap);

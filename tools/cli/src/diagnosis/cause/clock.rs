@@ -109,6 +109,13 @@ pub fn trouble(sender: Endpoint<'_>) -> Option<Finding> {
     Some(finding.on(name).of([node]))
 }
 
+/// Whether the stamps of a publisher are far from the clock of a reader.
+pub fn is_unusable_for(sender: Endpoint<'_>, reader: Endpoint<'_>) -> bool {
+    let Some(stamp) = Stamp::of(sender) else { return false };
+    let has_clock = sender.domain.endpoints(Kind::Publisher, CLOCK).next().is_some();
+    stamp.age.unsigned_abs() > OFF_BY || has_clock && reader.uses_sim_time() != (stamp.clock == Clock::Simulated)
+}
+
 /// Whether a publisher that is silent for so many ns may be between two messages. `gap` is its last interval.
 fn still_sends(silence: u64, gap: Option<u64>) -> bool {
     silence <= OFF_BY.saturating_add(gap.unwrap_or(0))

@@ -66,7 +66,8 @@ pub fn of_spatial_data(topic: &Topic<'_>) -> Option<Finding> {
     for tree in trees_around(topic) {
         let Some(reader) = topic.readers.iter().find(|reader| listens_to(&tree, **reader)) else { continue };
         let unusable = |sender: &Endpoint<'_>| {
-            unusable_frame(&tree, *sender).or_else(|| clock::trouble(*sender).filter(|it| it.cause == Cause::Stamp))
+            let bad_stamp = || clock::trouble(*sender).filter(|_| clock::is_unusable_for(*sender, *reader));
+            unusable_frame(&tree, *sender).or_else(bad_stamp)
         };
         if let Some(mut finding) = topic.senders.iter().find_map(unusable) {
             finding.nodes.push(reader.node());
@@ -74,6 +75,14 @@ pub fn of_spatial_data(topic: &Topic<'_>) -> Option<Finding> {
         }
     }
     None
+}
+
+/// The findings for the transforms that `is_wanted` accepts by parent and child, and whose stamps are far in the past.
+pub fn outdated(topic: &Topic<'_>, is_wanted: impl Fn(&str, &str) -> bool) -> Vec<Finding> {
+    let mut edges = Tree::of(topic.home, topic.name).map(|tree| tree.edges).unwrap_or_default();
+    edges.retain(|edge| is_wanted(&edge.parent, &edge.child) && edge.is_current());
+    edges.retain(|edge| edge.stamp.is_some_and(|stamp| stamp.age > clock::OFF_BY as i64));
+    edges.iter().filter_map(bad_stamp).map(|finding| finding.on(topic.name)).collect()
 }
 
 /// The trees that have a listener, in the namespaces of a topic.
