@@ -152,9 +152,8 @@ def shoal_remembers_a_killed_node_while_other_nodes_come_and_go(t: Trial) -> Non
 def a_node_with_a_generated_name_replaces_only_one_that_has_ended_before_it(t: Trial) -> None:
     def run_worker(me: Me) -> None:
         node = ros.start(f"worker_{os.getpid()}")
-        # A node notices the death of its publishers.
-        node.create_subscription(LaserScan, "/work", lambda _: None, 10)
-        node.create_publisher(LaserScan, "/work", 10).publish(LaserScan())
+        # A query of the graph notices a death.
+        node.create_timer(0.1, node.get_node_names)
         me.tell("up")
         ros.spin_for_ever()
 
