@@ -1,26 +1,19 @@
 //! Updates `metadata.yaml` after a repair. Counts, times and the lists of files and topics change, and
 //! `custom_data` notes the damage. Other keys stay, unless stock readers would refuse them.
 
-use super::stock;
+use super::stock::{self, fresh, is_entry_of, new_topic};
 use crate::check::contents::{Contents, TopicContents};
 use crate::error::{at, Error, Result};
-use crate::file::description::Description;
 use crate::file::index::span;
 use crate::file::replace::{beside, replace};
 use crate::read::bag::Bag;
 use crate::read::listing::Listing;
 use crate::read::metadata::{self, folder_of, Metadata, TOP};
 use crate::read::notes;
-use crate::read::store::{embedded_metadata, has_compressed_messages};
-use crate::topic::name::full_topic;
 use crate::topic::profile;
-use crate::topic::yaml::{self, Node};
-use shoal_message::msg::full_type_name;
+use crate::topic::yaml::Node;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-
-/// From this metadata version on, QoS profiles are a YAML list instead of a string.
-pub(super) const PROFILES_AS_LIST: u32 = 9;
 
 /// The new text of `metadata.yaml` for `files`, which must not be empty. The text is parsed again to verify it.
 pub(super) fn text(folder: &Path, bag: &Bag, files: &[Contents], damage: &[String]) -> Result<String> {
@@ -76,32 +69,6 @@ fn keep(path: &Path, text: &[u8]) -> Result<PathBuf> {
     replace(&copy, text, true).map(|()| copy)
 }
 
-/// New metadata with the storage, compression, custom data and ROS distribution that `files` show. It has no file
-/// names, topics or counts yet.
-pub(super) fn fresh(files: &[Contents], noted: &Node) -> Result<Node> {
-    let empty = Description { topics: &[], files: &[], distribution: "", notes: &[] }.text();
-    let mut top = yaml::parse(&empty).map_err(Error::Incomplete)?.root;
-    let Some(first) = files.iter().find(|file| file.messages() > 0).or(files.first()) else { return Ok(top) };
-    top.set("storage_identifier", Node::Plain(first.storage.name().into()));
-    let compression = match first.packing {
-        Some(packing) => Some(("FILE", packing.name())),
-        None => has_compressed_messages(&first.path)?.then_some(("MESSAGE", "zstd")),
-    };
-    if let Some((mode, format)) = compression {
-        top.set("compression_mode", Node::Text(mode.into()));
-        top.set("compression_format", Node::Text(format.into()));
-    }
-    if let Some(embedded) = files.iter().rev().find_map(|file| embedded_metadata(&file.path)) {
-        for key in [notes::KEY, "ros_distro"].into_iter().filter(|key| !embedded.at(key).is_nothing()) {
-            top.set(key, embedded.at(key).clone());
-        }
-    }
-    let mut all_notes = top.at(notes::KEY).clone();
-    notes::update(&mut all_notes, noted);
-    top.set(notes::KEY, all_notes);
-    Ok(Node::map([(TOP, top)]))
-}
-
 /// The reason for a file with corrupted bytes.
 pub(super) fn corrupted(path: &Path) -> String {
     let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -135,13 +102,6 @@ fn numbered_profiles(channel: &TopicContents) -> Vec<Node> {
     profile::with_numbers(&Node::Text(channel.profiles.clone()))
 }
 
-/// Whether an entry of `topics_with_message_count` has the name and the type of a channel.
-pub(super) fn is_entry_of(entry: &Node, channel: &TopicContents) -> bool {
-    let listed = entry.at("topic_metadata");
-    full_topic(listed.at("name").text()) == full_topic(&channel.name)
-        && full_type_name(listed.at("type").text()) == full_type_name(&channel.type_name)
-}
-
 /// Updates the counts of the listed topics, and adds an entry for each channel that has none. The user's edits stay.
 fn set_topics(top: &mut Node, files: &[Contents], listing: &Listing) {
     let mut entries = top.at("topics_with_message_count").items().to_vec();
@@ -168,29 +128,6 @@ fn set_topics(top: &mut Node, files: &[Contents], listing: &Listing) {
     let version = stock::version(top);
     entries.extend(unlisted.iter().map(|channel| new_topic(channel, version)));
     top.set("topics_with_message_count", Node::List(entries));
-}
-
-/// QoS profiles in the form of this metadata version.
-pub(super) fn profiles_for(text: &str, version: u32) -> Node {
-    let numbered = profile::with_numbers(&Node::Text(text.into()));
-    if version >= PROFILES_AS_LIST {
-        Node::List(yaml::parse(text).map(|found| found.root.items().to_vec()).unwrap_or_default())
-    } else if numbered.is_empty() {
-        Node::Text(String::new())
-    } else {
-        Node::Text(Node::List(numbered).document().trim_end().to_owned())
-    }
-}
-
-pub(super) fn new_topic(topic: &TopicContents, version: u32) -> Node {
-    let described = Node::map([
-        ("name", Node::Text(topic.name.clone())),
-        ("type", Node::Text(topic.type_name.clone())),
-        ("serialization_format", Node::Text(topic.encoding.clone())),
-        ("offered_qos_profiles", profiles_for(&topic.profiles, version)),
-        ("type_description_hash", Node::Text(topic.type_hash.clone())),
-    ]);
-    Node::map([("topic_metadata", described), ("message_count", Node::number(topic.messages))])
 }
 
 /// Updates the lists of files. A file that is already listed keeps the spelling of its path.

@@ -1,13 +1,18 @@
 //! What stock readers, such as rosbag2 and `rosbags`, need of `metadata.yaml`. Our own readers need less, because they
 //! ask the files.
 
-use super::description::{fresh, is_entry_of, new_topic, profiles_for, PROFILES_AS_LIST};
 use crate::check::contents::{Contents, TopicContents};
-use crate::error::Result;
+use crate::error::{Error, Result};
+use crate::file::description::Description;
 use crate::file::packed::Packing;
 use crate::read::bag::Bag;
 use crate::read::metadata::{folder_of, resolve, TOP};
-use crate::topic::yaml::Node;
+use crate::read::notes;
+use crate::read::store::{embedded_metadata, has_compressed_messages};
+use crate::topic::name::full_topic;
+use crate::topic::profile;
+use crate::topic::yaml::{self, Node};
+use shoal_message::msg::full_type_name;
 use std::path::{Path, PathBuf};
 
 const TOPICS: &str = "topics_with_message_count";
@@ -29,6 +34,9 @@ const KEYS: [(&str, u32); 10] = [
 
 /// The same for each topic.
 const TOPIC_KEYS: [(&str, u32); 3] = [("serialization_format", 0), (PROFILES, 4), ("type_description_hash", 7)];
+
+/// From this metadata version on, QoS profiles are a YAML list instead of a string.
+const PROFILES_AS_LIST: u32 = 9;
 
 /// Before this version, the name of each file begins with the name of the bag's folder.
 const NAMES_WITHOUT_FOLDER: u32 = 4;
@@ -137,4 +145,60 @@ pub(super) fn name_of(file: &Path, folder: &Path, version: u32) -> Node {
     let real = folder.canonicalize().unwrap_or_default();
     let prefix = real.file_name().filter(|_| version < NAMES_WITHOUT_FOLDER).unwrap_or_default();
     Node::Text(Path::new(prefix).join(file.file_name().unwrap_or_default()).to_string_lossy().into_owned())
+}
+
+/// New metadata with the storage, compression, custom data and ROS distribution that `files` show. It has no file
+/// names, topics or counts yet.
+pub(super) fn fresh(files: &[Contents], noted: &Node) -> Result<Node> {
+    let empty = Description { topics: &[], files: &[], distribution: "", notes: &[] }.text();
+    let mut top = yaml::parse(&empty).map_err(Error::Incomplete)?.root;
+    let Some(first) = files.iter().find(|file| file.messages() > 0).or(files.first()) else { return Ok(top) };
+    top.set("storage_identifier", Node::Plain(first.storage.name().into()));
+    let compression = match first.packing {
+        Some(packing) => Some(("FILE", packing.name())),
+        None => has_compressed_messages(&first.path)?.then_some(("MESSAGE", "zstd")),
+    };
+    if let Some((mode, format)) = compression {
+        top.set("compression_mode", Node::Text(mode.into()));
+        top.set("compression_format", Node::Text(format.into()));
+    }
+    if let Some(embedded) = files.iter().rev().find_map(|file| embedded_metadata(&file.path)) {
+        for key in [notes::KEY, "ros_distro"].into_iter().filter(|key| !embedded.at(key).is_nothing()) {
+            top.set(key, embedded.at(key).clone());
+        }
+    }
+    let mut all_notes = top.at(notes::KEY).clone();
+    notes::update(&mut all_notes, noted);
+    top.set(notes::KEY, all_notes);
+    Ok(Node::map([(TOP, top)]))
+}
+
+/// Whether an entry of `topics_with_message_count` has the name and the type of a channel.
+pub(super) fn is_entry_of(entry: &Node, channel: &TopicContents) -> bool {
+    let listed = entry.at("topic_metadata");
+    full_topic(listed.at("name").text()) == full_topic(&channel.name)
+        && full_type_name(listed.at("type").text()) == full_type_name(&channel.type_name)
+}
+
+/// QoS profiles in the form of this metadata version.
+fn profiles_for(text: &str, version: u32) -> Node {
+    let numbered = profile::with_numbers(&Node::Text(text.into()));
+    if version >= PROFILES_AS_LIST {
+        Node::List(yaml::parse(text).map(|found| found.root.items().to_vec()).unwrap_or_default())
+    } else if numbered.is_empty() {
+        Node::Text(String::new())
+    } else {
+        Node::Text(Node::List(numbered).document().trim_end().to_owned())
+    }
+}
+
+pub(super) fn new_topic(topic: &TopicContents, version: u32) -> Node {
+    let described = Node::map([
+        ("name", Node::Text(topic.name.clone())),
+        ("type", Node::Text(topic.type_name.clone())),
+        ("serialization_format", Node::Text(topic.encoding.clone())),
+        ("offered_qos_profiles", profiles_for(&topic.profiles, version)),
+        ("type_description_hash", Node::Text(topic.type_hash.clone())),
+    ]);
+    Node::map([("topic_metadata", described), ("message_count", Node::number(topic.messages))])
 }

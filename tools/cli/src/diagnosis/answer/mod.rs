@@ -14,7 +14,7 @@ use super::cause::bridge_report::bridge_troubles;
 use super::cause::survey::{domain_findings, has_evidence, troubles};
 use super::cause::topic::{Topic, TopicKind};
 use super::cause::{action, apart, ended, lifecycle, network, process, rivals, upstream};
-use super::finding::{joined, note, remark, sort_by_verdict, Finding, Level, Verdict};
+use super::finding::{joined, remark, sort_by_verdict, Finding, Level, Verdict};
 use super::kind::Cause;
 use super::latency::paths;
 use super::observe::{Endpoint, Host};
@@ -263,8 +263,7 @@ fn unused(topic: &Topic<'_>) -> Finding {
 fn from_remote(topic: &Topic<'_>) -> Option<Finding> {
     let remote = topic.senders.iter().find(|sender| topic.kind == TopicKind::Topic && sender.is_remote())?.node();
     let what = format!("{}. {remote} is remote, and a bridge cannot count every loss", all_is_well(topic));
-    let advice = "to be sure that none is lost, compare the rate with that at the publisher";
-    Some(note(what, advice).cause(Cause::Unconfirmed).on(topic.name).of([remote]))
+    Some(remark(what).cause(Cause::Unconfirmed).on(topic.name).of([remote]))
 }
 
 fn all_is_well(topic: &Topic<'_>) -> String {
