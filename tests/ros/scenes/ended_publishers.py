@@ -42,7 +42,7 @@ def stalled_bridge(stage: Stage, host: Host) -> Iterator[None]:
 
 @case("ended-behind-bridge", cores=1)
 def ended_behind_bridge(stage: Stage) -> None:
-    """A bridge counts the messages of publishers that were dropped before it read them, and `why` reports that."""
+    """A bridge, `why` and the remote subscription count the messages of publishers that the bridge never read."""
     def dropped() -> int:
         return sum(topic["dropped"] for topic in stage.status(robot)[0]["topics"] if topic["name"] == "/events")
 
@@ -67,9 +67,12 @@ def ended_behind_bridge(stage: Stage) -> None:
     stage.check(missed > 0, "no publisher was dropped")
     stage.wait(lambda: dropped() < missed and f"{missed} messages are missing, but the bridge counts {dropped()}")
     stage.equal(dropped(), missed, "the messages that the bridge counts as dropped")
-    stage.check(listener.do("lost", "/events") <= missed, "the remote subscription counts more than it has missed")
+    lost = listener.do("lost", "/events")
+    stage.check(lost >= missed, f"the remote subscription has missed {missed} messages, but counts only {lost} as lost")
+    stage.check(lost <= missed, f"the remote subscription counts {lost - missed} more messages than it has missed")
     answer = why(talker, "/events")
     stage.check(f"lost messages (at least {missed} so far)" in answer, f"after {missed} losses, why answers {answer}")
+    stage.wrong = EXPECTED_FAILURES.judge("hosts ended-behind-bridge", stage.wrong)
 
 
 @case("ended-stream")
