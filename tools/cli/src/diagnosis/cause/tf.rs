@@ -13,7 +13,7 @@ use shoal_registry::Kind;
 /// The sensor data that mean nothing without a frame. A `JointState`, for example, needs none.
 const SPATIAL_TYPES: [&str; 5] = ["/LaserScan", "/MultiEchoLaserScan", "/PointCloud", "/PointCloud2", "/Range"];
 
-/// A publisher sends less than before if its rate is at most this share of its mean rate.
+/// A publisher's rate has fallen if it is at most this fraction of the publisher's mean rate.
 const FALLEN_RATE: f64 = 0.8;
 
 /// The findings for a topic `tf`, together with the `tf_static` of its namespace. Of sensor data, only the frame is
@@ -147,8 +147,8 @@ fn stopped(edge: &Edge<'_>) -> Option<Finding> {
     edge.has_stopped.then(|| remark(what).cause(Cause::Tf).of([node]))
 }
 
-/// A remark on a publisher that sends less than before. A publisher keeps only its newest messages, so that is the only
-/// trace of a transform that it has stopped earlier.
+/// A remark on a publisher whose rate has fallen. A publisher keeps only its newest messages, so the lower rate may be
+/// the only sign of a transform that has stopped.
 fn fallen_rate(publisher: Endpoint<'_>) -> Option<Finding> {
     let (now, mean) = (publisher.sent().per_second, publisher.rhythm()?.mean_rate());
     if now == 0.0 || now > FALLEN_RATE * mean || publisher.is_irregular() {
