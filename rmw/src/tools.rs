@@ -33,7 +33,7 @@ pub use crate::values::options::start::Start;
 // Representing remote endpoints
 pub use crate::domain::extensions::work_queue::open as open_work_queue;
 pub use crate::entities::extensions::relay::{AsProxy, Relay};
-pub use crate::reading::data_reader::relay::{Peeked, PublisherProgress, Replaced};
+pub use crate::reading::data_reader::relay::{LostHistory, Peeked, PublisherProgress, Replaced};
 pub use crate::values::messages::relayed::Relayed;
 pub use crate::values::options::demand::Demand;
 

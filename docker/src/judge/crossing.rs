@@ -61,8 +61,6 @@ pub struct Crossing {
     pub graph: Vec<String>,
     pub samples: usize,
     pub faults: Vec<String>,
-    /// The topics on which the node has not counted all the last samples that a bridge has lost.
-    pub low_counts: Vec<String>,
 }
 
 impl Crossing {
@@ -99,10 +97,8 @@ impl Crossing {
             let most = dropped + crossing.missing_at_ends(topic, &beyond_budget.possible);
             let lost = lost.get(topic).copied().unwrap_or(0);
             let fault = format!("on {topic} has missed {least} to {most}, but counted {lost} as lost");
-            if lost < dropped || lost > most {
+            if lost < least || lost > most {
                 crossing.faults.push(fault);
-            } else if lost < least {
-                crossing.low_counts.push(fault);
             }
         }
         crossing
@@ -180,7 +176,7 @@ mod tests {
             records += &format!("\n[WARN] a subscription of /a has lost messages, {WARNING}");
             let output = format!("shoal bridge: a subscription of {logged} has lost messages, {BEYOND_BUDGET}");
             let crossing = Crossing::allowing(&records, &Droppable::default(), &sent.beyond_budget(&output));
-            let faults = [crossing.faults, crossing.low_counts].concat();
+            let faults = crossing.faults;
             assert_eq!(faults.is_empty(), is_right, "{logged}, {numbers:?}, {total} lost: {faults:?}");
         }
     }

@@ -331,6 +331,10 @@ impl RingMemory<'_> {
     fn update_share(&mut self, more: u64) {
         let registry = self.context.registry();
         let (needed, owned) = (self.cache.in_use() + more, self.cache.bytes());
+        if needed > STEP && !self.facts.has_history() {
+            // The data writer may be idle after this burst, and then cannot free the blocks itself.
+            self.cache.offer_smaller_blocks();
+        }
         // Promised samples make a data writer grow beyond its share, and then it has to check its ceiling.
         let grows_in_flight =
             owned < needed && needed <= self.budget.in_flight() && self.writer.kept() <= self.samples().firm();

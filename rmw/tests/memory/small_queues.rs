@@ -1,6 +1,8 @@
-//! No other process can evict small messages, so all their queues together leave the reserve.
+//! Other processes can evict few small messages, so all their queues together leave the reserve.
 
-use shoal_test_support::{assert_right_or_listed, domain_root};
+use std::time::Duration;
+
+use shoal_test_support::domain_root;
 
 use super::shortage::{film, in_small_memory, lost, numbers, process, SIZE};
 use crate::common::queues::keep_all;
@@ -76,25 +78,26 @@ fn idle_keep_all_queues_whose_messages_were_read_leave_the_reserve() {
     });
 }
 
-/// The Docker stress test met this when its readers got no CPU for seconds.
+/// The bursts would not fit into the memory together.
 #[test]
 fn a_burst_is_kept_when_the_bursts_of_other_topics_have_been_read() {
     const BURST: usize = 25;
+    /// A publisher may keep the buffers that it has used within this time.
+    const RECENT: Duration = Duration::from_secs(1);
     in_small_memory(|domain| {
-        let burst = |number| {
+        let mut topics = Vec::new();
+        for number in 0..30 {
+            if number > 0 && number % 5 == 0 {
+                std::thread::sleep(RECENT);
+            }
             let reader = subscription(&process(domain), &format!("/t{number}"), depth(1000));
             let writer = publisher(&process(domain), &format!("/t{number}"), depth(1000));
             for _ in 0..BURST {
                 send(&writer, vec![1; 16 << 10]);
             }
-            let taken = take_all(&reader).len();
-            assert_eq!(taken + lost(&reader) as usize, BURST);
-            (taken, reader, writer)
-        };
-        let topics: Vec<_> = (0..30).map(burst).collect();
-        assert_eq!(topics[0].0, BURST);
-        let has_all = topics.iter().all(|(taken, ..)| *taken == BURST);
-        assert_right_or_listed("the spare buffers of other topics shorten a queue", has_all, true, false);
+            assert_eq!((take_all(&reader).len(), lost(&reader)), (BURST, 0), "on topic {number}");
+            topics.push((reader, writer));
+        }
     });
 }
 

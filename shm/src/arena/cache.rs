@@ -139,6 +139,12 @@ impl Cache {
         self.min_offered = TWO_PAGES;
     }
 
+    /// Only blocks of at least this many bytes are offered.
+    #[inline]
+    pub fn min_offered(&self) -> u64 {
+        self.min_offered
+    }
+
     /// Notes that the sample in a block is retired, although the block cannot be freed yet.
     pub fn retired(&self, block: Block) {
         if let Some(entry) = self.entry(block) {

@@ -1,7 +1,7 @@
 //! How the writer of a ring or of a table gets memory.
 
 use crate::arena::{AllocError, Arena, Block, Cache};
-use crate::offer::Sample;
+use crate::offer::{Sample, LARGE};
 use crate::segment::Segment;
 use crate::sync::AtomicU64;
 use std::sync::Arc;
@@ -20,6 +20,10 @@ pub trait BlockAllocator {
     }
     /// Lets other processes [evict](crate::offer) a block that holds a sample. The default offers nothing.
     fn offer(&self, _block: Block, _sample: Sample, _sent_at: u64) {}
+    /// Only blocks of at least this many bytes are offered.
+    fn min_offered(&self) -> u64 {
+        LARGE
+    }
     /// Notes that the sample in a block is retired, although the block cannot be freed yet.
     fn retired(&self, _block: Block) {}
     /// Ends the offer of a block. Returns false if another process has evicted the block.
@@ -75,6 +79,11 @@ impl BlockAllocator for Cache {
     #[inline]
     fn offer(&self, block: Block, sample: Sample, sent_at: u64) {
         Cache::offer(self, block, sample, sent_at);
+    }
+
+    #[inline]
+    fn min_offered(&self) -> u64 {
+        Cache::min_offered(self)
     }
 
     fn retired(&self, block: Block) {

@@ -4,7 +4,7 @@ use super::memory::BlockAllocator;
 use super::slot::{committed, retired};
 use super::strength::Strength;
 use super::writer::{chunk_ref, Writer};
-use crate::offer::{Location, Route, Sample, LARGE};
+use crate::offer::{Location, Route, Sample};
 use crate::sync::{AtomicU64, Ordering};
 
 impl<S: Strength> Writer<S> {
@@ -14,7 +14,7 @@ impl<S: Strength> Writer<S> {
     #[inline]
     pub fn offer(&mut self, arena: &impl BlockAllocator, route: Route, is_in_use: impl Fn(u64) -> bool) {
         let offered = std::mem::replace(&mut self.offered, self.head);
-        if self.kept_bytes >= LARGE {
+        if self.kept_bytes >= arena.min_offered() {
             self.offer_newest(arena, offered, route, is_in_use);
         }
     }

@@ -48,7 +48,6 @@ class CallRun:
         seconds = time.monotonic() - start
         self.bystander.talk()
         self._settle()
-        self.ledger.excuse(self.client.reported("arrived"), model.DEAD_MAP)
         if self.combination.size != "over-quota":
             self._check_verdict_after_answer(seconds)
         self.servers[-1].kill()
@@ -114,8 +113,7 @@ class CallRun:
         for number in numbers:
             client.call("call", number, self.size)
             if client is self.client:
-                promise = Promise(model.duty(self.combination, phase, number, 0), publisher=number)
-                self.ledger.promises[number] = promise.despite(model.known_fault(self.combination, phase, 0))
+                self.ledger.promises[number] = Promise(model.duty(self.combination, phase, number, 0), publisher=number)
 
     def _call_and_settle(self) -> None:
         self._call(self.client, self._prepare(self.client, 1), Phase.CALM)
@@ -176,9 +174,7 @@ class CallRun:
                 raise Fault(f"the server has executed a request twice: {executed}")
             raised = [error for node in (self.client, *self.servers) for error in node.reported("raised")]
             if raised and not model.may_refuse(self.combination, Phase.TROUBLE):
-                is_held_back = model.promises_many(self.combination)
-                if not (is_held_back and model.excuse_dead_map(self.combination, Phase.TROUBLE)):
-                    raise Fault(f"spinning has raised: {raised[0]}")
+                raise Fault(f"spinning has raised: {raised[0]}")
             is_told = raised or any(warns_of(process.errors()) for process in self.world.processes)
             owed = self.ledger.owed(arrivals, len(self.ledger.promises) if is_told else 0)
             return owed and f"at the client, {owed}"

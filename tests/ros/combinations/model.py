@@ -4,17 +4,8 @@ import enum
 import math
 from typing import Sequence
 
-from support.expected_failures import EXPECTED_FAILURES
-
 from . import payload
 from .choices import BOUND, LINK_TROUBLES, Combination
-
-#: The titles of known faults. Their symptoms are excused only while they are listed.
-DEAD_MAP = "a dead map that a DDS bridge is copying pushes out live messages"
-FALSE_LOSS = "a bounded subscription counts the history for another subscription as lost"
-
-#: The words with which a log explains a loss by a shortage of memory.
-MEMORY_CAUSES = ["shared memory was short", "before its filter saw them"]
 
 
 class Fault(Exception):
@@ -61,21 +52,6 @@ def reader_depth(combination: Combination) -> float:
 def may_be_shed(combination: Combination, phase: Phase, later: int) -> bool:
     """Only the burst of the trouble exceeds the bound."""
     return combination.sheds and phase is Phase.TROUBLE and later >= BOUND
-
-
-def may_keep_dead_map(combination: Combination, phase: Phase) -> bool:
-    """Whether the known fault DEAD_MAP can occur."""
-    return phase is Phase.TROUBLE and combination.trouble == "dead-map" and "dds" in combination.bridges
-
-
-def excuse_dead_map(combination: Combination, phase: Phase) -> bool:
-    """For a caller that has met a shortage of memory which the combination does not have."""
-    return may_keep_dead_map(combination, phase) and EXPECTED_FAILURES.excuse(DEAD_MAP)
-
-
-def known_fault(combination: Combination, phase: Phase, later: int) -> str:
-    """The title of a fault by which a required message can become a counted loss, or ""."""
-    return DEAD_MAP if may_keep_dead_map(combination, phase) and not _is_current_state(combination, later) else ""
 
 
 def is_lossless_run(combination: Combination) -> bool:
@@ -204,7 +180,7 @@ def possible_causes(combination: Combination) -> list[str]:
     if combination.sheds:
         causes.append("the file of SHOAL_CONFIG")
     if is_short_of_memory(combination, Phase.TROUBLE):
-        causes += MEMORY_CAUSES
+        causes += ["shared memory was short", "before its filter saw them"]
     if combination.bridges:
         causes.append("a bridge could not pass them on")
     if needs_running_source(combination):
@@ -217,13 +193,6 @@ class Promise:
     duty: Duty
     #: Messages of one publisher keep their order.
     publisher: int
-    #: The title of a listed fault, without which the message would have to arrive.
-    excuse: str = ""
-
-    def despite(self, title: str) -> "Promise":
-        """While this fault is listed, a required message may be counted as lost instead."""
-        is_excused = self.duty is Duty.REQUIRED and title in EXPECTED_FAILURES
-        return Promise(Duty.COUNTED, self.publisher, title) if is_excused else self
 
 
 @dataclasses.dataclass
@@ -263,13 +232,6 @@ class Ledger:
     def absent(self, arrivals: Sequence[tuple[int, bool]], duty: Duty) -> list[int]:
         seen = {number for number, _ in arrivals}
         return [number for number, promise in self.promises.items() if promise.duty is duty and number not in seen]
-
-    def excuse(self, arrivals: Sequence[tuple[int, bool]], title: str) -> list[int]:
-        """Returns the messages that this known fault has cost, and reports the fault if there are any."""
-        lost = sorted(number for number in self.absent(arrivals, Duty.COUNTED) if self.promises[number].excuse == title)
-        if lost:
-            EXPECTED_FAILURES.excuse(title)
-        return lost
 
     def to_count(self, arrivals: Sequence[tuple[int, bool]]) -> list[int]:
         """The absent messages that the reader's user has to be told about."""

@@ -59,22 +59,17 @@ def check_expected_failures() -> None:
     [absent] = expected.judge("lossy", [])
     assert "[loss] has not occurred" in absent
     assert expected.judge("lossy", ["3 are lost twice"]) == ["3 are lost twice", absent]
-    assert not expected.excuse("damage")
     assert not reported
     assert expected.judge("lossy", ["3 are lost"]) == []
     assert expected.judge("lossy", ["3 are lost", "1 is damaged"]) == ["1 is damaged"]
-    assert expected.excuse("loss")
-    assert reported == ["loss"] * 3
+    assert reported == ["loss"] * 2
 
 
 def check_listed_cases_exist(combinations: list[str]) -> None:
-    """An entry that no case checks would excuse its fault forever."""
+    """An entry that no case checks would stay listed forever."""
     files = [file for suite in ("scenes", "cases") for file in Path(__file__).parents[1].glob(f"{suite}/*.py")]
     scenes = "".join(file.read_text(encoding="utf-8") for file in files)
     for title, entry in EXPECTED_FAILURES.entries.items():
         case = entry["case"]
         exists = case in [f"combinations {name}" for name in combinations] or f'.judge("{case}"' in scenes
-        if case.startswith("rust "):
-            tests = Path(__file__).parents[3].glob(f"*/tests/**/{case.split('::')[-2]}.rs")
-            exists = any(f'"{title}"' in file.read_text(encoding="utf-8") for file in tests)
         assert exists, f"the expected failure [{title}] names '{case}', but no such case checks it"

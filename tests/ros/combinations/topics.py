@@ -6,7 +6,6 @@ from typing import Any
 
 from scenes.network import Host
 from support.case import IS_LONG
-from support.expected_failures import EXPECTED_FAILURES
 
 from . import model, payload, readers, troubles
 from .bystander import Bystander
@@ -70,7 +69,6 @@ class TopicRun:
         if combination.restarts_dds_bridge and combination.has_lasting_publisher:
             self.world.wait(lambda: not self.world.is_logged(TOPIC, "may be lost") and "no bridge logs the restart")
         self.bystander.talk()
-        self.ledger.excuse(self.reader.arrivals(), model.DEAD_MAP)
         self._check_losses_in_why()
         self._check_losses_in_log()
         if self.world.checks_verdicts:
@@ -98,14 +96,12 @@ class TopicRun:
         combination = self.combination
         may_refuse = model.may_refuse(combination, phase)
         may_lose = model.is_short_of_memory(combination, phase) or combination.bounds != "unbounded"
-        if burst.complaint and not may_refuse and not may_lose and not model.excuse_dead_map(combination, phase):
+        if burst.complaint and not may_refuse and not may_lose:
             raise Fault(f"the player has failed: {burst.complaint}")
         if burst.published != numbers and not may_refuse:
-            if not (model.promises_many(combination) and model.excuse_dead_map(combination, phase)):
-                raise Fault(f"the source could not publish: {self.source.node.errors().splitlines()[-1:]}")
+            raise Fault(f"the source could not publish: {self.source.node.errors().splitlines()[-1:]}")
         for later, number in enumerate(reversed(burst.published)):
             promise = Promise(model.duty(combination, phase, number, later), self.source.publisher)
-            promise = promise.despite(model.known_fault(combination, phase, later))
             if burst.complaint and combination.is_player and promise.duty is not Duty.FORBIDDEN:
                 promise = Promise(Duty.OPTIONAL, promise.publisher)
             elif model.is_lossless_run(combination) and not burst.complaint and promise.duty is Duty.COUNTED:
@@ -198,17 +194,13 @@ class TopicRun:
             # A filtered reader may not have waited for the newest message, so its host may still have an older one.
             if duty is Duty.FORBIDDEN and visit.bridges and self.combination.reader == "filtered":
                 duty = Duty.OPTIONAL
-            promise = Promise(duty, 0)
-            if duty is Duty.REQUIRED and model.history_may_give_way(visit, later):
-                if model.is_short_of_memory(visit, phase):
-                    promise = Promise(Duty.COUNTED, 0)
-                elif model.may_keep_dead_map(visit, phase):
-                    promise = promise.despite(model.DEAD_MAP)
-            ledger.promises[number] = promise
+            may_give_way = model.history_may_give_way(visit, later) and model.is_short_of_memory(visit, phase)
+            if duty is Duty.REQUIRED and may_give_way:
+                duty = Duty.COUNTED
+            ledger.promises[number] = Promise(duty, 0)
         self._expect_history_again()
         visitor = Subscription(self.world, "visitor", "plain", latched=True)
         self._settle(visitor, ledger)
-        ledger.excuse(visitor.arrivals(), model.DEAD_MAP)
         visitor.process.kill()
 
     def _expect_history_again(self) -> None:
@@ -225,10 +217,6 @@ class TopicRun:
             may_overflow = self.combination.reader_is_on_dds and self.combination.reliability == "best-effort"
             if may_overflow and lost >= OVERFLOWED_COUNT:
                 lost = len(ledger.to_count(arrivals))
-            surplus = lost - len(ledger.promises.keys() - {number for number, _ in arrivals})
-            is_bounded = reader is self.reader and self.combination.sheds
-            if is_bounded and 0 < surplus <= self.resent and EXPECTED_FAILURES.excuse(model.FALSE_LOSS):
-                lost -= surplus
             for fault in ledger.faults(arrivals, lost):
                 raise Fault(f"at the {reader.name}, {fault}")
             owed = ledger.owed(arrivals, lost)
@@ -364,10 +352,7 @@ class TopicRun:
 
         self.world.wait(lambda: not lines() and f"the reader has lost {self.reader.lost()} messages, and logs none")
         for line in lines():
-            if any(cause in line for cause in model.possible_causes(combination)):
-                continue
-            names_memory = any(cause in line for cause in model.MEMORY_CAUSES)
-            if not (names_memory and model.excuse_dead_map(combination, Phase.TROUBLE)):
+            if not any(cause in line for cause in model.possible_causes(combination)):
                 raise Fault(f"the reader logs a cause that this combination does not have: {line}")
 
 

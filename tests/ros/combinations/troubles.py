@@ -8,6 +8,7 @@ import time
 from typing import Iterator
 
 from scenes.router import Conditions
+from scenes.stage import resident_memory
 
 from .bystander import Bystander
 from .model import Fault
@@ -92,10 +93,16 @@ def slow_link(world: World, megabits: int) -> Iterator[None]:
 
 
 def start_map_server(world: World) -> Node:
-    server = world.node(world.shoal_hosts()[-1], "Talker", "bystander_map", topic="/map",
-                        qos={"depth": "1", "latched": True}, style="serialized")
+    """Returns when no process reads the map. A DDS bridge copies it, and what a thread reads is not evicted (law 7)."""
+    host = world.shoal_hosts()[-1]
+    server = world.node(host, "Talker", "bystander_map", topic="/map", qos={"depth": "1", "latched": True},
+                        style="serialized")
+    workers = world.dds_workers(host) if "dds" in world.combination.bridges else []
+    with_map = {pid: resident_memory(pid, "RssShmem") + 0.99 * MAP_SIZE for pid in workers}
     if not server.call("send", [1], MAP_SIZE):
         raise Fault(f"the map cannot be published: see {server.label}")
+    world.wait(lambda: any(resident_memory(pid, "RssShmem") < size for pid, size in with_map.items())
+               and "a DDS bridge does not copy the map")
     return server
 
 

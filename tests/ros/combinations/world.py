@@ -134,10 +134,13 @@ class World:
 
     def losses_of_bridges(self, name: str) -> list[tuple[int, int]]:
         """The range of lost messages of a topic, as the status of each of the robot's bridges shows it."""
-        line = self.robot.inside(self.options.dds_bridge, "--status", "--json")
-        done = subprocess.run(line, env=os.environ | self._variables(self.robot), stdout=subprocess.PIPE, check=False)
-        topics = [topic for status in json.loads(done.stdout or "[]") for topic in status["topics"]]
+        topics = [topic for status in self._statuses(self.robot) for topic in status["topics"]]
         return [(it["dropped"], it["dropped"] + it["unknown"]) for it in topics if it["name"] == name]
+
+    def dds_workers(self, host: Host) -> list[int]:
+        """The processes that do the work of a host's DDS bridges."""
+        workers = [status["worker_pid"] for status in self._statuses(host)]
+        return [pid for pid in workers if os.path.samefile(f"/proc/{pid}/exe", self.options.dds_bridge)]
 
     def is_logged(self, name: str, words: str, host: Host | None = None) -> bool:
         """Whether a bridge has logged these words about a name: on this host, or by default on any."""
@@ -149,6 +152,11 @@ class World:
             bridge.check_runs()
             if "starts again" in bridge.errors():
                 raise Fault(f"the worker of {bridge.label} was replaced")
+
+    def _statuses(self, host: Host) -> Any:
+        line = host.inside(self.options.dds_bridge, "--status", "--json")
+        done = subprocess.run(line, env=os.environ | self._variables(host), stdout=subprocess.PIPE, check=False)
+        return json.loads(done.stdout or "[]")
 
     def _log(self, name: str) -> Path:
         return self.folder / f"{len(self.processes):02}-{name}.log"

@@ -26,7 +26,6 @@ from typing import Any, Callable, Sequence
 
 from support import system
 from support.case import case
-from support.expected_failures import EXPECTED_FAILURES
 from support.process import Process
 from support.timing import PATIENCE
 
@@ -335,7 +334,6 @@ def bounded_reader(stage: Stage) -> None:
     bounded.expect([numbers], "received", "/log")
     lost = bounded.do("lost", "/log")
     stage.check(not lost, f"the subscription has got every message, but counts {lost} as lost")
-    stage.wrong = EXPECTED_FAILURES.judge("hosts dds-bounded-reader", stage.wrong)
 
 
 def check_liveliness(one: Agent, other: Agent, link: Link) -> None:

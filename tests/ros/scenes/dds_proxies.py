@@ -10,6 +10,7 @@ from support.case import case
 from support.timing import PATIENCE
 
 from .dds import LATCHED, Agent, connect, crossed, robot_and_laptop, start_bridge
+from .network import Host
 from .stage import Stage
 
 #: Drops the messages in which ROS announces the node of an endpoint. The discovery of DDS itself uses even ports, and
@@ -29,6 +30,31 @@ def endpoints(local: Agent, name: str, kind: str, command: Sequence[str] = ("ls"
     return [endpoint for endpoint in listed if endpoint["name"] == name and endpoint["kind"] == kind]
 
 
+def drop_announcements(host: Host) -> None:
+    chain = f"chain input {{ type filter hook input priority 0 ; {DROP_ANNOUNCEMENTS} ; }}"
+    host.configure(f"nft table ip announcements {{ {chain} ; }}")
+
+
+@case("dds-late-announcement")
+def late_announcement(stage: Stage) -> None:
+    """The messages that wait for a DDS reader stay when its proxy moves to the node that was announced late."""
+    def nodes() -> list[str]:
+        return [endpoint["node"] for endpoint in endpoints(local, "/plan", "subscription")]
+
+    robot, laptop, _ = robot_and_laptop(stage)
+    start_bridge(stage, robot, ["--topic", "/plan,rate=10,congestion=block"])
+    local, remote = Agent(stage, robot, "local"), Agent(stage, laptop, "remote")
+    connect(local, remote, "/ready", {})
+    drop_announcements(robot)
+    connect(local, remote, "/plan", {})
+    stage.equal(nodes(), ["/_CREATED_BY_BARE_DDS_APP_"], "the node of a reader without an announcement")
+    numbers = list(range(80))
+    local.do("publish", "/plan", *numbers)
+    robot.configure("nft delete table ip announcements")
+    stage.wait(lambda: nodes() != ["/remote"] and "the reader's node is not announced")
+    remote.expect([numbers], "received", "/plan")
+
+
 @case("dds-new-reader")
 def new_reader(stage: Stage) -> None:
     """A DDS reader that has got a history also gets the next publisher's message, if its node is announced late."""
@@ -38,8 +64,7 @@ def new_reader(stage: Stage) -> None:
     connect(local, remote, "/ready", {})
     stage.wait(lambda: not stage.workers() and "the bridge has no status")
     [worker] = stage.workers()
-    chain = f"chain input {{ type filter hook input priority 0 ; {DROP_ANNOUNCEMENTS} ; }}"
-    robot.configure(f"nft table ip announcements {{ {chain} ; }}")
+    drop_announcements(robot)
     was_early = any(check_next_message(local, remote, f"/state{number}", worker) for number in range(ROUNDS))
     stage.check(was_early, "the bridge reads for a new reader only after the domain shows that reader")
 

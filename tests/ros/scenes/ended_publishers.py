@@ -7,7 +7,6 @@ from collections.abc import Iterator
 
 from support import system
 from support.case import case
-from support.expected_failures import EXPECTED_FAILURES
 from support.timing import wait
 
 from .dds import LATCHED, Agent, connect, robot_and_laptop, send, start_bridge, why
@@ -72,7 +71,6 @@ def ended_behind_bridge(stage: Stage) -> None:
     stage.check(lost <= missed, f"the remote subscription counts {lost - missed} more messages than it has missed")
     answer = why(talker, "/events")
     stage.check(f"lost messages (at least {missed} so far)" in answer, f"after {missed} losses, why answers {answer}")
-    stage.wrong = EXPECTED_FAILURES.judge("hosts ended-behind-bridge", stage.wrong)
 
 
 @case("ended-stream")
@@ -118,7 +116,8 @@ class FullRobot:
         viewer.do("unsubscribe_oldest", "/map")
         self.server.expect(0, "matched", "/map")
 
-    def check_scans_beside_dead_map(self) -> None:
+    def scan_beside_dead_map(self) -> int:
+        """Returns how many scans were dropped. The subscription has to count them."""
         folder = f"/proc/{self.host.pid}/root/dev/shm"
         with open(f"{folder}/other-program", "wb") as file:
             os.posix_fallocate(file.fileno(), 0, shutil.disk_usage(folder).free - 500_000)
@@ -130,7 +129,7 @@ class FullRobot:
         dropped = 10 - self.mapper.do("received", "/scan")[0].count(150_000)
         os.remove(f"{folder}/other-program")
         self.stage.equal(self.mapper.do("lost", "/scan"), dropped, "the messages that are counted as lost")
-        self.stage.check(not dropped, f"{dropped} of 10 live messages were dropped for the map of a killed node")
+        return dropped
 
 
 @case("dds-dead-map")
@@ -139,12 +138,12 @@ def dead_map(stage: Stage) -> None:
     robot = FullRobot(stage)
     with stalled_bridge(stage, robot.host):
         robot.server.do("publish_bytes", "/map", MAP)
-        robot.check_scans_beside_dead_map()
+        stage.equal(robot.scan_beside_dead_map(), 0, "the live messages that were dropped for the map of a killed node")
 
 
 @case("dds-half-copied-map")
 def half_copied_map(stage: Stage) -> None:
-    """The same as `dds-dead-map`, but the bridge is in the middle of copying the map."""
+    """No process evicts a map that a stopped bridge is reading (law 7). The resulting losses are counted exactly."""
     is_copying = False
     while not is_copying:
         stage.close()
@@ -161,5 +160,4 @@ def half_copied_map(stage: Stage) -> None:
                 system.wait_for_state(int(thread), "T")
             is_copying = MAP / 20 <= resident_memory(worker, "RssShmem") - before < 0.9 * MAP
             if is_copying:
-                robot.check_scans_beside_dead_map()
-    stage.wrong = EXPECTED_FAILURES.judge("hosts dds-half-copied-map", stage.wrong)
+                stage.check(robot.scan_beside_dead_map() > 0, "the memory was not full")

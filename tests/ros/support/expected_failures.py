@@ -28,9 +28,6 @@ class ExpectedFailures:
             if set(entry) != KEYS:
                 raise ValueError(f"[{title}] in {PATH.name} needs exactly these keys: {', '.join(sorted(KEYS))}")
 
-    def __contains__(self, title: str) -> bool:
-        return title in self.entries
-
     def judge(self, case: str, failures: list[str]) -> list[str]:
         """Returns the failures of a case that are not listed, and one for each listed failure that is absent."""
         for title, entry in self.entries.items():
@@ -43,12 +40,6 @@ class ExpectedFailures:
                 self.report(title)
             failures = others
         return failures
-
-    def excuse(self, title: str) -> bool:
-        """For another test that has just met the symptom of a fault by chance. Returns whether the fault is listed."""
-        if title in self:
-            self.report(title)
-        return title in self
 
 
 EXPECTED_FAILURES = ExpectedFailures(PATH.read_text(encoding="utf-8"))

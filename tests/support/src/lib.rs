@@ -11,12 +11,10 @@
 //! | what `shoal` finds in `/proc`, `/etc` and `/run` | [`Machine`] |
 //! | a loop or a flood that takes seconds | [`sized`], [`rounds`] |
 //! | a limit for a duration or a rate | [`is_long_run`] |
-//! | a known fault of the product | [`assert_right_or_listed`], [`excuse`] |
 //! | random numbers | [`Rng::with_seed`], so that a failure can be repeated |
 //!
 //! The folders and processes do not outlive the test process, however it ends: see the module `janitor`.
 
-mod expected_failure;
 mod folder;
 mod janitor;
 mod machine;
@@ -28,7 +26,6 @@ mod size;
 mod tests;
 mod time_limit;
 
-pub use expected_failure::{assert_right_or_listed, excuse};
 pub use fastrand::Rng;
 pub use folder::{domain_root, has_ample_shared_memory, mount, own_mounts, TempDir};
 pub use janitor::supervised;

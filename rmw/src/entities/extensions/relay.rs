@@ -72,8 +72,8 @@ impl Relay {
         self.reader.poll()
     }
 
-    /// How many samples were dropped with their ended publishers before the relay has read them. A
-    /// [`poll`](Self::poll) updates this count.
+    /// How many samples were dropped with their ended publishers before a [`poll`](Self::poll) has reported them.
+    /// Each poll updates this count.
     pub fn lost(&self) -> u64 {
         self.data_reader().lost()
     }
@@ -85,6 +85,15 @@ impl Relay {
     /// This process cannot map the sample now, or the context was shut down.
     pub fn peek(&self, publisher: SlotId, samples: RangeInclusive<u64>, out: &mut Vec<u8>) -> Result<Option<Peeked>> {
         self.reader.peek(publisher, *samples.start(), *samples.end(), out)
+    }
+
+    /// How many of these samples a late joiner would count as lost, because the publisher has dropped them from its
+    /// history.
+    ///
+    /// # Errors
+    /// This process cannot map the samples now, or the context was shut down.
+    pub fn count_missing_history(&self, publisher: SlotId, samples: RangeInclusive<u64>) -> Result<u64> {
+        self.reader.count_missing_history(publisher, samples)
     }
 
     /// For a [publisher with keys](PublisherProgress::is_keyed): the samples directly after sample `after` that are not

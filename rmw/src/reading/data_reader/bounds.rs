@@ -17,6 +17,7 @@ use shoal_registry::Gid;
 use shoal_shm::wait::Outcome;
 
 use super::fate::{Fate, LossCause};
+use super::relayed::{Copies, RelayedSeen};
 use super::samples::Samples;
 use super::sources::{Overflow, SendTime, Source, SourceId, SourceStatus, Sources};
 use super::streams::{StreamEvent, Streams};
@@ -81,22 +82,31 @@ impl BoundsCheck {
         sources.window.size = window;
     }
 
-    /// Skips samples of a source that is too far ahead, or sheds the reader.
+    /// Skips samples of a source that is too far ahead, or sheds the reader. [Copies](super::relayed) do not count.
     #[inline]
     pub(super) fn enforce(
         &mut self,
         sources: &mut Sources,
         samples: &mut Samples,
         streams: &mut Streams,
+        relayed: &RelayedSeen,
         index: usize,
     ) {
         let Some(limits) = self.limits.filter(|_| !self.is_suspended) else { return };
-        while let Some(last) = self.last_in_excess(sources, samples, &sources[index], limits) {
+        let mut copies = Copies::default();
+        if sources[index].is_remote && self.last_in_excess(sources, samples, &sources[index], limits, &copies).is_some()
+        {
+            copies = relayed.find_copies(sources, samples, index);
+            copies.skip_next(sources, index);
+        }
+        while let Some(last) = self.last_in_excess(sources, samples, &sources[index], limits, &copies) {
+            let last = copies.first().map_or(last, |copy| last.min(copy - 1));
             match sources.window.overflow {
                 Overflow::Shed => return shed(sources, streams, index),
                 Overflow::Lose => lose(sources, streams, index, last),
                 Overflow::Skip | Overflow::ReadJournal => sources.pass(index, last, Fate::Replaced),
             }
+            copies.skip_next(sources, index);
         }
     }
 
@@ -107,11 +117,13 @@ impl BoundsCheck {
         samples: &mut Samples,
         source: &Source,
         limits: Limits,
+        copies: &Copies,
     ) -> Option<u64> {
         let head = sources.head(source).filter(|_| sources.has_unread(source))?;
         let read = if sources.window.would_shed(source) { source.taken() } else { source.watermark() };
-        let by_count = Some(head.saturating_sub(limits.messages)).filter(|last| *last > read);
-        by_count.or_else(|| self.last_too_large(sources, samples, source, (read, head), limits.bytes?)).or_else(|| {
+        let by_count = Some(copies.before_newest(head, limits.messages)).filter(|last| *last > read);
+        let by_size = || self.last_too_large(sources, samples, source, (read, head), limits.bytes?, copies);
+        by_count.or_else(by_size).or_else(|| {
             // A reader that goes on by itself keeps what a new reader would get, such as an old map.
             let is_kept =
                 sources.window.overflow == Overflow::Lose && source.watermark() >= start_of_history(sources, source);
@@ -122,7 +134,7 @@ impl BoundsCheck {
     }
 
     /// Adds up the sizes of the samples above `read`, from `head` backwards. Returns the first sample with which the
-    /// sum exceeds `bytes`. The sample at the head is kept whatever its size.
+    /// sum exceeds `bytes`. The newest sample is kept whatever its size.
     fn last_too_large(
         &mut self,
         sources: &Sources,
@@ -130,13 +142,18 @@ impl BoundsCheck {
         source: &Source,
         (read, head): (u64, u64),
         mut bytes: u64,
+        copies: &Copies,
     ) -> Option<u64> {
         if self.fitting.get(&source.id).is_some_and(|&(after, known)| known == head && after <= read) {
             return None;
         }
+        let newest = copies.before_newest(head, 1) + 1;
         let last = samples.find_by_size(sources, source, (read, head), &mut |sequence, size| {
+            if copies.contains(sequence) {
+                return None;
+            }
             let fits = bytes.checked_sub(size).map(|rest| bytes = rest).is_some();
-            (!fits && sequence != head).then_some(sequence)
+            (!fits && sequence != newest).then_some(sequence)
         });
         if self.fitting.len() > sources.len() {
             self.fitting.retain(|id, _| sources.find(*id).is_some());

@@ -1,9 +1,10 @@
 //! The reader of a [`Relay`](crate::tools::Relay), which represents a subscription on another computer. It reads samples
 //! without taking them, and its user confirms how far the subscription there has taken them.
 
+use std::ops::RangeInclusive;
 use std::time::Duration;
 
-use shoal_registry::{Days, Ending, Gid, Interest, SlotId};
+use shoal_registry::{Days, Ending, Gid, Interest, Record, SlotId};
 use shoal_shm::unread;
 
 use super::fate::Fate;
@@ -40,6 +41,30 @@ pub struct Replaced {
     pub dropped: u64,
 }
 
+/// The losses of a bridge's proxy that concern subscriptions which ask for history.
+#[derive(Clone, Copy, Debug, Default)]
+pub struct LostHistory {
+    /// How many lost messages a subscription would count that joins now.
+    pub missing: u64,
+    /// How many messages the proxy has counted as lost only for such subscriptions.
+    pub total: u64,
+    /// The subscriptions that existed at this time know of these losses already. In ns of CLOCK_MONOTONIC.
+    counted_at: u64,
+}
+
+impl LostHistory {
+    fn of(record: Record<'_>) -> Self {
+        let total = record.lost_history();
+        let missing = record.lost_on_the_way().saturating_add(total).saturating_sub(record.lost_before_history());
+        Self { missing, total, counted_at: record.history_counted_at() }
+    }
+
+    /// The subscriptions that existed so long ago know of these losses already. `None`: no subscription does.
+    pub fn counted_ago(&self) -> Option<Duration> {
+        (self.counted_at > 0).then(|| Duration::from_nanos(mono_ns().saturating_sub(self.counted_at)))
+    }
+}
+
 /// How far a publisher has come, as a relay sees it.
 #[derive(Clone, Copy, Debug)]
 pub struct PublisherProgress {
@@ -68,6 +93,8 @@ pub struct PublisherProgress {
     pub lost: u64,
     /// See [`lost`](Self::lost).
     pub lost_before: u64,
+    /// For the proxy of another bridge: which messages its history lacks.
+    pub lost_history: LostHistory,
     days: Option<Days>,
 }
 
@@ -77,16 +104,33 @@ impl PublisherProgress {
     fn of(sources: &Sources, source: &Source, slot: SlotId) -> Self {
         let (&Source { context_id, bound, days_before, .. }, base) = (source, source.base());
         let has_left = !sources.is_in_graph(source);
-        let ending = sources.registry.endings().ending(slot, context_id);
+        let mut ending = sources.registry.endings().ending(slot, context_id);
+        if source.is_cut_short {
+            // The relay has counted the later samples as lost.
+            ending = Some(Ending::Broken(source.in_ring(source.reported.get())));
+        }
         let last = ending.map(|(Ending::Finished(last) | Ending::Broken(last))| base.saturating_add(last));
         let head = sources.head(source).or(last).unwrap_or(source.watermark());
+        source.reported.set(source.reported.get().max(head));
         let days = sources.registry.endings().days_after(slot, context_id, 0);
-        let (gid, journal) = (source.gid(), source.journal_id());
         let record = sources.registry.graph().record(slot).filter(|_| source.is_remote);
         let lost_before = source.remote_losses.counted();
-        let lost = record.map_or(lost_before, |record| record.lost_on_the_way());
-        let is_keyed = source.is_keyed;
-        Self { slot, gid, journal, base, bound, days_before, head, ending, is_keyed, has_left, lost, lost_before, days }
+        Self {
+            slot,
+            gid: source.gid(),
+            journal: source.journal_id(),
+            base,
+            bound,
+            days_before,
+            head,
+            ending,
+            is_keyed: source.is_keyed,
+            has_left,
+            lost: record.map_or(lost_before, |record| record.lost_on_the_way()),
+            lost_before,
+            lost_history: record.map(LostHistory::of).unwrap_or_default(),
+            days,
+        }
     }
 
     /// The last sample of a day. Days count from 1. `None`: the day has not ended.
@@ -104,6 +148,9 @@ impl PublisherProgress {
         self.head = self.head.max(later.head);
         self.has_left = later.has_left;
         self.lost = self.lost.max(later.lost);
+        if later.lost_history.total >= self.lost_history.total {
+            self.lost_history = later.lost_history;
+        }
         self.is_keyed |= later.is_keyed;
         self.ending = self.ending.or(later.ending);
         self.days = later.days.or(self.days);
@@ -143,6 +190,7 @@ impl RelayReader {
             let now = Some(queue.sources.setup.writers_generation());
             if std::mem::replace(&mut self.polled, now) != now || queue.sources.generation != now {
                 classes = ALL_CLASSES;
+                queue.sources.count_dropped();
                 gone = queue.sources.to_vec();
                 queue.scan().all();
                 gone.retain(|source| queue.sources.find(source.id).is_none());
@@ -221,6 +269,31 @@ impl RelayReader {
                 }
             }
             peek_at(samples, to, Some(out))
+        })
+    }
+
+    /// How many of these samples belong to the publisher's history, but are gone. The history of a journal or of a
+    /// publisher with keys has no fixed length, so nothing counts there.
+    pub(crate) fn count_missing_history(&self, slot: SlotId, candidates: RangeInclusive<u64>) -> Result<u64> {
+        self.data_reader.locked(|state| {
+            let (sources, samples) = (&state.queue.sources, &mut state.queue.samples);
+            let Some(source) = sources.find(SourceId::Writer(slot)).map(|index| &sources[index]) else { return Ok(0) };
+            let (Some(head), Some(depth)) = (sources.head(source), source.latched) else { return Ok(0) };
+            if source.is_keyed || source.journal_id().is_some() || !sources.is_in_graph(source) {
+                return Ok(0);
+            }
+            let before_history = head.saturating_sub(depth.into());
+            let has_expired = |sent_at: u64| source.lifespan.is_some_and(|it| sent_at.saturating_add(it) <= mono_ns());
+            let mut missing = 0;
+            for sequence in candidates.rev().take_while(|sequence| *sequence > before_history) {
+                if samples.slot_of(sources, source, sequence).is_some_and(|meta| has_expired(meta.sent_at)) {
+                    break;
+                }
+                if samples.meta(sources, source, sequence)?.is_none() {
+                    missing += 1;
+                }
+            }
+            Ok(missing)
         })
     }
 

@@ -4,7 +4,9 @@
 //! from a new local publisher. The reader skips the messages that it has taken before. A best-effort reader
 //! also takes the [early copies](Relayed::ahead) of messages, and then skips the later ones.
 //!
-//! The samples that a reader skips in these ways are *copies*. They do not count against its depth.
+//! The samples that a reader skips in these ways are *copies*. They do not count against its depth or its bounds.
+
+use std::collections::VecDeque;
 
 use shoal_registry::Reliability;
 use shoal_shm::ring::SlotMeta;
@@ -13,7 +15,7 @@ use super::fate::Fate;
 use super::remote_losses::Step;
 use super::samples::Samples;
 use super::setup::ReaderSetup;
-use super::sources::Sources;
+use super::sources::{Source, Sources};
 use crate::values::messages::related::Related;
 use crate::values::messages::relayed::Relayed;
 use crate::values::options::start::Start;
@@ -23,6 +25,40 @@ const ORIGINS: usize = 256;
 
 /// How much too old a message may seem, because its bridge has to estimate the remote clock.
 const AGE_ERROR_NS: u64 = 100_000_000;
+
+/// The unread copies of one publisher, oldest first, each with its fate.
+#[derive(Default)]
+pub(super) struct Copies(VecDeque<(u64, Fate)>);
+
+impl Copies {
+    pub(super) fn first(&self) -> Option<u64> {
+        self.0.front().map(|(sequence, _)| *sequence)
+    }
+
+    pub(super) fn contains(&self, sequence: u64) -> bool {
+        self.0.binary_search_by_key(&sequence, |(copy, _)| *copy).is_ok()
+    }
+
+    /// The last sample before the `count` newest ones that are no copies.
+    pub(super) fn before_newest(&self, head: u64, count: u64) -> u64 {
+        let mut last = head.saturating_sub(count);
+        for (copy, _) in self.0.iter().rev() {
+            if *copy <= last {
+                break;
+            }
+            last = last.saturating_sub(1);
+        }
+        last
+    }
+
+    /// Skips the next samples of the publisher at `index`, as long as they are copies.
+    pub(super) fn skip_next(&mut self, sources: &mut Sources, index: usize) {
+        while let Some(&(copy, fate)) = self.0.front().filter(|(copy, _)| *copy == sources[index].watermark() + 1) {
+            sources.pass(index, copy, fate);
+            self.0.pop_front();
+        }
+    }
+}
 
 #[derive(Default)]
 pub(super) struct RelayedSeen {
@@ -41,7 +77,9 @@ impl RelayedSeen {
         let before = sources[index].watermark();
         while sources.is_behind(&sources[index]) {
             let sequence = sources[index].watermark() + 1;
-            let Ok(Some(meta)) = samples.meta(sources, &sources[index], sequence) else { break };
+            let Ok(meta) = samples.meta(sources, &sources[index], sequence) else { break };
+            // A copy that was evicted is no loss.
+            let Some(meta) = meta.or_else(|| samples.slot_of(sources, &sources[index], sequence)) else { break };
             let Some(fate) = self.fate_if_copy(&sources.setup, &meta, &mut None) else { break };
             sources.pass(index, sequence, fate);
         }
@@ -68,16 +106,38 @@ impl RelayedSeen {
         None
     }
 
+    /// Finds the unread copies of the publisher at `index`. The ring may have overwritten the oldest unread samples. Of
+    /// those, this skips as many as must have been copies, because the original's numbers leave no room for them.
+    #[cold]
+    pub(super) fn find_copies(&self, sources: &mut Sources, samples: &mut Samples, index: usize) -> Copies {
+        let mut copies = Copies::default();
+        let source = &sources[index];
+        let Some(head) = sources.head(source).filter(|_| !source.is_keyed) else { return copies };
+        let first = first_in_ring(sources, samples, source, head);
+        let mut previous = None;
+        let mut first_wanted = None;
+        for sequence in first..=head {
+            let meta = samples.slot_of(sources, source, sequence);
+            if let Some(fate) = meta.and_then(|meta| self.fate_if_copy(&sources.setup, &meta, &mut previous)) {
+                copies.0.push_back((sequence, fate));
+            }
+            first_wanted = first_wanted.or(previous);
+        }
+        let missed = first_wanted.and_then(|next| Some(next.sequence.wrapping_sub(self.last_of(next.origin)?) - 1));
+        let last_overwritten_copy = missed.map_or(0, |missed| (first - 1).saturating_sub(missed.into()));
+        if last_overwritten_copy > source.watermark() {
+            sources.pass(index, last_overwritten_copy, Fate::Duplicate);
+        }
+        copies
+    }
+
     /// Skips the samples of the publisher at `index` that exceed the reader's window, without counting copies against
     /// that window. Returns how many samples stay that the reader wants.
     #[cold]
     pub(super) fn skip_beyond_reach(&self, sources: &mut Sources, samples: &mut Samples, index: usize) -> u64 {
         let Some(head) = sources.head(&sources[index]) else { return 0 };
         let reach = sources.window.reach();
-        let unread = (sources[index].watermark() + 1..=head).rev();
-        let in_ring = unread.take_while(|sequence| samples.slot_of(sources, &sources[index], *sequence).is_some());
-        let first = in_ring.last().unwrap_or(head.saturating_add(1));
-        let gone = (first - 1).min(head.saturating_sub(reach));
+        let gone = (first_in_ring(sources, samples, &sources[index], head) - 1).min(head.saturating_sub(reach));
         if gone > sources[index].watermark() {
             sources.skip_to(index, gone);
         }
@@ -168,6 +228,13 @@ impl RelayedSeen {
     fn has(&self, relayed: &Relayed) -> bool {
         self.last_of(relayed.origin).is_some_and(|last| is_up_to(relayed.sequence, last))
     }
+}
+
+/// The first unread sample from which on the ring has all slots up to `head`.
+fn first_in_ring(sources: &Sources, samples: &mut Samples, source: &Source, head: u64) -> u64 {
+    let unread = (source.watermark() + 1..=head).rev();
+    let in_ring = unread.take_while(|sequence| samples.slot_of(sources, source, *sequence).is_some());
+    in_ring.last().unwrap_or(head.saturating_add(1))
 }
 
 /// Sequence numbers wrap around.

@@ -146,11 +146,12 @@ impl Sources {
         self.list.find_keyed();
     }
 
-    /// Whether the source's samples may include [copies](super::relayed) that have to be left out of the window. A filter,
-    /// bounds and keys have their own limits, and a queue of KEEP_ALL is too long to be searched.
+    /// Whether the source's samples may include [copies](super::relayed) that have to be left out of the window. A filter
+    /// and keys have their own limits, only the bounds may shed a reader, and a queue of KEEP_ALL is too long to be
+    /// searched.
     pub(super) fn may_have_copies(&self, source: &Source) -> bool {
         let window = &self.window;
-        source.is_remote && !source.is_keyed && !window.is_bounded && window.reach() < KEEP_ALL_DEPTH.into()
+        source.is_remote && !source.is_keyed && !window.would_shed(source) && window.reach() < KEEP_ALL_DEPTH.into()
     }
 
     /// Whether the reader chooses the source's next sample by key. The user of a relay does that itself.
@@ -397,7 +398,8 @@ impl Sources {
         }
     }
 
-    fn count_dropped(&mut self) {
+    /// See [`Ledger::count_dropped`].
+    pub(super) fn count_dropped(&mut self) {
         if self.ledger.count_dropped(&mut self.list, &self.window) {
             self.invalidate();
         }

@@ -318,7 +318,7 @@ impl SampleQueue {
                 self.skip_replaced(index);
                 self.skip_expired(index);
                 self.skip_relayed(index);
-                self.bounds.enforce(&mut self.sources, &mut self.samples, &mut self.streams, index);
+                self.bounds.enforce(&mut self.sources, &mut self.samples, &mut self.streams, &self.relayed, index);
             }
         }
     }

@@ -1,8 +1,9 @@
 //! Publishes the entries of a feed in the domain, and finds out how far the subscriptions have taken them.
 
 use crate::ends::{LocalSubscription, Sink, Tally};
-use crate::frame::{Entry, Id, Item, Position, Receipt};
+use crate::frame::{Entry, Id, Item, Position, Receipt, UpstreamLosses};
 use shoal_bridge_core::local::publisher::Unpublished;
+use shoal_bridge_core::time::Time;
 use shoal_bridge_core::traffic::Traffic;
 use shoal_rmw::tools::{Demand, Relayed};
 use std::collections::VecDeque;
@@ -48,8 +49,9 @@ pub(crate) struct Delivery {
     pub(crate) earlier: Tally,
     /// The last message that was dropped before an entry, and is counted. The entry itself may have found no room.
     last_dropped: u64,
-    /// The count of [losses before the sending bridge](crate::upstream) up to which the subscriptions know of them.
+    /// The counts of [losses that no entry shows](crate::upstream) up to which the subscriptions know of them.
     lost_upstream: u64,
+    lost_history: u64,
     /// The dropped messages that no result of `deliver` has included yet.
     unreported: u64,
     /// Translates sequence numbers. Each pair has a number of the proxy, and the offset to the remote publisher's
@@ -116,10 +118,13 @@ impl Delivery {
         Some(traffic)
     }
 
-    /// Counts those of the [losses before the sending bridge](crate::upstream) that are new.
-    pub(crate) fn count_lost_upstream(&mut self, sink: &mut impl Sink, lost: &Range<u64>) -> Traffic {
-        let new = lost.end.saturating_sub(lost.start.max(self.lost_upstream));
-        self.lost_upstream = self.lost_upstream.max(lost.end);
+    /// Counts those of the [losses that no entry shows](crate::upstream) that are new.
+    pub(crate) fn count_lost_upstream(&mut self, now: Time, sink: &mut impl Sink, lost: &UpstreamLosses) -> Traffic {
+        // The subscriptions of earlier proxies have got or counted the history.
+        let of_earlier_proxies = Some(self.earlier.at).filter(|_| self.earlier != Tally::default());
+        let counted_at = lost.history.counted_ago.map(|ago| now - ago).max(of_earlier_proxies);
+        sink.count_lost_history(take_new(&mut self.lost_history, &lost.history.counts), counted_at);
+        let new = take_new(&mut self.lost_upstream, &lost.live);
         sink.count_lost(new);
         Traffic::dropped(new)
     }
@@ -191,4 +196,11 @@ impl Delivery {
         });
         Some(Receipt { position, behind: behind.collect(), open: self.open.iter().map(|(_, item)| *item).collect() })
     }
+}
+
+/// By how much a running count exceeds the `known` one, which it then replaces.
+fn take_new(known: &mut u64, counts: &Range<u64>) -> u64 {
+    let new = counts.end.saturating_sub(counts.start.max(*known));
+    *known = counts.end.max(*known);
+    new
 }

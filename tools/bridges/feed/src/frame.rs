@@ -109,10 +109,45 @@ pub struct Timing {
     pub ages: Vec<Duration>,
     /// The receiver may take these entries although earlier ones are missing.
     pub may_skip: bool,
-    /// If the publisher is the proxy of another bridge: its count of lost messages that the receiver has confirmed or
-    /// need not know, and its count now. This follows the frame's extension.
+    /// The losses that no entry shows. They follow the frame's extension.
     #[serde(skip)]
-    pub lost_upstream: Range<u64>,
+    pub lost_upstream: UpstreamLosses,
+}
+
+/// Running counts of lost messages. Each range goes from the count that the receiver has confirmed or need not know to
+/// the count now.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct UpstreamLosses {
+    /// All subscriptions count these.
+    pub live: Range<u64>,
+    /// Only the subscriptions that ask for history count these. Bridges of release 0.5.0 ignore them.
+    pub history: HistoryLosses,
+}
+
+/// The messages that the history of a publisher lacks.
+#[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
+pub struct HistoryLosses {
+    /// See [`UpstreamLosses`].
+    pub counts: Range<u64>,
+    /// The subscriptions that existed so long ago know of these losses already.
+    pub counted_ago: Option<Duration>,
+}
+
+impl UpstreamLosses {
+    fn append_to(&self, bytes: Vec<u8>) -> postcard::Result<Vec<u8>> {
+        if !self.history.counts.is_empty() {
+            postcard::to_extend(&(&self.live, &self.history), bytes)
+        } else if !self.live.is_empty() {
+            postcard::to_extend(&self.live, bytes)
+        } else {
+            Ok(bytes)
+        }
+    }
+
+    fn parse(bytes: &[u8]) -> Self {
+        let (live, rest) = postcard::take_from_bytes(bytes).unwrap_or_default();
+        Self { live, history: postcard::from_bytes(rest).unwrap_or_default() }
+    }
 }
 
 /// The clock and the limits of a receiver.
@@ -244,9 +279,7 @@ impl Frame {
             (FrameBody::Accept(Accept { held, .. }), _) if !held.is_empty() => {
                 postcard::to_extend(held, bytes).unwrap_or_default()
             }
-            (_, Extension::Entries(Timing { lost_upstream, .. })) if !lost_upstream.is_empty() => {
-                postcard::to_extend(lost_upstream, bytes).unwrap_or_default()
-            }
+            (_, Extension::Entries(timing)) => timing.lost_upstream.append_to(bytes).unwrap_or_default(),
             _ => bytes,
         }
     }
@@ -257,9 +290,7 @@ impl Frame {
         if let Ok((extension, rest)) = postcard::take_from_bytes(rest) {
             match (&mut frame.says, frame.extension.insert(extension)) {
                 (FrameBody::Accept(accept), _) => accept.held = postcard::from_bytes(rest).unwrap_or_default(),
-                (_, Extension::Entries(timing)) => {
-                    timing.lost_upstream = postcard::from_bytes(rest).unwrap_or_default()
-                }
+                (_, Extension::Entries(timing)) => timing.lost_upstream = UpstreamLosses::parse(rest),
                 _ => {}
             }
         }
@@ -292,5 +323,20 @@ mod tests {
         assert_eq!(Frame::parse(&extended.to_bytes()), Some(extended));
         assert_eq!(Frame::parse(&[&bytes[..], &[99]].concat()), Some(frame), "an extension of a later release");
         assert_eq!(parse_bridge_token(&bridge_token(3, 0xab, 9, "laptop")), Some((3, 0xab, "laptop")));
+    }
+
+    #[test]
+    fn lost_history_follows_the_count_that_older_bridges_read() {
+        let history = HistoryLosses { counts: 3..4, counted_ago: None };
+        let cases: [(_, &[u8]); 3] = [
+            (UpstreamLosses::default(), &[]),
+            (UpstreamLosses { live: 1..2, ..UpstreamLosses::default() }, &[1, 2]),
+            (UpstreamLosses { live: 1..2, history }, &[1, 2, 3, 4, 0]),
+        ];
+        for (losses, bytes) in cases {
+            assert_eq!(losses.append_to(Vec::new()).as_deref(), Ok(bytes));
+            assert_eq!(UpstreamLosses::parse(bytes), losses);
+            assert_eq!(postcard::from_bytes::<Range<u64>>(bytes).unwrap_or_default(), losses.live);
+        }
     }
 }

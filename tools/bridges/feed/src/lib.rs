@@ -9,7 +9,7 @@
 //! - `sieve`: which messages the content filters and their depths let cross
 //! - `sender`: [`FeedSender`](sender::FeedSender)
 //! - `delivery`: publishes the entries in the domain
-//! - `upstream`: the losses before a forwarding bridge
+//! - `upstream`: the losses that no entry shows
 //! - `held`: long messages that have arrived, and could not be published yet
 //! - `receiver`: [`FeedReceiver`](receiver::FeedReceiver)
 #![forbid(unsafe_code)]

@@ -200,6 +200,16 @@ impl FeedSender {
         std::mem::take(&mut self.dropped_at_start)
     }
 
+    /// Makes the subscriptions count so many messages of other publishers as lost. Returns false if it is too late for
+    /// that, because the feed has sent its last entry.
+    pub fn add_losses(&mut self, count: u64) -> bool {
+        if self.cursor.is_over() {
+            return false;
+        }
+        self.upstream.of_ended_publishers += count;
+        true
+    }
+
     /// Whether the receiver has started over since the last call, while a subscription of a lossless stream had not
     /// taken all that had arrived. The sender cannot learn when it does.
     pub fn take_lost_receiver(&mut self) -> bool {
@@ -342,6 +352,9 @@ impl FeedSender {
             if !self.is_possible(receipt.position, step.stream) {
                 return traffic;
             }
+            if self.arrived.is_none() {
+                self.upstream.resume_feed(step.stream);
+            }
             // This receipt confirms frames of an earlier round, so it may be very late. Pass a dummy `Path`, so that
             // the delay is not recorded as the link's round-trip latency.
             traffic = self.confirm(step.now, receipt, &mut Path::default());
@@ -399,6 +412,7 @@ impl FeedSender {
         arrived.sequence = arrived.sequence.max(bound);
         arrived.number = 0;
         self.number = 0;
+        self.upstream.begin_feed(stream);
         self.cursor.go_to(arrived.sequence, arrived.days);
         self.cursor.add_history(stream.head(), history(&self.qos), stream.has_key_history());
     }
@@ -551,6 +565,7 @@ impl FeedSender {
                 return Ok(budget.spent_until(now).or(Some(now)));
             }
             let before = batch.payload.len();
+            let previous = self.cursor.sequence;
             let message = match self.work.as_mut().filter(|work| work.consumers > 0) {
                 Some(work) => match work.next(&mut self.cursor, stream, self.number + 1, &mut batch.payload)? {
                     None => return Ok(Some(now + POLL)),
@@ -561,6 +576,8 @@ impl FeedSender {
                 }
                 None => self.cursor.message(stream, &step.limits, &mut batch.payload)?,
             };
+            let last_skipped = message.map_or(self.cursor.sequence, |message| message.sequence - 1);
+            self.upstream.check_history(stream, previous, last_skipped.min(self.cursor.bound));
             let Some(message) = message else { continue };
             let newer = stream.head().saturating_sub(message.sequence);
             let is_replaced = step.limits.shallowest.is_some_and(|depth| newer >= depth);

@@ -1,44 +1,116 @@
-//! Passes on the losses before a forwarding bridge. Those messages have no place in the forwarded stream, so each frame
-//! carries their running count until the receiver has confirmed such a frame.
+//! Passes on the losses that no entry of a feed shows:
+//!
+//! - messages that a forwarding bridge has lost, and messages of ended publishers that no feed has carried;
+//! - messages that the history lacks. Only the subscriptions that ask for history count those.
+//!
+//! Each frame carries a running count of either kind, until the receiver has confirmed such a frame.
 
+use crate::frame::{HistoryLosses, UpstreamLosses};
 use shoal_bridge_core::local::stream::Stream;
 use std::ops::Range;
 
+/// How much of a count the receiver knows.
 #[derive(Default)]
-pub(crate) struct Upstream {
+struct RunningCount {
     confirmed: u64,
     /// The highest count that was sent in this round, and the first entry that went with it.
     sent: Option<(u64, u64)>,
 }
 
-impl Upstream {
-    fn unconfirmed(&self, stream: &impl Stream) -> Range<u64> {
-        let lost = stream.lost_upstream();
+impl RunningCount {
+    fn unconfirmed(&self, lost: Range<u64>) -> Range<u64> {
         lost.start.max(self.confirmed)..lost.end
     }
 
-    pub(crate) fn has_unsent(&self, stream: &impl Stream) -> bool {
-        let lost = self.unconfirmed(stream);
+    fn has_unsent(&self, lost: Range<u64>) -> bool {
+        let lost = self.unconfirmed(lost);
         !lost.is_empty() && self.sent.is_none_or(|(count, _)| count < lost.end)
     }
 
-    /// The counts for the frame that ends with entry `number`.
-    pub(crate) fn send(&mut self, number: u64, stream: &impl Stream) -> Range<u64> {
-        let lost = self.unconfirmed(stream);
-        if self.has_unsent(stream) {
+    fn send(&mut self, number: u64, lost: Range<u64>) -> Range<u64> {
+        if self.has_unsent(lost.clone()) {
             self.sent = Some((lost.end, number));
         }
-        lost
+        self.unconfirmed(lost)
     }
 
-    /// Records that the entries up to `number` have arrived.
-    pub(crate) fn confirm(&mut self, number: u64) {
+    fn confirm(&mut self, number: u64) {
         if let Some((count, _)) = self.sent.take_if(|(_, entry)| *entry <= number) {
             self.confirmed = count;
         }
     }
+}
+
+#[derive(Default)]
+pub(crate) struct Upstream {
+    live: RunningCount,
+    history: RunningCount,
+    /// The lost messages of other publishers that this feed reports.
+    pub(crate) of_ended_publishers: u64,
+    /// How many messages were missing in the history with which the feed has begun, as far as it was read.
+    missing_history: u64,
+    /// The last message of that history that was checked. A new round may read the history again.
+    checked: u64,
+    /// The forwarding bridge's total of lost history when the feed began.
+    history_before: u64,
+}
+
+impl Upstream {
+    fn lost_live(&self, stream: &impl Stream) -> Range<u64> {
+        let lost = stream.lost_upstream();
+        lost.start..lost.end.saturating_add(self.of_ended_publishers)
+    }
+
+    fn lost_history(&self, stream: &impl Stream) -> Range<u64> {
+        let since_start = stream.lost_history().total.saturating_sub(self.history_before);
+        0..self.missing_history.saturating_add(since_start)
+    }
+
+    /// Call this when the feed begins for a receiver that has no entries.
+    pub(crate) fn begin_feed(&mut self, stream: &impl Stream) {
+        let history = stream.lost_history();
+        let live = self.live.unconfirmed(stream.lost_upstream());
+        self.history = RunningCount::default();
+        self.missing_history = history.missing.saturating_sub(live.end.saturating_sub(live.start));
+        self.checked = 0;
+        self.history_before = history.total;
+    }
+
+    /// Call this when the sender goes on with a feed that an earlier bridge has begun.
+    pub(crate) fn resume_feed(&mut self, stream: &impl Stream) {
+        self.history_before = stream.lost_history().total;
+    }
+
+    /// Counts the missing ones among the messages of the history that the sender has skipped: those after the message
+    /// `after`, up to the message `last`.
+    pub(crate) fn check_history(&mut self, stream: &impl Stream, after: u64, last: u64) {
+        let first = after.max(self.checked) + 1;
+        if first <= last {
+            self.missing_history += stream.count_missing_history(first..=last);
+            self.checked = last;
+        }
+    }
+
+    pub(crate) fn has_unsent(&self, stream: &impl Stream) -> bool {
+        self.live.has_unsent(self.lost_live(stream)) || self.history.has_unsent(self.lost_history(stream))
+    }
+
+    /// The counts for the frame that ends with entry `number`.
+    pub(crate) fn send(&mut self, number: u64, stream: &impl Stream) -> UpstreamLosses {
+        let live = self.live.send(number, self.lost_live(stream));
+        let counts = self.history.send(number, self.lost_history(stream));
+        let history = HistoryLosses { counts, counted_ago: stream.lost_history().counted_ago() };
+        UpstreamLosses { live, history }
+    }
+
+    /// Records that the entries up to `number` have arrived.
+    pub(crate) fn confirm(&mut self, number: u64) {
+        self.live.confirm(number);
+        self.history.confirm(number);
+    }
 
     pub(crate) fn begin_round(&mut self) {
-        self.sent = None;
+        self.live.sent = None;
+        self.history.sent = None;
     }
 }

@@ -65,7 +65,8 @@ impl Ledger {
         let count = self.setup.context.registry().own(self.setup.slot).take_dropped(|notice| {
             let source = list.iter_mut().find(|source| source.id.slot().is_some_and(|slot| notice.is_of(slot)));
             let Some(source) = source else { return notice.samples_after(0) };
-            let unread = if source.is_reading() { notice.samples_after(source.in_ring(source.watermark)) } else { 0 };
+            let known = source.in_ring(source.watermark.max(source.reported.get()));
+            let unread = if source.is_reading() { notice.samples_after(known) } else { 0 };
             source.is_cut_short = unread > 0;
             unread
         });

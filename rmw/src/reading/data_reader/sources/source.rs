@@ -139,6 +139,8 @@ pub(crate) struct Source {
     /// Only for a relay, which represents a subscription on another computer: the last sample of the ring that has
     /// arrived on that computer. `watermark` is the last sample that the subscription there has taken.
     pub(super) arrived: u64,
+    /// Only for a relay: the newest sample of which its user knows. The user counts the samples up to it that are gone.
+    pub(crate) reported: Cell<u64>,
     /// The current scan has found the source in the registry.
     pub(super) is_found: bool,
 }
@@ -175,6 +177,7 @@ impl Source {
             is_cut_short: false,
             held: None,
             arrived: 0,
+            reported: Cell::new(0),
             is_found: true,
         }
     }

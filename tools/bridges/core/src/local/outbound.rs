@@ -141,13 +141,15 @@ impl<Id: Ord + Copy, T: Sending<Id>> Outbound<Id, T> {
         Ok(!polled.is_empty())
     }
 
-    /// Counts and reports the losses that [`poll`](Self::poll) has found. `topic` is the name in the domain.
-    pub fn report_losses(&mut self, now: Time, topic: &str, counter: &Counter) {
+    /// Counts and reports the losses that [`poll`](Self::poll) has found, and returns their number. `topic` is the name
+    /// in the domain.
+    pub fn report_losses(&mut self, now: Time, topic: &str, counter: &Counter) -> u64 {
         let lost = self.lost - std::mem::replace(&mut self.reported, self.lost);
         if lost > 0 {
             counter.add(Traffic::dropped(lost));
             self.losses.report(now, topic, lost, "too many of their publishers have ended before the bridge read them");
         }
+        lost
     }
 
     /// Removes a subscription. Returns the publishers that no subscription matches any more.

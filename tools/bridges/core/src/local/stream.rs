@@ -2,7 +2,7 @@
 
 use crate::time::slept_since_boot;
 use shoal_client::RelayedQueue;
-use shoal_rmw::tools::{Peeked, PublisherProgress, Relay, Replaced};
+use shoal_rmw::tools::{LostHistory, Peeked, PublisherProgress, Relay, Replaced};
 use shoal_rmw::{Ending, Result};
 use std::ops::{Range, RangeInclusive};
 use std::time::{Duration, UNIX_EPOCH};
@@ -25,6 +25,14 @@ pub trait Stream {
     /// joined, and how many it has lost by now.
     fn lost_upstream(&self) -> Range<u64> {
         0..0
+    }
+    /// For the proxy of another bridge: which messages its history lacks.
+    fn lost_history(&self) -> LostHistory {
+        LostHistory::default()
+    }
+    /// See [`Relay::count_missing_history`].
+    fn count_missing_history(&self, _messages: RangeInclusive<u64>) -> u64 {
+        0
     }
     /// Whether the publisher keeps the newest messages of each key.
     fn is_keyed(&self) -> bool {
@@ -97,6 +105,15 @@ impl Stream for Ring<'_> {
 
     fn lost_upstream(&self) -> Range<u64> {
         self.progress.lost_before..self.progress.lost
+    }
+
+    fn lost_history(&self) -> LostHistory {
+        self.progress.lost_history
+    }
+
+    fn count_missing_history(&self, messages: RangeInclusive<u64>) -> u64 {
+        // The peek before has mapped these messages, so this fails only after the bridge has left the domain.
+        self.relay.count_missing_history(self.progress.slot, messages).unwrap_or(0)
     }
 
     fn is_keyed(&self) -> bool {

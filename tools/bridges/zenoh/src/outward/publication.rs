@@ -165,6 +165,16 @@ impl Publication {
         }
     }
 
+    pub(super) fn has_left(&self) -> bool {
+        self.local.progress.has_left
+    }
+
+    /// See [`FeedSender::add_losses`]. Returns false if the publisher has no feed.
+    pub(super) fn add_losses(&mut self, count: u64) -> bool {
+        let Transport::Feed(_, feed) = &mut self.transport else { return false };
+        feed.add_losses(count)
+    }
+
     pub(super) fn unanswered_since(&self) -> Option<Time> {
         let Transport::Feed(_, feed) = &self.transport else { return None };
         feed.unanswered_since()

@@ -46,6 +46,8 @@ pub(super) struct Route {
     is_new: bool,
     counter: Counter,
     losses: Losses,
+    /// How many messages of ended publishers were dropped unread, and no feed has told the site yet.
+    untold_losses: u64,
     due: Option<Time>,
     is_held_up: bool,
 }
@@ -62,6 +64,7 @@ impl Route {
             is_new: true,
             counter,
             losses: Losses::default(),
+            untold_losses: 0,
             due: None,
             is_held_up: false,
         }
@@ -177,15 +180,17 @@ impl Route {
     /// Sends the pending messages, and returns the time at which to call again.
     pub(super) fn forward(&mut self, outbox: &Outbox, exports: &Exports, paths: &mut Paths) -> Result<Option<Time>> {
         let has_progress = self.read_progress()?;
-        self.outbound.report_losses(now(), &self.destination.name, &self.counter);
+        self.untold_losses += self.outbound.report_losses(now(), &self.destination.name, &self.counter);
         self.report_ended_publishers(exports);
         if !has_progress && !self.is_held_up && self.due.is_none_or(|due| due > now()) {
+            self.tell_losses();
             return Ok(self.due);
         }
         self.due = None;
         self.is_held_up = false;
         if !self.has_no_receiver() {
             self.send(now(), outbox, exports, paths.entry(self.destination.site).or_default());
+            self.tell_losses();
         }
         self.outbound.publications.retain(|_, publication| publication.confirm(&self.outbound.relays));
         Ok(self.due)
@@ -216,6 +221,20 @@ impl Route {
                     self.last = *gid;
                 }
             }
+        }
+    }
+
+    /// Gives the untold losses to one of the feeds. An ended publisher's feed is preferred, because a late joiner would
+    /// take the losses of a live publisher for missing history.
+    fn tell_losses(&mut self) {
+        if self.untold_losses == 0 {
+            return;
+        }
+        let mut publications = Vec::from_iter(self.outbound.publications.values_mut());
+        publications.sort_by_key(|publication| !publication.has_left());
+        if publications.into_iter().any(|publication| publication.add_losses(self.untold_losses)) {
+            self.untold_losses = 0;
+            self.due = Some(Time::default());
         }
     }
 
