@@ -145,6 +145,7 @@ def silent_zenoh(stage: Stage) -> None:
     pose.publish_until_received()
     silence = time.monotonic() - start
     stage.target(silence, at_most(LONGEST_SILENCE), f"DDS has taken over after {silence:.1f} s")
+    stage.check(UNCOUNTED_PERIOD in why(b, "/pose"), "`shoal why` does not report what a new subscription may miss")
     stage.wrong += pose.follow_handover(to_dds=True)
     pose.check_outside_handovers()
 

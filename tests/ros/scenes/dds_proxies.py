@@ -48,10 +48,13 @@ def late_announcement(stage: Stage) -> None:
     drop_announcements(robot)
     connect(local, remote, "/plan", {})
     stage.equal(nodes(), ["/_CREATED_BY_BARE_DDS_APP_"], "the node of a reader without an announcement")
-    numbers = list(range(80))
+    numbers = list(range(95))
     local.do("publish", "/plan", *numbers)
+    # By then, the bridge reads the publisher only through the reader's proxy.
+    remote.until(lambda received: len(received[0]) >= 35, "received", "/plan")
     robot.configure("nft delete table ip announcements")
     stage.wait(lambda: nodes() != ["/remote"] and "the reader's node is not announced")
+    stage.check(len(remote.do("received", "/plan")[0]) < len(numbers), "no message has waited for the announcement")
     remote.expect([numbers], "received", "/plan")
 
 

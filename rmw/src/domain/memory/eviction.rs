@@ -10,7 +10,7 @@ use std::rc::Rc;
 
 use shoal_registry::{Rank, Registry, SlotId};
 use shoal_shm::eviction::Offers;
-use shoal_shm::offer::{EvictableBlock, Route};
+use shoal_shm::offer::{EvictableBlock, Route, LARGE};
 
 use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::memory::sample_needs::SampleNeeds;
@@ -155,10 +155,13 @@ impl<'a> Evictable<'a> {
         self.busy
     }
 
-    /// What the memory of the domain consists of.
+    /// What the memory of the domain consists of. Small expendable samples count as pinned, so that their
+    /// [limit](super::shares::limit_of_small_expendable) holds whether or not they are offered.
     pub(super) fn usage(&self) -> Usage {
-        let unneeded = self.unneeded.iter().map(|candidate| candidate.offer.len);
-        let evictable = unneeded.fold(self.unread_bytes(), u64::saturating_add);
+        let unread = self.unread.values().flat_map(|queue| &queue.samples);
+        let unread = unread.filter(|(rank, sample)| *rank != Rank::Expendable || sample.offer.len >= LARGE);
+        let blocks = unread.map(|(_, sample)| sample).chain(&self.unneeded);
+        let evictable = blocks.map(|candidate| candidate.offer.len).fold(0, u64::saturating_add);
         let offered = evictable.saturating_add(self.busy).saturating_add(self.promised);
         Usage { evictable, pinned: self.registry.dir().bytes_of_files("").saturating_sub(offered) }
     }

@@ -75,7 +75,7 @@ impl Relay {
     /// How many samples were dropped with their ended publishers before a [`poll`](Self::poll) has reported them.
     /// Each poll updates this count.
     pub fn lost(&self) -> u64 {
-        self.data_reader().lost()
+        self.reader.lost_of_ended()
     }
 
     /// Appends to `out` the first of these samples that the publisher still has, with its encapsulation header.

@@ -181,6 +181,11 @@ impl RelayReader {
             || self.polled != Some(setup.writers_generation())
     }
 
+    /// How many samples were dropped with their ended publishers before a poll has reported them.
+    pub(crate) fn lost_of_ended(&self) -> u64 {
+        self.data_reader.state.lock().queue.sources.ledger.lost_of_ended
+    }
+
     /// The publishers that may have changed since the last poll, including those that have left the registry.
     pub(crate) fn poll(&mut self) -> Result<Vec<PublisherProgress>> {
         self.data_reader.log_losses();

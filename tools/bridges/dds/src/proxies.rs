@@ -67,8 +67,13 @@ impl Proxies {
         let (changed, gone): (Vec<_>, Vec<_>) = (before.endpoints.iter())
             .filter(|(guid, import)| imports.endpoints.get(guid) != Some(import))
             .partition(|(guid, _)| imports.endpoints.contains_key(guid));
-        for (guid, import) in changed {
-            self.remove(*guid, &import.endpoint, routes);
+        for (guid, Import { endpoint, .. }) in changed {
+            // A reader's new relay takes the place of the old one, with the messages that wait for the reader.
+            let has_only_new_node =
+                endpoint.kind == Kind::Subscription && imports.endpoints[guid].endpoint == *endpoint;
+            if !has_only_new_node {
+                self.remove(*guid, endpoint, routes);
+            }
         }
         for (guid, import) in &imports.endpoints {
             if before.endpoints.get(guid) != Some(import) {

@@ -16,11 +16,13 @@ pub(crate) struct Ledger {
     fates: Fates,
     /// A data writer was dropped with unread samples, and no event of a stream has said so yet.
     pub(crate) has_cut_stream: Cell<bool>,
+    /// How many of the lost samples were dropped with their ended data writers.
+    pub(crate) lost_of_ended: u64,
 }
 
 impl Ledger {
     pub(super) fn new(setup: Arc<ReaderSetup>) -> Self {
-        Self { setup, fates: Fates::default(), has_cut_stream: Cell::new(false) }
+        Self { setup, fates: Fates::default(), has_cut_stream: Cell::new(false), lost_of_ended: 0 }
     }
 
     pub(crate) fn fates(&self) -> &Fates {
@@ -77,6 +79,7 @@ impl Ledger {
         let has_depth = window.fate_of_surplus() == Fate::Replaced && !list.has_keys && !window.filters_all;
         let lost = if has_depth { count.min(window.depth) } else { count };
         self.has_cut_stream.set(true);
+        self.lost_of_ended += lost;
         self.count(count - lost, Fate::Replaced);
         self.count(lost, Fate::Lost(LossCause::Ended));
         true
