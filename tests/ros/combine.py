@@ -58,6 +58,9 @@ FORCED = {
                             "reader=filtered,bounds=shed,trouble=stopped-source"),
     "forwarded-lost-history": ("source=dds,place=zenoh,size=over-quota,reliability=reliable,durability=mixed,"
                                "joins=late,depth=1,bounds=keep-last,trouble=restarted-bridge"),
+    "forwarded-latched-loss": ("source=dds,place=zenoh,size=over-quota,reliability=reliable,durability=latched,"
+                               "trouble=restarted-bridge"),
+    "forwarded-call": "source=dds,place=dds,size=2kB,reliability=reliable,reader=service",
     "dropped-history": ("source=lock-step-node,place=zenoh,size=8MB,reliability=reliable,durability=latched,joins=late,"
                         "memory=64MB,bounds=shed,trouble=restarted-bridge"),
     "forked-workers": "source=plain,place=robot,size=100kB,reliability=reliable,reader=forking",

@@ -3,6 +3,7 @@
 use crate::ends::{LocalSubscription, Sink, Tally};
 use crate::frame::{Entry, Id, Item, Position, Receipt, UpstreamLosses};
 use shoal_bridge_core::local::publisher::Unpublished;
+use shoal_bridge_core::memory::history;
 use shoal_bridge_core::time::Time;
 use shoal_bridge_core::traffic::Traffic;
 use shoal_rmw::tools::{Demand, Relayed};
@@ -52,6 +53,7 @@ pub(crate) struct Delivery {
     /// The counts of [losses that no entry shows](crate::upstream) up to which the subscriptions know of them.
     lost_upstream: u64,
     lost_history: u64,
+    missing_at_start: u64,
     /// The dropped messages that no result of `deliver` has included yet.
     unreported: u64,
     /// Translates sequence numbers. Each pair has a number of the proxy, and the offset to the remote publisher's
@@ -119,14 +121,27 @@ impl Delivery {
     }
 
     /// Counts those of the [losses that no entry shows](crate::upstream) that are new.
-    pub(crate) fn count_lost_upstream(&mut self, now: Time, sink: &mut impl Sink, lost: &UpstreamLosses) -> Traffic {
-        // The subscriptions of earlier proxies have got or counted the history.
-        let of_earlier_proxies = Some(self.earlier.at).filter(|_| self.earlier != Tally::default());
-        let counted_at = lost.history.counted_ago.map(|ago| now - ago).max(of_earlier_proxies);
-        sink.count_lost_history(take_new(&mut self.lost_history, &lost.history.counts), counted_at);
-        let new = take_new(&mut self.lost_upstream, &lost.live);
-        sink.count_lost(new);
-        Traffic::dropped(new)
+    pub(crate) fn count_lost_upstream(
+        &mut self,
+        now: Time,
+        sink: &mut impl Sink,
+        readers: &[LocalSubscription],
+        lost: &UpstreamLosses,
+    ) -> Traffic {
+        let counted_at = lost.history.counted_ago.map(|ago| now - ago);
+        let end_of_earlier_feed = Some(self.earlier.at).filter(|_| self.earlier != Tally::default());
+        let missing = take_new(&mut self.missing_at_start, &lost.history.missing_at_start);
+        sink.count_lost_history(missing, counted_at.max(end_of_earlier_feed));
+        let of_history = take_new(&mut self.lost_history, &lost.history.lost);
+        // A proxy has only one `counted_at` for all its lost history, so it counts for everybody where that is correct.
+        if counted_at.is_none() && readers.iter().all(|reader| history(&reader.qos) > 0) {
+            sink.count_lost(of_history);
+        } else {
+            sink.count_lost_history(of_history, counted_at);
+        }
+        let live = take_new(&mut self.lost_upstream, &lost.live);
+        sink.count_lost(live);
+        Traffic::dropped(live.saturating_add(of_history))
     }
 
     /// The publisher's last message that was published or counted as lost. `None`: there is none yet.

@@ -127,15 +127,17 @@ pub struct UpstreamLosses {
 /// The messages that the history of a publisher lacks.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 pub struct HistoryLosses {
-    /// See [`UpstreamLosses`].
-    pub counts: Range<u64>,
+    /// A forwarding bridge has lost these while the feed ran.
+    pub lost: Range<u64>,
+    /// These were missing when the feed began. The subscriptions of an earlier feed have got or counted them.
+    pub missing_at_start: Range<u64>,
     /// The subscriptions that existed so long ago know of these losses already.
     pub counted_ago: Option<Duration>,
 }
 
 impl UpstreamLosses {
     fn append_to(&self, bytes: Vec<u8>) -> postcard::Result<Vec<u8>> {
-        if !self.history.counts.is_empty() {
+        if !self.history.lost.is_empty() || !self.history.missing_at_start.is_empty() {
             postcard::to_extend(&(&self.live, &self.history), bytes)
         } else if !self.live.is_empty() {
             postcard::to_extend(&self.live, bytes)
@@ -327,11 +329,11 @@ mod tests {
 
     #[test]
     fn lost_history_follows_the_count_that_older_bridges_read() {
-        let history = HistoryLosses { counts: 3..4, counted_ago: None };
+        let history = HistoryLosses { lost: 3..4, missing_at_start: 5..6, counted_ago: None };
         let cases: [(_, &[u8]); 3] = [
             (UpstreamLosses::default(), &[]),
             (UpstreamLosses { live: 1..2, ..UpstreamLosses::default() }, &[1, 2]),
-            (UpstreamLosses { live: 1..2, history }, &[1, 2, 3, 4, 0]),
+            (UpstreamLosses { live: 1..2, history }, &[1, 2, 3, 4, 5, 6, 0]),
         ];
         for (losses, bytes) in cases {
             assert_eq!(losses.append_to(Vec::new()).as_deref(), Ok(bytes));

@@ -244,7 +244,7 @@ impl<S: Sink> FeedReceiver<S> {
             return traffic;
         }
         if let (Some(timing), Some(sink)) = (timing, &mut self.sink) {
-            traffic += self.delivery.count_lost_upstream(now, sink, &timing.lost_upstream);
+            traffic += self.delivery.count_lost_upstream(now, sink, &self.readers, &timing.lost_upstream);
         }
         let may_skip = timing.is_some_and(|timing| timing.may_skip);
         self.was_late = false;

@@ -352,9 +352,6 @@ impl FeedSender {
             if !self.is_possible(receipt.position, step.stream) {
                 return traffic;
             }
-            if self.arrived.is_none() {
-                self.upstream.resume_feed(step.stream);
-            }
             // This receipt confirms frames of an earlier round, so it may be very late. Pass a dummy `Path`, so that
             // the delay is not recorded as the link's round-trip latency.
             traffic = self.confirm(step.now, receipt, &mut Path::default());
@@ -377,7 +374,7 @@ impl FeedSender {
             self.begin_at(bound, step.stream);
             self.behind = step.join_points.keys().map(|reader| (*reader, self.cursor.sequence)).collect();
         }
-        self.upstream.begin_round();
+        self.upstream.begin_round(step.stream);
         self.window.begin_round(step.now, self.terms.is_some_and(|terms| terms.was_late));
         if let Some(heartbeat) = &mut self.heartbeat {
             heartbeat.restart();

@@ -1,9 +1,10 @@
 //! Passes on the losses that no entry of a feed shows:
 //!
 //! - messages that a forwarding bridge has lost, and messages of ended publishers that no feed has carried;
-//! - messages that the history lacks. Only the subscriptions that ask for history count those.
+//! - messages that a forwarding bridge has lost only for the subscriptions that ask for history;
+//! - messages that the history lacks when the feed begins.
 //!
-//! Each frame carries a running count of either kind, until the receiver has confirmed such a frame.
+//! Each frame carries a running count of each kind, until the receiver has confirmed such a frame.
 
 use crate::frame::{HistoryLosses, UpstreamLosses};
 use shoal_bridge_core::local::stream::Stream;
@@ -45,14 +46,15 @@ impl RunningCount {
 pub(crate) struct Upstream {
     live: RunningCount,
     history: RunningCount,
+    missing: RunningCount,
     /// The lost messages of other publishers that this feed reports.
     pub(crate) of_ended_publishers: u64,
+    /// The forwarding bridge's total of lost history at the receiver's first answer.
+    history_before: Option<u64>,
     /// How many messages were missing in the history with which the feed has begun, as far as it was read.
-    missing_history: u64,
+    missing_at_start: u64,
     /// The last message of that history that was checked. A new round may read the history again.
     checked: u64,
-    /// The forwarding bridge's total of lost history when the feed began.
-    history_before: u64,
 }
 
 impl Upstream {
@@ -62,23 +64,25 @@ impl Upstream {
     }
 
     fn lost_history(&self, stream: &impl Stream) -> Range<u64> {
-        let since_start = stream.lost_history().total.saturating_sub(self.history_before);
-        0..self.missing_history.saturating_add(since_start)
+        let total = stream.lost_history().total;
+        self.history_before.unwrap_or(total)..total
     }
 
     /// Call this when the feed begins for a receiver that has no entries.
     pub(crate) fn begin_feed(&mut self, stream: &impl Stream) {
-        let history = stream.lost_history();
-        let live = self.live.unconfirmed(stream.lost_upstream());
-        self.history = RunningCount::default();
-        self.missing_history = history.missing.saturating_sub(live.end.saturating_sub(live.start));
+        let length = |counts: Range<u64>| counts.end.saturating_sub(counts.start);
+        let unconfirmed_live = length(self.live.unconfirmed(stream.lost_upstream()));
+        let unconfirmed_history = length(self.history.unconfirmed(self.lost_history(stream)));
+        self.missing_at_start = stream.lost_history().missing.saturating_sub(unconfirmed_live + unconfirmed_history);
+        self.missing = RunningCount::default();
         self.checked = 0;
-        self.history_before = history.total;
     }
 
-    /// Call this when the sender goes on with a feed that an earlier bridge has begun.
-    pub(crate) fn resume_feed(&mut self, stream: &impl Stream) {
-        self.history_before = stream.lost_history().total;
+    pub(crate) fn begin_round(&mut self, stream: &impl Stream) {
+        self.history_before.get_or_insert(stream.lost_history().total);
+        self.live.sent = None;
+        self.history.sent = None;
+        self.missing.sent = None;
     }
 
     /// Counts the missing ones among the messages of the history that the sender has skipped: those after the message
@@ -86,31 +90,31 @@ impl Upstream {
     pub(crate) fn check_history(&mut self, stream: &impl Stream, after: u64, last: u64) {
         let first = after.max(self.checked) + 1;
         if first <= last {
-            self.missing_history += stream.count_missing_history(first..=last);
+            self.missing_at_start += stream.count_missing_history(first..=last);
             self.checked = last;
         }
     }
 
     pub(crate) fn has_unsent(&self, stream: &impl Stream) -> bool {
-        self.live.has_unsent(self.lost_live(stream)) || self.history.has_unsent(self.lost_history(stream))
+        self.live.has_unsent(self.lost_live(stream))
+            || self.history.has_unsent(self.lost_history(stream))
+            || self.missing.has_unsent(0..self.missing_at_start)
     }
 
     /// The counts for the frame that ends with entry `number`.
     pub(crate) fn send(&mut self, number: u64, stream: &impl Stream) -> UpstreamLosses {
-        let live = self.live.send(number, self.lost_live(stream));
-        let counts = self.history.send(number, self.lost_history(stream));
-        let history = HistoryLosses { counts, counted_ago: stream.lost_history().counted_ago() };
-        UpstreamLosses { live, history }
+        let history = HistoryLosses {
+            lost: self.history.send(number, self.lost_history(stream)),
+            missing_at_start: self.missing.send(number, 0..self.missing_at_start),
+            counted_ago: stream.lost_history().counted_ago(),
+        };
+        UpstreamLosses { live: self.live.send(number, self.lost_live(stream)), history }
     }
 
     /// Records that the entries up to `number` have arrived.
     pub(crate) fn confirm(&mut self, number: u64) {
         self.live.confirm(number);
         self.history.confirm(number);
-    }
-
-    pub(crate) fn begin_round(&mut self) {
-        self.live.sent = None;
-        self.history.sent = None;
+        self.missing.confirm(number);
     }
 }

@@ -322,6 +322,7 @@ impl ProxyPublisher {
         match affected {
             Affected::All => self.count_lost(count),
             Affected::JoinedAfter(_) if count == 0 => Traffic::default(),
+            Affected::LATCHED => self.count_lost_history(count, None),
             Affected::JoinedAfter(joined) => self.count_lost_history(count, Some(time::now() - joined)),
         }
     }
