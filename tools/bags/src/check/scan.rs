@@ -12,7 +12,7 @@ use super::summary;
 use crate::file::fields::{self, MESSAGE_FIELDS, PRIVATE};
 use crate::file::frame::{chunk_header, Frame};
 use crate::file::index::Index;
-use crate::file::items::{Item, Items, MAX_KEPT_BYTES};
+use crate::file::items::{check_size, Item, Items, TOO_LARGE};
 use crate::file::records::HEAD;
 use mcap::records::{op, ChunkHeader, ChunkIndex, Header, MessageHeader, Record};
 use std::collections::{BTreeMap, VecDeque};
@@ -20,10 +20,6 @@ use std::fs::File;
 use std::io::{Error, ErrorKind, Result};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
-
-/// The kind of the error for messages that are intact, but too large for the readers. Such a file is refused, because a
-/// repair would leave out whatever counts as damage.
-const TOO_LARGE: ErrorKind = ErrorKind::Unsupported;
 
 /// A section of a file, classified by how a repair treats it.
 pub(crate) enum Section {
@@ -380,15 +376,4 @@ impl<'a> Scan<'a> {
         }
         Ok(())
     }
-}
-
-fn check_size(bytes: u64) -> Result<()> {
-    if bytes <= MAX_KEPT_BYTES {
-        return Ok(());
-    }
-    let text = format!(
-        "it has a message or a compressed chunk of at least {bytes} bytes, and shoal reads none of more than 1 GB; \
-         use `ros2 bag` for this file"
-    );
-    Err(Error::new(TOO_LARGE, text))
 }

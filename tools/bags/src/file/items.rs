@@ -13,6 +13,10 @@ use std::io::{copy, sink, BufReader, Error, ErrorKind, Read, Result};
 /// The most message bytes that a reader keeps in memory from one chunk.
 pub(crate) const MAX_KEPT_BYTES: u64 = 1 << 30;
 
+/// The kind of the error for messages that are intact, but too large for the readers. Such a file is refused, because a
+/// repair would leave out whatever counts as damage.
+pub(crate) const TOO_LARGE: ErrorKind = ErrorKind::Unsupported;
+
 /// Up to this many bytes are allocated in advance for a message. Beyond that, the buffer grows as bytes are read.
 const RESERVED: u64 = 16 << 20;
 
@@ -99,6 +103,18 @@ impl<'a> Items<'a> {
             Err(wrong("its checksum is wrong, so some of its bytes have changed"))
         }
     }
+}
+
+/// Fails with [`TOO_LARGE`] if a message or a compressed chunk of this size is past the limit.
+pub(crate) fn check_size(bytes: u64) -> Result<()> {
+    if bytes <= MAX_KEPT_BYTES {
+        return Ok(());
+    }
+    let text = format!(
+        "it has a message or a compressed chunk of at least {bytes} bytes, and shoal reads none of more than 1 GB; \
+         use `ros2 bag` for this file"
+    );
+    Err(Error::new(TOO_LARGE, text))
 }
 
 /// Reads exactly `length` bytes, or fails.

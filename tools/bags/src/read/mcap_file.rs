@@ -3,10 +3,13 @@
 use super::lookback::Lookback;
 use super::message::{Message, Messages, Survey, Trouble};
 use super::order::Order;
-use super::outline::Outline;
+use super::outline::{chunk_header, Outline};
 use super::source::OpenMcap;
 use super::topics::{Channels, Known, Topics};
 use crate::error::{at, Result};
+use crate::file::frame::Frame;
+use crate::file::items::{check_size, Items};
+use mcap::records::op;
 use std::sync::Arc;
 
 /// An MCAP file whose messages are being read.
@@ -28,8 +31,12 @@ impl McapFile {
         Ok(McapFile { source: source.clone(), known, outline, order, returned: 0 })
     }
 
-    pub(super) fn survey(&self) -> Survey {
-        Survey { times: self.outline.times, is_described: self.outline.is_described, messages: self.outline.count }
+    /// Fails if the file has a message or a compressed chunk that is too large.
+    pub(super) fn survey(&self) -> Result<Survey> {
+        for start in &self.outline.long_records {
+            check_long_record(&self.source, *start).map_err(at("read", &self.source.path))?;
+        }
+        Ok(Survey { times: self.outline.times, is_described: self.outline.is_described, messages: self.outline.count })
     }
 
     pub(super) fn look_back(mut self, topics: &mut Topics, lookback: &mut Lookback) {
@@ -78,4 +85,26 @@ impl Messages for McapFile {
         self.finish(troubles);
         None
     }
+}
+
+/// Checks the real size of the chunk or message at offset `start`. A size that is merely corrupted is no error here,
+/// because reading skips that record as damage.
+fn check_long_record(source: &OpenMcap, start: u64) -> std::io::Result<()> {
+    let Some(frame) = source.frame(start)? else { return Ok(()) };
+    if frame.opcode == op::MESSAGE {
+        return check_size(frame.length());
+    }
+    let Some((header, mut offset)) = chunk_header(source, &frame)? else { return Ok(()) };
+    if header.compression.is_empty() {
+        // Such a chunk is read message by message.
+        while let Some(inner) = Frame::read(&source.file, offset, frame.end)? {
+            check_size(inner.length())?;
+            offset = inner.end;
+        }
+    } else if let Ok(mut items) = Items::new(&header.compression, source.part(offset, frame.end), 0) {
+        while let Ok(Some(_)) = items.next(|_| false) {
+            check_size(items.position())?;
+        }
+    }
+    Ok(())
 }

@@ -16,6 +16,7 @@ use super::store::Store;
 use super::topics::{Known, ReplacedBefore, Topics};
 use crate::error::{Error, Result};
 use crate::file::index::span;
+use crate::file::items::TOO_LARGE;
 use crate::file::packed;
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
@@ -97,7 +98,8 @@ impl Merge {
     /// Finds the topics and the times of all files.
     ///
     /// # Errors
-    /// One of the bags has no readable file. Other unreadable files are reported when reading reaches them.
+    /// One of the bags has no readable file, or a message or chunk is too large. Other unreadable files are reported
+    /// when reading reaches them.
     pub(crate) fn open(bags: &[Bag], topics: Topics) -> Result<Merge> {
         let mut merge = Merge {
             topics,
@@ -148,10 +150,16 @@ impl Merge {
             for (path, listing) in &files {
                 let survey = self.survey(path, bag.metadata.as_ref(), listing);
                 is_readable |= survey.is_ok();
-                let survey = survey.unwrap_or_else(|error| {
-                    failure.get_or_insert(error);
-                    Survey::default()
-                });
+                let survey = match survey {
+                    Ok(survey) => survey,
+                    Err(error) if matches!(&error, Error::File { source, .. } if source.kind() == TOO_LARGE) => {
+                        return Err(error);
+                    }
+                    Err(error) => {
+                        failure.get_or_insert(error);
+                        Survey::default()
+                    }
+                };
                 counts.extend(survey.messages);
                 times = span(times, survey.times);
                 self.is_described = self.is_described && survey.is_described;

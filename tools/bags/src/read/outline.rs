@@ -8,6 +8,7 @@ use crate::check::closing::footer;
 use crate::file::fields::repeated;
 use crate::file::frame::{self, Frame};
 use crate::file::histories::{Histories, History};
+use crate::file::items::MAX_KEPT_BYTES;
 use mcap::records::{op, ChunkHeader, ChunkIndex, Record};
 use std::collections::BTreeMap;
 use std::io::{Read, Result};
@@ -38,6 +39,8 @@ pub(super) struct Outline {
     pub(super) earlier: Vec<ChunkIndex>,
     /// What `shoal record` has noted of the file's latched channels.
     pub(super) histories: BTreeMap<u16, History>,
+    /// The offsets of the chunks and single messages that claim more than [`MAX_KEPT_BYTES`].
+    pub(super) long_records: Vec<u64>,
     /// Whether the writer closed the file.
     pub(super) is_closed: bool,
     /// Whether all topics of the file are known.
@@ -119,6 +122,7 @@ impl Outline {
         let of = &chunk.message_index_offsets;
         let is_wanted = of.is_empty() || of.keys().any(|channel| channels.may_want(*channel, last));
         self.add_chunk(first, last, from, from + chunk.chunk_length, is_wanted);
+        self.add_if_long(from, chunk.uncompressed_size);
         if is_wanted && first < channels.topics.start {
             self.earlier.push(chunk);
         }
@@ -138,6 +142,12 @@ impl Outline {
         } else {
             self.has_gap = true;
             self.has_left_out = true;
+        }
+    }
+
+    fn add_if_long(&mut self, start: u64, bytes: u64) {
+        if bytes > MAX_KEPT_BYTES {
+            self.long_records.push(start);
         }
     }
 
@@ -170,11 +180,13 @@ impl Outline {
                 op::CHUNK => {
                     let Some((header, _)) = chunk_header(source, &frame)? else { return Ok(false) };
                     self.add_chunk(header.message_start_time, header.message_end_time, at, frame.end, true);
+                    self.add_if_long(at, header.uncompressed_size);
                 }
                 op::MESSAGE => {
                     let Some(time) = message_time(source, &frame)? else { return Ok(false) };
                     self.note_times(time, time);
                     self.add(Range { first: time, last: time, from: at, to: frame.end });
+                    self.add_if_long(at, frame.length());
                 }
                 op::SCHEMA | op::CHANNEL => channels.describe(frame.parse(&source.file)?),
                 op::METADATA => {

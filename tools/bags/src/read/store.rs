@@ -41,7 +41,7 @@ impl Store {
     /// Adds the topics that are known without reading the messages.
     pub(super) fn survey(&self, topics: &mut Topics, listing: &Arc<Listing>) -> Result<Survey> {
         match self {
-            Store::Mcap(source) => Ok(McapFile::open(source, topics, Known::new(listing))?.survey()),
+            Store::Mcap(source) => McapFile::open(source, topics, Known::new(listing))?.survey(),
             Store::Sqlite(database) => Ok(database.survey(topics, listing)),
             Store::Journal(path) => Journal::open(path)?.described(topics).survey(),
         }

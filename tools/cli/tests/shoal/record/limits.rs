@@ -1,9 +1,11 @@
 //! Input past a limit is refused.
 
 use super::robot::Robot;
+use super::written::{self, five, Mode};
 use mcap::records::{op, MessageHeader};
 use std::collections::BTreeMap;
 use std::fs::File;
+use std::os::unix::fs::FileExt;
 
 #[test]
 fn a_recorder_does_not_wait_for_a_name_that_no_publisher_can_have() {
@@ -37,34 +39,85 @@ fn text(text: &str) -> Vec<u8> {
     [&(text.len() as u32).to_le_bytes(), text.as_bytes()].concat()
 }
 
-/// A file with one compressed message of so many MiB.
-fn file_with_a_message_of(mebibytes: usize) -> Vec<u8> {
-    let compressed = |bytes: &[u8]| zstd::encode_all(bytes, 0).expect("it is compressed");
-    let length = 22 + (mebibytes as u64) * (1 << 20);
-    let head = [&[op::MESSAGE][..], &length.to_le_bytes(), &[1, 0], &[1; 20]].concat();
-    let data = [compressed(&head), compressed(&vec![0; 1 << 20]).repeat(mebibytes)].concat();
-    let [size, stored] = [9 + length, data.len() as u64].map(u64::to_le_bytes);
+/// The records before the first message.
+fn beginning() -> Vec<u8> {
     [
         mcap::MAGIC,
         &record(op::HEADER, &[text("ros2"), text("")].concat()),
         &record(op::SCHEMA, &[vec![1, 0], text("test/msg/Number"), text("ros2msg"), text("uint64 n")].concat()),
         &record(op::CHANNEL, &[vec![1, 0, 1, 0], text("/t"), text("cdr"), text("")].concat()),
-        &record(op::CHUNK, &[&[1; 16][..], &size, &[0; 4], &text("zstd"), &stored, &data].concat()),
-        &record(op::DATA_END, &[0; 4]),
-        &record(op::FOOTER, &[0; 20]),
-        mcap::MAGIC,
     ]
     .concat()
+}
+
+/// The record of a message of so many MiB, without the data.
+fn message_head(mebibytes: u64) -> Vec<u8> {
+    [&[op::MESSAGE][..], &(22 + (mebibytes << 20)).to_le_bytes(), &[1, 0], &[1; 20]].concat()
+}
+
+/// The record of a chunk, without its `stored` bytes.
+fn chunk_head(compression: &str, size: u64, stored: u64) -> Vec<u8> {
+    let fields = [&[1; 16][..], &size.to_le_bytes(), &[0; 4], &text(compression), &stored.to_le_bytes()].concat();
+    [&[op::CHUNK][..], &(fields.len() as u64 + stored).to_le_bytes(), &fields].concat()
+}
+
+/// A file with one compressed message of so many MiB. The chunk's header claims `extra_bytes` more than it has.
+fn compressed_file(mebibytes: u64, extra_bytes: u64) -> Vec<u8> {
+    let compressed = |bytes: &[u8]| zstd::encode_all(bytes, 0).expect("it is compressed");
+    let head = message_head(mebibytes);
+    let data = [compressed(&head), compressed(&vec![0; 1 << 20]).repeat(mebibytes as usize)].concat();
+    let size = head.len() as u64 + (mebibytes << 20);
+    let chunk = chunk_head("zstd", size + extra_bytes, data.len() as u64);
+    [beginning(), chunk, data, record(op::DATA_END, &[0; 4]), record(op::FOOTER, &[0; 20]), mcap::MAGIC.into()].concat()
+}
+
+#[track_caller]
+fn assert_refused(robot: &Robot, arguments: &[&str]) {
+    let (status, said) = robot.run(arguments);
+    assert!(status == Some(2) && said.contains("more than 1 GB") && !said.contains("plays /"), "{arguments:?}: {said}");
 }
 
 #[test]
 fn no_command_accepts_a_message_of_more_than_1_gb() {
     let robot = Robot::new();
-    let file = file_with_a_message_of(1025);
+    let file = compressed_file(1025, 0);
     std::fs::write(robot.folder.join("x.mcap"), &file).expect("a file");
     for command in [&["validate"][..], &["play"], &["tail"], &["diff", "x.mcap"], &["repair"]] {
-        let (status, said) = robot.run(&[command, &["x.mcap"]].concat());
-        assert!(matches!(status, Some(1 | 2)) && said.contains("more than 1 GB"), "{command:?}: {said}");
+        assert_refused(&robot, &[command, &["x.mcap"]].concat());
     }
     assert!(std::fs::read(robot.folder.join("x.mcap")).expect("the file") == file);
+}
+
+#[test]
+fn a_player_refuses_a_bag_whose_later_file_has_a_chunk_of_more_than_1_gb() {
+    let robot = Robot::new();
+    let files = written::bag(&robot.bag(), &["x_0.mcap", "x_1.mcap"], Mode::Plain);
+    std::fs::write(&files[1], compressed_file(1025, 0)).expect("a file");
+    assert_refused(&robot, &["play", "bag"]);
+}
+
+#[test]
+fn a_player_refuses_an_uncompressed_message_of_more_than_1_gb() {
+    let message = message_head(1025);
+    let size = message.len() as u64 + (1025 << 20);
+    for chunk in [Vec::new(), chunk_head("", size, size)] {
+        let robot = Robot::new();
+        let head = [beginning(), chunk, message.clone()].concat();
+        let file = File::create(robot.folder.join("x.mcap")).expect("a file");
+        file.write_all_at(&head, 0).expect("there is room");
+        // The data is a hole in the file, and takes no room on the disk.
+        file.set_len(head.len() as u64 + (1025 << 20)).expect("a sparse file");
+        assert_refused(&robot, &["play", "x.mcap"]);
+    }
+}
+
+#[test]
+fn a_chunk_that_only_claims_more_than_1_gb_is_damage() {
+    let robot = Robot::new();
+    written::file(&robot.bag().join("a.mcap"), Mode::Plain, &five("/a"));
+    std::fs::write(robot.bag().join("b.mcap"), compressed_file(1, 1 << 40)).expect("a file");
+    for (command, text) in [("play", "played 5 messages"), ("validate", "is damaged")] {
+        let (status, said) = robot.run(&[command, "bag"]);
+        assert!(status == Some(1) && said.contains(text), "{command}: {said}");
+    }
 }
