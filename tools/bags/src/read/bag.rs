@@ -192,6 +192,8 @@ pub struct Files {
     pub missing: Vec<PathBuf>,
     /// Recordings in the bag's folder that `metadata.yaml` does not list.
     pub unlisted: Vec<PathBuf>,
+    /// Whether a repair has marked `metadata.yaml` as incomplete. A file that was missing has no mark of its own.
+    pub has_repair_mark: bool,
     listing: Arc<Listing>,
 }
 
@@ -215,7 +217,13 @@ impl Files {
 /// The folder or its `metadata.yaml` cannot be read, or the folder contains no recording.
 pub fn files(bag: &Path) -> Result<Files> {
     let bag = Bag::find(bag)?;
-    Ok(Files { present: bag.present(), missing: bag.missing(), unlisted: bag.unlisted, listing: bag.listing })
+    Ok(Files {
+        present: bag.present(),
+        missing: bag.missing(),
+        has_repair_mark: bag.metadata.as_ref().is_some_and(notes::has_repair_mark),
+        unlisted: bag.unlisted,
+        listing: bag.listing,
+    })
 }
 
 /// Whether a file has no bytes or only zeros, as after a power cut.

@@ -3,6 +3,7 @@
 //! `metadata.yaml` has the notes of the whole recording. Each file has the notes up to its own end.
 
 use super::embedded::Embedded;
+use super::metadata::Metadata;
 use super::numbered::{leading_entry, recording_of};
 use crate::record::report::{Losses, INCOMPLETE};
 use crate::topic::yaml::Node;
@@ -13,6 +14,9 @@ pub(crate) const KEY: &str = "custom_data";
 
 /// The metadata record with which a repair marks a file that had corrupted bytes, or was a short copy.
 pub(crate) const REPAIR_RECORD: &str = "shoal repair";
+
+/// The last of the reasons with which a repair marks `metadata.yaml`. The recorder's own reasons do not include it.
+pub(crate) const REPAIR_ADVICE: &str = "if you copy a file again, also copy or delete metadata.yaml";
 
 /// The notes that files have of themselves. The files of a recording have running totals, and recordings add up.
 pub(crate) fn of_files<'a>(files: impl IntoIterator<Item = &'a PathBuf>) -> Node {
@@ -32,6 +36,11 @@ pub(crate) fn of_files<'a>(files: impl IntoIterator<Item = &'a PathBuf>) -> Node
 /// The reasons with which a repair has marked a file.
 pub(crate) fn repair_mark(file: &Path) -> Option<String> {
     leading_entry(file, REPAIR_RECORD, INCOMPLETE)
+}
+
+/// Whether a repair has marked this `metadata.yaml` as incomplete.
+pub(super) fn has_repair_mark(metadata: &Metadata) -> bool {
+    metadata.at(KEY).at(INCOMPLETE).text().contains(REPAIR_ADVICE)
 }
 
 /// Adds the reasons with which repairs have marked these files.

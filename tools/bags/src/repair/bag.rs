@@ -13,6 +13,7 @@ use crate::file::format::{self, Storage};
 use crate::read::bag::{is_empty, Bag};
 use crate::read::embedded::Embedded;
 use crate::read::metadata::{self, folder_of, Metadata};
+use crate::read::notes::REPAIR_ADVICE;
 use crate::read::numbered::is_own;
 use crate::read::sqlite::has_log;
 use std::fs::File;
@@ -234,7 +235,7 @@ fn damage(bag: &Bag, files: &[Contents]) -> Vec<String> {
         found.push("the files had fewer messages than metadata.yaml listed".into());
     }
     if !found.is_empty() {
-        found.push("if you copy a file again, also copy or delete metadata.yaml".into());
+        found.push(REPAIR_ADVICE.into());
     }
     found
 }

@@ -234,3 +234,24 @@ fn a_repair_says_why_other_programs_still_refuse_the_bag() {
     let (status, said) = robot.run(&["repair", "bag"]);
     assert!(status == Some(2) && said.contains("move bag/x_1.mcap to another folder"), "{said}");
 }
+
+#[test]
+fn strict_validation_fails_a_bag_that_only_its_description_marks_as_incomplete() {
+    let robot = Robot::new();
+    let files = written::bag(&robot.bag(), &["x_0.mcap", "x_1.mcap"], Mode::Plain);
+    std::fs::remove_file(&files[1]).expect("it is there");
+    robot.says(&["repair", "bag"]);
+    robot.says(&["validate", "bag"]);
+    robot.says(&["validate", "--strict", "bag/x_0.mcap"]);
+    let (status, said) = robot.run(&["validate", "--strict", "bag"]);
+    assert!(status == Some(1) && said.contains("x_1.mcap was missing at a repair"), "{said}");
+}
+
+#[test]
+fn strict_validation_only_names_what_the_recorder_has_missed() {
+    let robot = Robot::new();
+    written::bag(&robot.bag(), &["x.mcap"], Mode::Plain);
+    let marked = description(&robot).replace("driver:", "incomplete:");
+    std::fs::write(robot.bag().join("metadata.yaml"), marked).expect("a file");
+    assert!(robot.says(&["validate", "--strict", "bag"]).contains("the bag is incomplete"));
+}
