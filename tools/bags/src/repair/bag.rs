@@ -169,7 +169,7 @@ fn describe(bag: &Bag, checked: &[Contents], tell: &mut dyn FnMut(RepairEvent)) 
     let known = |file: &Path| checked.iter().find(|known| known.path.file_name() == file.file_name()).cloned();
     let mut files =
         files.iter().map(|file| known(file).map_or_else(|| summarize(file), Ok)).collect::<Result<Vec<_>>>()?;
-    if !stock::has_format(&files) {
+    if !stock::has_format(bag, &files) {
         tell(RepairEvent::Mixed(folder.clone()));
     }
     // A running recorder updates `metadata.yaml` itself. Journals and folders of mixed formats have none.

@@ -5,8 +5,9 @@ use crate::check::contents::{Contents, TopicContents};
 use crate::error::{Error, Result};
 use crate::file::description::Description;
 use crate::file::packed::Packing;
+use crate::file::replace::beside;
 use crate::read::bag::Bag;
-use crate::read::metadata::{folder_of, resolve, TOP};
+use crate::read::metadata::{folder_of, resolve, Metadata, TOP};
 use crate::read::notes;
 use crate::read::store::{embedded_metadata, has_compressed_messages};
 use crate::topic::name::full_topic;
@@ -51,9 +52,13 @@ pub(crate) fn accepts(bag: &Bag, files: &[Contents]) -> bool {
 }
 
 /// Whether `metadata.yaml` can describe these files: it has one storage format and one compression for all.
-pub(super) fn has_format(files: &[Contents]) -> bool {
-    let is_alike = |pair: &[Contents]| (pair[0].storage, pair[0].packing) == (pair[1].storage, pair[1].packing);
-    files.windows(2).all(is_alike) && files.iter().all(|file| file.packing != Some(Packing::Gzip))
+pub(super) fn has_format(bag: &Bag, files: &[Contents]) -> bool {
+    let is_by_file = bag.metadata.as_ref().and_then(Metadata::compression).is_some_and(|(mode, _)| mode == "file");
+    // Where rosbag2 has left a decompressed copy, it goes on reading the compressed file.
+    let is_zstd =
+        |file: &Contents| file.packing == Some(Packing::Zstd) || is_by_file && beside(&file.path, ".zstd").is_file();
+    let has_one_compression = files.iter().all(|file| file.packing.is_none()) || files.iter().all(is_zstd);
+    has_one_compression && files.windows(2).all(|pair| pair[0].storage == pair[1].storage)
 }
 
 /// Adds the missing keys to the entries below [`TOP`], and corrects the format and the names of the files. The caller

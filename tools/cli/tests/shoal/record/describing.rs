@@ -255,3 +255,14 @@ fn strict_validation_only_names_what_the_recorder_has_missed() {
     std::fs::write(robot.bag().join("metadata.yaml"), marked).expect("a file");
     assert!(robot.says(&["validate", "--strict", "bag"]).contains("the bag is incomplete"));
 }
+
+/// `ros2 bag play` leaves a decompressed copy of each file that it has reached.
+#[test]
+fn a_decompressed_copy_does_not_make_a_bag_one_of_mixed_files() {
+    let robot = Robot::new();
+    let files = written::bag(&robot.bag(), &["x_0.mcap", "x_1.mcap"], Mode::File);
+    let copy = zstd::decode_all(&std::fs::read(&files[0]).expect("the file")[..]).expect("it is intact");
+    std::fs::write(robot.bag().join("x_0.mcap"), copy).expect("a file");
+    let said = robot.says(&["repair", "bag"]);
+    assert!(!said.contains("Other programs cannot read") && !said.contains("was written"), "{said}");
+}
