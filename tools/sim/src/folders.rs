@@ -1,14 +1,24 @@
-//! The folders of a run. Their paths have the same length in each run, because a longer path would move what a process
-//! allocates. The name of `TMPDIR` is even the same, because it enters hashes and sorted lists.
+//! The folders of a run, and the files that the supervisor writes there.
+//!
+//! The paths have the same length in each run, because a longer path would move what a process allocates. `TMPDIR` even
+//! has the same name, because that name enters hashes and sorted lists.
 
 use crate::error::{Context, Error};
 use crate::terminal;
-use std::fs::{create_dir, remove_dir, remove_dir_all, remove_file, rename, DirBuilder};
+use std::fmt::Display;
+use std::fs::{create_dir, remove_dir, remove_dir_all, remove_file, rename, DirBuilder, File};
 use std::hash::{DefaultHasher, Hash, Hasher};
-use std::io::ErrorKind;
+use std::io::{self, BufWriter, ErrorKind, Write};
 use std::os::unix::fs::{symlink, DirBuilderExt};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
+
+// The files that a run may leave in its folder.
+pub const OUTPUT_FILE: &str = "output.txt";
+pub const TRACE_FILE: &str = "schedule.txt";
+pub const EVENTS_FILE: &str = "events.json";
+pub const ACTIONS_FILE: &str = "actions.json";
+pub const STACKS_FILE: &str = "stacks.json";
 
 /// Removes the folders when it is dropped.
 pub struct Folders {
@@ -125,5 +135,29 @@ impl Folders {
 impl Drop for Folders {
     fn drop(&mut self) {
         self.remove();
+    }
+}
+
+/// A text file whose first write error is reported when it is closed.
+pub struct Sheet {
+    path: PathBuf,
+    file: BufWriter<File>,
+    error: Option<io::Error>,
+}
+
+impl Sheet {
+    pub fn create(path: &Path) -> Result<Self, Error> {
+        let file = File::create(path).to(format_args!("create {}", path.display()))?;
+        Ok(Self { path: path.into(), file: BufWriter::new(file), error: None })
+    }
+
+    pub fn line(&mut self, text: impl Display) {
+        if self.error.is_none() {
+            self.error = writeln!(self.file, "{text}").err();
+        }
+    }
+
+    pub fn close(mut self) -> Result<(), Error> {
+        self.error.map_or_else(|| self.file.flush(), Err).to(format_args!("write {}", self.path.display()))
     }
 }

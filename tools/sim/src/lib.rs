@@ -12,7 +12,6 @@
 //! `symptom`.
 #![deny(unsafe_code)]
 
-mod changed_files;
 mod deadline;
 mod error;
 mod folders;
@@ -29,7 +28,6 @@ mod run;
 mod scheduler;
 mod seeds;
 mod shrink;
-mod stack;
 mod strategy;
 mod supervisor;
 mod symptom;

@@ -5,13 +5,6 @@ use crate::options::{Delay, Options};
 use crate::point::{Hold, Point};
 use std::collections::HashMap;
 
-// The files that a run may leave in its folder.
-pub const OUTPUT_FILE: &str = "output.txt";
-pub const TRACE_FILE: &str = "schedule.txt";
-pub const EVENTS_FILE: &str = "events.json";
-pub const ACTIONS_FILE: &str = "actions.json";
-pub const STACKS_FILE: &str = "stacks.json";
-
 #[derive(Clone, Copy, Default, PartialEq)]
 pub enum Purpose {
     /// The user watches it.

@@ -1,15 +1,21 @@
 //! Runs a command again, and says what has differed: for `--check`, and before a failure is reported.
 
-use crate::changed_files;
 use crate::error::{Context, Error};
+use crate::folders::{OUTPUT_FILE, TRACE_FILE};
 use crate::outcome::Reason;
-use crate::plan::{Plan, Purpose, OUTPUT_FILE, TRACE_FILE};
+use crate::plan::{Plan, Purpose};
 use crate::run::Runner;
 use crate::symptom::Baseline;
 use crate::terminal::say;
 use crate::trial::Trial;
+use std::collections::VecDeque;
 use std::io::{BufRead, BufReader};
+use std::path::{Path, PathBuf};
 use std::time::SystemTime;
+
+/// The search for changed files ends after so many entries.
+const MAX_ENTRIES: usize = 200_000;
+const MAX_NAMED_FILES: usize = 5;
 
 /// `--check`. Returns the command's status if the runs are equal, and 1 if they are not.
 pub fn check(runner: &Runner) -> Result<u8, Error> {
@@ -20,7 +26,7 @@ pub fn check(runner: &Runner) -> Result<u8, Error> {
     if first.outcome.reason == Reason::Interrupt {
         return Ok(first.outcome.status.max(1));
     }
-    let changed = changed_files::since(first.folders.created);
+    let changed = changed_files_since(first.folders.created);
     let mut second = run(false)?;
     let differences = differences(&first, &second)?;
     if !differences.is_empty() {
@@ -56,7 +62,7 @@ pub fn alone(
     if one == other || baseline.symptom_of(&first.digest()) == baseline.symptom_of(&second.digest()) {
         return Ok(Ok(second));
     }
-    let report = report(&differences(first, &second)?, [first, &mut second], changed_files::since(start));
+    let report = report(&differences(first, &second)?, [first, &mut second], changed_files_since(start));
     Ok(Err(format!("has failed, but DID NOT REPEAT alone as: {command_line}\n  {report}")))
 }
 
@@ -128,6 +134,31 @@ fn differ_only_in_ids(one: &str, other: &str, ids: &[(i32, i32)]) -> bool {
     let [one, other] = [one, other].map(pieces);
     let is_pair = |a, b| number(a).zip(number(b)).is_some_and(|pair| ids.contains(&pair));
     one.len() == other.len() && one.into_iter().zip(other).all(|(a, b)| a == b || is_pair(a, b))
+}
+
+/// Names the first files and folders below the working directory that have changed, or returns `None`. Such a change
+/// may make the next run behave differently.
+fn changed_files_since(start: Option<SystemTime>) -> Option<String> {
+    let modified = |path: &Path| path.symlink_metadata().and_then(|file| file.modified()).ok();
+    let start = start?;
+    let mut changed = Vec::new();
+    let mut queue = VecDeque::from([PathBuf::from(".")]);
+    let mut budget = MAX_ENTRIES;
+    while let Some(folder) = queue.pop_front() {
+        let mut entries: Vec<_> = std::fs::read_dir(folder).into_iter().flatten().flatten().take(budget).collect();
+        budget -= entries.len();
+        entries.sort_by_key(std::fs::DirEntry::file_name);
+        for entry in entries.iter().filter(|entry| !entry.file_name().to_string_lossy().starts_with("shoal-sim-")) {
+            if modified(&entry.path()).is_some_and(|time| time >= start) {
+                changed.push(entry.path());
+            } else if entry.file_type().is_ok_and(|kind| kind.is_dir()) {
+                queue.push_back(entry.path());
+            }
+        }
+    }
+    let names: Vec<_> = changed.iter().take(MAX_NAMED_FILES).map(|path| path.display().to_string()).collect();
+    let more = if changed.len() > names.len() { " and more" } else { "" };
+    (!names.is_empty()).then(|| names.join(", ") + more)
 }
 
 #[cfg(test)]

@@ -1,10 +1,10 @@
 //! A run that has ended, and the files that it has left.
 
 use crate::error::{Context, Error};
-use crate::folders::Folders;
+use crate::folders::{Folders, EVENTS_FILE, OUTPUT_FILE};
 use crate::options::{Delay, Options};
 use crate::outcome::{Outcome, Reason};
-use crate::plan::{Plan, EVENTS_FILE, OUTPUT_FILE};
+use crate::plan::Plan;
 use crate::point::Event;
 use crate::symptom::Digest;
 use crate::times::exact;

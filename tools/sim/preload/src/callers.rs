@@ -1,6 +1,6 @@
 //! Identifies the caller of this library, independently of the addresses at which the program and its stacks are loaded.
 
-use crate::system::hidden;
+use crate::interpose::hidden;
 use core::arch::asm;
 use core::mem::transmute;
 use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};

@@ -1,9 +1,9 @@
 //! The clocks, and sleeping.
 
-use crate::actions::report;
 use crate::idle::sleep_until;
 use crate::places;
 use crate::protocol::{from_clock, offset_of_clock, request, Action, Timespec, SECOND, WALL_OFFSET};
+use crate::ros::report;
 use crate::supervisor::{ask, now, page, point};
 use crate::system::{EINTR, EINVAL};
 use core::ffi::c_int;

@@ -6,10 +6,10 @@
 
 use crate::clock::tick;
 use crate::handlers::{Action, SA_SIGINFO};
+use crate::interpose::{getauxval, hidden, optional, redirect};
 use crate::protocol::request;
-use crate::redirect::{getauxval, redirect};
 use crate::supervisor::ask;
-use crate::system::{call, hidden, input, number, optional, output, to_c, EINVAL, SIGSET_SIZE};
+use crate::system::{call, input, number, output, to_c, EINVAL, SIGSET_SIZE};
 use core::cell::UnsafeCell;
 use core::ffi::c_int;
 use core::mem::transmute;

@@ -1,8 +1,9 @@
 //! Shows a signal handler how its signal was sent. In a run, each signal comes from the supervisor, as a
 //! [`FORWARDED_SIGNAL`]. glibc, for one, ignores its own two signals unless they come from `tgkill`.
 
+use crate::interpose::hidden;
 use crate::protocol::{FAULTS, FORWARDED_SIGNAL};
-use crate::system::{call, hidden, input, number, output, SIGSET_SIZE};
+use crate::system::{call, input, number, output, SIGSET_SIZE};
 use core::ffi::{c_int, CStr};
 use core::mem::transmute;
 use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};

@@ -7,9 +7,10 @@
 //! Python calls these functions with the interpreter's lock held.
 
 use crate::heap;
+use crate::interpose::optional;
 use crate::protocol::places::{hash_of, mix};
 use crate::supervisor::SALT;
-use crate::system::{kill_self, optional};
+use crate::system::kill_self;
 use core::cell::UnsafeCell;
 use core::ffi::{c_char, c_int, c_ulong, CStr};
 use core::mem::transmute;

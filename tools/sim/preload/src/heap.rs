@@ -10,9 +10,9 @@
 //! next four, and so on. So small pools share pages. Large objects, and those beyond a pool's capacity, use `malloc`.
 
 use crate::callers;
-use crate::redirect::is_of_libc;
+use crate::interpose::{hidden, hidden_or_local, is_in_library, is_of_libc};
 use crate::supervisor::SALT;
-use crate::system::{call, hidden, hidden_or_local, is_in_library, malloc, number};
+use crate::system::{call, malloc, number};
 use core::cell::UnsafeCell;
 use core::ffi::{c_int, CStr};
 use core::mem::transmute;

@@ -1,10 +1,12 @@
-//! The loop that replaces a sleep in the kernel.
+//! The loop that replaces a sleep in the kernel. Like that sleep, it is a cancellation point for `pthread_cancel`.
 
-use crate::cancellation::{cancellable, pthread_testcancel};
-use crate::places;
+use crate::interpose::hidden;
 use crate::protocol::{event, request, Timespec, NEVER, RESTARTED};
 use crate::supervisor::{ask_once, now, page, point};
 use crate::system::EINTR;
+use crate::{handlers, places};
+use core::ffi::c_int;
+use core::mem::transmute;
 use core::sync::atomic::Ordering::Relaxed;
 
 /// How a call waits.
@@ -58,4 +60,31 @@ impl Wait {
 /// Sleeps until a virtual time. Returns false if a signal has interrupted the sleep.
 pub fn sleep_until(until: u64) -> bool {
     Wait { until, event: event::NONE, restarts: false }.retry(0, || 0) == 0
+}
+
+#[link(name = "pthread")]
+extern "C" {
+    fn pthread_setcanceltype(kind: c_int, old: &mut c_int) -> c_int;
+    fn pthread_testcancel();
+}
+
+#[no_mangle]
+unsafe extern "C" fn pthread_cancel(thread: usize) -> c_int {
+    // SAFETY: the C library has this function, and this is the caller's argument.
+    let result = unsafe { transmute::<usize, unsafe extern "C" fn(usize) -> c_int>(hidden(c"pthread_cancel"))(thread) };
+    handlers::wrap_glibc_handlers();
+    result
+}
+
+/// Lets a cancellation end the thread during a wait. No frame of this library may have a destructor.
+fn cancellable<T>(wait: impl FnOnce() -> T) -> T {
+    const ASYNCHRONOUS: c_int = 1;
+    let mut before = 0;
+    // SAFETY: the wait holds no resources.
+    unsafe {
+        pthread_setcanceltype(ASYNCHRONOUS, &mut before);
+        let result = wait();
+        pthread_setcanceltype(before, &mut 0);
+        result
+    }
 }

@@ -11,9 +11,7 @@
 //! handlers, after `fork` or before the C library is initialized never allocate or lock.
 #![no_std]
 
-mod actions;
 mod callers;
-mod cancellation;
 mod clock;
 #[cfg(target_arch = "x86_64")]
 mod cycles;
@@ -24,6 +22,7 @@ mod handlers;
 mod hashes;
 mod heap;
 mod idle;
+mod interpose;
 mod isolation;
 mod kinds;
 mod peers;
@@ -33,8 +32,6 @@ mod programs;
 #[path = "../../src/protocol/mod.rs"]
 mod protocol;
 mod python;
-mod random;
-mod redirect;
 mod ros;
 mod shared_state;
 mod sockets;

@@ -1,9 +1,10 @@
 //! Starting threads, processes and programs.
 
-use crate::actions::report;
+use crate::interpose::{hidden, is_in_library, origin};
 use crate::protocol::{request, Action};
+use crate::ros::report;
 use crate::supervisor::ask;
-use crate::system::{call, hidden, is_in_library, malloc, number, origin, to_c, EAGAIN};
+use crate::system::{call, malloc, number, to_c, EAGAIN};
 use crate::{cycles, handlers, heap, places, shared_state};
 use core::ffi::{c_char, c_int, CStr};
 use core::mem::transmute;

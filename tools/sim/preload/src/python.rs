@@ -1,7 +1,7 @@
 //! The frames of a Python program, through the interpreter's public functions. They exist from Python 3.9 on.
 
+use crate::interpose::{is_same_library, optional};
 use crate::protocol::places;
-use crate::system::{is_same_library, optional};
 use core::ffi::{c_char, c_int, CStr};
 use core::mem::transmute;
 use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};

@@ -1,10 +1,12 @@
 //! Reports what nodes do. These functions stand between rcl and the RMW, and between the client libraries and rcl.
 
-use crate::actions::report;
+use crate::idle::sleep_until;
+use crate::interpose::hidden_or_local;
+use crate::places::Order;
 use crate::protocol::{request, Action};
 use crate::python;
-use crate::supervisor::{ask, page};
-use crate::system::{hidden_or_local, output};
+use crate::supervisor::{ask, now, page, point};
+use crate::system::output;
 use core::ffi::{c_int, CStr};
 use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 
@@ -13,6 +15,22 @@ type Arguments = [usize; 7];
 
 /// Whether the process may have a call for whose response nothing has waited yet.
 static HAS_NEW_CALLS: AtomicBool = AtomicBool::new(false);
+
+/// Reports an action. The supervisor may delay the thread here.
+pub fn report(action: Action, [a, b, c]: [usize; 3]) {
+    point();
+    let cost = loop {
+        let answer = ask(request::ACTION, [action as usize, a, b, c]);
+        match Order::of(answer) {
+            Some(order) => order.obey(),
+            None => break answer,
+        }
+    };
+    if cost > 0 {
+        let until = now() + cost as u64;
+        while !sleep_until(until) {}
+    }
+}
 
 /// A function that this library hides.
 struct Real {

@@ -1,10 +1,10 @@
 //! A thread can be held at locks, condition variables and semaphores, also if they need no futex, and before it changes
 //! a folder.
 
+use crate::interpose::{hidden, hidden_version, is_same_library, optional};
 use crate::places::{self, Order, WEIGHT_AFTER_CHECK};
 use crate::python;
 use crate::supervisor::page;
-use crate::system::{hidden, hidden_version, is_same_library, optional};
 use core::ffi::{c_int, CStr};
 use core::mem::transmute;
 use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};

@@ -1,13 +1,12 @@
 //! The start of a program.
 
-use crate::actions::report;
+use crate::interpose::redirect;
 use crate::protocol::{Action, CPUS};
-use crate::redirect::redirect;
+use crate::ros::report;
 use crate::supervisor::page;
 use crate::system::{call, number};
 use crate::{
-    clock, cycles, descriptors, files, handlers, hashes, heap, isolation, programs, random, shared_state, sockets,
-    stack, waits,
+    clock, cycles, descriptors, files, handlers, hashes, heap, isolation, programs, shared_state, sockets, stack, waits,
 };
 use core::ffi::{c_char, c_int};
 use core::sync::atomic::Ordering::Relaxed;
@@ -42,7 +41,7 @@ extern "C" fn start() {
         (c"fstatat64", files::fstatat as _),
         (c"get_nprocs", count_cpus as _),
         (c"get_nprocs_conf", count_cpus as _),
-        (c"getrandom", random::getrandom as _),
+        (c"getrandom", isolation::getrandom as _),
         (c"open64", isolation::open64 as _),
         (c"poll", waits::poll as _),
         (c"ppoll", waits::ppoll as _),

@@ -1,7 +1,7 @@
 //! System calls without the C library, whose functions this library replaces.
 
 use core::arch::asm;
-use core::ffi::{c_char, c_int, c_short, c_void, CStr};
+use core::ffi::{c_int, c_short};
 
 pub const EINTR: isize = -4;
 pub const EAGAIN: isize = -11;
@@ -69,24 +69,6 @@ pub unsafe fn call<const N: usize>(number: usize, arguments: [usize; N]) -> isiz
     result
 }
 
-/// The address of a symbol of the program, or 0. Unlike `dlsym`, this works before the C library is initialized.
-macro_rules! optional {
-    ($name:literal) => {{
-        let address: usize;
-        #[allow(unused_unsafe, reason = "the caller may be in such a block")]
-        // SAFETY: this reads an entry of the global offset table.
-        unsafe {
-            #[cfg(target_arch = "x86_64")]
-            core::arch::asm!(concat!(".weak ", $name), concat!("mov {}, [rip + ", $name, "@GOTPCREL]"), out(reg) address);
-            #[cfg(target_arch = "aarch64")]
-            core::arch::asm!(concat!(".weak ", $name), concat!("adrp {0}, :got:", $name),
-                concat!("ldr {0}, [{0}, :got_lo12:", $name, "]"), out(reg) address);
-        }
-        address
-    }};
-}
-pub(crate) use optional;
-
 /// The address of a value that a system call reads.
 pub fn input<T>(value: &T) -> usize {
     core::ptr::from_ref(value) as usize
@@ -97,23 +79,9 @@ pub fn output<T>(value: &mut T) -> usize {
     core::ptr::from_mut(value) as usize
 }
 
-/// A `Dl_info`.
-#[repr(C)]
-pub struct Origin {
-    pub path: *const c_char,
-    pub base: usize,
-    symbol: [usize; 2],
-}
-
 #[link(name = "c")]
-#[link(name = "dl")]
 extern "C" {
     fn __errno_location() -> *mut c_int;
-    fn dladdr(address: usize, origin: *mut Origin) -> c_int;
-    fn dlopen(path: *const c_char, flags: c_int) -> *mut c_void;
-    fn dlsym(library: *mut c_void, name: *const c_char) -> usize;
-    fn dlvsym(library: *mut c_void, name: *const c_char, version: *const c_char) -> usize;
-    fn dlerror() -> *const c_char;
     pub fn malloc(size: usize) -> usize;
 }
 
@@ -125,62 +93,6 @@ pub fn to_c(result: isize) -> isize {
     // SAFETY: the C library returns the address of this thread's `errno`.
     unsafe { *__errno_location() = -result as c_int };
     -1
-}
-
-const RTLD_NEXT: *mut c_void = usize::MAX as _;
-
-/// The address of the function that this library hides, or 0.
-pub fn hidden(name: &CStr) -> usize {
-    // SAFETY: the name is a C string.
-    found(unsafe { dlsym(RTLD_NEXT, name.as_ptr()) }).unwrap_or(0)
-}
-
-/// Like [`hidden`], for one version of the function.
-pub fn hidden_version(name: &CStr, version: &CStr) -> Option<usize> {
-    // SAFETY: both are C strings.
-    found(unsafe { dlvsym(RTLD_NEXT, name.as_ptr(), version.as_ptr()) })
-}
-
-/// This also prevents a tail call: `dlsym` has to see that this library calls it.
-fn found(address: usize) -> Option<usize> {
-    if address == 0 {
-        // SAFETY: this only clears the error, which is none of the program's.
-        unsafe { dlerror() };
-        return None;
-    }
-    Some(address)
-}
-
-/// Like [`hidden`], but also finds a function of these libraries if they were loaded without making their symbols
-/// global, as Python does.
-pub fn hidden_or_local(name: &CStr, libraries: &[&CStr]) -> usize {
-    const LAZY_IF_LOADED: c_int = 5;
-    let in_library = |library: &&CStr| {
-        // SAFETY: both names are C strings, and nothing is loaded.
-        unsafe { dlopen(library.as_ptr(), LAZY_IF_LOADED).as_mut().map_or(0, |found| dlsym(found, name.as_ptr())) }
-    };
-    core::iter::once(hidden(name)).chain(libraries.iter().map(in_library)).find(|address| *address != 0).unwrap_or(0)
-}
-
-/// Whether an address belongs to a library whose file name contains `part`.
-pub fn is_in_library(address: usize, part: &[u8]) -> bool {
-    // SAFETY: the loader keeps the path of a loaded library.
-    let path = origin(address).map_or(&[][..], |origin| unsafe { CStr::from_ptr(origin.path) }.to_bytes());
-    let name = path.rsplit(|byte| *byte == b'/').next().unwrap_or(path);
-    name.windows(part.len()).any(|window| window == part)
-}
-
-pub fn is_same_library(one: usize, other: usize) -> bool {
-    let library_of = |address| origin(address).map(|origin| origin.base);
-    library_of(one) == library_of(other)
-}
-
-/// The library that contains an address.
-pub fn origin(address: usize) -> Option<Origin> {
-    let mut origin = Origin { path: core::ptr::null(), base: 0, symbol: [0; 2] };
-    // SAFETY: `dladdr` accepts any address, and writes a `Dl_info`.
-    let is_found = unsafe { dladdr(address, &mut origin) } != 0;
-    is_found.then_some(origin)
 }
 
 /// Ends this process. Without a supervisor, `exit_group` and `kill` fail, but `tkill` works.

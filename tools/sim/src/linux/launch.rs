@@ -1,19 +1,56 @@
-//! Starts the command under the filter.
+//! Starts the command under the seccomp filter, and creates the two in-memory files that its processes need: the shared
+//! page and the preloaded library.
 
 use super::listener::Listener;
 use super::{family, filter, interrupts};
 use crate::error::{Context, Error};
-use crate::protocol::request;
+use crate::protocol::{request, Page};
 use crate::terminal;
 use nix::errno::Errno;
 use nix::sched::{sched_getcpu, sched_setaffinity, CpuSet};
+use nix::sys::memfd::{memfd_create, MFdFlags};
+use nix::sys::mman::{mmap, MapFlags, ProtFlags};
 use nix::sys::socket::{recvmsg, sendmsg, ControlMessage, ControlMessageOwned, MsgFlags};
 use nix::unistd::{setpgid, Pid};
-use std::io::{ErrorKind, IoSlice, IoSliceMut};
+use std::fs::File;
+use std::io::{self, ErrorKind, IoSlice, IoSliceMut, Write};
+use std::num::NonZeroUsize;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
 use std::os::unix::net::UnixStream;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
+use std::sync::atomic::Ordering::Relaxed;
+
+/// Creates the page, which stays mapped until the process ends.
+pub fn create_page(now: u64) -> io::Result<(File, &'static Page)> {
+    const SIZE: NonZeroUsize = NonZeroUsize::new(size_of::<Page>()).unwrap();
+    let file = File::from(memfd_create(c"shoal-sim-clock", MFdFlags::MFD_CLOEXEC)?);
+    file.set_len(SIZE.get() as u64)?;
+    let access = ProtFlags::PROT_READ | ProtFlags::PROT_WRITE;
+    // SAFETY: the kernel chooses the address. A `Page` consists of atomics, for which zero is valid.
+    let page = unsafe { mmap(None, SIZE, access, MapFlags::MAP_SHARED, &file, 0)?.cast::<Page>().as_ref() };
+    page.now.store(now, Relaxed);
+    Ok((file, page))
+}
+
+/// The preloaded library. It needs no installation, and no folder that allows programs to run.
+pub struct Library(File);
+
+impl Library {
+    /// The name under which `/proc` lists its mappings.
+    pub const NAME: &str = "libshoal_sim.so";
+
+    pub fn create() -> io::Result<Self> {
+        let mut file = File::from(memfd_create(Self::NAME, MFdFlags::MFD_CLOEXEC)?);
+        file.write_all(include_bytes!(concat!(env!("OUT_DIR"), "/libshoal_sim.so")))?;
+        Ok(Self(file))
+    }
+
+    /// The path for `LD_PRELOAD`. Slashes give it the same length in each run.
+    pub fn path(&self) -> String {
+        format!("/proc{:/>8}/fd{:/>8}", std::process::id(), self.0.as_raw_fd())
+    }
+}
 
 pub struct Launched {
     pub pid: Pid,

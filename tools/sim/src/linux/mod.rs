@@ -6,5 +6,4 @@ pub mod interrupts;
 pub mod launch;
 pub mod listener;
 pub mod namespace;
-pub mod page;
 pub mod procfs;

@@ -14,11 +14,12 @@ mod symbols;
 mod trials;
 
 use crate::error::Error;
+use crate::folders::STACKS_FILE;
 use crate::outcome::Reason;
-use crate::plan::{Plan, Purpose, STACKS_FILE};
+use crate::plan::{Plan, Purpose};
 use crate::repeat;
 use crate::run::Runner;
-use crate::stack::{Occasion, Stack};
+use crate::supervisor::{Occasion, Stack};
 use crate::terminal::say;
 use crate::trial::Trial;
 use trials::Trials;

@@ -1,8 +1,8 @@
 //! Finds the actions whose order in the failing run differs from that in the undisturbed run.
 
 use crate::error::Error;
+use crate::folders::ACTIONS_FILE;
 use crate::outcome::Elapsed;
-use crate::plan::ACTIONS_FILE;
 use crate::point::{Event, Point};
 use crate::protocol::Action;
 use crate::trial::Trial;

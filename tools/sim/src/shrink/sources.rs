@@ -5,7 +5,7 @@ use crate::options::Delay;
 use crate::outcome::Elapsed;
 use crate::point::{Hold, Point};
 use crate::protocol::Action;
-use crate::stack::{Occasion, Stack};
+use crate::supervisor::{Occasion, Stack};
 use crate::times::rounded;
 use std::collections::{BTreeMap, HashSet};
 

@@ -1,8 +1,8 @@
 //! Finds the source lines of compiled code in its debug information.
 
-use crate::linux::page::Library;
+use crate::linux::launch::Library;
 use crate::protocol::places;
-use crate::stack::Frame;
+use crate::supervisor::Frame;
 use addr2line::Loader;
 use object::{Object, ObjectSymbol, ReadCache};
 use std::collections::HashMap;

@@ -1,8 +1,7 @@
 //! Futexes. The supervisor keeps the waiters, and the words stay in the memory of the processes.
 
 use super::members::Watched;
-use super::step::{value, Served, Step};
-use super::world::World;
+use super::world::{value, Served, Step, World};
 use crate::linux::listener::Answer;
 use crate::protocol::{from_clock, NEVER};
 use crate::scheduler::{Awaited, FutexKey, ThreadId, Wake, HORIZON};

@@ -2,13 +2,12 @@
 
 use super::actors::Actor;
 use super::members::{Control, Stage};
-use super::step::{Served, Step, PROCEED};
 use super::watch::{self, Restarts};
-use super::world::{Birth, World};
+use super::world::{Birth, Served, Step, World, PROCEED};
 use super::{futex, signals};
 use crate::error::Error;
+use crate::linux::launch::Library;
 use crate::linux::listener::{Answer, Call};
-use crate::linux::page::Library;
 use crate::linux::procfs::{self, Activity, ProcessMemory};
 use crate::protocol::request;
 use crate::scheduler::{ThreadId, Wake};

@@ -9,9 +9,7 @@ mod actions;
 mod actors;
 mod contacts;
 mod course;
-mod crashes;
 mod deadlocks;
-mod ending;
 mod futex;
 mod holds;
 mod journal;
@@ -19,11 +17,9 @@ mod lives;
 mod members;
 mod server;
 mod setting;
-mod sheet;
 mod signals;
 mod stacks;
 mod staging;
-mod step;
 mod streams;
 mod timeline;
 mod timers;
@@ -32,12 +28,12 @@ mod watch;
 mod world;
 
 pub use setting::Setting;
+pub use stacks::{Frame, Occasion, Stack};
 
 use crate::deadline::Watchdog;
 use crate::error::{Context, Error};
 use crate::folders::Folders;
-use crate::linux::launch::{launch, Launched};
-use crate::linux::page::{self, Library};
+use crate::linux::launch::{create_page, launch, Launched, Library};
 use crate::linux::{family, interrupts, namespace};
 use crate::network::Network;
 use crate::options::Options;
@@ -85,7 +81,7 @@ pub fn supervise(setting: Setting) -> Result<Outcome, Error> {
     // Some programs draw the names of their files from the clock. Seeds that run in parallel must get different names.
     let offset =
         if plan.random_seed == 0 { 0 } else { fastrand::Rng::with_seed(plan.random_seed).u64(..MAX_START_OFFSET) };
-    let (page_file, page) = page::create(START + offset).to("create the virtual clock")?;
+    let (page_file, page) = create_page(START + offset).to("create the virtual clock")?;
     page.allows_debugger.store(options.debug.is_some(), Relaxed);
     page.shows_stacks.store(plan.purpose == Purpose::Explain, Relaxed);
     let real_start = folders.created.and_then(|time| time.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();

@@ -1,14 +1,13 @@
 //! What a supervisor is given, and the files that it opens for that.
 
 use super::journal::Journal;
-use super::sheet::Sheet;
 use super::stacks::Stacks;
 use super::timeline::Timeline;
 use crate::error::{Context, Error};
-use crate::folders::Folders;
+use crate::folders::{Folders, Sheet, ACTIONS_FILE, EVENTS_FILE, OUTPUT_FILE, STACKS_FILE, TRACE_FILE};
 use crate::network::Network;
 use crate::options::{Host, Options};
-use crate::plan::{Plan, Purpose, ACTIONS_FILE, EVENTS_FILE, OUTPUT_FILE, STACKS_FILE, TRACE_FILE};
+use crate::plan::{Plan, Purpose};
 use std::fs::File;
 
 #[derive(Clone, Copy)]

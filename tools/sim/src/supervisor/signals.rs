@@ -1,9 +1,8 @@
 //! Signals between the processes of a run. They are queued, and sent while no thread runs.
 
 use super::futex;
-use super::step::{value, Served, PROCEED};
 use super::watch::{self, Restarts};
-use super::world::World;
+use super::world::{value, Served, World, PROCEED};
 use crate::linux::family;
 use crate::linux::procfs::{self, Activity, Status};
 use crate::scheduler::ThreadId;

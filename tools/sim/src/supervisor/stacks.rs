@@ -1,15 +1,16 @@
-//! Asks threads for their stacks, in the run that explains a failure.
+//! Records the stacks of threads, in the run that explains a failure. `--shrink` reads them to show where a thread was
+//! held, and what the other threads ran meanwhile.
 
-use super::sheet::Sheet;
 use super::world::World;
+use crate::folders::Sheet;
 use crate::linux::family;
 use crate::linux::listener::{Answer, Notification};
 use crate::linux::procfs::{self, ProcessMemory};
 use crate::point::Event;
 use crate::protocol::{order, request, STACK_SIGNAL};
 use crate::scheduler::ThreadId;
-use crate::stack::{Frame, Occasion, Stack};
 use nix::unistd::Pid;
+use serde::{Deserialize, Serialize};
 use std::collections::HashMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
@@ -19,6 +20,42 @@ const MAX_PASSES: u32 = 5000;
 /// A thread that blocks the signal, or cannot get the lock of its interpreter, shows no stack.
 const PATIENCE: Duration = Duration::from_millis(500);
 const MAX_TEXT_LENGTH: u64 = 1 << 16;
+
+#[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum Frame {
+    Source {
+        file: String,
+        line: u32,
+        function: String,
+    },
+    /// An address inside a call, as the program or library counts it.
+    Compiled {
+        binary: String,
+        address: u64,
+    },
+}
+
+#[derive(Serialize, Deserialize)]
+pub enum Occasion {
+    /// The thread is held before this event.
+    Held(Event),
+    /// It runs while another one is held.
+    Meanwhile,
+    /// It waits at the end of a run that hangs. Without frames, the thread has not answered the signal.
+    Hang,
+}
+
+#[derive(Serialize, Deserialize)]
+pub struct Stack {
+    pub occasion: Occasion,
+    pub process: u32,
+    /// The number of the thread in its process.
+    pub thread: u32,
+    /// The name of the process.
+    pub who: String,
+    /// The innermost comes first.
+    pub frames: Vec<Frame>,
+}
 
 pub struct Stacks {
     pub sheet: Sheet,

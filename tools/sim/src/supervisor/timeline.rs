@@ -4,7 +4,7 @@
 //! response to where it is taken.
 
 use super::members::Members;
-use super::sheet::Sheet;
+use crate::folders::Sheet;
 use crate::point::{Event, Point};
 use crate::protocol::{Action, START};
 use crate::scheduler::ThreadId;

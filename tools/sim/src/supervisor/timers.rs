@@ -1,8 +1,7 @@
 //! The timers of the kernel, on the virtual clock: `alarm`, `setitimer`, `timer_create` and `timerfd_create`.
 
 use super::signals::{Signal, Signals};
-use super::step::{value, Served, PROCEED};
-use super::world::World;
+use super::world::{value, Served, World, PROCEED};
 use crate::linux::listener::Call;
 use crate::linux::procfs::ProcessMemory;
 use crate::protocol::{from_clock, Timespec, NEVER, SECOND};

@@ -1,8 +1,7 @@
 //! The state of a run, and the calls that come in.
 
 use super::actors::Actor;
-use super::crashes::Crashes;
-use super::journal::Journal;
+use super::journal::{Crashes, Journal};
 use super::members::{Control, Lineage, Members, Process, Stage};
 use crate::error::Error;
 use crate::linux::interrupts;
@@ -12,9 +11,29 @@ use crate::outcome::Elapsed;
 use crate::protocol::{request, Page, SECOND, START};
 use crate::scheduler::{Awaited, Scheduler, ThreadId, Wake};
 use crate::terminal::Progress;
+use nix::errno::Errno;
 use nix::unistd::Pid;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
+
+/// The result of serving a call.
+pub enum Step {
+    /// The thread gets this answer, and goes on.
+    Go(Answer),
+    /// The scheduler has taken the thread. It gets this answer in its turn, unless a futex wakes it.
+    Hold(Answer),
+    /// The thread needs no answer any more, or its call is served again later.
+    Leave,
+}
+
+/// An error is the answer to the call.
+pub type Served = Result<Step, Errno>;
+
+pub fn value(value: i64) -> Served {
+    Ok(Step::Go(Answer::Value(value)))
+}
+
+pub const PROCEED: Served = Ok(Step::Go(Answer::Proceed));
 
 /// The thread or process that the running thread is creating.
 #[derive(Clone, Copy, PartialEq)]

@@ -1,146 +1,16 @@
 //! Tells failures apart. Nearly each has the status 1, so the output has to decide: the first test that it calls failed,
 //! the first error, and the first crash. Lines that a passing run prints too do not count.
 
-use std::collections::{BTreeSet, VecDeque};
-use std::fmt;
-use std::io::{BufRead, BufReader};
-use std::path::Path;
+mod digest;
 
-const MAX_ALARMS: usize = 300;
-const MAX_LAST_LINES: usize = 20;
-const MAX_LINE_LENGTH: usize = 300;
+pub use digest::Digest;
+
+use digest::{is_heading, is_number, pattern_of, Alarm};
+use std::collections::BTreeSet;
+use std::fmt;
+
 /// From this status on, a signal has ended the command, and its last line says nothing.
 const KILLED: u8 = 128;
-
-/// What a line says about a failure.
-#[derive(Clone, Copy, PartialEq)]
-enum Alarm {
-    /// ctest names a failed program.
-    Program,
-    /// It names a failed test.
-    Verdict,
-    /// A failed assertion, an exception or a deadlock.
-    Error,
-    /// What the framework adds after that error: pytest its line, and googletest the text of an exception.
-    Detail,
-    /// It has a word that passing runs use, too.
-    Complaint,
-    /// The supervisor names a process that has crashed.
-    Crash,
-}
-
-fn is_of_hang(line: &str) -> bool {
-    ["shoal sim: deadlock", "shoal sim: nothing happens", "shoal sim: hang"].iter().any(|start| line.starts_with(start))
-}
-
-/// Whether unittest or pytest begins its report on a failed test with this line.
-fn is_heading(line: &str) -> bool {
-    let title = line.strip_prefix('_').and_then(|rest| rest.trim_start_matches('_').strip_prefix(' '));
-    title.is_some_and(|title| !title.starts_with('_')) || line.starts_with("FAIL: ") || line.starts_with("ERROR: ")
-}
-
-fn alarm_of(line: &str) -> Option<Alarm> {
-    if line.starts_with("shoal sim: crash: ") {
-        return Some(Alarm::Crash);
-    }
-    if line.starts_with("shoal sim: ") {
-        return is_of_hang(line).then_some(Alarm::Error);
-    }
-    if line.contains("Test ") && line.contains(" #") && line.contains("***") {
-        return Some(Alarm::Program);
-    }
-    // The forms of googletest, `cargo test` and `pytest -v`. Elsewhere within a line, the word may be a printed value.
-    let has_failed = line.contains("[  FAILED  ]") || line.ends_with("... FAILED");
-    let has_failed = has_failed || (names_pytest_test(line) && line.contains(" FAILED"));
-    // A log that pytest has captured has several spaces after its level. A bracket begins pytest's progress.
-    let is_named = |start: &&str| line.strip_prefix(start).is_some_and(|name| !name.starts_with([' ', '[']));
-    if has_failed || ["FAILED ", "FAILED: ", "FAIL: ", "FAIL ", "ERROR: ", "ERROR "].iter().any(is_named) {
-        return Some(Alarm::Verdict);
-    }
-    let is_place = pytest_place(line).is_some_and(|(_, exception)| !exception.is_empty() && !exception.contains(' '));
-    if is_place || line.starts_with("C++ exception with description") {
-        return Some(Alarm::Detail);
-    }
-    let name = line.split([':', ' ']).next().unwrap_or_default();
-    // "Exception in thread" and "Exception ignored" only begin a traceback.
-    let is_exception = name.ends_with("Error") || (name.ends_with("Exception") && !line.contains("Exception i"));
-    let marks = [": Failure", "Assertion", "terminate called", "Sanitizer:", "process has died"];
-    if is_exception || line.starts_with("E   ") || marks.iter().any(|mark| line.contains(mark)) {
-        return Some(Alarm::Error);
-    }
-    let lowercase = line.to_lowercase();
-    let complains = ["error", "fail", "fatal"].iter().any(|word| lowercase.contains(word));
-    (complains || is_heading(line)).then_some(Alarm::Complaint)
-}
-
-/// The text without the escape sequences of a terminal.
-fn without_colors(bytes: &[u8]) -> String {
-    let text = String::from_utf8_lossy(bytes);
-    let mut pieces = text.split("\x1b[");
-    let first = pieces.next().unwrap_or_default().to_owned();
-    pieces.fold(first, |text, piece| text + piece.split_once(char::is_alphabetic).map_or("", |(_, rest)| rest))
-}
-
-/// A line without the number that `ctest -V` puts before it, without the process that `launch` puts there, and without
-/// the message that pytest cuts off anywhere.
-fn essence(line: &str) -> &str {
-    let numbered = line.split_once(": ").filter(|(number, _)| is_number(number));
-    let line = numbered.map_or(line, |(_, rest)| rest);
-    let is_process = |name: &str| name.starts_with('[') && name.rsplit_once('-').is_some_and(|(_, it)| is_number(it));
-    let line = line.split_once("] ").filter(|(name, _)| is_process(name)).map_or(line, |(_, rest)| rest);
-    line.split_once(" - ").filter(|_| line.starts_with("FAILED ")).map_or(line, |(test, _)| test)
-}
-
-fn is_number(text: &str) -> bool {
-    text.parse::<u32>().is_ok()
-}
-
-/// Splits a line such as `test_dock.py:8: AssertionError`.
-fn pytest_place(line: &str) -> Option<(&str, &str)> {
-    line.split_once(": ").filter(|(place, _)| place.contains(".py:") && !place.contains(' ') && !place.contains("::"))
-}
-
-fn names_pytest_test(line: &str) -> bool {
-    line.split(' ').next().is_some_and(|word| word.contains(".py::"))
-}
-
-/// The test that pytest runs after this line of its progress: `t.py::test_b ` with `-v`, and otherwise `t.py ..`.
-fn running_pytest_test(line: &str) -> Option<String> {
-    if names_pytest_test(line) && line.ends_with(' ') {
-        return Some(format!("{line}has not ended"));
-    }
-    let (file, results) = line.split_once(' ')?;
-    let is_progress = file.ends_with(".py") && results.chars().all(|result| ".sxXFE".contains(result));
-    is_progress.then(|| format!("pytest has stopped after '{}'; with -v it names the test", line.trim_end()))
-}
-
-/// `FILE:LINE`, if this is a frame of a traceback.
-fn python_frame(line: &str) -> Option<String> {
-    if let Some((place, _)) = pytest_place(line).filter(|(_, rest)| rest.starts_with("in ")) {
-        return Some(place.rsplit('/').next()?.into());
-    }
-    let (path, rest) = line.strip_prefix("  File \"")?.split_once("\", line ")?;
-    Some(format!("{}:{}", path.rsplit('/').next()?, rest.split(',').next()?))
-}
-
-/// A line without what differs from run to run: times, counts, PIDs, addresses and random names. The numbers in `test_2`,
-/// `test[2]` and `test.cpp:42` stay.
-fn pattern_of(line: &str) -> String {
-    const MAX_DIGITS_OF_A_NAME: usize = 2;
-    let is_of_word = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_';
-    let mut pattern = Vec::new();
-    let line = Vec::from_iter(line.split_whitespace()).join(" ");
-    for piece in line.as_bytes().chunk_by(|a, b| is_of_word(a) == is_of_word(b)) {
-        let digits = piece.iter().filter(|byte| byte.is_ascii_digit()).count();
-        let is_name = !piece[0].is_ascii_digit() && digits <= MAX_DIGITS_OF_A_NAME;
-        let is_index =
-            digits <= 4 && matches!(pattern[..], [.., before, b':' | b'['] if u8::is_ascii_lowercase(&before));
-        let is_folder = pattern.ends_with(b"shoal-sim-") || pattern.ends_with(b"shoal-sim-#-");
-        let is_kept = (digits == 0 || is_name || is_index) && !is_folder;
-        pattern.extend_from_slice(if is_kept { piece } else { b"#" });
-    }
-    String::from_utf8_lossy(&pattern).into_owned()
-}
 
 /// What identifies the error in a line. If the line names a place in the source, the rest only has the values of one
 /// run. So has a line of pytest that begins with `E`, whose place follows in another line.
@@ -152,65 +22,6 @@ fn identity_of(line: &str) -> String {
         Some(place) => pattern_of(&format!("{} {}", pieces[0], place.join(":"))),
         None if line.starts_with("E   ") => "E".into(),
         None => pattern_of(line),
-    }
-}
-
-/// The status of a run, and the lines of its output that can tell of a failure.
-#[derive(Default)]
-pub struct Digest {
-    status: u8,
-    alarms: Vec<(Alarm, String)>,
-    last_lines: VecDeque<String>,
-}
-
-impl Digest {
-    pub fn read(path: &Path, status: u8) -> Self {
-        let file = std::fs::File::open(path).into_iter();
-        let lines = file.flat_map(|file| BufReader::new(file).split(b'\n').map_while(Result::ok));
-        Self::of(status, lines.map(|line| without_colors(&line).chars().take(MAX_LINE_LENGTH).collect()))
-    }
-
-    fn of(status: u8, lines: impl Iterator<Item = String>) -> Self {
-        let mut digest = Self { status, ..Self::default() };
-        let mut known = BTreeSet::new();
-        let mut frame = None;
-        // After a crash or a hang, only this tells which test of googletest it was.
-        let mut running: Option<String> = None;
-        for mut line in lines.map(|line| essence(&line).to_owned()).filter(|line| !line.trim().is_empty()) {
-            if let Some(place) = python_frame(&line) {
-                frame = Some(place);
-            } else if let Some(place) = frame.take_if(|_| !line.starts_with(' ')) {
-                // The exception comes after the indented lines of its traceback.
-                line += &format!(" (at {place})");
-            }
-            if let Some(test) = line.strip_prefix("[ RUN      ] ") {
-                let crashed = running.replace(format!("{test} has not ended"));
-                digest.alarms.extend(crashed.map(|test| (Alarm::Verdict, test)));
-            } else if ["[       OK ]", "[  FAILED  ]", "[  SKIPPED ]"].iter().any(|result| line.contains(result)) {
-                running = None;
-            } else if is_of_hang(&line) {
-                let test = running.take().or_else(|| running_pytest_test(digest.last_lines.front()?));
-                digest.alarms.extend(test.map(|test| (Alarm::Verdict, test)));
-            }
-            let has_room = |alarm: &Alarm| known.len() < MAX_ALARMS * if *alarm == Alarm::Complaint { 1 } else { 2 };
-            if let Some(alarm) = alarm_of(line.trim_end()).filter(has_room) {
-                // The reports on two tests may have the same line.
-                let heading = digest.alarms.iter().rposition(|(_, earlier)| is_heading(earlier) && !is_heading(&line));
-                if known.insert((heading, pattern_of(&line))) {
-                    digest.alarms.push((alarm, line.clone()));
-                }
-            }
-            if !line.starts_with("shoal sim: ") {
-                digest.last_lines.push_front(line);
-                digest.last_lines.truncate(MAX_LAST_LINES);
-            }
-        }
-        digest.alarms.extend(running.map(|test| (Alarm::Verdict, test)));
-        digest
-    }
-
-    fn patterns(&self) -> impl Iterator<Item = String> + '_ {
-        self.alarms.iter().map(|(_, line)| line).chain(&self.last_lines).map(|line| pattern_of(line))
     }
 }
 
@@ -485,11 +296,6 @@ mod tests {
     #[test]
     fn a_verdict_after_the_output_of_a_test_names_no_test() {
         assert_eq!(symptom(1, "t.py::a output\nFAILED [ 11%]\nFAILED t.py::a").lines, ["FAILED t.py::a"]);
-    }
-
-    #[test]
-    fn colors_are_no_part_of_a_line() {
-        assert_eq!(without_colors(b"\x1b[31mFAILED\x1b[0m t.py::\x1b[1;4mtest_a\x1b[m"), "FAILED t.py::test_a");
     }
 
     #[test]
