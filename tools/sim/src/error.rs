@@ -30,11 +30,11 @@ pub enum Error {
 
 /// Adds to an error of the system what was being done.
 pub trait Context<T> {
-    fn to(self, what: impl std::fmt::Display) -> Result<T, Error>;
+    fn context(self, what: impl std::fmt::Display) -> Result<T, Error>;
 }
 
 impl<T, E: Into<io::Error>> Context<T> for Result<T, E> {
-    fn to(self, what: impl std::fmt::Display) -> Result<T, Error> {
+    fn context(self, what: impl std::fmt::Display) -> Result<T, Error> {
         self.map_err(|source| Error::System { what: what.to_string(), source: source.into() })
     }
 }

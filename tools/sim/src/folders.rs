@@ -17,7 +17,7 @@ use std::time::SystemTime;
 pub const OUTPUT_FILE: &str = "output.txt";
 pub const TRACE_FILE: &str = "schedule.txt";
 pub const EVENTS_FILE: &str = "events.json";
-pub const ACTIONS_FILE: &str = "actions.json";
+pub const OPERATIONS_FILE: &str = "actions.json";
 pub const STACKS_FILE: &str = "stacks.json";
 
 /// Removes the folders when it is dropped.
@@ -37,7 +37,7 @@ pub struct Folders {
 
 fn create_in(parent: &Path) -> Result<PathBuf, Error> {
     let what = || format!("create a folder in {}", parent.display());
-    nix::unistd::mkdtemp(&std::path::absolute(parent).to(what())?.join("shoal-sim-XXXXXX")).to(what())
+    nix::unistd::mkdtemp(&std::path::absolute(parent).context(what())?.join("shoal-sim-XXXXXX")).context(what())
 }
 
 /// Creates a folder whose name follows from `identity`, unless a run that is under way has that name.
@@ -51,7 +51,7 @@ fn create_temporary(parent: &Path, identity: impl Hash) -> Result<PathBuf, Error
         let _ = remove_file(&path);
         match DirBuilder::new().mode(0o700).create(&path) {
             Err(error) if error.kind() == ErrorKind::AlreadyExists => number = number.wrapping_add(1),
-            result => return result.to(format_args!("create {}", path.display())).map(|()| path),
+            result => return result.context(format_args!("create {}", path.display())).map(|()| path),
         }
     }
 }
@@ -62,7 +62,7 @@ impl Folders {
         let [disk, temporary] = Default::default();
         let memory = create_in(domains)?;
         let mut folders = Self { memory, disk, created: None, temporary, is_temporary_moved: false, is_kept: false };
-        create_dir(folders.domains()).to(format_args!("create {}", folders.domains().display()))?;
+        create_dir(folders.domains()).context(format_args!("create {}", folders.domains().display()))?;
         folders.disk = create_in(&std::env::temp_dir())?;
         folders.created = folders.disk.metadata().and_then(|folder| folder.modified()).ok();
         folders.temporary = create_temporary(folders.disk.parent().unwrap_or(&folders.disk), identity)?;
@@ -116,7 +116,7 @@ impl Folders {
     /// Keeps the folder on the disk if the command has left something in its `TMPDIR`.
     pub fn keep_results(&mut self) {
         if remove_dir(self.results()).is_err() && self.results().exists() {
-            terminal::say(format_args!("the command has left files in its TMPDIR, {}", self.results().display()));
+            terminal::print(format_args!("the command has left files in its TMPDIR, {}", self.results().display()));
             self.keep();
         }
     }
@@ -139,15 +139,15 @@ impl Drop for Folders {
 }
 
 /// A text file whose first write error is reported when it is closed.
-pub struct Sheet {
+pub struct LogFile {
     path: PathBuf,
     file: BufWriter<File>,
     error: Option<io::Error>,
 }
 
-impl Sheet {
+impl LogFile {
     pub fn create(path: &Path) -> Result<Self, Error> {
-        let file = File::create(path).to(format_args!("create {}", path.display()))?;
+        let file = File::create(path).context(format_args!("create {}", path.display()))?;
         Ok(Self { path: path.into(), file: BufWriter::new(file), error: None })
     }
 
@@ -158,6 +158,6 @@ impl Sheet {
     }
 
     pub fn close(mut self) -> Result<(), Error> {
-        self.error.map_or_else(|| self.file.flush(), Err).to(format_args!("write {}", self.path.display()))
+        self.error.map_or_else(|| self.file.flush(), Err).context(format_args!("write {}", self.path.display()))
     }
 }

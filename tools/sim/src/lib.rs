@@ -51,7 +51,7 @@ pub fn run(options: &Options, host: &Host) -> ExitCode {
         None => once(&runner),
     });
     ExitCode::from(status.unwrap_or_else(|error| {
-        terminal::say(error);
+        terminal::print(error);
         outcome::FAILED
     }))
 }
@@ -61,11 +61,11 @@ fn once(runner: &Runner) -> Result<u8, Error> {
     let mut trial = runner.run(Plan::of_options(options, Purpose::Single))?;
     trial.folders.keep_results();
     if trial.outcome.status == 0 && (trial.plan.random_seed != 0 || options.delays().next().is_some()) {
-        terminal::say(
+        terminal::print(
             "a seed, a switch or a delay can miss its race after any change of the code or of rmw_shoal. If this \
              command has failed before, check the fix with --seeds",
         );
     }
-    terminal::say(&trial.outcome);
+    terminal::print(&trial.outcome);
     Ok(trial.outcome.status)
 }

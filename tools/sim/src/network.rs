@@ -3,7 +3,7 @@
 use crate::error::{Context, Error};
 use crate::linux::namespace;
 use crate::options::{NetworkChoice, Options};
-use crate::terminal::say;
+use crate::terminal::print;
 use nix::fcntl::{fcntl, FcntlArg};
 use nix::sys::memfd::{memfd_create, MFdFlags};
 use std::os::fd::OwnedFd;
@@ -15,7 +15,7 @@ pub enum Network {
     },
     Host,
     /// On the host's network, the first run that uses a port of this computer keeps the others from doing so.
-    InTurns(Turn),
+    HostWithLock(PortLock),
 }
 
 impl Network {
@@ -32,7 +32,7 @@ impl Network {
             } else {
                 "Other programs can disturb it through ports and multicast"
             };
-            say(format_args!(
+            print(format_args!(
                 "network namespaces are refused here ({error}), so the command uses the host's network. {cost}. {}",
                 remedy(crate::linux::procfs::kernel_setting)
             ));
@@ -44,7 +44,9 @@ impl Network {
         if options.seeds.is_none() {
             return Ok(Self::Host);
         }
-        Ok(Self::InTurns(Turn(memfd_create(c"shoal-sim-network", MFdFlags::MFD_CLOEXEC).to("create a lock")?)))
+        Ok(Self::HostWithLock(PortLock(
+            memfd_create(c"shoal-sim-network", MFdFlags::MFD_CLOEXEC).context("create a lock")?,
+        )))
     }
 }
 
@@ -66,11 +68,11 @@ fn remedy(read: impl Fn(&str) -> Option<String>) -> String {
     IN_DOCKER.to_owned()
 }
 
-/// A lock that each supervisor inherits. It holds the lock from [`try_take`](Self::try_take) until it ends.
-pub struct Turn(OwnedFd);
+/// A lock that each supervisor inherits. It holds the lock from [`try_lock`](Self::try_lock) until it ends.
+pub struct PortLock(OwnedFd);
 
-impl Turn {
-    pub fn try_take(&self) -> bool {
+impl PortLock {
+    pub fn try_lock(&self) -> bool {
         let all = libc::flock { l_type: libc::F_WRLCK as _, l_whence: 0, l_start: 0, l_len: 0, l_pid: 0 };
         fcntl(&self.0, FcntlArg::F_SETLK(&all)).is_ok()
     }

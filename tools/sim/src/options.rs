@@ -2,8 +2,8 @@
 
 use crate::error::Error;
 use crate::point::{Hold, Point};
-use crate::protocol::{Action, SECOND};
-use crate::times::{exact, time};
+use crate::protocol::{Operation, SECOND};
+use crate::times::{format_exact, parse_time};
 use clap::Parser;
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -44,13 +44,13 @@ pub struct Options {
     #[arg(long, value_name = "WHAT", value_parser = switch)]
     pub(crate) switch: Vec<Delay>,
     /// Send SIGINT to all processes after so much virtual time, such as 90s
-    #[arg(long, value_name = "TIME", value_parser = time)]
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(crate) duration: Option<u64>,
     /// Fail with status 124 after so much virtual time (default with --seeds and --shrink: by an undisturbed run)
-    #[arg(long, value_name = "TIME", value_parser = time)]
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(crate) timeout: Option<u64>,
     /// Like --timeout, for the CPU time of the command
-    #[arg(long, value_name = "TIME", value_parser = time)]
+    #[arg(long, value_name = "TIME", value_parser = parse_time)]
     pub(crate) cpu_timeout: Option<u64>,
     /// Let each callback of a topic or service take so much virtual time, such as /scan=30ms. Can be repeated
     #[arg(long, value_name = "NAME=TIME", value_parser = cost)]
@@ -63,13 +63,13 @@ pub struct Options {
     #[arg(long, value_name = "NODE@TIME", value_parser = target)]
     pub(crate) debug: Option<Target>,
     /// The longest time for which a seed stalls a thread
-    #[arg(long, value_name = "TIME", value_parser = time, default_value = "1s")]
+    #[arg(long, value_name = "TIME", value_parser = parse_time, default_value = "1s")]
     pub(crate) max_stall: u64,
     /// The longest time by which a seed delays the start of a program, together with the programs that have started it
-    #[arg(long, value_name = "TIME", value_parser = time, default_value = "3s")]
+    #[arg(long, value_name = "TIME", value_parser = parse_time, default_value = "3s")]
     pub(crate) max_start_delay: u64,
     /// After so much CPU time without a system call, a thread counts as spinning, and the others run beside it
-    #[arg(long, value_name = "TIME", value_parser = time, default_value = "10s")]
+    #[arg(long, value_name = "TIME", value_parser = parse_time, default_value = "10s")]
     pub(crate) spin_limit: u64,
     /// Which network the command uses (default: own with --seeds, until a seed needs the outside; otherwise host)
     #[arg(long, value_name = "NETWORK")]
@@ -129,8 +129,8 @@ impl Options {
     }
 
     /// The longest time for which a seed delays an action.
-    pub(crate) fn longest_delay(&self, action: Action) -> u64 {
-        if action == Action::Start {
+    pub(crate) fn longest_delay(&self, operation: Operation) -> u64 {
+        if operation == Operation::Start {
             self.max_start_delay.max(self.max_stall)
         } else {
             self.max_stall
@@ -141,8 +141,8 @@ impl Options {
     pub(crate) fn of_seed(&self, seed: u64) -> Vec<String> {
         let mut words = vec![format!("--seed={seed}")];
         if seed != 0 {
-            words.push(format!("--max-stall={}", exact(self.max_stall)));
-            words.push(format!("--max-start-delay={}", exact(self.max_start_delay)));
+            words.push(format!("--max-stall={}", format_exact(self.max_stall)));
+            words.push(format!("--max-start-delay={}", format_exact(self.max_start_delay)));
         }
         words
     }
@@ -150,10 +150,10 @@ impl Options {
     /// The command line of a single run: `words`, and then those of these options that shape each run.
     pub(crate) fn command_line(&self, mut words: Vec<String>) -> String {
         words.extend(self.delays().map(Delay::to_string));
-        words.extend(self.cost.iter().map(|cost| format!("--cost={}={}", cost.name, exact(cost.time))));
-        words.extend(self.kill.iter().map(|kill| format!("--kill={}@{}", kill.name, exact(kill.time))));
+        words.extend(self.cost.iter().map(|cost| format!("--cost={}={}", cost.name, format_exact(cost.time))));
+        words.extend(self.kill.iter().map(|kill| format!("--kill={}@{}", kill.name, format_exact(kill.time))));
         if self.spin_limit != 10 * SECOND {
-            words.push(format!("--spin-limit={}", exact(self.spin_limit)));
+            words.push(format!("--spin-limit={}", format_exact(self.spin_limit)));
         }
         words.push("--".into());
         words.extend(self.command.iter().map(|word| word.to_string_lossy().into_owned()));
@@ -172,7 +172,7 @@ impl std::fmt::Display for Delay {
     fn fmt(&self, f: &mut std::fmt::Formatter) -> std::fmt::Result {
         match self.hold {
             Hold::Switch => write!(f, "--switch={}", self.pattern),
-            Hold::Stall(length) => write!(f, "--delay={}={}", self.pattern, exact(length)),
+            Hold::Stall(length) => write!(f, "--delay={}={}", self.pattern, format_exact(length)),
         }
     }
 }
@@ -187,7 +187,7 @@ fn quoted(word: &str) -> String {
 fn cost(text: &str) -> Result<Target, String> {
     match text.rsplit_once('=') {
         Some((name, length)) if !name.is_empty() => {
-            Ok(Target { name: format!("/{}", name.trim_start_matches('/')), time: time(length)? })
+            Ok(Target { name: format!("/{}", name.trim_start_matches('/')), time: parse_time(length)? })
         }
         _ => Err("give a topic or service and a time, such as /scan=30ms".into()),
     }
@@ -195,7 +195,7 @@ fn cost(text: &str) -> Result<Target, String> {
 
 fn delay(text: &str) -> Result<Delay, String> {
     let (pattern, length) = text.rsplit_once('=').ok_or("give a node or program and a time, such as listener=1.1s")?;
-    Ok(Delay { pattern: Point::parse(pattern)?, hold: Hold::Stall(time(length)?) })
+    Ok(Delay { pattern: Point::parse(pattern)?, hold: Hold::Stall(parse_time(length)?) })
 }
 
 fn switch(text: &str) -> Result<Delay, String> {
@@ -204,7 +204,7 @@ fn switch(text: &str) -> Result<Delay, String> {
 
 fn target(text: &str) -> Result<Target, String> {
     match text.rsplit_once('@') {
-        Some((name, moment)) if !name.is_empty() => Ok(Target { name: name.into(), time: time(moment)? }),
+        Some((name, moment)) if !name.is_empty() => Ok(Target { name: name.into(), time: parse_time(moment)? }),
         _ => Err("give a node or program and a time, such as planner@12s".into()),
     }
 }
@@ -215,9 +215,12 @@ mod tests {
 
     #[test]
     fn times_have_units() {
-        assert_eq!(["30ms", "1.5", "2min", "7us"].map(time), [30_000_000, 1_500_000_000, 120 * SECOND, 7000].map(Ok));
+        assert_eq!(
+            ["30ms", "1.5", "2min", "7us"].map(parse_time),
+            [30_000_000, 1_500_000_000, 120 * SECOND, 7000].map(Ok)
+        );
         for wrong in ["", "ms", "5m", "nan", "-1s", "9000h"] {
-            assert!(time(wrong).is_err_and(|text| text.contains(wrong)), "{wrong}");
+            assert!(parse_time(wrong).is_err_and(|text| text.contains(wrong)), "{wrong}");
         }
         assert_eq!(cost("scan=1s"), Ok(Target { name: "/scan".into(), time: SECOND }));
         assert!(cost("=1s").is_err() && cost("/scan").is_err() && target("@1s").is_err() && target("amcl").is_err());

@@ -42,7 +42,7 @@ pub struct Plan {
 }
 
 impl Purpose {
-    pub fn is_of_shrinking(self) -> bool {
+    pub fn is_shrinking(self) -> bool {
         matches!(self, Self::Shrink | Self::Explain)
     }
 }

@@ -1,38 +1,38 @@
-//! Names for the moments of a run, which stay the same when the code or the schedule changes: `WHO[:ACTION[:WHAT]][#N]`.
+//! Names for the moments of a run, which stay the same when the code or the schedule changes: `WHO[:OPERATION[:WHAT]][#N]`.
 
-use crate::protocol::{places, Action};
-use crate::times::{exact, time};
+use crate::protocol::{preemption, Operation};
+use crate::times::{format_exact, parse_time};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use std::fmt;
 
-/// In the order of [`Action`].
-const ACTIONS: [(Action, &str); 17] = [
-    (Action::Start, "start"),
-    (Action::Advertise, "advertise"),
-    (Action::Subscribe, "subscribe"),
-    (Action::Serve, "serve"),
-    (Action::Connect, "connect"),
-    (Action::Publish, "publish"),
-    (Action::Call, "call"),
-    (Action::Called, "called"),
-    (Action::Respond, "respond"),
-    (Action::Take, "take"),
-    (Action::Handle, "handle"),
-    (Action::Receive, "receive"),
-    (Action::Timer, "timer"),
-    (Action::Spawn, "spawn"),
-    (Action::Run, "run"),
-    (Action::Wake, "wake"),
-    (Action::At, "at"),
+/// In the order of [`Operation`].
+const OPERATIONS: [(Operation, &str); 17] = [
+    (Operation::Start, "start"),
+    (Operation::Advertise, "advertise"),
+    (Operation::Subscribe, "subscribe"),
+    (Operation::Serve, "serve"),
+    (Operation::Connect, "connect"),
+    (Operation::Publish, "publish"),
+    (Operation::Call, "call"),
+    (Operation::Called, "called"),
+    (Operation::Respond, "respond"),
+    (Operation::Take, "take"),
+    (Operation::Handle, "handle"),
+    (Operation::Receive, "receive"),
+    (Operation::Timer, "timer"),
+    (Operation::Spawn, "spawn"),
+    (Operation::Run, "run"),
+    (Operation::Wake, "wake"),
+    (Operation::At, "at"),
 ];
 
-impl Action {
+impl Operation {
     pub fn from_number(number: u64) -> Option<Self> {
-        ACTIONS.get(usize::try_from(number).ok()?).map(|(action, _)| *action)
+        OPERATIONS.get(usize::try_from(number).ok()?).map(|(operation, _)| *operation)
     }
 
     pub fn name(self) -> &'static str {
-        ACTIONS[self as usize].1
+        OPERATIONS[self as usize].1
     }
 
     /// For an action that takes something, the action that has sent it.
@@ -51,13 +51,13 @@ impl Action {
     }
 }
 
-impl Serialize for Action {
+impl Serialize for Operation {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         serializer.serialize_u64(*self as u64)
     }
 }
 
-impl<'de> Deserialize<'de> for Action {
+impl<'de> Deserialize<'de> for Operation {
     fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
         Self::from_number(u64::deserialize(deserializer)?).ok_or(serde::de::Error::custom("no such action"))
     }
@@ -68,7 +68,8 @@ impl<'de> Deserialize<'de> for Action {
 pub struct Point {
     /// The full name of a node, or the name of a program.
     pub who: String,
-    pub action: Action,
+    #[serde(rename = "action")]
+    pub operation: Operation,
     /// A topic, a service, the period of a timer, the number of a thread in its process, or a place. In a pattern, empty
     /// means any. A line of Python is `FILE:LINE@CHECKSUM`, and a pattern may leave out the checksum.
     pub what: String,
@@ -88,33 +89,33 @@ impl Point {
         let mut parts = text.splitn(3, ':');
         let who = parts.next().filter(|who| !who.is_empty()).ok_or("give a node or a program, such as listener=1s")?;
         let name = parts.next().unwrap_or("start");
-        let Some(&(action, _)) = ACTIONS.iter().find(|(_, known)| *known == name) else {
-            return Err(format!("'{name}' is not one of the actions {}", ACTIONS.map(|(_, name)| name).join(", ")));
+        let Some(&(operation, _)) = OPERATIONS.iter().find(|(_, known)| *known == name) else {
+            return Err(format!("'{name}' is not one of the actions {}", OPERATIONS.map(|(_, name)| name).join(", ")));
         };
         let mut what = parts.next().unwrap_or_default().to_owned();
-        if action.has_endpoint() && !what.is_empty() && !what.starts_with('/') {
+        if operation.has_endpoint() && !what.is_empty() && !what.starts_with('/') {
             what.insert(0, '/');
         }
-        if action == Action::Timer && !what.is_empty() {
-            what = exact(time(&what)?);
+        if operation == Operation::Timer && !what.is_empty() {
+            what = format_exact(parse_time(&what)?);
         }
-        if action == Action::At {
+        if operation == Operation::At {
             what = what.rsplit('/').next().unwrap_or_default().to_owned();
         }
-        let point = Self { who: who.into(), action, what, number };
-        if action == Action::At && point.place().is_none() {
+        let point = Self { who: who.into(), operation, what, number };
+        if operation == Operation::At && point.location().is_none() {
             return Err(format!("'{}' is no place. Give a line of Python, as in planner:at:planner.py:42", point.what));
         }
         Ok(point)
     }
 
     /// The number of the place, if this is one: a line of Python, or a number in hexadecimal for compiled code.
-    pub fn place(&self) -> Option<u32> {
-        if self.action != Action::At {
+    pub fn location(&self) -> Option<u32> {
+        if self.operation != Operation::At {
             return None;
         }
         match self.what.rsplit_once(':') {
-            Some((file, line)) => Some(places::of_line(file.as_bytes(), line.split('@').next()?.parse().ok()?)),
+            Some((file, line)) => Some(preemption::of_line(file.as_bytes(), line.split('@').next()?.parse().ok()?)),
             None => u32::from_str_radix(self.what.strip_prefix("0x")?, 16).ok(),
         }
     }
@@ -124,14 +125,14 @@ impl Point {
         Self { number: None, ..self.clone() }
     }
 
-    pub fn is_of_node(&self) -> bool {
+    pub fn is_node(&self) -> bool {
         self.who.starts_with('/')
     }
 
     /// Whether this pattern includes a point. A name without a leading slash stands for a node or for a program.
     pub fn includes(&self, point: &Self) -> bool {
         let rest = point.what.strip_prefix(&self.what);
-        self.action == point.action
+        self.operation == point.operation
             && (self.who == point.who || point.who.strip_prefix('/') == Some(&self.who))
             && (self.what.is_empty() || rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('@')))
             && (self.number.is_none() || self.number == point.number)
@@ -141,27 +142,27 @@ impl Point {
     pub fn describe(&self) -> String {
         let Self { who, what, .. } = self;
         let nth = self.number.map_or(String::new(), |number| format!(" {number}"));
-        match self.action {
-            Action::Start => match self.number {
+        match self.operation {
+            Operation::Start => match self.number {
                 Some(number @ 2..) => format!("{who} (number {number} of that name) starts"),
                 _ => format!("{who} starts"),
             },
-            Action::Advertise => format!("{who} creates its publisher of {what}"),
-            Action::Subscribe => format!("{who} subscribes to {what}"),
-            Action::Serve => format!("{who} creates the service {what}"),
-            Action::Connect => format!("{who} creates its client of {what}"),
-            Action::Publish => format!("{who} publishes message{nth} on {what}"),
-            Action::Call => format!("{who} sends request{nth} to {what}"),
-            Action::Called => format!("{who} continues after request{nth} to {what}"),
-            Action::Respond => format!("{who} sends response{nth} of {what}"),
-            Action::Take => format!("{who} handles message{nth} of {what}"),
-            Action::Handle => format!("{who} handles request{nth} of {what}"),
-            Action::Receive => format!("{who} handles response{nth} of {what}"),
-            Action::Timer => format!("{who} runs callback{nth} of its timer with a period of {what}"),
-            Action::Spawn => format!("{who} continues after creating its thread {what}"),
-            Action::Run => format!("thread {what} of {who} starts"),
-            Action::Wake => format!("thread {what} of {who} wakes from sleep{nth}"),
-            Action::At => format!("{who} passes {what}"),
+            Operation::Advertise => format!("{who} creates its publisher of {what}"),
+            Operation::Subscribe => format!("{who} subscribes to {what}"),
+            Operation::Serve => format!("{who} creates the service {what}"),
+            Operation::Connect => format!("{who} creates its client of {what}"),
+            Operation::Publish => format!("{who} publishes message{nth} on {what}"),
+            Operation::Call => format!("{who} sends request{nth} to {what}"),
+            Operation::Called => format!("{who} continues after request{nth} to {what}"),
+            Operation::Respond => format!("{who} sends response{nth} of {what}"),
+            Operation::Take => format!("{who} handles message{nth} of {what}"),
+            Operation::Handle => format!("{who} handles request{nth} of {what}"),
+            Operation::Receive => format!("{who} handles response{nth} of {what}"),
+            Operation::Timer => format!("{who} runs callback{nth} of its timer with a period of {what}"),
+            Operation::Spawn => format!("{who} continues after creating its thread {what}"),
+            Operation::Run => format!("thread {what} of {who} starts"),
+            Operation::Wake => format!("thread {what} of {who} wakes from sleep{nth}"),
+            Operation::At => format!("{who} passes {what}"),
         }
     }
 }
@@ -169,8 +170,8 @@ impl Point {
 impl fmt::Display for Point {
     fn fmt(&self, f: &mut fmt::Formatter) -> fmt::Result {
         f.write_str(&self.who)?;
-        if self.action != Action::Start {
-            write!(f, ":{}", self.action.name())?;
+        if self.operation != Operation::Start {
+            write!(f, ":{}", self.operation.name())?;
         }
         if !self.what.is_empty() {
             write!(f, ":{}", self.what)?;
@@ -239,8 +240,8 @@ mod tests {
     }
 
     #[test]
-    fn each_action_has_its_place_in_the_table() {
-        assert!(ACTIONS.iter().enumerate().all(|(index, (action, _))| *action as usize == index));
+    fn the_table_lists_the_operations_in_order() {
+        assert!(OPERATIONS.iter().enumerate().all(|(index, (operation, _))| *operation as usize == index));
     }
 
     #[test]
@@ -249,7 +250,7 @@ mod tests {
             assert_eq!(point(text).to_string(), text);
         }
         assert_eq!(point("a:timer:100ms"), point("a:timer:0.1s"));
-        assert_eq!(point("a:at:src/b.py:7").place(), Some(places::of_line(b"b.py", 7)));
+        assert_eq!(point("a:at:src/b.py:7").location(), Some(preemption::of_line(b"b.py", 7)));
         for wrong in ["", ":take", "a:tkae:/scan", "a#0", "a#x", "a:at", "a:at:b.py"] {
             assert!(Point::parse(wrong).is_err(), "{wrong}");
         }

@@ -6,7 +6,7 @@ use crate::outcome::Reason;
 use crate::plan::{Plan, Purpose};
 use crate::run::Runner;
 use crate::symptom::Baseline;
-use crate::terminal::say;
+use crate::terminal::print;
 use crate::trial::Trial;
 use std::collections::VecDeque;
 use std::io::{BufRead, BufReader};
@@ -20,7 +20,7 @@ const MAX_NAMED_FILES: usize = 5;
 /// `--check`. Returns the command's status if the runs are equal, and 1 if they are not.
 pub fn check(runner: &Runner) -> Result<u8, Error> {
     let run = |is_shown| {
-        runner.run(Plan::of_options(runner.options, Purpose::Check { is_shown })).inspect(|trial| say(&trial.outcome))
+        runner.run(Plan::of_options(runner.options, Purpose::Check { is_shown })).inspect(|trial| print(&trial.outcome))
     };
     let mut first = run(true)?;
     if first.outcome.reason == Reason::Interrupt {
@@ -30,15 +30,15 @@ pub fn check(runner: &Runner) -> Result<u8, Error> {
     let mut second = run(false)?;
     let differences = differences(&first, &second)?;
     if !differences.is_empty() {
-        say(report(&differences, [&mut first, &mut second], changed));
+        print(report(&differences, [&mut first, &mut second], changed));
         return Ok(1);
     }
     if let Some(cause) = first.outcome.uncontrolled.iter().chain(&second.outcome.uncontrolled).next() {
-        say(format_args!("the two runs were equal, but the next one may differ: {cause}"));
+        print(format_args!("the two runs were equal, but the next one may differ: {cause}"));
         return Ok(1);
     }
     first.folders.keep_results();
-    say("the two runs have the same schedule, output and status");
+    print("the two runs have the same schedule, output and status");
     Ok(first.outcome.status)
 }
 
@@ -83,7 +83,8 @@ fn report(differences: &[String], [first, second]: [&mut Trial; 2], changed: Opt
 
 fn lines<'a>(trial: &'a Trial, file: &str) -> Result<impl Iterator<Item = String> + 'a, Error> {
     let path = trial.folders.disk.join(file);
-    let lines = BufReader::new(std::fs::File::open(&path).to(format_args!("read {}", path.display()))?).split(b'\n');
+    let lines =
+        BufReader::new(std::fs::File::open(&path).context(format_args!("read {}", path.display()))?).split(b'\n');
     Ok(lines.map_while(Result::ok).map(|line| trial.folders.anonymize(&String::from_utf8_lossy(&line))))
 }
 

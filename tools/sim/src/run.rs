@@ -5,13 +5,13 @@
 
 use crate::error::{Context, Error};
 use crate::folders::Folders;
-use crate::linux::{family, interrupts};
+use crate::linux::{children, interrupts};
 use crate::network::Network;
 use crate::options::{Host, Options};
 use crate::outcome::Outcome;
 use crate::plan::Plan;
-use crate::supervisor::{self, Setting};
-use crate::terminal::say;
+use crate::supervisor::{self, RunConfig};
+use crate::terminal::print;
 use crate::trial::Trial;
 use nix::errno::Errno;
 use nix::sys::signal::{kill, Signal};
@@ -52,21 +52,21 @@ pub struct Run {
 
 impl<'a> Runner<'a> {
     pub fn new(options: &'a Options, host: &'a Host) -> Result<Self, Error> {
-        interrupts::catch().to("handle signals")?;
-        family::adopt_orphans().to("adopt orphaned processes")?;
+        interrupts::catch().context("handle signals")?;
+        children::adopt_orphans().context("adopt orphaned processes")?;
         let network = RefCell::new(Network::choose(options)?);
-        Ok(Self { options, host, network, own_children: RefCell::new(family::children()) })
+        Ok(Self { options, host, network, own_children: RefCell::new(children::children()) })
     }
 
     pub fn start(&self, plan: Plan) -> Result<Run, Error> {
         let folders = Folders::create(&self.host.domains, (plan.random_seed, &self.options.command))?;
         // The supervisor inherits the count of the interrupts so far.
         let (parent, interrupts) = (Pid::this(), interrupts::count());
-        let supervisor = family::fork(|| {
-            let result = interrupts::follow(parent).to("watch the parent process");
+        let supervisor = children::fork(|| {
+            let result = interrupts::follow(parent).context("watch the parent process");
             let network = &self.network.borrow();
-            let setting = Setting { options: self.options, host: self.host, plan: &plan, folders: &folders, network };
-            let report = match result.and_then(|()| supervisor::supervise(setting)) {
+            let config = RunConfig { options: self.options, host: self.host, plan: &plan, folders: &folders, network };
+            let report = match result.and_then(|()| supervisor::supervise(config)) {
                 Ok(outcome) => Report::Ended(outcome),
                 Err(Error::NeedsHost(cause)) => Report::NeedsHost(cause),
                 Err(error) => Report::Failed(error.to_string()),
@@ -78,7 +78,7 @@ impl<'a> Runner<'a> {
             }
             i32::from(!is_written)
         });
-        let supervisor = supervisor.to("start a supervisor")?;
+        let supervisor = supervisor.context("start a supervisor")?;
         self.own_children.borrow_mut().push(supervisor);
         Ok(Run { plan, folders, supervisor, interrupts })
     }
@@ -102,7 +102,7 @@ impl<'a> Runner<'a> {
             Ok(Report::Failed(error)) => Some(Err(Error::Reported(error))),
             Ok(Report::NeedsHost(cause)) => self.repeat_on_host(run, &cause).err().map(Err),
             Err(_) => {
-                family::kill_descendants(&self.own_children.borrow());
+                children::kill_descendants(&self.own_children.borrow());
                 Some(Err(Error::SupervisorKilled(run.plan.seed)))
             }
         }
@@ -110,7 +110,7 @@ impl<'a> Runner<'a> {
 
     fn repeat_on_host(&self, run: &mut Run, cause: &str) -> Result<(), Error> {
         if matches!(*self.network.borrow(), Network::Own { .. }) {
-            say(format_args!(
+            print(format_args!(
                 "{cause}, so seed {} starts again on the host's network, which the next seeds use, too. Those that use \
                  ports of this computer run one at a time. --network=own would keep the outside away",
                 run.plan.seed

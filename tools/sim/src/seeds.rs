@@ -11,8 +11,8 @@ use crate::outcome::{Outcome, Reason};
 use crate::plan::{Plan, Purpose};
 use crate::run::{Run, Runner, POLL_PERIOD};
 use crate::symptom::{Baseline, Digest, Symptom};
-use crate::terminal::{say, Progress};
-use crate::times::rounded;
+use crate::terminal::{print, Progress};
+use crate::times::format_rounded;
 use crate::trial::Trial;
 use crate::{repeat, shrink};
 use std::collections::HashSet;
@@ -62,9 +62,12 @@ pub fn run(runner: &Runner, mut count: u64) -> Result<u8, Error> {
     };
     search.warn(0, plain.outcome.crashes.clone());
     if plain.outcome.reason == Reason::Duration {
-        say("even without a seed, the command runs until --duration. If it should end by itself, use --timeout");
+        print("even without a seed, the command runs until --duration. If it should end by itself, use --timeout");
     } else if plain.outcome.status != 0 && interrupts::count() == 0 {
-        say(format_args!("the first run, without a seed, has failed: {}", search.baseline.symptom_of(&plain.digest())));
+        print(format_args!(
+            "the first run, without a seed, has failed: {}",
+            search.baseline.symptom_of(&plain.digest())
+        ));
     }
     if !plain.outcome.is_overdue() {
         let mut running = Vec::new();
@@ -100,7 +103,7 @@ fn run_undisturbed(runner: &Runner) -> Result<Trial, Error> {
     if host.outcome.is_overdue() || !is_worse(&own) || !is_worse(&runner.run(plan)?) {
         return Ok(own);
     }
-    say("a test fails on a network of its own, and not on the host's. So the seeds run as with --network=host");
+    print("a test fails on a network of its own, and not on the host's. So the seeds run as with --network=host");
     runner.network.replace(host_network);
     Ok(host)
 }
@@ -166,7 +169,7 @@ impl Search<'_> {
     fn warn(&mut self, seed: u64, warnings: impl IntoIterator<Item = String>) {
         for warning in warnings {
             if self.warnings.insert(warning.clone()) {
-                say(format_args!("seed {seed}: {warning}"));
+                print(format_args!("seed {seed}: {warning}"));
             }
         }
     }
@@ -180,7 +183,7 @@ impl Search<'_> {
             Err(mismatch) => {
                 self.count(&first.outcome);
                 self.unrepeated += 1;
-                say(format_args!("seed {seed} {mismatch}"));
+                print(format_args!("seed {seed} {mismatch}"));
                 return Ok(());
             }
         };
@@ -190,7 +193,7 @@ impl Search<'_> {
             again.folders.keep();
             text += &format!("\n  output: {}", again.output_file().display());
         }
-        say(format_args!("seed {seed} FAILED: {text}\n  repeat: {command_line}"));
+        print(format_args!("seed {seed} FAILED: {text}\n  repeat: {command_line}"));
         self.failures.push(Failure { output: again.digest(), outcome: again.outcome, command_line });
         Ok(())
     }
@@ -219,7 +222,7 @@ impl Search<'_> {
             let Failure { outcome, output, .. } = failures[0];
             let delay = match outcome.longest_delay {
                 0 => "without any delay".into(),
-                longest => format!("with delays of up to {}", rounded(longest)),
+                longest => format!("with delays of up to {}", format_rounded(longest)),
             };
             text += &format!("\n  seed {} {delay}", outcome.seed);
             if failures.len() > 1 {
@@ -239,15 +242,15 @@ impl Search<'_> {
     fn conclude(&self, count: u64) -> Result<u8, Error> {
         let groups = self.groups();
         if let Some((_, failures)) = groups.first() {
-            say(self.summarize(&groups));
+            print(self.summarize(&groups));
             if !self.runner.options.shrink {
-                say("add --shrink to a command that repeats a failure, to get its cause");
+                print("add --shrink to a command that repeats a failure, to get its cause");
             } else if interrupts::count() == 0 {
                 let options = self.runner.options.parse_own(&failures[0].command_line)?;
-                shrink::run(&Runner::new(&options, self.runner.host)?).map_or_else(say, drop);
+                shrink::run(&Runner::new(&options, self.runner.host)?).map_or_else(print, drop);
             }
         }
-        say(NOT_VARIED);
+        print(NOT_VARIED);
         let mut text = format!("{} of {} seeds failed", self.failed(), self.done);
         let remarks = [
             (self.unrepeated, "of them were not repeated"),
@@ -257,7 +260,7 @@ impl Search<'_> {
         for (count, remark) in remarks.into_iter().filter(|(count, _)| *count > 0) {
             text += &format!(", {count} {remark}");
         }
-        say(format_args!("{text}; CPU {:.2} s", procfs::family_cpu_time(Vec::new()).as_secs_f64()));
+        print(format_args!("{text}; CPU {:.2} s", procfs::family_cpu_time(Vec::new()).as_secs_f64()));
         Ok(u8::from(self.failed() > 0 || self.done < count))
     }
 }

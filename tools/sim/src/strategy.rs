@@ -9,8 +9,8 @@
 //! woken, and a timeout needs a stall anywhere. No single mix finds them all, so each seed draws its own.
 
 use crate::point::Hold;
-use crate::protocol::places::{mix, CERTAIN};
-use crate::scheduler::{Rival, Rivals, ThreadId};
+use crate::protocol::preemption::{mix, CERTAIN};
+use crate::scheduler::{Candidate, Candidates, ThreadId};
 use fastrand::Rng;
 use std::collections::{HashMap, HashSet};
 
@@ -18,7 +18,7 @@ use std::collections::{HashMap, HashSet};
 /// so independent stalls would add up to a standstill that no timeout survives.
 const RECOVERY_FACTOR: u64 = 10;
 /// There are far fewer actions than places, so a stall is so many times more likely at an action.
-const ACTION_WEIGHT: u32 = 12;
+const OPERATION_WEIGHT: u32 = 12;
 /// Each switch takes real time. After so many, the chance of another is halved, then divided by three, and so on.
 const MANY_SWITCHES: u32 = 3000;
 
@@ -44,14 +44,14 @@ pub struct Strategy {
     /// The threads whose latest switch was a random one. While that lasts, they have the lowest priority.
     lowered: HashSet<ThreadId>,
     /// A thread that has a rival is switched at one of so many places.
-    switch_rarity: u32,
+    switch_one_in: u32,
     /// Whether a random switch has to wait while another one lasts, so that it does not end that one.
     is_exclusive: bool,
     /// Any thread is stalled at one of so many places.
-    stall_rarity: u32,
-    /// See [`Places`](crate::protocol::places::Places).
-    pub is_drawn_by_place: bool,
-    pub early_passes: u32,
+    stall_one_in: u32,
+    /// See [`PreemptionPoints`](crate::protocol::preemption::PreemptionPoints).
+    pub is_drawn_by_location: bool,
+    pub early_hits: u32,
     switches: u32,
     sleepers: u32,
     /// When the stalls of a thread no longer count against the limit.
@@ -73,11 +73,11 @@ impl Strategy {
             longest_stall,
             has_priorities: pick(&mut random, [true, true, false]),
             lowered: HashSet::new(),
-            switch_rarity: pick(&mut random, [3, 6, 12, 30, 150]),
+            switch_one_in: pick(&mut random, [3, 6, 12, 30, 150]),
             is_exclusive: pick(&mut random, [true, true, false]),
-            stall_rarity: pick(&mut random, [40, 200, 1000]),
-            is_drawn_by_place: pick(&mut random, [false, false, true]),
-            early_passes: pick(&mut random, [2, 16, 500]),
+            stall_one_in: pick(&mut random, [40, 200, 1000]),
+            is_drawn_by_location: pick(&mut random, [false, false, true]),
+            early_hits: pick(&mut random, [2, 16, 500]),
             switches: 0,
             sleepers: 0,
             recovered_at: HashMap::new(),
@@ -94,34 +94,35 @@ impl Strategy {
         mix(self.key, thread.0)
     }
 
-    fn is_lowered(&self, rival: &Rival) -> bool {
-        rival.is_switched && self.lowered.contains(&rival.id)
+    fn is_lowered(&self, candidate: &Candidate) -> bool {
+        candidate.is_switched && self.lowered.contains(&candidate.id)
     }
 
     /// Switched threads go on in the order of their switches. So none is put behind a lower one.
-    fn is_outranked(&self, thread: ThreadId, Rivals { ready, .. }: &Rivals) -> bool {
-        let is_higher = |rival: &Rival| self.priority(rival.id) > self.priority(thread) && !self.is_lowered(rival);
+    fn is_outranked(&self, thread: ThreadId, Candidates { ready, .. }: &Candidates) -> bool {
+        let is_higher =
+            |candidate: &Candidate| self.priority(candidate.id) > self.priority(thread) && !self.is_lowered(candidate);
         self.has_priorities
             && ready.iter().any(is_higher)
-            && ready.iter().filter(|rival| rival.is_switched).all(is_higher)
+            && ready.iter().filter(|candidate| candidate.is_switched).all(is_higher)
     }
 
     /// The stall that lets the next sleeper run, if it is not too long.
-    fn stall_for_sleeper(&self, rivals: &Rivals) -> Option<u64> {
-        Some(rivals.time_to_sleeper.saturating_add(SLEEPERS_TIME)).filter(|length| *length <= self.longest_stall)
+    fn stall_for_sleeper(&self, candidates: &Candidates) -> Option<u64> {
+        Some(candidates.time_to_sleeper.saturating_add(SLEEPERS_TIME)).filter(|length| *length <= self.longest_stall)
     }
 
     /// The tickets below this are drawn.
-    pub fn chance(&self, thread: ThreadId, rivals: &Rivals) -> u32 {
-        let of_switch = CERTAIN / self.switch_rarity;
-        let chance = if self.is_outranked(thread, rivals) {
+    pub fn chance(&self, thread: ThreadId, candidates: &Candidates) -> u32 {
+        let of_switch = CERTAIN / self.switch_one_in;
+        let chance = if self.is_outranked(thread, candidates) {
             CERTAIN / (1 + self.switches / (10 * MANY_SWITCHES))
-        } else if self.is_exclusive && rivals.ready.iter().any(|rival| self.is_lowered(rival)) {
+        } else if self.is_exclusive && candidates.ready.iter().any(|candidate| self.is_lowered(candidate)) {
             0
-        } else if !rivals.ready.is_empty() {
+        } else if !candidates.ready.is_empty() {
             of_switch / (1 + self.switches / MANY_SWITCHES)
         } else {
-            self.stall_for_sleeper(rivals).map_or(0, |_| of_switch / (1 + self.sleepers / MANY_SLEEPERS))
+            self.stall_for_sleeper(candidates).map_or(0, |_| of_switch / (1 + self.sleepers / MANY_SLEEPERS))
         };
         chance.max(self.stall_chance())
     }
@@ -130,20 +131,20 @@ impl Strategy {
         if self.limits.stall == 0 {
             return 0;
         }
-        CERTAIN / self.stall_rarity
+        CERTAIN / self.stall_one_in
     }
 
     /// The hold for a ticket that is drawn.
-    pub fn hold(&mut self, thread: ThreadId, rivals: &Rivals, ticket: u32, now: u64) -> Option<Hold> {
+    pub fn hold(&mut self, thread: ThreadId, candidates: &Candidates, ticket: u32, now: u64) -> Option<Hold> {
         if ticket < self.stall_chance() {
             return self.any_stall(thread, now);
         }
-        if rivals.ready.is_empty() {
+        if candidates.ready.is_empty() {
             self.sleepers += 1;
-            return self.stall(thread, self.stall_for_sleeper(rivals)?, now);
+            return self.stall(thread, self.stall_for_sleeper(candidates)?, now);
         }
         self.switches += 1;
-        if self.is_outranked(thread, rivals) {
+        if self.is_outranked(thread, candidates) {
             self.lowered.remove(&thread);
         } else {
             self.lowered.insert(thread);
@@ -151,15 +152,15 @@ impl Strategy {
         Some(Hold::Switch)
     }
 
-    pub fn hold_at_action(&mut self, thread: ThreadId, rivals: &Rivals, now: u64) -> Option<Hold> {
+    pub fn hold_at_operation(&mut self, thread: ThreadId, candidates: &Candidates, now: u64) -> Option<Hold> {
         let ticket = self.random.u32(..CERTAIN);
-        if ticket / ACTION_WEIGHT < self.stall_chance() {
+        if ticket / OPERATION_WEIGHT < self.stall_chance() {
             return self.any_stall(thread, now);
         }
-        if self.random.u32(..CERTAIN) >= self.chance(thread, rivals) {
+        if self.random.u32(..CERTAIN) >= self.chance(thread, candidates) {
             return None;
         }
-        self.hold(thread, rivals, ticket, now)
+        self.hold(thread, candidates, ticket, now)
     }
 
     fn any_stall(&mut self, thread: ThreadId, now: u64) -> Option<Hold> {
@@ -208,8 +209,8 @@ mod tests {
 
     const LIMITS: Limits = Limits { stall: SECOND, start_delay: 3 * SECOND };
 
-    fn ready(rivals: &[Rival]) -> Rivals {
-        Rivals { ready: rivals.to_vec(), time_to_sleeper: NEVER }
+    fn ready(candidates: &[Candidate]) -> Candidates {
+        Candidates { ready: candidates.to_vec(), time_to_sleeper: NEVER }
     }
 
     fn strategies() -> impl Iterator<Item = Strategy> {
@@ -244,10 +245,10 @@ mod tests {
             let mut threads = [0, 1, 2].map(ThreadId);
             threads.sort_by_key(|thread| strategy.priority(*thread));
             let [low, middle, high] = threads;
-            let [woken, switched] = [(high, false), (low, true)].map(|(id, is_switched)| Rival { id, is_switched });
+            let [woken, switched] = [(high, false), (low, true)].map(|(id, is_switched)| Candidate { id, is_switched });
             assert_eq!(strategy.chance(middle, &ready(&[woken])), CERTAIN);
             assert!(strategy.chance(middle, &ready(&[woken, switched])) < CERTAIN);
-            assert!(strategy.chance(high, &ready(&[Rival { id: low, ..woken }])) < CERTAIN);
+            assert!(strategy.chance(high, &ready(&[Candidate { id: low, ..woken }])) < CERTAIN);
         }
     }
 
@@ -255,10 +256,10 @@ mod tests {
     fn without_limits_a_seed_only_switches() {
         for seed in 1..=50 {
             let mut strategy = Strategy::draw(seed, Limits { stall: 0, start_delay: 0 }).unwrap();
-            assert_eq!(strategy.chance(ThreadId(0), &Rivals { time_to_sleeper: 1, ..ready(&[]) }), 0);
-            let rivals = ready(&[Rival { id: ThreadId(1), is_switched: false }]);
+            assert_eq!(strategy.chance(ThreadId(0), &Candidates { time_to_sleeper: 1, ..ready(&[]) }), 0);
+            let candidates = ready(&[Candidate { id: ThreadId(1), is_switched: false }]);
             assert_eq!(
-                (strategy.start_delay(0), strategy.hold(ThreadId(0), &rivals, 0, START)),
+                (strategy.start_delay(0), strategy.hold(ThreadId(0), &candidates, 0, START)),
                 (0, Some(Hold::Switch))
             );
         }

@@ -30,13 +30,13 @@ pub fn erase_progress() {
 }
 
 /// Prints a message of `shoal sim`.
-pub fn say(text: impl Display) {
+pub fn print(text: impl Display) {
     let _line = without_progress();
     let _ = stderr().write_all(format!("shoal sim: {text}\n").as_bytes());
 }
 
 /// Prints output of the command.
-pub fn show(to: &mut dyn Write, bytes: &[u8]) -> std::io::Result<()> {
+pub fn print_output(to: &mut dyn Write, bytes: &[u8]) -> std::io::Result<()> {
     *without_progress() = if bytes.ends_with(b"\n") { LastLine::Nothing } else { LastLine::Output };
     to.write_all(bytes).and_then(|()| to.flush())
 }
@@ -64,7 +64,7 @@ impl Progress {
         }
         self.next = Some(Instant::now() + Self::period(self.is_terminal));
         if !self.is_terminal {
-            return say(text());
+            return print(text());
         }
         let mut line = without_progress();
         if *line == LastLine::Nothing {

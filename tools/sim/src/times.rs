@@ -2,13 +2,13 @@
 
 use crate::protocol::SECOND;
 
-/// A time as [`time`] reads it.
-pub fn exact(nanoseconds: u64) -> String {
+/// A time as [`parse_time`] reads it.
+pub fn format_exact(nanoseconds: u64) -> String {
     format!("{}s", nanoseconds as f64 / SECOND as f64)
 }
 
 /// A time for a sentence.
-pub fn rounded(nanoseconds: u64) -> String {
+pub fn format_rounded(nanoseconds: u64) -> String {
     if nanoseconds < SECOND {
         format!("{} ms", (nanoseconds as f64 / 1e4).round() / 100.0)
     } else {
@@ -16,7 +16,7 @@ pub fn rounded(nanoseconds: u64) -> String {
     }
 }
 
-pub fn time(text: &str) -> Result<u64, String> {
+pub fn parse_time(text: &str) -> Result<u64, String> {
     const YEAR: f64 = 365.0 * 86400e9;
     let time = shoal_client::parse_seconds(text)? * 1e9;
     if (0.0..=YEAR).contains(&time) {

@@ -7,7 +7,7 @@ use crate::outcome::{Outcome, Reason};
 use crate::plan::Plan;
 use crate::point::Event;
 use crate::symptom::Digest;
-use crate::times::exact;
+use crate::times::format_exact;
 use serde::de::DeserializeOwned;
 use std::io::BufReader;
 use std::path::PathBuf;
@@ -23,8 +23,8 @@ impl Trial {
     pub fn read<T: DeserializeOwned>(&self, name: &str) -> Result<Vec<T>, Error> {
         let path = self.folders.disk.join(name);
         let what = || format!("read {}", path.display());
-        let file = BufReader::new(std::fs::File::open(&path).to(what())?);
-        serde_json::Deserializer::from_reader(file).into_iter().collect::<Result<_, _>>().to(what())
+        let file = BufReader::new(std::fs::File::open(&path).context(what())?);
+        serde_json::Deserializer::from_reader(file).into_iter().collect::<Result<_, _>>().context(what())
     }
 
     /// In the order in which the threads have reached them.
@@ -65,7 +65,7 @@ impl Trial {
         };
         let duration = options.duration.filter(|_| !ignores_duration);
         for (name, time) in [("duration", duration), ("timeout", timeout), ("cpu-timeout", cpu_timeout)] {
-            words.extend(time.map(|time| format!("--{name}={}", exact(time))));
+            words.extend(time.map(|time| format!("--{name}={}", format_exact(time))));
         }
         options.command_line(words)
     }

@@ -1,6 +1,6 @@
 //! Identifies the caller of this library, independently of the addresses at which the program and its stacks are loaded.
 
-use crate::interpose::hidden;
+use crate::interpose::next_symbol;
 use core::arch::asm;
 use core::mem::transmute;
 use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
@@ -52,7 +52,7 @@ pub fn position() -> usize {
 
 /// The position of the call, and the depth of the stack. In a program that is not optimized, all locks have one caller,
 /// and only the depth tells them apart.
-pub fn place() -> u32 {
+pub fn location() -> u32 {
     let frame = entry() as usize;
     // SAFETY: this has no arguments. glibc keeps the descriptor of a thread at the top of its stack.
     let tops = [MAIN_STACK.load(Relaxed), unsafe { pthread_self() }];
@@ -69,7 +69,7 @@ unsafe extern "C" fn __libc_start_main(a: usize, b: usize, c: usize, d: usize, e
     let top = Aligned(0);
     MAIN_STACK.store(&raw const top as usize, Relaxed);
     // SAFETY: the C library has this function, and these are the caller's arguments.
-    let status = unsafe { transmute::<usize, Start>(hidden(c"__libc_start_main"))(a, b, c, d, e, f, g) };
+    let status = unsafe { transmute::<usize, Start>(next_symbol(c"__libc_start_main"))(a, b, c, d, e, f, g) };
     core::hint::black_box(&top);
     status
 }

@@ -1,10 +1,10 @@
 //! The clocks, and sleeping.
 
 use crate::idle::sleep_until;
-use crate::places;
-use crate::protocol::{from_clock, offset_of_clock, request, Action, Timespec, SECOND, WALL_OFFSET};
-use crate::ros::report;
-use crate::supervisor::{ask, now, page, point};
+use crate::operations::report;
+use crate::preemption;
+use crate::protocol::{from_clock, offset_of_clock, request, Operation, Timespec, SECOND, WALL_OFFSET};
+use crate::supervisor::{ask, now, page, scheduling_point};
 use crate::system::{EINTR, EINVAL};
 use core::ffi::c_int;
 use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
@@ -33,12 +33,12 @@ impl Timeval {
 }
 
 pub fn tick() -> u64 {
-    point();
+    scheduling_point();
     page().now.fetch_add(READING_TIME, Relaxed) + READING_TIME
 }
 
 fn read_clock() -> u64 {
-    places::pass();
+    preemption::point();
     tick()
 }
 
@@ -89,7 +89,7 @@ pub unsafe extern "C" fn clock_nanosleep(
     let is_absolute = flags & TIMER_ABSTIME != 0;
     let until = if is_absolute { from_clock(clock, time) } else { now().saturating_add(time) };
     if sleep_until(until) {
-        report(Action::Wake, [0; 3]);
+        report(Operation::Wake, [0; 3]);
         return 0;
     }
     if !is_absolute && !left.is_null() {

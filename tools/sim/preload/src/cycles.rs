@@ -5,8 +5,8 @@
 //! passes real faults on to the program's handler.
 
 use crate::clock::tick;
-use crate::handlers::{Action, SA_SIGINFO};
-use crate::interpose::{getauxval, hidden, optional, redirect};
+use crate::handlers::{SigAction, SA_SIGINFO};
+use crate::interpose::{getauxval, next_symbol, redirect, weak_symbol};
 use crate::protocol::request;
 use crate::supervisor::ask;
 use crate::system::{call, input, number, output, to_c, EINVAL, SIGSET_SIZE};
@@ -31,11 +31,11 @@ const PR_SET_TSC: usize = 26;
 const ENABLED: c_int = 1;
 const TRAPPED: c_int = 2;
 
-const DEFAULT: Action = Action { handler: SIG_DFL, mask: [0; 16], flags: 0, restorer: 0 };
+const DEFAULT: SigAction = SigAction { handler: SIG_DFL, mask: [0; 16], flags: 0, restorer: 0 };
 
 /// The beginning of a `siginfo_t`.
 #[repr(C)]
-struct Info {
+struct SigInfo {
     _signal_and_error: [c_int; 2],
     code: c_int,
 }
@@ -51,23 +51,23 @@ struct Context {
     rip: *const u8,
 }
 
-struct ProgramAction(UnsafeCell<Action>);
+struct ProgramSigAction(UnsafeCell<SigAction>);
 
 // SAFETY: one thread runs at a time, and none gives way during an access.
-unsafe impl Sync for ProgramAction {}
+unsafe impl Sync for ProgramSigAction {}
 
 /// What the program has set for SIGSEGV.
-static PROGRAM_ACTION: ProgramAction = ProgramAction(UnsafeCell::new(DEFAULT));
+static PROGRAM_ACTION: ProgramSigAction = ProgramSigAction(UnsafeCell::new(DEFAULT));
 /// The function of the C library below `sigaction`.
 static SET_ACTION: AtomicUsize = AtomicUsize::new(0);
 
 /// Traps the counter at the start of a program. Its threads and children inherit that.
 pub fn trap() {
     // Go blocks signals without the C library.
-    if optional!("crosscall2") != 0 {
+    if weak_symbol!("crosscall2") != 0 {
         return;
     }
-    SET_ACTION.store(hidden(c"__libc_sigaction"), Relaxed);
+    SET_ACTION.store(next_symbol(c"__libc_sigaction"), Relaxed);
     // SAFETY: each replacement has the contract of its name, and no constructor has started a thread yet.
     unsafe {
         let is_guarded = SET_ACTION.load(Relaxed) != 0
@@ -112,14 +112,14 @@ unsafe extern "C" fn set_mask(how: c_int, new: *const u64, old: *mut u64) -> c_i
     }
 }
 
-fn install(signal: c_int, new: Option<&Action>, old: *mut Action) -> c_int {
-    type Set = extern "C" fn(c_int, Option<&Action>, *mut Action) -> c_int;
+fn install(signal: c_int, new: Option<&SigAction>, old: *mut SigAction) -> c_int {
+    type Set = extern "C" fn(c_int, Option<&SigAction>, *mut SigAction) -> c_int;
     // SAFETY: `trap` has found the function, which has the signature of `sigaction`.
     unsafe { transmute::<usize, Set>(SET_ACTION.load(Relaxed))(signal, new, old) }
 }
 
 /// `sigaction`, on which `signal` is built.
-unsafe extern "C" fn set_action(signal: c_int, new: *const Action, old: *mut Action) -> c_int {
+unsafe extern "C" fn set_action(signal: c_int, new: *const SigAction, old: *mut SigAction) -> c_int {
     if !(1..=64).contains(&signal) || RESERVED_BITS >> (signal - 1) & 1 != 0 {
         return to_c(EINVAL) as c_int;
     }
@@ -131,7 +131,7 @@ unsafe extern "C" fn set_action(signal: c_int, new: *const Action, old: *mut Act
         }
         return install(signal, new.as_ref(), old);
     }
-    // SAFETY: the caller passes room for an action, or null. `ProgramAction` explains the access to the cell.
+    // SAFETY: the caller passes room for an action, or null. `ProgramSigAction` explains the access to the cell.
     unsafe {
         if !old.is_null() {
             old.write(*PROGRAM_ACTION.0.get());
@@ -141,20 +141,20 @@ unsafe extern "C" fn set_action(signal: c_int, new: *const Action, old: *mut Act
         let flags = (action.flags | SA_SIGINFO) & !SA_RESETHAND;
         install(
             SIGSEGV,
-            Some(&Action { handler: on_fault as *const () as usize, flags, ..action }),
+            Some(&SigAction { handler: on_fault as *const () as usize, flags, ..action }),
             core::ptr::null_mut(),
         )
     }
 }
 
-unsafe extern "C" fn on_fault(_signal: c_int, info: &Info, context: &mut Context) {
+unsafe extern "C" fn on_fault(_signal: c_int, info: &SigInfo, context: &mut Context) {
     const SI_KERNEL: c_int = 0x80;
     const RDTSC: &[u8] = b"\x0f\x31";
     const RDTSCP: &[u8] = b"\x0f\x01\xf9";
     // SAFETY: with this code the CPU has refused an instruction, so that instruction is readable up to where it differs.
     let is_at =
         |code: &[u8]| info.code == SI_KERNEL && (0..code.len()).all(|at| unsafe { *context.rip.add(at) } == code[at]);
-    let Some(code) = [RDTSC, RDTSCP].into_iter().find(|code| is_at(code)) else { return pass_on(info, context) };
+    let Some(code) = [RDTSC, RDTSCP].into_iter().find(|code| is_at(code)) else { return forward_fault(info, context) };
     let cycles = read_counter(context.rip as usize);
     context.rax = cycles & 0xffff_ffff;
     context.rdx = cycles >> 32;
@@ -178,10 +178,10 @@ fn read_counter(reader: usize) -> u64 {
 }
 
 /// Does for a real fault what the kernel would have done.
-fn pass_on(info: &Info, context: &mut Context) {
-    type Handler = extern "C" fn(c_int, &Info, &mut Context);
+fn forward_fault(info: &SigInfo, context: &mut Context) {
+    type Handler = extern "C" fn(c_int, &SigInfo, &mut Context);
     let was_sent = info.code <= 0;
-    // SAFETY: `ProgramAction` explains the access to the cell. A handler ignores the arguments that it does not have.
+    // SAFETY: `ProgramSigAction` explains the access to the cell. A handler ignores the arguments that it does not have.
     unsafe {
         let action = *PROGRAM_ACTION.0.get();
         match action.handler {

@@ -10,18 +10,18 @@ impl DescriptorSet {
         Self([const { AtomicU64::new(0) }; 64])
     }
 
-    fn place(&self, descriptor: c_int) -> Option<(&AtomicU64, u64)> {
+    fn word_and_bit(&self, descriptor: c_int) -> Option<(&AtomicU64, u64)> {
         Some((self.0.get(descriptor as usize / 64)?, 1 << (descriptor % 64)))
     }
 
     /// Returns false if the descriptor is too high.
     pub fn insert(&self, descriptor: c_int) -> bool {
-        self.place(descriptor).map(|(word, bit)| word.fetch_or(bit, Relaxed)).is_some()
+        self.word_and_bit(descriptor).map(|(word, bit)| word.fetch_or(bit, Relaxed)).is_some()
     }
 
     /// Returns whether the set has had the descriptor.
     pub fn remove(&self, descriptor: c_int) -> bool {
-        self.place(descriptor).is_some_and(|(word, bit)| word.fetch_and(!bit, Relaxed) & bit != 0)
+        self.word_and_bit(descriptor).is_some_and(|(word, bit)| word.fetch_and(!bit, Relaxed) & bit != 0)
     }
 
     pub fn members(&self) -> impl Iterator<Item = c_int> + '_ {

@@ -3,7 +3,7 @@
 use crate::kinds::{kind_of, Kind};
 use crate::protocol::{Timespec, SECOND};
 use crate::supervisor::{outside, report_io};
-use crate::system::{call, number, output, to_c, Polled, EAGAIN, POLLOUT};
+use crate::system::{call, number, output, to_c, PollFd, EAGAIN, POLLOUT};
 use crate::transfer::Transfer;
 use crate::{sockets, terminals};
 use core::ffi::{c_int, c_uint};
@@ -109,8 +109,8 @@ fn through_pipe(from: c_int, to: c_int, flags: c_uint, attempt: impl Fn(usize) -
 
 /// The supervisor empties the pipes of the run's output in real time.
 fn await_room(descriptor: c_int, attempt: impl FnOnce() -> isize) -> isize {
-    if kind_of(descriptor) == Kind::Outer {
-        let mut polled = Polled { descriptor, events: POLLOUT, found: 0 };
+    if kind_of(descriptor) == Kind::Inherited {
+        let mut polled = PollFd { descriptor, events: POLLOUT, found: 0 };
         // SAFETY: the only pointer is that to one `pollfd`.
         outside(|| unsafe { call(number::PPOLL, [output(&mut polled), 1]) });
     }

@@ -1,7 +1,7 @@
 //! Shows a signal handler how its signal was sent. In a run, each signal comes from the supervisor, as a
 //! [`FORWARDED_SIGNAL`]. glibc, for one, ignores its own two signals unless they come from `tgkill`.
 
-use crate::interpose::hidden;
+use crate::interpose::next_symbol;
 use crate::protocol::{FAULTS, FORWARDED_SIGNAL};
 use crate::system::{call, input, number, output, SIGSET_SIZE};
 use core::ffi::{c_int, CStr};
@@ -19,14 +19,14 @@ static SET_HANDLER: AtomicUsize = AtomicUsize::new(0);
 
 /// The beginning of a `siginfo_t`.
 #[repr(C)]
-pub struct Info {
+pub struct SigInfo {
     _signal_and_error: [c_int; 2],
     code: c_int,
     _sender: u64,
     value: u64,
 }
 
-impl Info {
+impl SigInfo {
     pub fn restore_code(&mut self) {
         const SI_QUEUE: c_int = -1;
         if self.code == SI_QUEUE && self.value >> 32 == FORWARDED_SIGNAL >> 32 {
@@ -38,7 +38,7 @@ impl Info {
 /// glibc's `struct sigaction`.
 #[repr(C)]
 #[derive(Clone, Copy)]
-pub struct Action {
+pub struct SigAction {
     pub handler: usize,
     pub mask: [u64; 16],
     pub flags: u32,
@@ -56,13 +56,13 @@ pub fn prepare() {
 /// A sanitizer may need a function before [`prepare`] has run.
 fn resolved(address: &AtomicUsize, name: &CStr) -> usize {
     if address.load(Relaxed) == 0 {
-        address.store(hidden(name), Relaxed);
+        address.store(next_symbol(name), Relaxed);
     }
     address.load(Relaxed)
 }
 
-unsafe extern "C" fn on_signal(signal: c_int, info: *mut Info, context: usize) {
-    type Handler = unsafe extern "C" fn(c_int, *mut Info, usize);
+unsafe extern "C" fn on_signal(signal: c_int, info: *mut SigInfo, context: usize) {
+    type Handler = unsafe extern "C" fn(c_int, *mut SigInfo, usize);
     // SAFETY: only the kernel knows this function. The handler of the signal was stored before it was installed.
     unsafe {
         (*info).restore_code();
@@ -79,8 +79,8 @@ fn wrap(signal: usize, handler: &mut usize) {
 }
 
 #[no_mangle]
-unsafe extern "C" fn sigaction(signal: c_int, new: *const Action, old: *mut Action) -> c_int {
-    type Set = unsafe extern "C" fn(c_int, Option<&Action>, *mut Action) -> c_int;
+unsafe extern "C" fn sigaction(signal: c_int, new: *const SigAction, old: *mut SigAction) -> c_int {
+    type Set = unsafe extern "C" fn(c_int, Option<&SigAction>, *mut SigAction) -> c_int;
     let index = signal as usize;
     let wrapped_before = HANDLERS.get(index).map(|handler| handler.load(Relaxed));
     // The handlers of faults look at the stack, and stay as they are.

@@ -10,7 +10,7 @@
 //! next four, and so on. So small pools share pages. Large objects, and those beyond a pool's capacity, use `malloc`.
 
 use crate::callers;
-use crate::interpose::{hidden, hidden_or_local, is_in_library, is_of_libc};
+use crate::interpose::{is_in_libc, is_in_library, next_or_local_symbol, next_symbol};
 use crate::supervisor::SALT;
 use crate::system::{call, malloc, number};
 use core::cell::UnsafeCell;
@@ -63,7 +63,7 @@ static MAPPED: [AtomicU64; 2 * MAX_SIZE * REGION / BLOCK / 64] =
     [const { AtomicU64::new(0) }; 2 * MAX_SIZE * REGION / BLOCK / 64];
 
 /// Returns whether the process has forked since the last call.
-fn note_process() -> bool {
+fn has_forked() -> bool {
     static PID: AtomicIsize = AtomicIsize::new(0);
     // SAFETY: there are no pointers.
     let pid = unsafe { call(number::GETPID, []) };
@@ -73,7 +73,7 @@ fn note_process() -> bool {
 fn with_pool<T>(size: usize, index: usize, work: impl FnOnce(&mut Pool) -> T) -> T {
     while POOL_TABLE.is_locked.swap(true, Acquire) {
         // After a `fork`, the holder may have stayed in the parent. At worst, it has leaked an object.
-        if note_process() {
+        if has_forked() {
             break;
         }
         core::hint::spin_loop();
@@ -150,7 +150,7 @@ fn size_of_pooled(address: usize) -> usize {
 const OPERATORS: [&CStr; 8] =
     [c"_Znwm", c"_Znam", c"_ZnwmRKSt9nothrow_t", c"_ZnamRKSt9nothrow_t", c"_ZdlPv", c"_ZdlPvm", c"_ZdaPv", c"_ZdaPvm"];
 /// Their addresses, or 0 if the program itself does not use C++.
-static HIDDEN: [AtomicUsize; OPERATORS.len()] = [const { AtomicUsize::new(0) }; OPERATORS.len()];
+static REAL_OPERATORS: [AtomicUsize; OPERATORS.len()] = [const { AtomicUsize::new(0) }; OPERATORS.len()];
 static IS_RESOLVED: AtomicBool = AtomicBool::new(false);
 /// False if the program has chosen its own allocator, counts its allocations, or has a sanitizer.
 static USES_POOLS: AtomicBool = AtomicBool::new(false);
@@ -160,9 +160,9 @@ static REALLOC: AtomicUsize = AtomicUsize::new(0);
 type Operator = unsafe extern "C" fn(usize, usize) -> usize;
 
 pub fn prepare() {
-    note_process();
-    FREE.store(hidden(c"free"), Relaxed);
-    REALLOC.store(hidden(c"realloc"), Relaxed);
+    has_forked();
+    FREE.store(next_symbol(c"free"), Relaxed);
+    REALLOC.store(next_symbol(c"realloc"), Relaxed);
 }
 
 fn function(address: &AtomicUsize) -> Option<Operator> {
@@ -173,15 +173,15 @@ fn function(address: &AtomicUsize) -> Option<Operator> {
 /// The hidden function with this index in [`OPERATORS`].
 fn operator(index: usize) -> Option<Operator> {
     if !IS_RESOLVED.load(Acquire) {
-        for (name, address) in OPERATORS.iter().zip(&HIDDEN) {
-            address.store(hidden(name), Relaxed);
+        for (name, address) in OPERATORS.iter().zip(&REAL_OPERATORS) {
+            address.store(next_symbol(name), Relaxed);
         }
-        let new = HIDDEN[0].load(Relaxed);
-        let has_glibc_heap = is_of_libc(malloc as *const () as usize) && is_of_libc(FREE.load(Relaxed));
+        let new = REAL_OPERATORS[0].load(Relaxed);
+        let has_glibc_heap = is_in_libc(malloc as *const () as usize) && is_in_libc(FREE.load(Relaxed));
         USES_POOLS.store(has_glibc_heap && (new == 0 || is_in_library(new, b"c++")), Relaxed);
         IS_RESOLVED.store(true, Release);
     }
-    function(&HIDDEN[index])
+    function(&REAL_OPERATORS[index])
 }
 
 /// A program that measures glibc's heap has to find its later objects there.
@@ -192,7 +192,7 @@ macro_rules! measurements {
             operator(0);
             USES_POOLS.store(false, Relaxed);
             // SAFETY: a program that calls this function has a C library that defines it.
-            unsafe { transmute::<usize, extern "C" fn() -> Measurement<$field>>(hidden($name))() }
+            unsafe { transmute::<usize, extern "C" fn() -> Measurement<$field>>(next_symbol($name))() }
         }
     )*};
 }
@@ -224,14 +224,16 @@ unsafe fn malloc_or_throw(size: usize) -> usize {
     // SAFETY: the caller of `operator new` has loaded a library that defines it. That function throws if memory is short.
     unsafe {
         match malloc(size) {
-            0 => transmute::<usize, Operator>(hidden_or_local(c"_Znwm", &[c"libstdc++.so.6", c"libc++.so.1"]))(size, 0),
+            0 => transmute::<usize, Operator>(next_or_local_symbol(c"_Znwm", &[c"libstdc++.so.6", c"libc++.so.1"]))(
+                size, 0,
+            ),
             address => address,
         }
     }
 }
 
 /// The other forms of `new` go to the C++ library, or else to a function with one argument.
-macro_rules! other_news {
+macro_rules! other_new_operators {
     ($($function:ident, $index:literal, $fallback:ident;)*) => {$(
         #[no_mangle]
         unsafe extern "C" fn $function(size: usize, tag: usize) -> usize {
@@ -241,7 +243,7 @@ macro_rules! other_news {
     )*};
 }
 
-other_news! {
+other_new_operators! {
     _Znam, 1, malloc_or_throw;
     _ZnwmRKSt9nothrow_t, 2, malloc;
     _ZnamRKSt9nothrow_t, 3, malloc;

@@ -1,10 +1,10 @@
 //! The loop that replaces a sleep in the kernel. Like that sleep, it is a cancellation point for `pthread_cancel`.
 
-use crate::interpose::hidden;
+use crate::interpose::next_symbol;
 use crate::protocol::{event, request, Timespec, NEVER, RESTARTED};
-use crate::supervisor::{ask_once, now, page, point};
+use crate::supervisor::{ask_once, now, page, scheduling_point};
 use crate::system::EINTR;
-use crate::{handlers, places};
+use crate::{handlers, preemption};
 use core::ffi::c_int;
 use core::mem::transmute;
 use core::sync::atomic::Ordering::Relaxed;
@@ -34,8 +34,8 @@ impl Wait {
     /// Calls `attempt` until it returns something other than `nothing`, or the time is up, or a signal interrupts.
     pub fn retry(self, nothing: isize, mut attempt: impl FnMut() -> isize) -> isize {
         page().has_polled.store(true, Relaxed);
-        point();
-        places::pass();
+        scheduling_point();
+        preemption::point();
         let mut is_interrupted = false;
         loop {
             // SAFETY: each call that waits is a cancellation point, and no frame of this library has a destructor.
@@ -71,7 +71,8 @@ extern "C" {
 #[no_mangle]
 unsafe extern "C" fn pthread_cancel(thread: usize) -> c_int {
     // SAFETY: the C library has this function, and this is the caller's argument.
-    let result = unsafe { transmute::<usize, unsafe extern "C" fn(usize) -> c_int>(hidden(c"pthread_cancel"))(thread) };
+    let result =
+        unsafe { transmute::<usize, unsafe extern "C" fn(usize) -> c_int>(next_symbol(c"pthread_cancel"))(thread) };
     handlers::wrap_glibc_handlers();
     result
 }

@@ -8,7 +8,7 @@ use core::ffi::{c_char, c_int, c_ulong, c_void, CStr};
 
 /// A `Dl_info`.
 #[repr(C)]
-pub struct Origin {
+pub struct DlInfo {
     pub path: *const c_char,
     pub base: usize,
     symbol: [usize; 2],
@@ -16,7 +16,7 @@ pub struct Origin {
 
 #[link(name = "dl")]
 extern "C" {
-    fn dladdr(address: usize, origin: *mut Origin) -> c_int;
+    fn dladdr(address: usize, origin: *mut DlInfo) -> c_int;
     fn dlopen(path: *const c_char, flags: c_int) -> *mut c_void;
     fn dlsym(library: *mut c_void, name: *const c_char) -> usize;
     fn dlvsym(library: *mut c_void, name: *const c_char, version: *const c_char) -> usize;
@@ -25,7 +25,7 @@ extern "C" {
 }
 
 /// The address of a symbol of the program, or 0. Unlike `dlsym`, this works before the C library is initialized.
-macro_rules! optional {
+macro_rules! weak_symbol {
     ($name:literal) => {{
         let address: usize;
         #[allow(unused_unsafe, reason = "the caller may be in such a block")]
@@ -40,18 +40,18 @@ macro_rules! optional {
         address
     }};
 }
-pub(crate) use optional;
+pub(crate) use weak_symbol;
 
 const RTLD_NEXT: *mut c_void = usize::MAX as _;
 
 /// The address of the function that this library hides, or 0.
-pub fn hidden(name: &CStr) -> usize {
+pub fn next_symbol(name: &CStr) -> usize {
     // SAFETY: the name is a C string.
     found(unsafe { dlsym(RTLD_NEXT, name.as_ptr()) }).unwrap_or(0)
 }
 
-/// Like [`hidden`], for one version of the function.
-pub fn hidden_version(name: &CStr, version: &CStr) -> Option<usize> {
+/// Like [`next_symbol`], for one version of the function.
+pub fn next_symbol_version(name: &CStr, version: &CStr) -> Option<usize> {
     // SAFETY: both are C strings.
     found(unsafe { dlvsym(RTLD_NEXT, name.as_ptr(), version.as_ptr()) })
 }
@@ -66,15 +66,18 @@ fn found(address: usize) -> Option<usize> {
     Some(address)
 }
 
-/// Like [`hidden`], but also finds a function of these libraries if they were loaded without making their symbols
+/// Like [`next_symbol`], but also finds a function of these libraries if they were loaded without making their symbols
 /// global, as Python does.
-pub fn hidden_or_local(name: &CStr, libraries: &[&CStr]) -> usize {
+pub fn next_or_local_symbol(name: &CStr, libraries: &[&CStr]) -> usize {
     const LAZY_IF_LOADED: c_int = 5;
     let in_library = |library: &&CStr| {
         // SAFETY: both names are C strings, and nothing is loaded.
         unsafe { dlopen(library.as_ptr(), LAZY_IF_LOADED).as_mut().map_or(0, |found| dlsym(found, name.as_ptr())) }
     };
-    core::iter::once(hidden(name)).chain(libraries.iter().map(in_library)).find(|address| *address != 0).unwrap_or(0)
+    core::iter::once(next_symbol(name))
+        .chain(libraries.iter().map(in_library))
+        .find(|address| *address != 0)
+        .unwrap_or(0)
 }
 
 /// Whether an address belongs to a library whose file name contains `part`.
@@ -91,8 +94,8 @@ pub fn is_same_library(one: usize, other: usize) -> bool {
 }
 
 /// The library that contains an address.
-pub fn origin(address: usize) -> Option<Origin> {
-    let mut origin = Origin { path: core::ptr::null(), base: 0, symbol: [0; 2] };
+pub fn origin(address: usize) -> Option<DlInfo> {
+    let mut origin = DlInfo { path: core::ptr::null(), base: 0, symbol: [0; 2] };
     // SAFETY: `dladdr` accepts any address, and writes a `Dl_info`.
     let is_found = unsafe { dladdr(address, &mut origin) } != 0;
     is_found.then_some(origin)
@@ -114,8 +117,8 @@ pub unsafe fn redirect(name: &CStr, replacement: *const ()) -> bool {
     const AT_PAGESZ: c_ulong = 6;
     const READ_EXECUTE: usize = 5;
     const READ_WRITE_EXECUTE: usize = 7;
-    let function = hidden(name);
-    if !is_of_libc(function) {
+    let function = next_symbol(name);
+    if !is_in_libc(function) {
         return false;
     }
     let end = function + JUMP.len() + size_of::<usize>();
@@ -137,6 +140,6 @@ pub unsafe fn redirect(name: &CStr, replacement: *const ()) -> bool {
 }
 
 /// Whether a function is that of the C library, and not a sanitizer's, for example.
-pub fn is_of_libc(function: usize) -> bool {
-    function != 0 && is_same_library(function, hidden(c"gnu_get_libc_version"))
+pub fn is_in_libc(function: usize) -> bool {
+    function != 0 && is_same_library(function, next_symbol(c"gnu_get_libc_version"))
 }

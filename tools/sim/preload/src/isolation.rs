@@ -1,8 +1,8 @@
 //! Hides what differs between machines and runs: other processes, the CPUs, LTTng's file, and random numbers. The
 //! supervisor answers the system call `getrandom` from the seed.
 
-use crate::interpose::hidden;
-use crate::places;
+use crate::interpose::next_symbol;
+use crate::preemption;
 use crate::protocol::{request, CPUS};
 use crate::supervisor::ask;
 use crate::system::{call, number, output, to_c};
@@ -23,7 +23,7 @@ unsafe extern "C" fn opendir(path: *const c_char) -> usize {
         if matches!(CStr::from_ptr(path).to_bytes(), b"/proc" | b"/proc/") {
             return fdopendir(ask(request::PROCESSES, []) as c_int);
         }
-        transmute::<usize, Open>(hidden(c"opendir"))(path)
+        transmute::<usize, Open>(next_symbol(c"opendir"))(path)
     }
 }
 
@@ -49,7 +49,7 @@ pub unsafe extern "C" fn open64(path: *const c_char, flags: c_int, mode: u32) ->
     const ENOENT: isize = -2;
     const O_CREAT: c_int = 0o100;
     if flags & O_CREAT != 0 {
-        places::pass_before_change();
+        preemption::point_before_change();
     }
     // SAFETY: these are the caller's arguments. The kernel ignores the mode unless the flags demand one.
     let file = unsafe { call(number::OPENAT, [AT_FDCWD as usize, path as usize, flags as usize, mode as usize]) };
@@ -88,7 +88,7 @@ unsafe extern "C" fn shm_open(name: *const c_char, flags: c_int, mode: u32) -> c
     // SAFETY: the name is a C string, and a program that calls `shm_open` has loaded the library that defines it.
     unsafe {
         if !CStr::from_ptr(name).to_bytes().starts_with(b"/lttng-ust-wait") {
-            return transmute::<usize, Open>(hidden(c"shm_open"))(name, flags, mode);
+            return transmute::<usize, Open>(next_symbol(c"shm_open"))(name, flags, mode);
         }
         let file = file_in_memory(CStr::from_ptr(name));
         call(number::FTRUNCATE, [file as usize, LARGEST_PAGE]);

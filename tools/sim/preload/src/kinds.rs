@@ -10,7 +10,7 @@ use core::sync::atomic::Ordering::Relaxed;
 /// The fields of a `statx` that matter here. Unlike `stat`, it is the same on all architectures.
 #[repr(C)]
 #[derive(Default)]
-pub struct Status {
+pub struct Statx {
     _before_mode: [u32; 7],
     pub mode: u16,
     inode: u64,
@@ -23,7 +23,7 @@ pub struct Status {
     _rest: [u64; 14],
 }
 
-impl Status {
+impl Statx {
     pub fn modified(&self) -> Timespec {
         Timespec { seconds: self.modified_seconds, nanoseconds: self.modified_nanoseconds.into() }
     }
@@ -41,7 +41,7 @@ pub enum Kind {
     File,
     Random,
     /// A pipe or a socket that the command has inherited.
-    Outer,
+    Inherited,
     /// Hardware.
     Device,
     Socket,
@@ -60,7 +60,7 @@ impl Kind {
     /// Reports that the thread uses a descriptor of this kind, or waits for it.
     pub fn report_use(self, descriptor: c_int) {
         match self {
-            Self::Outer | Self::Device | Self::Slave => drop(ask(request::OUTSIDE, [descriptor as usize])),
+            Self::Inherited | Self::Device | Self::Slave => drop(ask(request::OUTSIDE, [descriptor as usize])),
             Self::Socket => peers::report_use(descriptor),
             _ => {}
         }
@@ -70,7 +70,7 @@ impl Kind {
 pub fn kind_of(descriptor: c_int) -> Kind {
     const AT_EMPTY_PATH: usize = 0x1000;
     const TYPE_AND_INODE: usize = 0x101;
-    let mut status = Status::default();
+    let mut status = Statx::default();
     let path = c"".as_ptr() as usize;
     // SAFETY: the path is a C string, and `status` is as large as a `statx`.
     if unsafe { call(number::STATX, [descriptor as usize, path, AT_EMPTY_PATH, TYPE_AND_INODE, output(&mut status)]) }
@@ -91,7 +91,7 @@ pub fn kind_of(descriptor: c_int) -> Kind {
         (REGULAR | DIRECTORY | BLOCK_DEVICE, _) => Kind::File,
         (CHARACTER_DEVICE, [1, 8 | 9]) => Kind::Random,
         (CHARACTER_DEVICE, [1, _]) => Kind::File,
-        _ if page().outer.iter().any(is_this) => Kind::Outer,
+        _ if page().inherited.iter().any(is_this) => Kind::Inherited,
         (CHARACTER_DEVICE, [5, 2]) => Kind::Master,
         (CHARACTER_DEVICE, [5 | 136..=143, _]) => Kind::Slave,
         (CHARACTER_DEVICE, _) => Kind::Device,

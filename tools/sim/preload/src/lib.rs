@@ -5,7 +5,7 @@
 //! again when the supervisor answers. A thread that slept in the kernel would wake up out of turn.
 //!
 //! It reports what nodes do (`ros`), and keeps the order of their callbacks independent of addresses (`heap`, `hashes`).
-//! It counts the `places` at which a seed can hold a thread: at `shared_state`, clocks and waits, and at the calls of `python`.
+//! It counts the `preemption` at which a seed can hold a thread: at `shared_state`, clocks and waits, and at the calls of `python`.
 //!
 //! The exported functions replace those of other libraries, and have the same contracts. Those that may run in signal
 //! handlers, after `fork` or before the C library is initialized never allocate or lock.
@@ -17,23 +17,23 @@ mod clock;
 mod cycles;
 mod descriptor_set;
 mod descriptors;
-mod files;
+mod file_times;
 mod handlers;
-mod hashes;
 mod heap;
 mod idle;
 mod interpose;
 mod isolation;
 mod kinds;
+mod locks;
+mod operations;
 mod peers;
-mod places;
+mod preemption;
 mod programs;
 #[allow(dead_code, reason = "the supervisor uses the rest")]
 #[path = "../../src/protocol/mod.rs"]
 mod protocol;
 mod python;
-mod ros;
-mod shared_state;
+mod python_hashes;
 mod sockets;
 mod stack;
 mod start;

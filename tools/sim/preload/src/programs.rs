@@ -1,11 +1,11 @@
 //! Starting threads, processes and programs.
 
-use crate::interpose::{hidden, is_in_library, origin};
-use crate::protocol::{request, Action};
-use crate::ros::report;
+use crate::interpose::{is_in_library, next_symbol, origin};
+use crate::operations::report;
+use crate::protocol::{request, Operation};
 use crate::supervisor::ask;
 use crate::system::{call, malloc, number, to_c, EAGAIN};
-use crate::{cycles, handlers, heap, places, shared_state};
+use crate::{cycles, handlers, heap, locks, preemption};
 use core::ffi::{c_char, c_int, CStr};
 use core::mem::transmute;
 use core::sync::atomic::{AtomicPtr, AtomicUsize, Ordering::Relaxed};
@@ -19,7 +19,7 @@ pub fn prepare() {
         OWN_PATH.store(origin.path.cast_mut(), Relaxed);
     }
     // `_Fork` runs no fork handlers, like `vfork`. glibc has it from version 2.34 on.
-    let fork = [c"_Fork", c"fork"].into_iter().map(hidden).find(|address| *address != 0);
+    let fork = [c"_Fork", c"fork"].into_iter().map(next_symbol).find(|address| *address != 0);
     FORK.store(fork.unwrap_or(0), Relaxed);
 }
 
@@ -49,7 +49,7 @@ unsafe extern "C" fn run_thread(thread: usize) -> usize {
     // SAFETY: `pthread_create` has allocated and filled this, and has given it up.
     unsafe {
         let NewThread { main, argument, is_background } = (thread as *const NewThread).read();
-        report(Action::Run, [is_background.into(), 0, 0]);
+        report(Operation::Run, [is_background.into(), 0, 0]);
         heap::free(thread);
         main(argument)
     }
@@ -65,12 +65,12 @@ unsafe extern "C" fn pthread_create(handle: usize, attributes: usize, main: Thre
             return -EAGAIN as c_int;
         }
         (thread as *mut NewThread).write(NewThread { main, argument, is_background: is_background(main, argument) });
-        shared_state::HAS_THREADS.store(true, Relaxed);
-        places::prepare_for_thread(main as usize);
-        let error = transmute::<usize, Create>(hidden(c"pthread_create"))(handle, attributes, run_thread, thread);
+        locks::HAS_THREADS.store(true, Relaxed);
+        preemption::prepare_for_thread(main as usize);
+        let error = transmute::<usize, Create>(next_symbol(c"pthread_create"))(handle, attributes, run_thread, thread);
         if error == 0 {
             handlers::wrap_glibc_handlers();
-            report(Action::Spawn, [0; 3]);
+            report(Operation::Spawn, [0; 3]);
         } else {
             heap::free(thread);
         }
@@ -169,7 +169,7 @@ unsafe extern "C" fn syscall(which: usize, a: usize, b: usize, c: usize, d: usiz
             number::EXECVEAT => execveat(a as c_int, b, c, d as _, e as c_int) as isize,
             number::FUTEX | number::FUTEX_WAITV => {
                 let result = call(which, [a, b, c, d, e, f]);
-                places::pass();
+                preemption::point();
                 to_c(result)
             }
             _ => to_c(call(which, [a, b, c, d, e, f])),

@@ -1,7 +1,7 @@
 //! The frames of a Python program, through the interpreter's public functions. They exist from Python 3.9 on.
 
-use crate::interpose::{is_same_library, optional};
-use crate::protocol::places;
+use crate::interpose::{is_same_library, weak_symbol};
+use crate::protocol::preemption;
 use core::ffi::{c_char, c_int, CStr};
 use core::mem::transmute;
 use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
@@ -9,7 +9,7 @@ use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 /// Calls a function of Python whose arguments are pointers. The result is 0 if the program does not have it.
 macro_rules! python {
     ($name:literal $(, $argument:expr)*) => {
-        invoke(optional!($name), [$($argument),*])
+        invoke(weak_symbol!($name), [$($argument),*])
     };
 }
 
@@ -90,7 +90,7 @@ impl Frame {
 
     /// Whether the frame belongs to the standard library, whose loops depend on variables and paths.
     fn is_standard(self) -> bool {
-        places::is_of_standard_library(self.path())
+        preemption::is_in_standard_library(self.path())
     }
 
     /// The frame outside the standard library in which an event of the profiler lets another thread run. The interpreter
@@ -108,7 +108,7 @@ impl Frame {
 /// Whether the current thread runs Python code.
 pub fn is_python_thread() -> bool {
     // SAFETY: this needs no lock, and works at any time.
-    optional!("PyFrame_GetCode") != 0 && unsafe { python!("PyGILState_GetThisThreadState") } != 0
+    weak_symbol!("PyFrame_GetCode") != 0 && unsafe { python!("PyGILState_GetThisThreadState") } != 0
 }
 
 fn holds_lock() -> bool {
@@ -117,26 +117,26 @@ fn holds_lock() -> bool {
 }
 
 /// Whether the profiler finds the places of the current thread.
-pub fn has_own_places() -> bool {
+pub fn has_line_preemption() -> bool {
     IS_PROFILED.load(Relaxed) && is_python_thread()
 }
 
 /// Sets the profiler of this thread and the new one, if the interpreter is about to start one with the function `main`.
 pub fn profile_if_python_starts_thread(main: usize, profiler: Profiler) {
-    if !holds_lock() || !is_same_library(main, optional!("PyFrame_GetCode")) {
+    if !holds_lock() || !is_same_library(main, weak_symbol!("PyFrame_GetCode")) {
         return;
     }
     IS_PROFILED.store(true, Relaxed);
     // SAFETY: the thread holds the lock, and is in a call from Python. The new thread has its state already.
     unsafe {
-        if optional!("PyEval_SetProfileAllThreads") != 0 {
+        if weak_symbol!("PyEval_SetProfileAllThreads") != 0 {
             python!("PyEval_SetProfileAllThreads", profiler as usize);
             return;
         }
         // Here cProfile has the same slot.
         let own = python!("PyObject_CallNoArgs", python!("PySys_GetObject", c"getprofile".as_ptr() as usize));
         python!("Py_DecRef", own);
-        if own == optional!("_Py_NoneStruct") {
+        if own == weak_symbol!("_Py_NoneStruct") {
             python!("PyEval_SetProfile", profiler as usize);
         }
         let newest = python!("PyInterpreterState_ThreadHead", python!("PyInterpreterState_Get"));

@@ -5,7 +5,7 @@ use crate::protocol::{Timespec, NEVER};
 use crate::supervisor::{now, report_io};
 use crate::system::{call, input, number, output, to_c};
 use crate::transfer::Transfer;
-use crate::{places, tcp};
+use crate::{preemption, tcp};
 use core::ffi::{c_int, c_uint};
 
 const MSG_PEEK: c_int = 0x2;
@@ -15,7 +15,7 @@ const MSG_WAITFORONE: c_int = 0x10000;
 
 /// A `msghdr`.
 #[repr(C)]
-struct Header {
+struct MsgHdr {
     address: *const u8,
     size: u32,
     parts: *const [usize; 2],
@@ -25,8 +25,8 @@ struct Header {
 
 /// An `mmsghdr`.
 #[repr(C)]
-struct Entry {
-    header: Header,
+struct MmsgHdr {
+    header: MsgHdr,
     length: u32,
 }
 
@@ -36,7 +36,7 @@ fn with_flags(transfer: Transfer, flags: c_int) -> Transfer {
 
 #[no_mangle]
 unsafe extern "C" fn bind(socket: c_int, address: *const u8, size: u32) -> c_int {
-    places::pass();
+    preemption::point();
     announce(address, size, true);
     // SAFETY: these are the caller's arguments.
     let result = unsafe { call(number::BIND, [socket as usize, address as usize, size as usize]) };
@@ -46,7 +46,7 @@ unsafe extern "C" fn bind(socket: c_int, address: *const u8, size: u32) -> c_int
 
 #[no_mangle]
 extern "C" fn listen(socket: c_int, backlog: c_int) -> c_int {
-    places::pass_before_change();
+    preemption::point_before_change();
     tcp::enlarge_buffer(socket);
     // SAFETY: there are no pointers.
     let result = unsafe { call(number::LISTEN, [socket as usize, backlog as usize]) };
@@ -58,7 +58,7 @@ extern "C" fn listen(socket: c_int, backlog: c_int) -> c_int {
 pub unsafe extern "C" fn connect(socket: c_int, address: *const u8, size: u32) -> c_int {
     const SO_TYPE: usize = 3;
     const SOCK_DGRAM: c_int = 2;
-    places::pass();
+    preemption::point();
     announce(address, size, false);
     tcp::enlarge_buffer(socket);
     report_io();
@@ -112,7 +112,7 @@ unsafe extern "C" fn sendto(
             call(number::SENDTO, [socket as usize, buffer + done, count, flags as usize, to as usize, size as usize])
         });
         report_named(socket, result, to, size, true);
-        places::pass();
+        preemption::point();
         to_c(result)
     }
 }
@@ -157,7 +157,7 @@ pub unsafe extern "C" fn recv(socket: c_int, buffer: usize, length: usize, flags
 }
 
 #[no_mangle]
-unsafe extern "C" fn sendmsg(socket: c_int, header: &Header, flags: c_int) -> isize {
+unsafe extern "C" fn sendmsg(socket: c_int, header: &MsgHdr, flags: c_int) -> isize {
     announce(header.address, header.size, false);
     // SAFETY: these are the caller's arguments, or a part of one of the buffers.
     unsafe {
@@ -167,13 +167,13 @@ unsafe extern "C" fn sendmsg(socket: c_int, header: &Header, flags: c_int) -> is
             |buffer, length| call(number::SENDTO, [socket as usize, buffer, length, flags as usize]),
         );
         report_named(socket, result, header.address, header.size, true);
-        places::pass();
+        preemption::point();
         to_c(result)
     }
 }
 
 #[no_mangle]
-unsafe extern "C" fn recvmsg(socket: c_int, header: *mut Header, flags: c_int) -> isize {
+unsafe extern "C" fn recvmsg(socket: c_int, header: *mut MsgHdr, flags: c_int) -> isize {
     // SAFETY: these are the caller's arguments. The kernel may set a larger size than the address has room for.
     unsafe {
         let room = (*header).size;
@@ -186,10 +186,10 @@ unsafe extern "C" fn recvmsg(socket: c_int, header: *mut Header, flags: c_int) -
 
 /// Moves one message after the other, until `transfer` fails or the time has come. It gets the index of the message.
 unsafe fn each_message(
-    entries: *mut Entry,
+    entries: *mut MmsgHdr,
     count: c_uint,
     until: u64,
-    mut transfer: impl FnMut(*mut Header, usize) -> isize,
+    mut transfer: impl FnMut(*mut MsgHdr, usize) -> isize,
 ) -> c_int {
     for index in 0..count as usize {
         // SAFETY: the caller passes so many entries.
@@ -207,7 +207,7 @@ unsafe fn each_message(
 }
 
 #[no_mangle]
-unsafe extern "C" fn sendmmsg(socket: c_int, entries: *mut Entry, count: c_uint, flags: c_int) -> c_int {
+unsafe extern "C" fn sendmmsg(socket: c_int, entries: *mut MmsgHdr, count: c_uint, flags: c_int) -> c_int {
     // SAFETY: these are the caller's arguments.
     unsafe { each_message(entries, count, NEVER, |header, _| sendmsg(socket, &*header, flags)) }
 }
@@ -216,7 +216,7 @@ unsafe extern "C" fn sendmmsg(socket: c_int, entries: *mut Entry, count: c_uint,
 #[no_mangle]
 unsafe extern "C" fn recvmmsg(
     socket: c_int,
-    entries: *mut Entry,
+    entries: *mut MmsgHdr,
     count: c_uint,
     flags: c_int,
     timeout: Option<&Timespec>,

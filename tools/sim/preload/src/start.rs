@@ -1,12 +1,13 @@
 //! The start of a program.
 
 use crate::interpose::redirect;
-use crate::protocol::{Action, CPUS};
-use crate::ros::report;
+use crate::operations::report;
+use crate::protocol::{Operation, CPUS};
 use crate::supervisor::page;
 use crate::system::{call, number};
 use crate::{
-    clock, cycles, descriptors, files, handlers, hashes, heap, isolation, programs, shared_state, sockets, stack, waits,
+    clock, cycles, descriptors, file_times, handlers, heap, isolation, locks, programs, python_hashes, sockets, stack,
+    waits,
 };
 use core::ffi::{c_char, c_int};
 use core::sync::atomic::Ordering::Relaxed;
@@ -29,8 +30,8 @@ extern "C" fn start() {
     }
     heap::prepare();
     handlers::prepare();
-    hashes::prepare();
-    shared_state::prepare();
+    python_hashes::prepare();
+    locks::prepare();
     programs::prepare();
     stack::prepare();
     let replacements = [
@@ -38,7 +39,7 @@ extern "C" fn start() {
         (c"clock_nanosleep", clock::clock_nanosleep as _),
         (c"connect", sockets::connect as _),
         (c"execve", programs::execve as _),
-        (c"fstatat64", files::fstatat as _),
+        (c"fstatat64", file_times::fstatat as _),
         (c"get_nprocs", count_cpus as _),
         (c"get_nprocs_conf", count_cpus as _),
         (c"getrandom", isolation::getrandom as _),
@@ -57,7 +58,7 @@ extern "C" fn start() {
         unsafe { redirect(name, replacement) };
     }
     cycles::trap();
-    report(Action::Start, [0; 3]);
+    report(Operation::Start, [0; 3]);
 }
 
 /// AddressSanitizer would refuse to start because this library comes before it.

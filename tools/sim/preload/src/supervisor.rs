@@ -64,11 +64,11 @@ pub fn now() -> u64 {
 }
 
 /// A scheduling point: here the supervisor stops a signal handler, or a thread that does not sleep.
-pub fn point() {
+pub fn scheduling_point() {
     let fuel = page().fuel.load(Relaxed).saturating_sub(1);
     page().fuel.store(fuel, Relaxed);
     if fuel == 0 {
-        ask_once(request::POINT, []);
+        ask_once(request::OUT_OF_FUEL, []);
     }
 }
 

@@ -17,7 +17,7 @@ pub const POLLOUT: c_short = 4;
 
 /// A `pollfd`.
 #[repr(C)]
-pub struct Polled {
+pub struct PollFd {
     pub descriptor: c_int,
     pub events: c_short,
     pub found: c_short,

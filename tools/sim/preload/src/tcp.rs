@@ -22,7 +22,7 @@ const TCP_QUICKACK: usize = 12;
 /// Whether this is a TCP socket, in a run that does not follow real time anyway.
 pub fn is_controlled(socket: c_int) -> bool {
     const SO_PROTOCOL: usize = 38;
-    !page().is_connected.load(Relaxed) && option::<c_int>(socket, SOL_SOCKET, SO_PROTOCOL) == IPPROTO_TCP as c_int
+    !page().follows_real_time.load(Relaxed) && option::<c_int>(socket, SOL_SOCKET, SO_PROTOCOL) == IPPROTO_TCP as c_int
 }
 
 /// Enlarges the receive buffer, unless the program has chosen a size. Unlike `SO_RCVBUF`, a high mark for reading does
@@ -87,7 +87,7 @@ pub fn deliver(socket: c_int, length: usize, mut attempt: impl FnMut(usize) -> i
 
 /// Lets the receivers read after each [`PORTION`] that this process has sent. Counting pages keeps the length of a
 /// path or a PID in a message from moving that moment.
-pub fn give_way(sent: usize) {
+pub fn yield_after_portion(sent: usize) {
     const PAGE: usize = 4096;
     static PAGES: AtomicUsize = AtomicUsize::new(0);
     let pages = sent.div_ceil(PAGE);

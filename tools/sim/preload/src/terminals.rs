@@ -7,7 +7,7 @@ use crate::descriptor_set::DescriptorSet;
 use crate::kinds::{kind_of, Kind};
 use crate::protocol::Timespec;
 use crate::supervisor::{await_kernel, page};
-use crate::system::{call, number, output, to_c, Polled, POLLIN};
+use crate::system::{call, number, output, to_c, PollFd, POLLIN};
 use core::ffi::{c_int, c_ulong};
 use core::sync::atomic::Ordering::Relaxed;
 
@@ -22,7 +22,7 @@ const ECHO: u32 = 8;
 /// The kernel's `termios`.
 #[repr(C)]
 #[derive(Default)]
-struct Settings {
+struct Termios {
     _other_flags: [u32; 3],
     local_flags: u32,
     _discipline_and_keys: [u8; 6],
@@ -32,16 +32,16 @@ struct Settings {
 }
 
 /// Both ends return the settings of the slave.
-fn settings(descriptor: c_int) -> Settings {
+fn settings(descriptor: c_int) -> Termios {
     const TCGETS: usize = 0x5401;
-    let mut settings = Settings::default();
+    let mut settings = Termios::default();
     // SAFETY: `settings` is a `termios`.
     unsafe { call(number::IOCTL, [descriptor as usize, TCGETS, output(&mut settings)]) };
     settings
 }
 
 fn await_worker(descriptor: c_int) {
-    let mut polled = Polled { descriptor, events: POLLIN, found: 0 };
+    let mut polled = PollFd { descriptor, events: POLLIN, found: 0 };
     // SAFETY: the pointers are those to one `pollfd` and to a timeout.
     unsafe { call(number::PPOLL, [output(&mut polled), 1, output(&mut Timespec::default())]) };
 }
@@ -59,7 +59,7 @@ pub fn reading_rules(descriptor: c_int, kind: Kind) -> (bool, u8, u8) {
     if kind == Kind::Master {
         return (false, 1, 0);
     }
-    let Settings { local_flags, minimum, time, .. } = settings(descriptor);
+    let Termios { local_flags, minimum, time, .. } = settings(descriptor);
     (local_flags & ICANON != 0, minimum, time)
 }
 

@@ -6,8 +6,8 @@ use crate::kinds::{kind_of, Kind};
 use crate::peers::{option, SOL_SOCKET};
 use crate::protocol::{event, Timespec};
 use crate::supervisor::{outside, page, report_io};
-use crate::system::{call, number, output, Polled, EAGAIN};
-use crate::{places, tcp, terminals};
+use crate::system::{call, number, output, PollFd, EAGAIN};
+use crate::{preemption, tcp, terminals};
 use core::ffi::{c_int, c_short};
 use core::sync::atomic::Ordering::Relaxed;
 
@@ -49,7 +49,7 @@ impl Transfer {
             let rest = length - done;
             let is_tcp = self.is_output && kind == Kind::Socket && rest > 0 && tcp::is_controlled(self.descriptor);
             let result = self.on(kind, || {
-                if !is_tcp || page().is_connected.load(Relaxed) {
+                if !is_tcp || page().follows_real_time.load(Relaxed) {
                     return attempt(done, rest);
                 }
                 let portion = rest.min(tcp::PORTION);
@@ -59,10 +59,10 @@ impl Transfer {
                 return if done > 0 { done as isize } else { result };
             }
             if is_tcp {
-                tcp::give_way(result as usize);
+                tcp::yield_after_portion(result as usize);
             }
             done += result as usize;
-            if done >= length || matches!(kind, Kind::File | Kind::Random | Kind::Outer | Kind::Device) {
+            if done >= length || matches!(kind, Kind::File | Kind::Random | Kind::Inherited | Kind::Device) {
                 return done as isize;
             }
         }
@@ -102,11 +102,11 @@ impl Transfer {
     pub fn on(self, kind: Kind, mut attempt: impl FnMut() -> isize) -> isize {
         match kind {
             Kind::File if self.is_output => {
-                places::pass();
+                preemption::point();
                 attempt()
             }
             Kind::File | Kind::Random => attempt(),
-            Kind::Outer if self.is_output => outside(attempt),
+            Kind::Inherited if self.is_output => outside(attempt),
             _ => {
                 kind.report_use(self.descriptor);
                 self.without_sleeping(kind, attempt)
@@ -146,7 +146,7 @@ impl Transfer {
         }
         // The supervisor has to learn the port of a socket before the peer can run.
         if result > 0 && !(kind == Kind::Socket && self.is_output) {
-            places::pass();
+            preemption::point();
         }
         result
     }
@@ -154,7 +154,7 @@ impl Transfer {
     /// After `shutdown`, a datagram socket reports its end only to a call that would sleep.
     fn is_shut_down(self) -> bool {
         const POLLRDHUP: c_short = 0x2000;
-        let mut polled = Polled { descriptor: self.descriptor, events: POLLRDHUP, found: 0 };
+        let mut polled = PollFd { descriptor: self.descriptor, events: POLLRDHUP, found: 0 };
         // SAFETY: the pointers are those to one `pollfd`, and to the timeout.
         unsafe { call(number::PPOLL, [output(&mut polled), 1, output(&mut Timespec::default())]) };
         polled.found & POLLRDHUP != 0

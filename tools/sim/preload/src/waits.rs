@@ -1,13 +1,13 @@
 //! Waits for several descriptors, for signals, for children and for file locks.
 
 use crate::clock::Timeval;
-use crate::handlers::Info;
+use crate::handlers::SigInfo;
 use crate::idle::Wait;
 use crate::kinds::kind_of;
 use crate::protocol::{event, request, Timespec, FAULTS};
 use crate::supervisor::{ask, now, report_io};
-use crate::system::{call, input, number, output, to_c, Polled, EAGAIN, EINVAL, POLLIN, SIGSET_SIZE};
-use crate::{places, terminals};
+use crate::system::{call, input, number, output, to_c, PollFd, EAGAIN, EINVAL, POLLIN, SIGSET_SIZE};
+use crate::{preemption, terminals};
 use core::ffi::{c_int, c_uint};
 
 const WNOHANG: c_int = 1;
@@ -20,7 +20,7 @@ fn from_milliseconds(timeout: c_int) -> Option<Timespec> {
 fn with_timeout(timeout: Option<&Timespec>, nothing: isize, mut attempt: impl FnMut(usize) -> isize) -> c_int {
     let retry = |wait: Wait| wait.retry(nothing, || attempt(output(&mut Timespec::default())));
     let result = Wait::for_io(timeout).map_or(EINVAL, retry);
-    places::pass();
+    preemption::point();
     to_c(result) as c_int
 }
 
@@ -39,7 +39,7 @@ pub unsafe extern "C" fn ppoll(descriptors: usize, count: usize, timeout: Option
         let result = call(number::PPOLL, [descriptors, count, zero, mask, SIGSET_SIZE]);
         if result == 0 && !is_reported {
             is_reported = true;
-            let all = (0..count).map(|index| &*(descriptors as *const Polled).add(index));
+            let all = (0..count).map(|index| &*(descriptors as *const PollFd).add(index));
             report_awaited(all.filter(|polled| polled.events & POLLIN != 0).map(|polled| polled.descriptor));
         }
         result
@@ -174,7 +174,7 @@ unsafe extern "C" fn select(
 }
 
 #[no_mangle]
-pub unsafe extern "C" fn sigtimedwait(set: usize, info: *mut Info, timeout: Option<&Timespec>) -> c_int {
+pub unsafe extern "C" fn sigtimedwait(set: usize, info: *mut SigInfo, timeout: Option<&Timespec>) -> c_int {
     // SAFETY: these are the caller's arguments, with another timeout.
     with_timeout(timeout, EAGAIN, |zero| unsafe {
         let signal = call(number::RT_SIGTIMEDWAIT, [set, info as usize, zero, SIGSET_SIZE]);

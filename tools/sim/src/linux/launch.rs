@@ -2,7 +2,7 @@
 //! page and the preloaded library.
 
 use super::listener::Listener;
-use super::{family, filter, interrupts};
+use super::{children, filter, interrupts};
 use crate::error::{Context, Error};
 use crate::protocol::{request, Page};
 use crate::terminal;
@@ -60,21 +60,22 @@ pub struct Launched {
 
 /// Starts the command. It runs until its first supervised call.
 pub fn launch(mut command: Command) -> Result<Launched, Error> {
-    let (ours, theirs) = UnixStream::pair().to("create a socket")?;
-    let pid = family::fork(|| become_command(&mut command, &theirs)).to("start the command")?;
+    let (ours, theirs) = UnixStream::pair().context("create a socket")?;
+    let pid = children::fork(|| exec_command(&mut command, &theirs)).context("start the command")?;
     drop(theirs);
     // The child sends an error number, and whether its addresses are random.
     let mut report = [Errno::EPIPE as u8, 0];
     let mut room = nix::cmsg_space!(RawFd);
     let mut parts = [IoSliceMut::new(&mut report)];
     let message = recvmsg::<()>(ours.as_raw_fd(), &mut parts, Some(&mut room), MsgFlags::MSG_CMSG_CLOEXEC);
-    let message = message.to("receive the listener")?;
-    let Some(ControlMessageOwned::ScmRights(descriptors)) = message.cmsgs().to("receive the listener")?.next() else {
+    let message = message.context("receive the listener")?;
+    let Some(ControlMessageOwned::ScmRights(descriptors)) = message.cmsgs().context("receive the listener")?.next()
+    else {
         return Err(Error::Filter(Errno::from_raw(report[0].into()).desc().into()));
     };
     // SAFETY: the kernel has just created this descriptor.
     let listener = Listener(unsafe { OwnedFd::from_raw_fd(descriptors[0]) });
-    if !listener.switch_directly() {
+    if !listener.enable_sync_wake_up() {
         let _ = share_one_cpu(pid);
     }
     Ok(Launched { pid, listener, has_random_addresses: report[1] != 0 })
@@ -96,7 +97,7 @@ fn fix_addresses() -> bool {
 }
 
 /// Returns only on failure, with the status that a shell would have.
-fn become_command(command: &mut Command, supervisor: &UnixStream) -> i32 {
+fn exec_command(command: &mut Command, supervisor: &UnixStream) -> i32 {
     let has_random_addresses = !fix_addresses();
     let listener =
         setpgid(Pid::this(), Pid::this()).and_then(|()| interrupts::reset()).and_then(|()| filter::install());
@@ -108,7 +109,7 @@ fn become_command(command: &mut Command, supervisor: &UnixStream) -> i32 {
         return 1;
     }
     let error = command.exec();
-    terminal::say(format_args!("cannot run {}: {error}", command.get_program().to_string_lossy()));
+    terminal::print(format_args!("cannot run {}: {error}", command.get_program().to_string_lossy()));
     // SAFETY: this request takes no pointers.
     unsafe { libc::syscall(libc::SYS_sched_getparam, request::EXEC_FAILED) };
     if error.kind() == ErrorKind::NotFound {

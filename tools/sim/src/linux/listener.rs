@@ -66,7 +66,7 @@ impl Listener {
     }
 
     /// Asks the kernel to switch between a thread and the supervisor on one CPU. Returns false before Linux 6.6.
-    pub fn switch_directly(&self) -> bool {
+    pub fn enable_sync_wake_up(&self) -> bool {
         const SYNC_WAKE_UP: usize = 1;
         // SAFETY: this request takes its argument by value.
         unsafe { self.control(SET_FLAGS, std::ptr::without_provenance_mut::<u8>(SYNC_WAKE_UP)) }.is_ok()
@@ -99,13 +99,13 @@ impl Listener {
     }
 
     /// Whether the thread still sleeps in this call.
-    pub fn holds(&self, mut id: u64) -> bool {
+    pub fn is_pending(&self, mut id: u64) -> bool {
         // SAFETY: this request reads an ID.
         unsafe { self.control(ID_VALID, &mut id) }.is_ok()
     }
 
     /// Gives the process that sleeps in a call a copy of a descriptor, and returns the number of that copy.
-    pub fn give(&self, id: u64, file: BorrowedFd, closes_on_exec: bool) -> nix::Result<i64> {
+    pub fn add_descriptor(&self, id: u64, file: BorrowedFd, closes_on_exec: bool) -> nix::Result<i64> {
         let newfd_flags = if closes_on_exec { libc::O_CLOEXEC as u32 } else { 0 };
         let mut raw = libc::seccomp_notif_addfd { id, flags: 0, srcfd: file.as_raw_fd() as u32, newfd: 0, newfd_flags };
         // SAFETY: this request reads a `seccomp_notif_addfd`.

@@ -1,6 +1,6 @@
 //! The interfaces of Linux that the supervisor uses. All unsafe code of the crate is here.
 
-pub mod family;
+pub mod children;
 pub mod filter;
 pub mod interrupts;
 pub mod launch;

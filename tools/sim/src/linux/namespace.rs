@@ -1,6 +1,6 @@
 //! A network namespace with only a loopback interface, which also carries multicast.
 
-use super::family;
+use super::children;
 use nix::errno::Errno;
 use nix::sched::{unshare, CloneFlags};
 use nix::sys::wait::{waitpid, WaitStatus};
@@ -11,7 +11,8 @@ use std::os::fd::AsRawFd;
 
 /// Finds out in a child whether [`enter_network`] works. Ubuntu lets it fail halfway.
 pub fn try_network() -> Result<(), Errno> {
-    let child = family::fork(|| enter_network().err().map_or(0, |error| error.raw_os_error().unwrap_or(libc::EPERM)))?;
+    let child =
+        children::fork(|| enter_network().err().map_or(0, |error| error.raw_os_error().unwrap_or(libc::EPERM)))?;
     match waitpid(child, None)? {
         WaitStatus::Exited(_, 0) => Ok(()),
         WaitStatus::Exited(_, error) => Err(Errno::from_raw(error)),

@@ -242,11 +242,11 @@ impl ProcessMemory {
         self.0.read_exact_at(bytes, address).ok()
     }
 
-    pub fn word(&self, address: u64) -> Option<u32> {
+    pub fn read_u32(&self, address: u64) -> Option<u32> {
         self.read(address).map(u32::from_ne_bytes)
     }
 
-    pub fn long(&self, address: u64) -> Option<u64> {
+    pub fn read_u64(&self, address: u64) -> Option<u64> {
         self.read(address).map(u64::from_ne_bytes)
     }
 

@@ -1,6 +1,6 @@
 //! What the supervisor and the preloaded library agree on. Both crates compile this module.
 
-pub mod places;
+pub mod preemption;
 
 use core::sync::atomic::{AtomicBool, AtomicU32, AtomicU64};
 
@@ -19,7 +19,7 @@ pub const CPUS: u32 = 4;
 #[repr(C)]
 pub struct Page {
     pub now: AtomicU64,
-    /// How many more scheduling points the running thread may pass before it has to send [`request::POINT`].
+    /// How many more scheduling points the running thread may pass before it has to send [`request::OUT_OF_FUEL`].
     pub fuel: AtomicU32,
     /// Set after a call that may have ended another thread's wait for a descriptor.
     pub has_io: AtomicBool,
@@ -27,21 +27,21 @@ pub struct Page {
     pub has_polled: AtomicBool,
     /// Set after a write to a pseudo terminal, until a reader has waited for the kernel to pass the bytes on.
     pub has_terminal_output: AtomicBool,
-    /// Set while the running thread waits for the kernel, or for one of the `outer` files. Virtual time stands still
+    /// Set while the running thread waits for the kernel, or for one of the `inherited` files. Virtual time stands still
     /// meanwhile.
     pub is_outside: AtomicBool,
     /// Whether the run depends on something outside. Virtual time is then no faster than real time.
-    pub is_connected: AtomicBool,
+    pub follows_real_time: AtomicBool,
     pub allows_debugger: AtomicBool,
     /// Whether the processes answer [`STACK_SIGNAL`].
     pub shows_stacks: AtomicBool,
     /// The pipes and sockets that the command has inherited.
-    pub outer: [FileId; 16],
+    pub inherited: [FileId; 16],
     /// When the run has started by the clock of the files, in nanoseconds since 1970.
     pub real_start: AtomicU64,
     /// The file system of `SHOAL_DIR`, as a `dev_t`.
     pub memory_device: AtomicU64,
-    pub places: places::Places,
+    pub preemption: preemption::PreemptionPoints,
 }
 
 #[repr(C)]
@@ -61,14 +61,14 @@ pub mod request {
     /// Returns 0, [`RESTARTED`](super::RESTARTED) or `EINTR`.
     pub const IDLE: i32 = -7002;
     /// The thread has used up its fuel.
-    pub const POINT: i32 = -7003;
+    pub const OUT_OF_FUEL: i32 = -7003;
     /// The thread is about to call `execve`.
     pub const EXEC: i32 = -7004;
     pub const EXEC_FAILED: i32 = -7005;
-    /// The thread has reached an [`Action`](super::Action) (first argument). The other arguments depend on that action.
-    /// Returns an [`order`](super::order), after which the thread asks again. Otherwise it returns for how many
+    /// The thread has reached an [`Operation`](super::Operation) (first argument). The other arguments depend on that action.
+    /// Returns an [`directive`](super::directive), after which the thread asks again. Otherwise it returns for how many
     /// nanoseconds the thread has to sleep because of `--cost`.
-    pub const ACTION: i32 = -7006;
+    pub const OPERATION: i32 = -7006;
     /// The thread uses a descriptor (the argument) whose data may come from outside the run.
     pub const OUTSIDE: i32 = -7007;
     /// The thread uses a socket. The arguments point to its own [`Address`](super::Address) and to that of the peer.
@@ -77,7 +77,7 @@ pub mod request {
     /// Returns a descriptor of a directory that is like `/proc`, but has only the processes of the run.
     pub const PROCESSES: i32 = -7009;
     /// The thread has created an endpoint (first argument) of a node (second argument), by the
-    /// [`Action`](super::Action) in the third argument. Without a node, it destroys the endpoint.
+    /// [`Operation`](super::Operation) in the third argument. Without a node, it destroys the endpoint.
     pub const ENDPOINT: i32 = -7010;
     /// The thread is about to connect or send to the [`Address`](super::Address) to which the first argument points.
     /// The second argument is its size. If the third is 1, the thread is about to bind a socket to that address.
@@ -86,10 +86,10 @@ pub mod request {
     pub const CONGESTED: i32 = -7012;
     /// The thread has read the real clock through the vDSO.
     pub const REAL_CLOCK: i32 = -7013;
-    /// The thread has reached a [place](super::places) (upper half of the first argument) for the Nth time (lower
+    /// The thread has reached a [place](super::preemption) (upper half of the first argument) for the Nth time (lower
     /// half), and has a ticket (second argument). In Python, the address of the file's path and the line follow.
-    /// Returns an [`order`](super::order), or 0.
-    pub const PLACE: i32 = -7014;
+    /// Returns an [`directive`](super::directive), or 0.
+    pub const PREEMPTION_POINT: i32 = -7014;
     /// The thread stays where it is until a time (the argument). With 0, it only lets the other threads run first.
     pub const HOLD: i32 = -7015;
     /// The thread shows its stack: the address and the length of a text with a line `NUMBER\tFUNCTION\tFILE` for each
@@ -107,7 +107,7 @@ pub mod request {
 }
 
 /// The bits of an answer that makes a thread send further requests.
-pub mod order {
+pub mod directive {
     /// Send [`STACK`](super::request::STACK).
     pub const SHOW_STACK: u64 = 1 << 62;
     /// Then send [`HOLD`](super::request::HOLD), with the time in the bits below.
@@ -116,7 +116,7 @@ pub mod order {
 
 /// What a thread does, in the terms of its program. `--delay` names these, and the schedule records them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub enum Action {
+pub enum Operation {
     /// A program starts, without arguments. Or a node is created, with the addresses of its name and its namespace.
     Start,
     /// A publisher is created. This and the next three have the node, and the addresses of the name and the QoS.
@@ -147,7 +147,7 @@ pub enum Action {
     Run,
     /// A sleep has ended.
     Wake,
-    /// The thread passes a [place](places) in its code. It reports that with [`request::PLACE`].
+    /// The thread passes a [place](preemption) in its code. It reports that with [`request::PREEMPTION_POINT`].
     At,
 }
 

@@ -18,9 +18,9 @@ const MIN_SLEEP: u64 = 50_000;
 /// Programs use timeouts of decades to mean "for ever".
 pub const HORIZON: u64 = START + 10 * 365 * 86_400 * SECOND;
 /// The longest time for which a ready thread lets others run first.
-const MAX_COURTESY: u64 = 10 * MILLISECOND;
+const MAX_DEFERRAL: u64 = 10 * MILLISECOND;
 /// Some events are not reported, such as the `close` inside `fclose`. Waiting threads notice them after this time.
-const SWEEP_PERIOD: u64 = 100 * MILLISECOND;
+const RETRY_PERIOD: u64 = 100 * MILLISECOND;
 /// Python asks for its interpreter's lock again after this time.
 const LOCK_RETRY_TIME: u64 = 5 * MILLISECOND;
 
@@ -69,13 +69,13 @@ pub enum Next {
 
 /// A thread that could run in the place of the running one.
 #[derive(Clone, Copy)]
-pub struct Rival {
+pub struct Candidate {
     pub id: ThreadId,
     pub is_switched: bool,
 }
 
-pub struct Rivals {
-    pub ready: Vec<Rival>,
+pub struct Candidates {
+    pub ready: Vec<Candidate>,
     /// In how many nanoseconds the next of the other threads gets ready by itself.
     pub time_to_sleeper: u64,
 }
@@ -85,14 +85,14 @@ pub struct Rivals {
 enum Rank {
     Usual,
     /// It waits for the threads that it has woken.
-    Courteous,
+    Deferred,
     Switched,
 }
 
 enum State {
     /// The scheduler does not hold the thread.
     Running,
-    /// The thread may run from `at` on. Its rank counts for [`MAX_COURTESY`].
+    /// The thread may run from `at` on. Its rank counts for [`MAX_DEFERRAL`].
     Ready {
         at: u64,
         wake: Wake,
@@ -108,7 +108,7 @@ struct Thread {
     id: ThreadId,
     state: State,
     /// Orders the threads by when they have entered their states.
-    ticket: u64,
+    sequence: u64,
     is_stopped: bool,
     /// It only serves logging or tracing, so its timeouts end no deadlock.
     is_background: bool,
@@ -135,9 +135,9 @@ pub struct Scheduler {
     /// Sorted by ID.
     threads: Vec<Thread>,
     created: u32,
-    tickets: u64,
-    last_sweep: u64,
-    has_run_since_sweep: bool,
+    last_sequence: u64,
+    last_retry: u64,
+    has_run_since_retry: bool,
     latest: Option<ThreadId>,
     /// Whether the running thread has had the previous turn, too.
     has_run_again: bool,
@@ -145,7 +145,7 @@ pub struct Scheduler {
 
 impl Scheduler {
     pub fn new() -> Self {
-        Self { last_sweep: START, ..Self::default() }
+        Self { last_retry: START, ..Self::default() }
     }
 
     /// Adds a running thread.
@@ -156,7 +156,7 @@ impl Scheduler {
         self.threads.push(Thread {
             id,
             state,
-            ticket: 0,
+            sequence: 0,
             is_stopped: false,
             is_background: false,
             load: Load::default(),
@@ -175,11 +175,11 @@ impl Scheduler {
     }
 
     fn enter(&mut self, id: ThreadId, state: State) {
-        self.tickets += 1;
-        let ticket = self.tickets;
+        self.last_sequence += 1;
+        let sequence = self.last_sequence;
         let thread = self.thread(id);
         thread.state = state;
-        thread.ticket = ticket;
+        thread.sequence = sequence;
     }
 
     pub fn make_ready(&mut self, id: ThreadId, at: u64, wake: Wake) {
@@ -192,8 +192,8 @@ impl Scheduler {
     }
 
     /// The threads that a switch of the running one may let run. With `has_io`, those that wait for descriptors count.
-    pub fn rivals(&self, now: u64, has_io: bool) -> Rivals {
-        let is_rival = |thread: &&Thread| match &thread.state {
+    pub fn candidates(&self, now: u64, has_io: bool) -> Candidates {
+        let is_candidate = |thread: &&Thread| match &thread.state {
             State::Waiting { cause: Awaited::Io, .. } if has_io => true,
             // It may be waiting for the lock of Python's interpreter, unless a switch has just brought nothing.
             State::Waiting { cause: Awaited::Futex { .. }, until } if !self.has_run_again => {
@@ -201,13 +201,13 @@ impl Scheduler {
             }
             _ => thread.next_time() <= now,
         };
-        let rival = |thread: &Thread| Rival {
+        let candidate = |thread: &Thread| Candidate {
             id: thread.id,
             is_switched: matches!(thread.state, State::Ready { rank: Rank::Switched, .. }),
         };
         let soonest = self.threads.iter().filter(|thread| !thread.is_background).map(Thread::next_time).min();
-        Rivals {
-            ready: self.threads.iter().filter(is_rival).map(rival).collect(),
+        Candidates {
+            ready: self.threads.iter().filter(is_candidate).map(candidate).collect(),
             time_to_sleeper: soonest.unwrap_or(NEVER).saturating_sub(now),
         }
     }
@@ -256,7 +256,7 @@ impl Scheduler {
     /// goes on, so a burst of messages overflows no queue.
     pub fn defer_to_woken(&mut self, id: ThreadId, now: u64) {
         if !self.interrupt_busy_loop(id, now) {
-            self.enter(id, State::Ready { at: now, wake: Wake::Turn, rank: Rank::Courteous });
+            self.enter(id, State::Ready { at: now, wake: Wake::Turn, rank: Rank::Deferred });
         }
     }
 
@@ -286,7 +286,7 @@ impl Scheduler {
 
     /// Whether no thread will ever run again by itself, except in the background.
     pub fn is_stuck(&self) -> bool {
-        !self.has_run_since_sweep
+        !self.has_run_since_retry
             && self.threads.iter().all(|thread| thread.waits_in_background() || thread.next_time() == NEVER)
     }
 
@@ -302,7 +302,7 @@ impl Scheduler {
     pub fn waiters(&self, key: FutexKey, wake_bits: u32) -> Vec<(ThreadId, usize)> {
         let waiter = |thread: &Thread| match &thread.state {
             State::Waiting { cause: Awaited::Futex { keys, bits }, .. } if bits & wake_bits != 0 => {
-                Some((thread.ticket, thread.id, keys.iter().position(|known| *known == key)?))
+                Some((thread.sequence, thread.id, keys.iter().position(|known| *known == key)?))
             }
             _ => None,
         };
@@ -342,15 +342,15 @@ impl Scheduler {
     pub fn next(&mut self, now: u64) -> Next {
         self.end_timeouts(now);
         if let Some((id, wake)) = self.choose(now) {
-            self.has_run_since_sweep |= wake != Wake::Retry;
+            self.has_run_since_retry |= wake != Wake::Retry;
             self.has_run_again = self.latest.replace(id) == Some(id);
             self.release(id);
             return Next::Run(id, wake);
         }
         let soonest = self.threads.iter().map(Thread::next_time).min().unwrap_or(NEVER);
-        if self.has_run_since_sweep && soonest - self.last_sweep > SWEEP_PERIOD {
-            self.has_run_since_sweep = false;
-            self.last_sweep = now;
+        if self.has_run_since_retry && soonest - self.last_retry > RETRY_PERIOD {
+            self.has_run_since_retry = false;
+            self.last_retry = now;
             self.retry(&Awaited::Io, now);
             self.retry(&Awaited::Child, now);
             return self.next(now);
@@ -360,7 +360,7 @@ impl Scheduler {
 
     fn end_timeouts(&mut self, now: u64) {
         let expired = |thread: &Thread| match thread.state {
-            State::Waiting { until, .. } if until <= now => Some((until, thread.ticket, thread.id)),
+            State::Waiting { until, .. } if until <= now => Some((until, thread.sequence, thread.id)),
             _ => None,
         };
         let mut expired: Vec<_> = self.threads.iter().filter_map(expired).collect();
@@ -373,13 +373,13 @@ impl Scheduler {
     fn choose(&self, now: u64) -> Option<(ThreadId, Wake)> {
         let ready = self.threads.iter().filter_map(|thread| match thread.state {
             State::Ready { at, wake, rank } if at <= now && !thread.is_stopped => {
-                Some((thread, wake, if now < at + MAX_COURTESY { rank } else { Rank::Usual }))
+                Some((thread, wake, if now < at + MAX_DEFERRAL { rank } else { Rank::Usual }))
             }
             _ => None,
         });
         // Of the courteous threads the last one goes first, because the earlier ones wait for it.
         let (thread, wake, _) = ready.min_by_key(|(thread, _, rank)| {
-            (*rank, if *rank == Rank::Courteous { u64::MAX - thread.ticket } else { thread.ticket })
+            (*rank, if *rank == Rank::Deferred { u64::MAX - thread.sequence } else { thread.sequence })
         })?;
         Some((thread.id, wake))
     }

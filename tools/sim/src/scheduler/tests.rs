@@ -67,7 +67,7 @@ fn threads_that_keep_each_other_busy_do_not_starve_a_publisher() {
     let (mut scheduler, [publisher, busy]) = with_threads();
     scheduler.defer_to_woken(publisher, START);
     scheduler.make_ready(busy, START, Wake::Turn);
-    assert_eq!(scheduler.next(START + MAX_COURTESY), Next::Run(publisher, Wake::Turn));
+    assert_eq!(scheduler.next(START + MAX_DEFERRAL), Next::Run(publisher, Wake::Turn));
 }
 
 #[test]
@@ -139,12 +139,12 @@ fn a_stopped_thread_keeps_its_wake_up() {
 #[test]
 fn switched_threads_run_last_and_take_turns() {
     let (mut scheduler, [first, second, publisher, woken]) = with_threads();
-    assert!(scheduler.rivals(START, true).ready.is_empty());
+    assert!(scheduler.candidates(START, true).ready.is_empty());
     scheduler.switch(first, START);
     scheduler.switch(second, START);
     scheduler.defer_to_woken(publisher, START);
     scheduler.make_ready(woken, START, Wake::Turn);
-    let switched = scheduler.rivals(START, false).ready.into_iter().map(|rival| rival.is_switched);
+    let switched = scheduler.candidates(START, false).ready.into_iter().map(|candidate| candidate.is_switched);
     assert_eq!(Vec::from_iter(switched), [true, true, false, false]);
     for thread in [woken, publisher, first, second] {
         assert_eq!(scheduler.next(START), Next::Run(thread, Wake::Turn));

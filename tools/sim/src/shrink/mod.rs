@@ -20,7 +20,7 @@ use crate::plan::{Plan, Purpose};
 use crate::repeat;
 use crate::run::Runner;
 use crate::supervisor::{Occasion, Stack};
-use crate::terminal::say;
+use crate::terminal::print;
 use crate::trial::Trial;
 use trials::Trials;
 
@@ -38,9 +38,9 @@ pub fn run(runner: &Runner) -> Result<u8, Error> {
         return Err(Error::Target { option: "--shrink".into(), problem: format!("seed {seed} does not fail") });
     }
     if let Some(cause) = failure.outcome.uncontrolled.first() {
-        say(format_args!("seed {seed} is not repeatable, so what follows may be chance: {cause}"));
+        print(format_args!("seed {seed} is not repeatable, so what follows may be chance: {cause}"));
     }
-    trials.aim_at(&failure)?;
+    trials.set_goal(&failure)?;
     let start = plain.folders.created;
     let (text, mut trial) = report(&mut trials, failure, plain)?;
     let waits = if hangs(&trial) { sources::describe_hang(&stacks(&mut trials, &trial)?) } else { String::new() };
@@ -52,13 +52,13 @@ pub fn run(runner: &Runner) -> Result<u8, Error> {
         let (symptom, output) = (trials.symptom_of(&again), again.output_file());
         format!("{text}{waits}\n  it fails with {symptom}\n  output: {}\n  test: {command_line}", output.display())
     });
-    say(format_args!("seed {seed} {text}"));
+    print(format_args!("seed {seed} {text}"));
     Ok(status)
 }
 
 /// What has been found, and the run that shows the failure.
 fn report(trials: &mut Trials, failure: Trial, plain: Trial) -> Result<(String, Trial), Error> {
-    if trials.is_wanted(&plain) {
+    if trials.matches_goal(&plain) {
         return report_undisturbed(trials, plain);
     }
     let Some(replay) = search::fewest_holds(trials, &failure.holds()?)? else {
@@ -86,13 +86,13 @@ fn report_undisturbed(trials: &mut Trials, plain: Trial) -> Result<(String, Tria
     let text = "fails without any delay, also without the seed";
     let Some(passing) = trials.find_passing_seed()? else { return Ok((text.into(), failure)) };
     let plain = trials.run_undisturbed(passing.plan.seed)?;
-    trials.aim_at(&passing)?;
-    let replay = if trials.is_wanted(&plain) { None } else { search::fewest_holds(trials, &passing.holds()?)? };
-    let cure = match replay.map(|replay| simplify::as_options(trials, &replay)).transpose()?.flatten() {
+    trials.set_goal(&passing)?;
+    let replay = if trials.matches_goal(&plain) { None } else { search::fewest_holds(trials, &passing.holds()?)? };
+    let fix = match replay.map(|replay| simplify::as_options(trials, &replay)).transpose()?.flatten() {
         Some(trial) => format!("It is a race: the command passes if {}", conditions(trials, &trial, "")?),
         None => format!("Seed {} passes", passing.plan.seed),
     };
-    Ok((format!("{text}. {cure}"), failure))
+    Ok((format!("{text}. {fix}"), failure))
 }
 
 /// The options of a trial in words, the `order` that they have changed, and where they have held the threads.

@@ -1,10 +1,10 @@
 //! Finds the actions whose order in the failing run differs from that in the undisturbed run.
 
 use crate::error::Error;
-use crate::folders::ACTIONS_FILE;
+use crate::folders::OPERATIONS_FILE;
 use crate::outcome::Elapsed;
 use crate::point::{Event, Point};
-use crate::protocol::Action;
+use crate::protocol::Operation;
 use crate::trial::Trial;
 use std::collections::{BTreeSet, HashMap};
 
@@ -15,15 +15,15 @@ const NOISE: [&str; 2] = ["/rosout", "/parameter_events"];
 type Group = fn(&Event) -> Option<&str>;
 
 fn of_sending(Event { point, .. }: &Event) -> Option<&str> {
-    matches!(point.action, Action::Publish | Action::Call).then_some(&point.what)
+    matches!(point.operation, Operation::Publish | Operation::Call).then_some(&point.what)
 }
 
 fn of_listening(Event { point, is_latched, .. }: &Event) -> Option<&str> {
-    (matches!(point.action, Action::Subscribe | Action::Serve) && !is_latched).then_some(&point.what)
+    (matches!(point.operation, Operation::Subscribe | Operation::Serve) && !is_latched).then_some(&point.what)
 }
 
 fn of_callback(Event { point, .. }: &Event) -> Option<&str> {
-    point.action.sender().map(|_| &*point.who)
+    point.operation.sender().map(|_| &*point.who)
 }
 
 fn of_node(Event { point, .. }: &Event) -> Option<&str> {
@@ -33,8 +33,8 @@ fn of_node(Event { point, .. }: &Event) -> Option<&str> {
 /// Names the pair of actions whose order has changed. If several pairs have, nothing shows which of them the failure
 /// needs, so the text is empty. The other actions of a node count only if all its messages and calls keep their order.
 pub fn describe(failure: &Trial, undisturbed: &Trial) -> Result<String, Error> {
-    let (failing, usual) = (actions_of(failure)?, actions_of(undisturbed)?);
-    let changed = |early, late| overtakings(&failing, &usual, early, late);
+    let (failing, usual) = (operations_of(failure)?, operations_of(undisturbed)?);
+    let changed = |early, late| reorderings(&failing, &usual, early, late);
     let mut pairs = [changed(of_sending, of_listening), changed(of_callback, of_callback)].concat();
     if pairs.is_empty() {
         pairs = changed(of_node, of_node);
@@ -47,14 +47,14 @@ pub fn describe(failure: &Trial, undisturbed: &Trial) -> Result<String, Error> {
     Ok(format!("\n  in another order than in the undisturbed run:\n    {early} at {time}, before {late} ({later})"))
 }
 
-fn actions_of(trial: &Trial) -> Result<Vec<Event>, Error> {
-    let mut events: Vec<Event> = trial.read(ACTIONS_FILE)?;
+fn operations_of(trial: &Trial) -> Result<Vec<Event>, Error> {
+    let mut events: Vec<Event> = trial.read(OPERATIONS_FILE)?;
     events.retain(|event| !NOISE.contains(&&*event.point.what));
     Ok(events)
 }
 
 /// Each action of the group `late` that is overtaken, after the first action of the group `early` that overtakes it.
-fn overtakings<'a>(failing: &'a [Event], usual: &'a [Event], early: Group, late: Group) -> Vec<(&'a Event, &'a Point)> {
+fn reorderings<'a>(failing: &'a [Event], usual: &'a [Event], early: Group, late: Group) -> Vec<(&'a Event, &'a Point)> {
     let positions: HashMap<_, _> = usual.iter().enumerate().map(|(index, event)| (&event.point, index)).collect();
     let mut due: BTreeSet<_> = usual.iter().enumerate().filter_map(|(index, it)| Some((late(it)?, index))).collect();
     let mut pairs = Vec::new();

@@ -63,14 +63,14 @@ mod tests {
 
     fn kept(count: u32, mut fails: impl FnMut(&[u32]) -> bool) -> Vec<u32> {
         let mut last = Vec::new();
-        let note = |items: &[u32]| {
+        let record = |items: &[u32]| {
             let has_failed = fails(items);
             if has_failed {
                 last = items.to_vec();
             }
             Ok(has_failed)
         };
-        fewest(Vec::from_iter(0..count), note).unwrap();
+        fewest(Vec::from_iter(0..count), record).unwrap();
         last
     }
 

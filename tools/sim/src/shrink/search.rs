@@ -6,7 +6,7 @@ use crate::error::Error;
 use crate::options::Delay;
 use crate::plan::Plan;
 use crate::point::{Hold, Point};
-use crate::protocol::Action;
+use crate::protocol::Operation;
 use crate::trial::Trial;
 use std::collections::{HashMap, HashSet};
 
@@ -31,19 +31,19 @@ pub fn fewest_holds(trials: &mut Trials, holds: &[Delay]) -> Result<Option<Trial
     // A failure without any delay cannot be a time limit that is too short. Late starts are the next plainest cause.
     let kinds: [fn(&Delay) -> bool; 3] = [
         |delay| delay.hold == Hold::Switch,
-        |delay| delay.hold != Hold::Switch && delay.pattern.action == Action::Start,
+        |delay| delay.hold != Hold::Switch && delay.pattern.operation == Operation::Start,
         |delay| delay.hold != Hold::Switch,
     ];
     for kind in kinds {
         search.keep_only(kind)?;
     }
     search.remove_points()?;
-    search.remove_passes()?;
+    search.remove_hits()?;
     if search.holds.len() > 1 && search.switch_at_one_point()? {
-        search.remove_passes()?;
+        search.remove_hits()?;
     }
     if search.holds.len() > 1 {
-        search.stall_at_one_pass()?;
+        search.stall_at_one_hit()?;
     }
     Ok(Some(search.last))
 }
@@ -82,18 +82,18 @@ impl Search<'_, '_> {
         })
     }
 
-    fn remove_passes(&mut self) -> Result<(), Error> {
-        reduce::fewest(self.holds.iter().map(|delay| delay.pattern.clone()).collect(), |passes| {
-            let passes: HashSet<&Point> = passes.iter().collect();
-            Ok(self.trials.count < MAX_RUNS && self.keep_only(|delay| passes.contains(&delay.pattern))?)
+    fn remove_hits(&mut self) -> Result<(), Error> {
+        reduce::fewest(self.holds.iter().map(|delay| delay.pattern.clone()).collect(), |hits| {
+            let hits: HashSet<&Point> = hits.iter().collect();
+            Ok(self.trials.count < MAX_RUNS && self.keep_only(|delay| hits.contains(&delay.pattern))?)
         })
     }
 
     /// Several stalls that add up can often be replaced by a longer one, and several switches by a short one.
-    fn stall_at_one_pass(&mut self) -> Result<(), Error> {
+    fn stall_at_one_hit(&mut self) -> Result<(), Error> {
         let total: u64 = self.holds.iter().map(|delay| delay.hold.length()).sum();
         for Delay { pattern, .. } in self.holds.clone().into_iter().rev().take(MAX_SINGLE_POINTS) {
-            let limit = self.trials.runner.options.longest_delay(pattern.action);
+            let limit = self.trials.runner.options.longest_delay(pattern.operation);
             let hold = Hold::Stall((2 * total).max(reduce::SHORTEST).min(limit));
             let trial = self.trials.fails_in_replay(&[Delay { pattern, hold }])?;
             if self.adopt(trial)? {

@@ -6,7 +6,7 @@ use crate::error::Error;
 use crate::options::Delay;
 use crate::plan::Plan;
 use crate::point::{Event, Hold, Point};
-use crate::protocol::Action;
+use crate::protocol::Operation;
 use crate::trial::Trial;
 
 const MAX_OPTIONS: usize = 8;
@@ -32,7 +32,7 @@ pub fn as_options(trials: &mut Trials, replay: &Trial) -> Result<Option<Trial>, 
     let Some(last) = trials.fails_with(&delays)? else { return Ok(None) };
     let mut simplifier = Simplifier { trials, last };
     for index in 0..simplifier.delays().len() {
-        simplifier.prefer_switch_or_action(index)?;
+        simplifier.prefer_switch_or_operation(index)?;
         simplifier.round(index)?;
     }
     simplifier.drop_needless()?;
@@ -65,15 +65,19 @@ impl Simplifier<'_, '_> {
     }
 
     /// A stall at a place may need no time at all. If it does, it often works at the thread's next or previous action.
-    fn prefer_switch_or_action(&mut self, index: usize) -> Result<(), Error> {
+    fn prefer_switch_or_operation(&mut self, index: usize) -> Result<(), Error> {
         let Delay { pattern, hold } = self.delays().swap_remove(index);
-        if pattern.action != Action::At || hold == Hold::Switch || self.replace(index, pattern.clone(), Hold::Switch)? {
+        if pattern.operation != Operation::At
+            || hold == Hold::Switch
+            || self.replace(index, pattern.clone(), Hold::Switch)?
+        {
             return Ok(());
         }
         let events = self.last.events()?;
         let Some(position) = events.iter().position(|event| pattern.includes(&event.point)) else { return Ok(()) };
-        let is_action = |event: &&Event| event.thread == events[position].thread && event.point.action != Action::At;
-        let neighbours = [events[position..].iter().find(is_action), events[..position].iter().rfind(is_action)];
+        let is_operation =
+            |event: &&Event| event.thread == events[position].thread && event.point.operation != Operation::At;
+        let neighbours = [events[position..].iter().find(is_operation), events[..position].iter().rfind(is_operation)];
         let limit = self.trials.runner.options.max_stall;
         let hold = Hold::Stall((hold.length() + TIME_FOR_INTERPRETER).min(limit));
         for neighbour in neighbours.into_iter().flatten() {
@@ -86,7 +90,7 @@ impl Simplifier<'_, '_> {
 
     fn round(&mut self, index: usize) -> Result<(), Error> {
         let Delay { pattern, hold: Hold::Stall(length) } = self.delays().swap_remove(index) else { return Ok(()) };
-        let limit = self.trials.runner.options.longest_delay(pattern.action);
+        let limit = self.trials.runner.options.longest_delay(pattern.operation);
         let round = reduce::round_time(length, limit, |time| self.replace(index, pattern.clone(), Hold::Stall(time)))?;
         if self.delays()[index].hold != Hold::Stall(round) {
             self.replace(index, pattern, Hold::Stall(round))?;
@@ -98,7 +102,7 @@ impl Simplifier<'_, '_> {
 /// An action needs no number if it occurs only once.
 fn pattern_of(point: &Point, events: &[Event]) -> Point {
     let each = point.each();
-    if point.action == Action::At || events.iter().filter(|event| each.includes(&event.point)).count() > 1 {
+    if point.operation == Operation::At || events.iter().filter(|event| each.includes(&event.point)).count() > 1 {
         point.clone()
     } else {
         each

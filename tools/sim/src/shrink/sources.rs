@@ -4,9 +4,9 @@ use super::symbols::{Line, Symbols};
 use crate::options::Delay;
 use crate::outcome::Elapsed;
 use crate::point::{Hold, Point};
-use crate::protocol::Action;
+use crate::protocol::Operation;
 use crate::supervisor::{Occasion, Stack};
-use crate::times::rounded;
+use crate::times::format_rounded;
 use std::collections::{BTreeMap, HashSet};
 
 const MAX_FRAMES: usize = 6;
@@ -25,13 +25,14 @@ impl Sources {
     /// An option in words.
     pub fn condition(&self, Delay { pattern, hold }: &Delay) -> String {
         let held = self.holds.iter().find(|(point, ..)| pattern.includes(point));
-        let time = if *hold == Hold::Switch { String::new() } else { format!(" for {}", rounded(hold.length())) };
-        match (pattern.action, held) {
-            (Action::At, Some((_, thread, Some(line)))) => {
+        let time =
+            if *hold == Hold::Switch { String::new() } else { format!(" for {}", format_rounded(hold.length())) };
+        match (pattern.operation, held) {
+            (Operation::At, Some((_, thread, Some(line)))) => {
                 format!("thread {thread} of {} is preempted{time} at {}", pattern.who, line.short())
             }
             _ if *hold == Hold::Switch => format!("other threads run before {}", pattern.describe()),
-            _ => format!("{} after a delay of {}", pattern.describe(), rounded(hold.length())),
+            _ => format!("{} after a delay of {}", pattern.describe(), format_rounded(hold.length())),
         }
     }
 }
@@ -46,8 +47,8 @@ pub fn describe(stacks: &[Stack], count: usize) -> Sources {
     for part in parts {
         let [held @ Stack { occasion: Occasion::Held(event), .. }, others @ ..] = part else { continue };
         let mut lines = own_lines(&mut symbols, held);
-        if lines.is_empty() && event.point.action == Action::At {
-            lines = symbols.lines_without(&held.frames, Line::is_of_simulation);
+        if lines.is_empty() && event.point.operation == Operation::At {
+            lines = symbols.lines_without(&held.frames, Line::is_simulator_code);
         }
         let innermost = lines.iter().find(|line| line.number > 0).or(lines.first());
         sources.holds.push((event.point.clone(), held.thread, innermost.cloned()));
@@ -99,7 +100,7 @@ pub fn describe_hang(stacks: &[Stack]) -> String {
 
 /// The stack without the system. Beside source lines, only the innermost function without one is worth a line.
 fn own_lines(symbols: &mut Symbols, stack: &Stack) -> Vec<Line> {
-    let mut lines = symbols.lines_without(&stack.frames, Line::is_of_system);
+    let mut lines = symbols.lines_without(&stack.frames, Line::is_system_code);
     lines.dedup();
     if lines.iter().any(|line| line.number > 0) {
         let callers = lines.split_off(1);

@@ -1,7 +1,7 @@
 //! Finds the source lines of compiled code in its debug information.
 
 use crate::linux::launch::Library;
-use crate::protocol::places;
+use crate::protocol::preemption;
 use crate::supervisor::Frame;
 use addr2line::Loader;
 use object::{Object, ObjectSymbol, ReadCache};
@@ -26,24 +26,24 @@ impl Line {
         self.file.rsplit('/').next().unwrap_or_default()
     }
 
-    pub fn is_of_simulation(&self) -> bool {
+    pub fn is_simulator_code(&self) -> bool {
         self.file.contains(Library::NAME)
     }
 
-    fn is_of_system_binary(&self) -> bool {
+    fn is_in_system_binary(&self) -> bool {
         const NAMES: [&str; 7] =
             ["libc.so", "libpthread", "ld-linux", "libstdc++", "librmw_shoal", "python3", "libpython"];
-        self.is_of_simulation() || (self.number == 0 && NAMES.iter().any(|name| self.file_name().starts_with(name)))
+        self.is_simulator_code() || (self.number == 0 && NAMES.iter().any(|name| self.file_name().starts_with(name)))
     }
 
     /// Whether it belongs to the language, to the C library, to `shoal sim` or to the plugin.
-    pub fn is_of_system(&self) -> bool {
+    pub fn is_system_code(&self) -> bool {
         const FOLDERS: [&str; 3] = ["/include/c++/", "/bits/", "/rustc/"];
-        let is_of_python = places::is_of_standard_library(&self.file);
+        let is_python_library = preemption::is_in_standard_library(&self.file);
         let function = self.function.trim_start_matches("void ");
         let is_reserved = function.starts_with("std::") || (function.starts_with('_') && self.number == 0);
         let is_in_folder = FOLDERS.iter().any(|folder| self.file.contains(folder));
-        is_of_python || is_reserved || is_in_folder || self.is_of_system_binary()
+        is_python_library || is_reserved || is_in_folder || self.is_in_system_binary()
     }
 
     /// The file's name and the line, or the function.
@@ -140,7 +140,7 @@ impl Symbols {
             return vec![bare];
         };
         let bare = Line { function: binary.function_at(address).unwrap_or(bare.function), ..bare };
-        if bare.is_of_system_binary() {
+        if bare.is_in_system_binary() {
             return vec![bare];
         }
         let lines = source_lines(&binary.loader, address, &bare.function);

@@ -20,7 +20,7 @@ pub struct Trials<'a> {
     /// An undisturbed run.
     pub base: Plan,
     pub baseline: Baseline,
-    wanted: Option<Symptom>,
+    goal: Option<Symptom>,
     /// The fewest holds that have failed so far, and their command line.
     best: Option<(usize, String)>,
     pub count: u32,
@@ -33,7 +33,7 @@ impl<'a> Trials<'a> {
             runner,
             base: Plan { deadline: Deadline::of_options(runner.options), ..Plan::of_seed(0, Purpose::Shrink) },
             baseline: Baseline::default(),
-            wanted: None,
+            goal: None,
             best: None,
             count: 0,
             progress: Progress::new(!runner.options.quiet),
@@ -85,15 +85,15 @@ impl<'a> Trials<'a> {
     }
 
     /// Makes this the result that the later runs have to repeat.
-    pub fn aim_at(&mut self, trial: &Trial) -> Result<(), Error> {
+    pub fn set_goal(&mut self, trial: &Trial) -> Result<(), Error> {
         if !trial.outcome.is_overdue() {
             self.base.deadline = Deadline::like(&trial.outcome);
         }
-        self.wanted = Some(self.symptom_of(trial));
-        self.note(trial)
+        self.goal = Some(self.symptom_of(trial));
+        self.record_if_best(trial)
     }
 
-    fn note(&mut self, trial: &Trial) -> Result<(), Error> {
+    fn record_if_best(&mut self, trial: &Trial) -> Result<(), Error> {
         let holds = trial.holds()?;
         let count = holds.len() + trial.plan.delays.len();
         let replayed = if trial.plan.seed == 0 { &holds[..] } else { &[] };
@@ -108,15 +108,15 @@ impl<'a> Trials<'a> {
         self.baseline.symptom_of(&trial.digest())
     }
 
-    pub fn is_wanted(&self, trial: &Trial) -> bool {
-        self.wanted == Some(self.symptom_of(trial))
+    pub fn matches_goal(&self, trial: &Trial) -> bool {
+        self.goal == Some(self.symptom_of(trial))
     }
 
     /// Returns the trial if it fails like the seed.
     pub fn fails(&mut self, plan: Plan) -> Result<Option<Trial>, Error> {
         let trial = self.run(plan)?;
-        if self.is_wanted(&trial) {
-            self.note(&trial)?;
+        if self.matches_goal(&trial) {
+            self.record_if_best(&trial)?;
             return Ok(Some(trial));
         }
         Ok(None)

@@ -5,20 +5,20 @@
 //! because its caller may not need the response. A deadlock is *proven* only if it is known for what a thread waits, and
 //! that this cannot come. Everything else is only *likely*, and changes no status.
 
-use super::actors::OpenCall;
 use super::members::{Members, Thread};
-use super::waits::{has_worker, is_at_rest, is_blocked, is_wholly_blocked, joined_thread, owner_of_awaited_mutex};
+use super::nodes::OpenCall;
+use super::waits::{has_worker, is_blocked, is_fully_blocked, is_quiescent, joined_thread, owner_of_awaited_mutex};
 use super::world::World;
 use crate::outcome::Elapsed;
 use crate::point::{Event, Point};
-use crate::protocol::{Action, NEVER, SECOND};
+use crate::protocol::{Operation, NEVER, SECOND};
 use crate::scheduler::ThreadId;
 use nix::unistd::Pid;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 /// While the run goes on, a likely deadlock has to be so old before it is reported. A proven one ends the run if no
 /// watchdog or signal has ended it within this time.
-const PATIENCE: u64 = 30 * SECOND;
+const DEADLOCK_TIMEOUT: u64 = 30 * SECOND;
 /// A callback's call is a likely deadlock if its own process has left it waiting for so long.
 const SUSPICIOUS_AGE: u64 = 5 * SECOND;
 /// How often the search runs, and how old a call has to be for any finding.
@@ -60,64 +60,70 @@ pub struct Deadlocks {
 
 impl Deadlocks {
     /// Notes an action, with the arguments of its request.
-    pub fn observe(&mut self, members: &mut Members, id: ThreadId, event: Event, [_, endpoint, _, flag]: [u64; 4]) {
-        let Point { who, action, what, .. } = &event.point;
+    pub fn on_operation(
+        &mut self,
+        members: &mut Members,
+        id: ThreadId,
+        event: Event,
+        [_, endpoint, _, flag]: [u64; 4],
+    ) {
+        let Point { who, operation, what, .. } = &event.point;
         let pid = members.thread(id).pid;
-        match action {
-            Action::Handle => {
+        match operation {
+            Operation::Handle => {
                 let service = self.services.entry(what.clone()).or_default();
                 service.last_handled = event.time;
                 service.unanswered += 1;
             }
-            Action::Respond => {
+            Operation::Respond => {
                 let service = self.services.entry(what.clone()).or_default();
                 service.unanswered = service.unanswered.saturating_sub(1);
             }
-            Action::Receive => {
-                members.process_of(id).actor.endpoints.entry(endpoint).and_modify(|client| client.call = None);
+            Operation::Receive => {
+                members.process_of(id).info.endpoints.entry(endpoint).and_modify(|client| client.call = None);
                 for thread in members.threads.values_mut().filter(|thread| thread.pid == pid) {
-                    thread.endeavor.call.take_if(|call| call.point.what == *what && call.point.who == *who);
+                    thread.activity.call.take_if(|call| call.point.what == *what && call.point.who == *who);
                 }
             }
             _ => {}
         }
-        let endeavor = &mut members.thread(id).endeavor;
-        match action {
-            Action::Call => {
+        let activity = &mut members.thread(id).activity;
+        match operation {
+            Operation::Call => {
                 let call = OpenCall {
-                    callback: endeavor.callback.as_ref().map(|callback| callback.point.clone()),
+                    callback: activity.callback.as_ref().map(|callback| callback.point.clone()),
                     had_server: server_of(members, what).is_some(),
                     is_synchronous: flag == 1,
                     was_awaited: false,
                     point: event.point,
                     time: event.time,
                 };
-                let client = members.process_of(id).actor.endpoints.get_mut(&endpoint);
+                let client = members.process_of(id).info.endpoints.get_mut(&endpoint);
                 if let Some(client) = client.filter(|_| call.callback.is_some() && call.had_server) {
                     client.call.get_or_insert_with(|| call.clone());
                 }
-                members.thread(id).endeavor.call = Some(call);
+                members.thread(id).activity.call = Some(call);
             }
-            Action::Take | Action::Handle | Action::Timer => {
-                endeavor.call = None;
-                endeavor.callback = Some(event);
+            Operation::Take | Operation::Handle | Operation::Timer => {
+                activity.call = None;
+                activity.callback = Some(event);
             }
-            Action::Receive => endeavor.callback = None,
-            Action::Wake => endeavor.call = None,
+            Operation::Receive => activity.callback = None,
+            Operation::Wake => activity.call = None,
             _ => {}
         }
     }
 
     /// Reports the deadlocks of single nodes, each once. Call this while no thread is ready. Returns whether the run has
     /// to end.
-    pub fn watch(&mut self, world: &mut World) -> bool {
+    pub fn check(&mut self, world: &mut World) -> bool {
         if world.now() < self.next_search {
             return false;
         }
         if self.unchanged.0 != world.changes {
             self.unchanged = (world.changes, world.now());
         }
-        let end = self.report(world, SEARCH_PERIOD, PATIENCE).map_or(NEVER, |since| since + PATIENCE);
+        let end = self.report(world, SEARCH_PERIOD, DEADLOCK_TIMEOUT).map_or(NEVER, |since| since + DEADLOCK_TIMEOUT);
         // A long sleep of all threads needs only a few searches.
         self.next_search = end.min(world.now().saturating_add(SEARCH_PERIOD.max(world.now() - self.unchanged.1)));
         end <= world.now()
@@ -132,7 +138,7 @@ impl Deadlocks {
                 Finding::Proven(text) => {
                     let text = format!("deadlock: {text}");
                     if !self.proven.contains_key(&text) {
-                        world.journal.say(&text);
+                        world.run_log.print(&text);
                     }
                     let since = *self.proven.entry(text).or_insert(world.now());
                     oldest = Some(oldest.map_or(since, |oldest: u64| oldest.min(since)));
@@ -140,7 +146,7 @@ impl Deadlocks {
                 Finding::Likely(text) if self.proven.contains_key(&format!("deadlock: {text}")) => {}
                 Finding::Likely(text) => {
                     if self.likely.insert(text.clone()) {
-                        world.journal.say(format_args!("likely deadlock: {text}"));
+                        world.run_log.print(format_args!("likely deadlock: {text}"));
                     }
                 }
             }
@@ -155,18 +161,18 @@ impl Deadlocks {
     fn find(&self, world: &World, proven_age: u64, likely_age: u64) -> Vec<Finding> {
         let age = |time: u64| world.now().saturating_sub(time);
         let of_thread = |(id, thread): (&ThreadId, &Thread)| {
-            let call = thread.endeavor.call.as_ref().filter(|call| age(call.time) >= proven_age);
+            let call = thread.activity.call.as_ref().filter(|call| age(call.time) >= proven_age);
             if let Some((call, stuck)) = call.and_then(|call| Some((call, self.stuck(world, thread.pid, call)?))) {
                 if self.is_proven(world, *id, call, &stuck) {
                     return Some(Finding::Proven(stuck.text));
                 }
-                let is_likely = is_blocked(world, *id) && is_at_rest(world, stuck.taker);
+                let is_likely = is_blocked(world, *id) && is_quiescent(world, stuck.taker);
                 if is_likely && call.had_server && age(call.time) >= likely_age {
                     return Some(Finding::Likely(stuck.text));
                 }
             }
-            let callback = thread.endeavor.callback.as_ref().filter(|callback| age(callback.time) >= likely_age);
-            waits_in_a_circle(world, *id)
+            let callback = thread.activity.callback.as_ref().filter(|callback| age(callback.time) >= likely_age);
+            wait_cycle(world, *id)
                 .map(Finding::Proven)
                 .or_else(|| stuck_callback(world, thread, callback?).map(Finding::Likely))
         };
@@ -174,7 +180,7 @@ impl Deadlocks {
 
         // A callback that awaits a call gives its thread back, but keeps its callback group.
         for pid in world.members.pids() {
-            let clients = world.members.processes[&pid].actor.endpoints.values();
+            let clients = world.members.processes[&pid].info.endpoints.values();
             let mut calls: Vec<&OpenCall> = clients.filter_map(|client| client.call.as_ref()).collect();
             calls.retain(|call| age(call.time) >= likely_age.max(SUSPICIOUS_AGE) || self.is_at_a_standstill);
             calls.sort_by_key(|call| call.time);
@@ -190,14 +196,15 @@ impl Deadlocks {
     /// `None` if the call of a process is under way.
     fn stuck(&self, world: &World, caller: Pid, call: &OpenCall) -> Option<Stuck> {
         let Point { who, what, .. } = &call.point;
-        world.members.processes[&caller].actor.owner_of(Action::Connect, what)?;
+        world.members.processes[&caller].info.owner_of(Operation::Connect, what)?;
         let (server, server_pid) = server_of(&world.members, what)?;
         let service = self.services.get(what).copied().unwrap_or_default();
         let is_request = service.last_handled < call.time;
         if !is_request && service.unanswered > 0 {
             return None;
         }
-        let place = call.callback.as_ref().map_or(String::new(), |callback| format!(" {}", place_of(callback)));
+        let context =
+            call.callback.as_ref().map_or(String::new(), |callback| format!(" {}", describe_callback(callback)));
         let advice = match call.callback {
             Some(_) => {
                 "If it waits in the callback, let the callback return, or use another callback group and a \
@@ -212,7 +219,7 @@ impl Deadlocks {
         } else {
             format!("{server} did not serve it yet, so the request is lost. Wait for the service before the call")
         };
-        let text = format!("{who} has called {what} at {}{place}, but {problem}", Elapsed(call.time));
+        let text = format!("{who} has called {what} at {}{context}, but {problem}", Elapsed(call.time));
         Some(Stuck { taker: if is_request { server_pid } else { caller }, is_request, text })
     }
 
@@ -221,20 +228,20 @@ impl Deadlocks {
             return false;
         }
         let is_lost = stuck.is_request && !call.had_server && call.is_synchronous;
-        let is_old = call.time + PATIENCE <= world.now();
-        is_wholly_blocked(world, stuck.taker) || (is_old && (is_lost || self.callbacks_wait_in_a_circle(world, id)))
+        let is_old = call.time + DEADLOCK_TIMEOUT <= world.now();
+        is_fully_blocked(world, stuck.taker) || (is_old && (is_lost || self.callbacks_wait_in_a_cycle(world, id)))
     }
 
     /// Whether this thread is in a callback that waits for its own process, perhaps through the callbacks of others.
-    fn callbacks_wait_in_a_circle(&self, world: &World, id: ThreadId) -> bool {
+    fn callbacks_wait_in_a_cycle(&self, world: &World, id: ThreadId) -> bool {
         let awaited_process = |id: ThreadId| {
             let thread = &world.members.threads[&id];
-            let call = thread.endeavor.call.as_ref().filter(|call| call.callback.is_some())?;
+            let call = thread.activity.call.as_ref().filter(|call| call.callback.is_some())?;
             let stuck = self.stuck(world, thread.pid, call).filter(|_| awaits_its_response(world, id))?;
             // An executor that is only busy takes the call later.
             let is_busy = |id| {
                 let may_go_on = !is_blocked(world, id) || has_worker(world, stuck.taker);
-                world.members.threads[&id].endeavor.callback.is_some() && may_go_on && !awaits_its_response(world, id)
+                world.members.threads[&id].activity.callback.is_some() && may_go_on && !awaits_its_response(world, id)
             };
             (!world.members.threads_of(stuck.taker).any(is_busy)).then_some(stuck.taker)
         };
@@ -245,16 +252,17 @@ impl Deadlocks {
 }
 
 /// Serves [`request::CLIENTS`](crate::protocol::request::CLIENTS).
-pub fn note_wait(world: &mut World, id: ThreadId, clients: u64) -> bool {
+pub fn serve_clients(world: &mut World, id: ThreadId, clients: u64) -> bool {
     const DATA_OFFSET: u64 = 8;
     let process = world.members.process_of(id);
     let memory = &process.memory;
-    let [count, list] = [clients, clients + 8].map(|field| memory.long(field).unwrap_or(0));
+    let [count, list] = [clients, clients + 8].map(|field| memory.read_u64(field).unwrap_or(0));
     let mut has_others = false;
-    for (address, client) in &mut process.actor.endpoints {
+    for (address, client) in &mut process.info.endpoints {
         if let Some(call) = client.call.as_mut().filter(|call| !call.was_awaited) {
-            let data = memory.long(address + DATA_OFFSET);
-            call.was_awaited = (0..count).map_while(|index| memory.long(list + 8 * index)).any(|it| Some(it) == data);
+            let data = memory.read_u64(address + DATA_OFFSET);
+            call.was_awaited =
+                (0..count).map_while(|index| memory.read_u64(list + 8 * index)).any(|it| Some(it) == data);
             has_others |= !call.was_awaited;
         }
     }
@@ -263,7 +271,7 @@ pub fn note_wait(world: &mut World, id: ThreadId, clients: u64) -> bool {
 
 /// The node that serves a service, with its process.
 fn server_of<'a>(members: &'a Members, service: &str) -> Option<(&'a str, Pid)> {
-    let in_process = |pid| Some((members.processes[&pid].actor.owner_of(Action::Serve, service)?, pid));
+    let in_process = |pid| Some((members.processes[&pid].info.owner_of(Operation::Serve, service)?, pid));
     members.pids().into_iter().find_map(in_process)
 }
 
@@ -273,19 +281,19 @@ fn awaits_its_response(world: &World, id: ThreadId) -> bool {
     // libstdc++ waits for this value while a future is not ready.
     const UNREADY_FUTURE: u32 = 1 << 31;
     let thread = &world.members.threads[&id];
-    let is_on_future = thread.watched.first().is_some_and(|word| word.expected == Some(UNREADY_FUTURE));
+    let is_on_future = thread.futexes.first().is_some_and(|word| word.expected == Some(UNREADY_FUTURE));
     let awaits = |call: &OpenCall| call.is_synchronous || (is_on_future && !has_worker(world, thread.pid));
-    is_blocked(world, id) && thread.endeavor.call.as_ref().is_some_and(awaits)
+    is_blocked(world, id) && thread.activity.call.as_ref().is_some_and(awaits)
 }
 
 /// A thread has not spun since it began a callback, and no thread of its process can run or listens to anything.
 fn stuck_callback(world: &World, thread: &Thread, callback: &Event) -> Option<String> {
-    is_wholly_blocked(world, thread.pid).then(|| {
+    is_fully_blocked(world, thread.pid).then(|| {
         format!(
             "{} waits {}, which began at {}. If it is in the callback, it waits for something that only its own \
              executor could do, such as finishing a future or a Rate",
             callback.point.who,
-            place_of(&callback.point),
+            describe_callback(&callback.point),
             Elapsed(callback.time)
         )
     })
@@ -293,33 +301,33 @@ fn stuck_callback(world: &World, thread: &Thread, callback: &Event) -> Option<St
 
 /// A thread waits for a mutex or joins a thread, and the other thread, in the end, waits for this one. Only the oldest of
 /// them is reported.
-fn waits_in_a_circle(world: &World, id: ThreadId) -> Option<String> {
-    let mut circle = vec![id];
+fn wait_cycle(world: &World, id: ThreadId) -> Option<String> {
+    let mut cycle = vec![id];
     loop {
-        let waiter = *circle.last()?;
+        let waiter = *cycle.last()?;
         let owner = joined_thread(world, waiter).or_else(|| owner_of_awaited_mutex(world, waiter))?;
         if owner == id {
             break;
         }
-        if owner < id || circle.contains(&owner) {
+        if owner < id || cycle.contains(&owner) {
             return None;
         }
-        circle.push(owner);
+        cycle.push(owner);
     }
     let describe = |id: &ThreadId| {
         let thread = &world.members.threads[id];
-        let callback = thread.endeavor.callback.as_ref();
-        let place = callback.map_or(String::new(), |callback| format!(" ({})", place_of(&callback.point)));
-        format!("thread {}{place}", thread.number)
+        let callback = thread.activity.callback.as_ref();
+        let context = callback.map_or(String::new(), |callback| format!(" ({})", describe_callback(&callback.point)));
+        format!("thread {}{context}", thread.number)
     };
     let name = world.members.name_of(world.members.threads[&id].pid);
-    Some(match &circle[..] {
+    Some(match &cycle[..] {
         // Some programs let another thread unlock a mutex.
-        [_] if !is_wholly_blocked(world, world.members.threads[&id].pid) => return None,
+        [_] if !is_fully_blocked(world, world.members.threads[&id].pid) => return None,
         [only] => format!("in {name}, {} waits for a mutex that it holds itself", describe(only)),
         _ => {
-            let threads = Vec::from_iter(circle.iter().map(describe)).join(" and ");
-            match circle.iter().find(|id| joined_thread(world, **id).is_some()) {
+            let threads = Vec::from_iter(cycle.iter().map(describe)).join(" and ");
+            match cycle.iter().find(|id| joined_thread(world, **id).is_some()) {
                 Some(joiner) => format!(
                     "in {name}, {threads} wait for each other: thread {} joins a thread that needs a mutex",
                     world.members.threads[joiner].number
@@ -331,9 +339,9 @@ fn waits_in_a_circle(world: &World, id: ThreadId) -> Option<String> {
 }
 
 /// The supervisor does not see a callback return. It only sees the executor wait again.
-fn place_of(Point { action, what, .. }: &Point) -> String {
-    match action {
-        Action::Timer => format!("in or after the callback of its timer with a period of {what}"),
+fn describe_callback(Point { operation, what, .. }: &Point) -> String {
+    match operation {
+        Operation::Timer => format!("in or after the callback of its timer with a period of {what}"),
         _ => format!("in or after its callback of {what}"),
     }
 }

@@ -1,6 +1,6 @@
 //! Futexes. The supervisor keeps the waiters, and the words stay in the memory of the processes.
 
-use super::members::Watched;
+use super::members::FutexWait;
 use super::world::{value, Served, Step, World};
 use crate::linux::listener::Answer;
 use crate::protocol::{from_clock, NEVER};
@@ -29,7 +29,7 @@ pub fn serve(world: &mut World, id: ThreadId, [address, operation, number, timeo
     let is_private = operation & libc::FUTEX_PRIVATE_FLAG != 0;
     let key = world.members.futex_key(id, address, is_private);
     let clock = if operation & libc::FUTEX_CLOCK_REALTIME != 0 { CLOCK_REALTIME } else { CLOCK_MONOTONIC };
-    let word = || vec![(key, Watched { address, expected: Some(number as u32), is_private })];
+    let word = || vec![(key, FutexWait { address, expected: Some(number as u32), is_private })];
     match operation & libc::FUTEX_CMD_MASK {
         libc::FUTEX_WAIT => wait(world, id, word(), ALL_BITS, deadline(world, id, timeout, None)?),
         libc::FUTEX_WAIT_BITSET => wait(world, id, word(), bits as u32, deadline(world, id, timeout, Some(clock))?),
@@ -43,7 +43,10 @@ pub fn serve(world: &mut World, id: ThreadId, [address, operation, number, timeo
         libc::FUTEX_TRYLOCK_PI => Err(Errno::EAGAIN),
         libc::FUTEX_UNLOCK_PI => unlock(world, id, key, address),
         other => {
-            world.mark(id, format_args!("uses the futex operation {other}, which shoal sim does not model"));
+            world.report_uncontrolled(
+                id,
+                format_args!("uses the futex operation {other}, which shoal sim does not model"),
+            );
             Err(Errno::ENOSYS)
         }
     }
@@ -52,7 +55,7 @@ pub fn serve(world: &mut World, id: ThreadId, [address, operation, number, timeo
 /// Whether this is a wake-up within a process that finds no waiter, as after each `pthread_once`.
 pub fn wakes_nobody(world: &mut World, id: ThreadId, [address, operation, ..]: [u64; 6]) -> bool {
     operation as i32 == libc::FUTEX_WAKE | libc::FUTEX_PRIVATE_FLAG
-        && !world.members.thread(id).was_held
+        && !world.members.thread(id).was_interrupted
         && world.scheduler.waiters(world.members.futex_key(id, address, true), ALL_BITS).is_empty()
 }
 
@@ -64,17 +67,17 @@ pub fn serve_vector(world: &mut World, id: ThreadId, [list, count, _, timeout, c
     }
     let mut words = Vec::new();
     for entry in (0..u64::from(count as u32)).map(|index| list + index * ENTRY_SIZE) {
-        let field = |offset| world.members.memory(id).long(entry + offset).ok_or(Errno::EFAULT);
+        let field = |offset| world.members.memory(id).read_u64(entry + offset).ok_or(Errno::EFAULT);
         let [expected, address, flags] = [field(0)?, field(8)?, field(16)?];
         let is_private = flags as i32 & libc::FUTEX_PRIVATE_FLAG != 0;
         let key = world.members.futex_key(id, address, is_private);
-        words.push((key, Watched { address, expected: Some(expected as u32), is_private }));
+        words.push((key, FutexWait { address, expected: Some(expected as u32), is_private }));
     }
     wait(world, id, words, ALL_BITS, deadline(world, id, timeout, Some(clock as i32))?)
 }
 
 fn read(world: &World, id: ThreadId, address: u64) -> Result<u32, Errno> {
-    world.members.memory(id).word(address).ok_or(Errno::EFAULT)
+    world.members.memory(id).read_u32(address).ok_or(Errno::EFAULT)
 }
 
 fn write(world: &World, id: ThreadId, address: u64, word: u32) -> Result<(), Errno> {
@@ -83,22 +86,22 @@ fn write(world: &World, id: ThreadId, address: u64, word: u32) -> Result<(), Err
 
 /// Answers at a scheduling point.
 fn after_point(world: &mut World, id: ThreadId, answer: Answer) -> Served {
-    Ok(if world.scheduler.interrupt_busy_loop(id, world.now()) { Step::Hold(answer) } else { Step::Go(answer) })
+    Ok(if world.scheduler.interrupt_busy_loop(id, world.now()) { Step::Park(answer) } else { Step::Resume(answer) })
 }
 
-fn wait(world: &mut World, id: ThreadId, words: Vec<(FutexKey, Watched)>, bits: u32, until: u64) -> Served {
-    for (_, Watched { address, expected, .. }) in &words {
+fn wait(world: &mut World, id: ThreadId, words: Vec<(FutexKey, FutexWait)>, bits: u32, until: u64) -> Served {
+    for (_, FutexWait { address, expected, .. }) in &words {
         if expected.is_some() && *expected != Some(read(world, id, *address)?) {
             return after_point(world, id, Answer::Error(Errno::EAGAIN));
         }
     }
     let is_listening = words.iter().any(|(key, _)| matches!(key, FutexKey::Shared { .. }));
     let timeout = (until < HORIZON).then(|| until.saturating_sub(world.now()));
-    world.members.thread(id).endeavor.note_wait(is_listening, timeout);
-    let (keys, watched) = words.into_iter().unzip();
-    world.members.thread(id).watched = watched;
+    world.members.thread(id).activity.on_wait(is_listening, timeout);
+    let (keys, futexes) = words.into_iter().unzip();
+    world.members.thread(id).futexes = futexes;
     world.scheduler.wait(id, Awaited::Futex { keys, bits }, until, world.now());
-    Ok(Step::Hold(Answer::Error(Errno::ETIMEDOUT)))
+    Ok(Step::Park(Answer::Error(Errno::ETIMEDOUT)))
 }
 
 fn wake(world: &mut World, id: ThreadId, key: FutexKey, bits: u32, count: u32) -> Served {
@@ -112,10 +115,10 @@ fn wake(world: &mut World, id: ThreadId, key: FutexKey, bits: u32, count: u32) -
     let answer = Answer::Value(woken as i64);
     // rclpy's signal handler wakes a thread, which crashes if the main thread ends the interpreter first. `recheck` may
     // have woken that thread already.
-    let is_in_handler = world.members.thread(id).was_held;
+    let is_in_handler = world.members.thread(id).was_interrupted;
     if is_in_handler || (woken > 0 && matches!(key, FutexKey::Shared { .. })) {
         world.scheduler.defer_to_woken(id, world.now());
-        return Ok(Step::Hold(answer));
+        return Ok(Step::Park(answer));
     }
     after_point(world, id, answer)
 }
@@ -140,7 +143,7 @@ fn lock(world: &mut World, id: ThreadId, key: FutexKey, address: u64, until: u64
         return value(0);
     }
     write(world, id, address, read(world, id, address)? | HAS_WAITERS)?;
-    wait(world, id, vec![(key, Watched { address, expected: None, is_private: false })], ALL_BITS, until)
+    wait(world, id, vec![(key, FutexWait { address, expected: None, is_private: false })], ALL_BITS, until)
 }
 
 fn unlock(world: &mut World, id: ThreadId, key: FutexKey, address: u64) -> Served {
@@ -148,8 +151,8 @@ fn unlock(world: &mut World, id: ThreadId, key: FutexKey, address: u64) -> Serve
         return Err(Errno::EPERM);
     }
     write(world, id, address, 0)?;
-    if let Some(&(heir, _)) = world.scheduler.waiters(key, ALL_BITS).first() {
-        recheck_thread(world, heir);
+    if let Some(&(next_owner, _)) = world.scheduler.waiters(key, ALL_BITS).first() {
+        recheck_thread(world, next_owner);
     }
     after_point(world, id, Answer::Value(0))
 }
@@ -172,7 +175,7 @@ pub fn recheck(world: &mut World, pid: Pid) {
 fn recheck_thread(world: &mut World, id: ThreadId) {
     let Some(Awaited::Futex { keys, .. }) = world.scheduler.cause(id) else { return };
     let key = keys[0];
-    let Watched { address, expected, .. } = world.members.threads[&id].watched[0];
+    let FutexWait { address, expected, .. } = world.members.threads[&id].futexes[0];
     let is_free = match expected {
         // If a process has changed a shared word and died before its wake-up, that wake-up stays lost, as in the kernel.
         Some(expected) => read(world, id, address).is_ok_and(|word| {

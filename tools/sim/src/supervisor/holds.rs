@@ -5,9 +5,9 @@ use crate::error::Error;
 use crate::options::{Delay, Options};
 use crate::plan::{Plan, Purpose};
 use crate::point::{Event, Hold, Point};
-use crate::protocol::places::{self, EACH_PASS};
-use crate::protocol::{order, Action};
-use crate::scheduler::{Rivals, ThreadId};
+use crate::protocol::preemption::{self, EVERY_HIT};
+use crate::protocol::{directive, Operation};
+use crate::scheduler::{Candidates, ThreadId};
 use crate::strategy::{Limits, Strategy};
 use std::collections::{BTreeSet, HashMap};
 use std::path::Path;
@@ -31,21 +31,21 @@ pub struct Holds<'a> {
 }
 
 impl<'a> Holds<'a> {
-    pub fn new(options: &'a Options, plan: &'a Plan, places: &places::Places) -> Self {
+    pub fn new(options: &'a Options, plan: &'a Plan, preemption: &preemption::PreemptionPoints) -> Self {
         let limits = Limits { stall: options.max_stall, start_delay: options.max_start_delay };
         let strategy = Strategy::draw(plan.seed, limits);
         let mut is_active = strategy.is_some() || !plan.replay.is_empty() || plan.purpose == Purpose::Explain;
         let patterns = options.delays().chain(&plan.delays).map(|delay| &delay.pattern);
         for point in patterns.chain(plan.replay.keys()) {
-            if let Some(place) = point.place() {
-                places.watch(place, point.number.unwrap_or(EACH_PASS));
+            if let Some(location) = point.location() {
+                preemption.watch(location, point.number.unwrap_or(EVERY_HIT));
                 is_active = true;
             }
         }
-        places.is_active.store(is_active, Relaxed);
+        preemption.is_active.store(is_active, Relaxed);
         if let Some(strategy) = &strategy {
-            places.is_drawn_by_place.store(strategy.is_drawn_by_place, Relaxed);
-            places.early_passes.store(strategy.early_passes, Relaxed);
+            preemption.is_drawn_by_location.store(strategy.is_drawn_by_location, Relaxed);
+            preemption.early_hits.store(strategy.early_hits, Relaxed);
         }
         let (lines, counts, applied) = Default::default();
         Self { options, plan, strategy, longest: 0, total: 0, held_until: 0, lines, counts, applied }
@@ -53,59 +53,62 @@ impl<'a> Holds<'a> {
 
     /// Tells the library which passes of a thread are drawn. Call this before the thread runs.
     pub fn prepare(&self, world: &World, id: ThreadId) {
-        let places = &world.page.places;
-        if !places.is_active.load(Relaxed) {
+        let preemption = &world.page.preemption;
+        if !preemption.is_active.load(Relaxed) {
             return;
         }
         let pid = world.members.threads[&id].pid;
-        places.who.store(places::hash_of(world.members.name_of(pid).as_bytes()), Relaxed);
+        preemption.who.store(preemption::hash_of(world.members.name_of(pid).as_bytes()), Relaxed);
         let Some(strategy) = &self.strategy else { return };
-        places.key.store(strategy.key_of(world.members.processes[&pid].number), Relaxed);
-        places.chance.store(strategy.chance(id, &world.scheduler.rivals(world.now(), false)), Relaxed);
-        places.chance_after_io.store(strategy.chance(id, &world.scheduler.rivals(world.now(), true)), Relaxed);
+        preemption.key.store(strategy.key_of(world.members.processes[&pid].number), Relaxed);
+        preemption.chance.store(strategy.chance(id, &world.scheduler.candidates(world.now(), false)), Relaxed);
+        preemption.chance_after_io.store(strategy.chance(id, &world.scheduler.candidates(world.now(), true)), Relaxed);
     }
 
     /// Numbers an action that a thread has reached, and returns whether the thread is held before it.
-    pub fn reach_action(&mut self, world: &mut World, id: ThreadId, event: &mut Event) -> bool {
+    pub fn reach_operation(&mut self, world: &mut World, id: ThreadId, event: &mut Event) -> bool {
         let count = self.counts.entry(event.point.clone()).or_default();
         *count += 1;
         event.point.number = Some(*count);
-        let is_program_start = event.point.action == Action::Start && !event.point.is_of_node();
+        let is_program_start = event.point.operation == Operation::Start && !event.point.is_node();
         let drawn = match &mut self.strategy {
             None => None,
             Some(_) if is_program_start && world.members.thread(id).pid == world.command => None,
             Some(strategy) if is_program_start => {
-                let used = &mut world.members.process_of(id).lineage.start_delay;
+                let used = &mut world.members.process_of(id).inherited.start_delay;
                 let length = strategy.start_delay(*used);
                 *used += length;
                 (length > 0).then_some(Hold::Stall(length))
             }
-            Some(strategy) => strategy.hold_at_action(id, &rivals(world), world.now()),
+            Some(strategy) => strategy.hold_at_operation(id, &candidates(world), world.now()),
         };
         self.decide(world, id, event, drawn)
     }
 
-    /// Serves [`request::PLACE`](crate::protocol::request::PLACE). Returns an event if the thread is held.
-    pub fn reach_place(&mut self, world: &mut World, id: ThreadId, arguments: [u64; 4]) -> Option<Event> {
-        let [place_and_pass, ticket, file, line] = arguments;
-        let (place, pass, ticket) = ((place_and_pass >> 32) as u32, place_and_pass as u32, ticket as u32);
-        let is_drawn = world.page.places.is_drawn(ticket, world.page.has_io.load(Relaxed));
-        let drawn =
-            self.strategy.as_mut().filter(|_| is_drawn).and_then(|it| it.hold(id, &rivals(world), ticket, world.now()));
+    /// Serves [`request::PREEMPTION_POINT`](crate::protocol::request::PREEMPTION_POINT). Returns an event if the thread is held.
+    pub fn reach_preemption_point(&mut self, world: &mut World, id: ThreadId, arguments: [u64; 4]) -> Option<Event> {
+        let [location_and_hit, ticket, file, line] = arguments;
+        let (location, hit, ticket) = ((location_and_hit >> 32) as u32, location_and_hit as u32, ticket as u32);
+        let is_drawn = world.page.preemption.is_drawn(ticket, world.page.has_io.load(Relaxed));
+        let drawn = self
+            .strategy
+            .as_mut()
+            .filter(|_| is_drawn)
+            .and_then(|it| it.hold(id, &candidates(world), ticket, world.now()));
         let what = match file {
-            0 => format!("{place:#x}"),
+            0 => format!("{location:#x}"),
             _ => {
                 let entry = self.lines.entry((world.members.memory(id).string(file)?, line));
                 entry.or_insert_with_key(|(path, line)| name_of_line(path, *line as usize)).clone()
             }
         };
         let who = world.members.name_of(world.members.threads[&id].pid).to_owned();
-        let point = Point { who, action: Action::At, what, number: Some(pass) };
+        let point = Point { who, operation: Operation::At, what, number: Some(hit) };
         let mut event = Event::new(point, world.members.process_of(id).number.0, id.0);
         if !self.decide(world, id, &mut event, drawn) {
             return None;
         }
-        world.journal.record_plan(&event);
+        world.run_log.record_reached(&event);
         Some(event)
     }
 
@@ -119,9 +122,9 @@ impl<'a> Holds<'a> {
         event.hold = drawn.or(replayed.filter(|_| self.plan.replayed_thread.is_none_or(|thread| thread == id.0)));
         let mut total = event.hold;
         for (index, Delay { pattern, hold }) in self.options.delays().chain(&self.plan.delays).enumerate() {
-            let is_named = pattern.includes(point) || is_of_same_process(world, id, pattern, point);
+            let is_named = pattern.includes(point) || names_same_process(world, id, pattern, point);
             // A program and its node often have the same name, but start late only once.
-            if is_named && (self.applied.insert((index, event.process)) || point.action != Action::Start) {
+            if is_named && (self.applied.insert((index, event.process)) || point.operation != Operation::Start) {
                 total = Some(total.map_or(*hold, |total| total.and(*hold)));
             }
         }
@@ -134,10 +137,10 @@ impl<'a> Holds<'a> {
         }
         let kind = match drawn {
             None => "delay",
-            Some(_) if point.action == Action::Start => "late start",
+            Some(_) if point.operation == Operation::Start => "late start",
             Some(_) => "stall",
         };
-        world.journal.record_hold(&world.members, id, event, kind);
+        world.run_log.record_hold(&world.members, id, event, kind);
         true
     }
 
@@ -153,7 +156,7 @@ impl<'a> Holds<'a> {
     }
 
     fn why_missed(&self, pattern: &Point) -> String {
-        if pattern.action == Action::At {
+        if pattern.operation == Operation::At {
             return format!(
                 "no thread of {} has passed that place so often. If a line of Python has moved, correct its number. If it \
                  or the line above has changed, remove the checksum after the @. A line is a place if it calls a function, \
@@ -161,7 +164,7 @@ impl<'a> Holds<'a> {
                 pattern.who
             );
         }
-        let similar = self.counts.iter().filter(|(point, _)| point.action == pattern.action);
+        let similar = self.counts.iter().filter(|(point, _)| point.operation == pattern.operation);
         let similar: BTreeSet<String> = similar.map(|(point, count)| format!("{point} ({count} times)")).collect();
         let similar = Vec::from_iter(similar).join(", ").replace(" (1 times)", "");
         format!("that has not occurred. The run has had: [{similar}]")
@@ -175,24 +178,24 @@ fn name_of_line(path: &str, line: usize) -> String {
     let Some(Ok(text)) = Path::new(path).is_file().then(|| std::fs::read(path)) else { return name };
     let lines = text.split(|byte| *byte == b'\n').take(line).skip(line.saturating_sub(2));
     let code = Vec::from_iter(lines.map(<[u8]>::trim_ascii)).join(&b'\n');
-    format!("{name}@{:04x}", places::mix(0, places::hash_of(&code)) as u16)
+    format!("{name}@{:04x}", preemption::mix(0, preemption::hash_of(&code)) as u16)
 }
 
 /// A place belongs to no single node, so a pattern may name each node of the process, or its program.
-fn is_of_same_process(world: &World, id: ThreadId, pattern: &Point, point: &Point) -> bool {
-    if pattern.action != Action::At {
+fn names_same_process(world: &World, id: ThreadId, pattern: &Point, point: &Point) -> bool {
+    if pattern.operation != Operation::At {
         return false;
     }
     let process = &world.members.processes[&world.members.threads[&id].pid];
-    let mut names = process.actor.nodes.iter().chain([&process.program]);
+    let mut names = process.info.nodes.iter().chain([&process.program]);
     names.any(|name| pattern.includes(&Point { who: name.clone(), ..point.clone() }))
 }
 
-fn rivals(world: &World) -> Rivals {
-    world.scheduler.rivals(world.now(), world.page.has_io.load(Relaxed))
+fn candidates(world: &World) -> Candidates {
+    world.scheduler.candidates(world.now(), world.page.has_io.load(Relaxed))
 }
 
 /// The answer that makes a thread ask for the hold before an event.
-pub fn order_of(event: &Event) -> u64 {
-    order::HOLD | if event.delay > 0 { event.time } else { 0 }
+pub fn directive_for(event: &Event) -> u64 {
+    directive::HOLD | if event.delay > 0 { event.time } else { 0 }
 }

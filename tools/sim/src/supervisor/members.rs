@@ -1,6 +1,6 @@
 //! The threads and processes of a run.
 
-use super::actors::{Actor, Endeavor};
+use super::nodes::{ProcessInfo, ThreadActivity};
 use crate::linux::listener::{Answer, Call, Notification};
 use crate::linux::procfs::{self, ProcessMemory, SharedMapping, Status};
 use crate::protocol::request;
@@ -10,21 +10,21 @@ use std::collections::{BTreeMap, HashMap};
 
 /// Where a thread is, seen from the supervisor.
 #[derive(Clone, Copy, PartialEq, Debug)]
-pub enum Stage {
+pub enum ThreadState {
     /// It sleeps in a call that has not been served yet.
     Arrived,
     /// It sleeps in a call that has been served, and gets this answer in its turn.
-    Held(Answer),
+    Parked(Answer),
     /// A debugger or a signal took it out of its call before this answer came.
     Unanswered(Answer),
     Running,
     /// It runs or sleeps outside of the schedule, until its next call.
-    Loose,
+    Unscheduled,
 }
 
 /// A futex word for which a thread waits.
 #[derive(Clone, Copy)]
-pub struct Watched {
+pub struct FutexWait {
     pub address: u64,
     /// The value at the start of the wait. `None` for a priority-inheriting lock.
     pub expected: Option<u32>,
@@ -35,28 +35,28 @@ pub struct Watched {
 pub struct Thread {
     pub tid: Pid,
     pub pid: Pid,
-    pub stage: Stage,
+    pub state: ThreadState,
     /// The latest call.
     pub notification: Notification,
     /// The wait that a signal has interrupted. If it comes again, the handler had `SA_RESTART`.
     pub interrupted: Option<Call>,
     /// The futexes of the latest call.
-    pub watched: Vec<Watched>,
+    pub futexes: Vec<FutexWait>,
     pub is_stopped: bool,
     /// Whether a signal has taken the thread out of the call before this one.
-    pub was_held: bool,
+    pub was_interrupted: bool,
     /// Counts the threads of its process, from 1.
     pub number: u32,
-    pub endeavor: Endeavor,
+    pub activity: ThreadActivity,
 }
 
 impl Thread {
     pub fn is_in_call(&self) -> bool {
-        matches!(self.stage, Stage::Arrived | Stage::Held(_))
+        matches!(self.state, ThreadState::Arrived | ThreadState::Parked(_))
     }
 
     /// Whether the thread sleeps in a call that must not fail with `EINTR`. glibc aborts if `FUTEX_WAKE` does.
-    fn is_fragile(&self) -> bool {
+    fn must_not_be_interrupted(&self) -> bool {
         let Call { number, arguments } = self.notification.call;
         let is_wait = match number {
             libc::SYS_futex => {
@@ -80,7 +80,7 @@ pub enum Control {
 }
 
 /// What a process passes on to its children.
-pub struct Lineage {
+pub struct Inherited {
     /// Each process has its own random numbers, so that they do not depend on when the others draw theirs.
     pub random: fastrand::Rng,
     for_children: fastrand::Rng,
@@ -90,7 +90,7 @@ pub struct Lineage {
     pub start_delay: u64,
 }
 
-impl Lineage {
+impl Inherited {
     pub fn new(seed: u64, start_delay: u64) -> Self {
         let [random, for_children] = [!seed, seed].map(fastrand::Rng::with_seed);
         Self { random, for_children, salt: seed, start_delay }
@@ -107,8 +107,8 @@ pub struct Process {
     /// The first of its threads.
     pub number: ThreadId,
     pub program: String,
-    pub actor: Actor,
-    pub lineage: Lineage,
+    pub info: ProcessInfo,
+    pub inherited: Inherited,
     pub control: Control,
     pub memory: ProcessMemory,
     /// `None` if the mappings may have changed.
@@ -119,7 +119,7 @@ pub struct Process {
 pub struct Members {
     pub threads: BTreeMap<ThreadId, Thread>,
     pub processes: HashMap<Pid, Process>,
-    /// The parent of each process. An entry stays until [`mourn`](Self::mourn) has seen the death.
+    /// The parent of each process. An entry stays until [`take_relatives_of_dead`](Self::take_relatives_of_dead) has seen the death.
     pub parents: HashMap<Pid, Pid>,
     ids: HashMap<Pid, ThreadId>,
     /// The IDs of all threads so far, in the order of their creation.
@@ -129,20 +129,20 @@ pub struct Members {
 impl Members {
     pub fn add(&mut self, id: ThreadId, pid: Pid, notification: Notification) {
         let tid = notification.tid;
-        let stage = Stage::Arrived;
-        let actor = &mut self.processes.get_mut(&pid).expect("the process has been added").actor;
-        actor.created_threads += u32::from(tid != pid);
+        let state = ThreadState::Arrived;
+        let info = &mut self.processes.get_mut(&pid).expect("the process has been added").info;
+        info.created_threads += u32::from(tid != pid);
         let thread = Thread {
             tid,
             pid,
-            stage,
+            state,
             notification,
             interrupted: None,
-            watched: Vec::new(),
+            futexes: Vec::new(),
             is_stopped: false,
-            was_held: false,
-            number: actor.created_threads + 1,
-            endeavor: Endeavor::default(),
+            was_interrupted: false,
+            number: info.created_threads + 1,
+            activity: ThreadActivity::default(),
         };
         self.threads.insert(id, thread);
         self.ids.insert(tid, id);
@@ -181,13 +181,13 @@ impl Members {
     /// The first node of a process, or else its program.
     pub fn name_of(&self, pid: Pid) -> &str {
         let process = &self.processes[&pid];
-        process.actor.nodes.first().unwrap_or(&process.program)
+        process.info.nodes.first().unwrap_or(&process.program)
     }
 
     /// Whether a process has created a node, or was started by `ros2 launch` or `ros2 run`.
     pub fn is_node(&self, pid: Pid) -> bool {
         let parent = self.parents.get(&pid).and_then(|parent| self.processes.get(parent));
-        !self.processes[&pid].actor.nodes.is_empty() || parent.is_some_and(|parent| parent.program == "ros2")
+        !self.processes[&pid].info.nodes.is_empty() || parent.is_some_and(|parent| parent.program == "ros2")
     }
 
     pub fn threads_of(&self, pid: Pid) -> impl Iterator<Item = ThreadId> + '_ {
@@ -206,18 +206,18 @@ impl Members {
     }
 
     /// Whether a signal would now make a call of this process fail that must not.
-    pub fn would_break(&self, pid: Pid, signal: i32) -> bool {
-        self.threads.values().any(|thread| thread.pid == pid && thread.is_fragile())
+    pub fn would_interrupt_call(&self, pid: Pid, signal: i32) -> bool {
+        self.threads.values().any(|thread| thread.pid == pid && thread.must_not_be_interrupted())
             && Status::of(pid).has_signal("SigCgt", signal)
     }
 
     /// Whether the end of this process would now break a call of its parent.
-    pub fn would_break_parent(&self, pid: Pid) -> bool {
-        self.parents.get(&pid).is_some_and(|parent| self.would_break(*parent, libc::SIGCHLD))
+    pub fn would_interrupt_parent(&self, pid: Pid) -> bool {
+        self.parents.get(&pid).is_some_and(|parent| self.would_interrupt_call(*parent, libc::SIGCHLD))
     }
 
     /// Returns the parents and children of the processes that have died since the last call.
-    pub fn mourn(&mut self) -> Vec<Pid> {
+    pub fn take_relatives_of_dead(&mut self) -> Vec<Pid> {
         let dead: Vec<Pid> = self.parents.keys().copied().filter(|pid| !self.processes.contains_key(pid)).collect();
         let mut relatives: Vec<Pid> = dead.iter().filter_map(|pid| self.parents.remove(pid)).collect();
         for (child, parent) in self.parents.iter_mut().filter(|(_, parent)| dead.contains(parent)) {

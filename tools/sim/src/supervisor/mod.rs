@@ -5,36 +5,36 @@
 //! After anything that makes other threads run, such as a `clone`, a signal or an exit, it waits until they have all come
 //! to rest. So real time never decides anything, except where a run is marked as not repeatable.
 
-mod actions;
-mod actors;
-mod contacts;
-mod course;
+mod config;
 mod deadlocks;
+mod external_io;
 mod futex;
 mod holds;
-mod journal;
-mod lives;
+mod lifecycle;
+mod main_loop;
 mod members;
+mod nodes;
+mod operations;
+mod quiescence;
+mod run_log;
 mod server;
-mod setting;
 mod signals;
 mod stacks;
-mod staging;
 mod streams;
+mod timed_options;
 mod timeline;
 mod timers;
 mod waits;
-mod watch;
 mod world;
 
-pub use setting::Setting;
+pub use config::RunConfig;
 pub use stacks::{Frame, Occasion, Stack};
 
 use crate::deadline::Watchdog;
 use crate::error::{Context, Error};
 use crate::folders::Folders;
 use crate::linux::launch::{create_page, launch, Launched, Library};
-use crate::linux::{family, interrupts, namespace};
+use crate::linux::{children, interrupts, namespace};
 use crate::network::Network;
 use crate::options::Options;
 use crate::outcome::{Outcome, Reason, FAILED, HUNG};
@@ -42,18 +42,18 @@ use crate::plan::Purpose;
 use crate::protocol::{NEVER, START};
 use crate::scheduler::Scheduler;
 use crate::terminal::{self, Progress};
-use course::Course;
-use members::Lineage;
+use main_loop::MainLoop;
+use members::Inherited;
 use nix::sys::resource::{getrlimit, getrusage, setrlimit, Resource, UsageWho};
 use nix::sys::time::TimeValLike;
 use server::Server;
-use staging::Staging;
 use std::ffi::OsString;
 use std::os::unix::fs::MetadataExt;
 use std::process::Command;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant, UNIX_EPOCH};
-use world::{Birth, World};
+use timed_options::TimedOptions;
+use world::{NewChild, World};
 
 /// Settings for the command, unless the user has made them.
 const DEFAULT_VARIABLES: [(&str, &str); 5] = [
@@ -71,27 +71,27 @@ const DEFAULT_VARIABLES: [(&str, &str); 5] = [
 const MAX_START_OFFSET: u64 = 400_000;
 
 /// Runs the command to its end, and leaves none of its processes. This process must have no other children or threads.
-pub fn supervise(setting: Setting) -> Result<Outcome, Error> {
-    let Setting { options, host, plan, folders, network } = setting;
-    family::adopt_orphans().to("adopt orphaned processes")?;
+pub fn supervise(config: RunConfig) -> Result<Outcome, Error> {
+    let RunConfig { options, host, plan, folders, network } = config;
+    children::adopt_orphans().context("adopt orphaned processes")?;
     if matches!(network, Network::Own { .. }) {
-        namespace::enter_network().to("create a network namespace")?;
+        namespace::enter_network().context("create a network namespace")?;
     }
-    let library = Library::create().to("store the preloaded library")?;
+    let library = Library::create().context("store the preloaded library")?;
     // Some programs draw the names of their files from the clock. Seeds that run in parallel must get different names.
     let offset =
         if plan.random_seed == 0 { 0 } else { fastrand::Rng::with_seed(plan.random_seed).u64(..MAX_START_OFFSET) };
-    let (page_file, page) = create_page(START + offset).to("create the virtual clock")?;
+    let (page_file, page) = create_page(START + offset).context("create the virtual clock")?;
     page.allows_debugger.store(options.debug.is_some(), Relaxed);
     page.shows_stacks.store(plan.purpose == Purpose::Explain, Relaxed);
     let real_start = folders.created.and_then(|time| time.duration_since(UNIX_EPOCH).ok()).unwrap_or_default();
     page.real_start.store(real_start.as_nanos() as u64, Relaxed);
     page.memory_device.store(folders.domains().metadata().map_or(0, |folder| folder.dev()), Relaxed);
-    let journal = setting.journal()?;
+    let run_log = config.run_log()?;
 
     let is_shown = matches!(plan.purpose, Purpose::Single | Purpose::Check { is_shown: true });
     let mut command = command(options, folders, &library);
-    let streams = streams::connect(&mut command, page, is_shown, setting.log()?).to("create pipes")?;
+    let streams = streams::connect(&mut command, page, is_shown, config.log()?).context("create pipes")?;
     let Launched { pid, listener, has_random_addresses } = launch(command)?;
     let copiers: Vec<_> = streams.into_iter().map(streams::Stream::forward).collect();
     // The supervisor keeps a file open for each process.
@@ -102,40 +102,40 @@ pub fn supervise(setting: Setting) -> Result<Outcome, Error> {
         page,
         scheduler: Scheduler::new(),
         members: Default::default(),
-        journal,
-        birth: Birth::Program,
+        run_log,
+        new_child: NewChild::Program,
         is_turn_ending: false,
-        strays: Vec::new(),
+        arrivals: Vec::new(),
         restarted: Vec::new(),
         changes: 0,
-        lineage: Lineage::new(plan.random_seed, 0),
+        inherited: Inherited::new(plan.random_seed, 0),
         spin_limit: Duration::from_nanos(options.spin_limit),
         command: pid,
         command_status: None,
         crashes: Default::default(),
         failure: None,
-        progress: Progress::new(!options.quiet && plan.purpose != Purpose::Search && !plan.purpose.is_of_shrinking()),
+        progress: Progress::new(!options.quiet && plan.purpose != Purpose::Search && !plan.purpose.is_shrinking()),
         started: Instant::now(),
     };
     if has_random_addresses && plan.purpose != (Purpose::Check { is_shown: false }) {
-        world.journal.say(
+        world.run_log.print(
             "address randomization cannot be switched off (in Docker, use --security-opt seccomp=unconfined). The order \
              of callbacks repeats all the same, but a program that prints or sorts addresses may not",
         );
     }
-    let mut course = Course {
-        server: Server::new(setting, page_file, &world)?,
+    let mut main_loop = MainLoop {
+        server: Server::new(config, page_file, &world)?,
         world,
-        staging: Staging::new(options, host, folders.domains()),
+        timed_options: TimedOptions::new(options, host, folders.domains()),
         limit: options.duration.filter(|_| !plan.ignores_duration).map_or(NEVER, |duration| START + duration),
         watchdog: Watchdog::new(options, plan.deadline, plan.timeout),
         ending: None,
-        skips_shutdown: plan.purpose.is_of_shrinking(),
+        skips_shutdown: plan.purpose.is_shrinking(),
         has_deadlocked_node: false,
     };
-    course.run();
-    if watch::reap(&mut course.world) {
-        family::kill_descendants(&[]);
+    main_loop.run();
+    if quiescence::reap(&mut main_loop.world) {
+        children::kill_descendants(&[]);
     }
     if !interrupts::is_orphan() {
         for copier in copiers {
@@ -143,7 +143,7 @@ pub fn supervise(setting: Setting) -> Result<Outcome, Error> {
         }
         terminal::erase_progress();
     }
-    conclude(course, setting)
+    conclude(main_loop, config)
 }
 
 fn command(options: &Options, folders: &Folders, library: &Library) -> Command {
@@ -166,12 +166,12 @@ fn command(options: &Options, folders: &Folders, library: &Library) -> Command {
     command
 }
 
-fn conclude(course: Course, setting: Setting) -> Result<Outcome, Error> {
-    let Course { mut world, mut server, staging, ending, has_deadlocked_node, .. } = course;
+fn conclude(main_loop: MainLoop, config: RunConfig) -> Result<Outcome, Error> {
+    let MainLoop { mut world, mut server, timed_options, ending, has_deadlocked_node, .. } = main_loop;
     if let Some(failure) = world.failure.take() {
         return Err(failure);
     }
-    server.actions.stacks.take().map(|stacks| stacks.sheet.close()).transpose()?;
+    server.operations.stacks.take().map(|stacks| stacks.file.close()).transpose()?;
     let unplanned = if interrupts::count() > 0 { Reason::Interrupt } else { Reason::CommandEnded };
     let command_status = world.command_status.unwrap_or(128 + libc::SIGKILL as u8);
     let reason = match ending.map_or(unplanned, |ending| ending.reason) {
@@ -179,46 +179,45 @@ fn conclude(course: Course, setting: Setting) -> Result<Outcome, Error> {
         Reason::CommandEnded if has_deadlocked_node && command_status == 0 => Reason::Deadlock,
         reason => reason,
     };
-    let is_of_search = !matches!(setting.plan.purpose, Purpose::Single | Purpose::Check { .. });
-    let mut mistakes = staging.missed();
-    mistakes.extend(server.actions.missed());
+    let is_search = !matches!(config.plan.purpose, Purpose::Single | Purpose::Check { .. });
+    let mut mistakes = timed_options.missed();
+    mistakes.extend(server.operations.missed());
     for mistake in &mistakes {
-        world.journal.say(mistake);
+        world.run_log.print(mistake);
     }
     let mut status = match (reason, command_status) {
         (Reason::Deadlock | Reason::Timeout(_) | Reason::CpuTimeout(_), _) => HUNG,
         (Reason::Mistake, _) => FAILED,
         (_, 0) if !mistakes.is_empty() => FAILED,
         // For a search, it is no failure to die of the SIGINT that `--duration` sends.
-        (Reason::Duration, status) if is_of_search && status == 128 + libc::SIGINT as u8 && mistakes.is_empty() => 0,
+        (Reason::Duration, status) if is_search && status == 128 + libc::SIGINT as u8 && mistakes.is_empty() => 0,
         (_, status) => status,
     };
     // These lines come last, so that none of them splits a line in which a test framework names a test.
     let crashes = std::mem::take(&mut world.crashes).reports(status != 0);
     for crash in &crashes {
-        world.journal.say(crash);
+        world.run_log.print(crash);
     }
-    if status == 0 && !crashes.is_empty() && setting.options.is_ros2_launch() {
+    if status == 0 && !crashes.is_empty() && config.options.is_ros2_launch() {
         status = 1;
     }
-    if status != 0 && !matches!(reason, Reason::Interrupt | Reason::Duration) && !setting.plan.purpose.is_of_shrinking()
-    {
-        for hint in std::mem::take(&mut world.journal.hints) {
-            world.journal.say(format_args!("if the command fails only here, note that {hint}"));
+    if status != 0 && !matches!(reason, Reason::Interrupt | Reason::Duration) && !config.plan.purpose.is_shrinking() {
+        for hint in std::mem::take(&mut world.run_log.hints) {
+            world.run_log.print(format_args!("if the command fails only here, note that {hint}"));
         }
     }
     Ok(Outcome {
-        seed: setting.plan.seed,
+        seed: config.plan.seed,
         status,
         reason,
         end: world.now(),
-        schedule: world.journal.close()?,
-        uncontrolled: world.journal.uncontrolled,
-        deadlocks: server.actions.deadlocks.reports(),
+        schedule: world.run_log.close()?,
+        uncontrolled: world.run_log.uncontrolled,
+        deadlocks: server.operations.deadlocks.reports(),
         crashes,
-        has_stood_still: server.actions.deadlocks.is_at_a_standstill,
-        has_own_network: matches!(setting.network, Network::Own { .. }),
-        longest_delay: server.actions.holds.longest,
+        has_stood_still: server.operations.deadlocks.is_at_a_standstill,
+        has_own_network: matches!(config.network, Network::Own { .. }),
+        longest_delay: server.operations.holds.longest,
         thread_ids: world.members.history,
         real_seconds: world.started.elapsed().as_secs_f64(),
         command_cpu_seconds: cpu_seconds(UsageWho::RUSAGE_CHILDREN),

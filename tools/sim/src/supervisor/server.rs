@@ -1,13 +1,13 @@
 //! Serves the calls of the thread whose turn it is.
 
-use super::actions::{self, Actions};
-use super::contacts::Contacts;
-use super::members::{Control, Stage};
-use super::setting::Setting;
+use super::config::RunConfig;
+use super::external_io::ExternalIo;
+use super::members::{Control, ThreadState};
+use super::operations::{self, Operations};
 use super::signals::Signals;
 use super::timers::Timers;
-use super::world::{value, Birth, Served, Step, World, PROCEED};
-use super::{deadlocks, futex, lives, watch};
+use super::world::{value, NewChild, Served, Step, World, PROCEED};
+use super::{deadlocks, futex, lifecycle, quiescence};
 use crate::error::Error;
 use crate::linux::listener::{name_of, Answer, Call};
 use crate::protocol::{event, offset_of_clock, request, Timespec, CPUS, RESTARTED, SECOND};
@@ -24,34 +24,34 @@ use std::sync::atomic::Ordering::Relaxed;
 const CALL_TIME: u64 = 1000;
 
 /// A loop of quiet calls has to give way, too.
-const MAX_QUIET_CALLS: u32 = 1000;
+const MAX_INSTANT_CALLS: u32 = 1000;
 /// The run reports a loop that only reads a clock, once it has taken so long.
-const NOTABLE_CHARGE: u64 = SECOND / 2;
+const BUSY_WAIT_THRESHOLD: u64 = SECOND / 2;
 
 pub struct Server<'a> {
     pub signals: Signals,
     pub timers: Timers,
-    pub actions: Actions<'a>,
-    pub contacts: Contacts<'a>,
+    pub operations: Operations<'a>,
+    pub external_io: ExternalIo<'a>,
     page: File,
     process_list: PathBuf,
     /// How many quiet calls have come in a row.
-    quiet_calls: u32,
+    instant_calls: u32,
     /// The programs that have been reported for such a loop.
-    charged: HashSet<String>,
+    busy_waiters: HashSet<String>,
 }
 
 impl<'a> Server<'a> {
-    pub fn new(setting: Setting<'a>, page: File, world: &World) -> Result<Self, Error> {
+    pub fn new(config: RunConfig<'a>, page: File, world: &World) -> Result<Self, Error> {
         Ok(Self {
             signals: Signals::default(),
             timers: Timers::default(),
-            actions: Actions::new(setting, world.page)?,
-            contacts: Contacts::new(setting.network),
+            operations: Operations::new(config, world.page)?,
+            external_io: ExternalIo::new(config.network),
             page,
-            process_list: setting.folders.process_list(),
-            quiet_calls: 0,
-            charged: HashSet::new(),
+            process_list: config.folders.process_list(),
+            instant_calls: 0,
+            busy_waiters: HashSet::new(),
         })
     }
 
@@ -59,24 +59,24 @@ impl<'a> Server<'a> {
     pub fn run_turn(&mut self, world: &mut World, id: ThreadId, wake: Wake) {
         let pid = world.members.thread(id).pid;
         world.is_turn_ending = false;
-        world.journal.begin_turn(&world.members, id, world.now());
-        let mut answer = match (world.members.thread(id).stage, wake) {
-            (Stage::Held(_), Wake::Futex(index)) => Some(Answer::Value(index as i64)),
-            (Stage::Held(answer), _) => Some(answer),
+        world.run_log.begin_turn(&world.members, id, world.now());
+        let mut answer = match (world.members.thread(id).state, wake) {
+            (ThreadState::Parked(_), Wake::Futex(index)) => Some(Answer::Value(index as i64)),
+            (ThreadState::Parked(answer), _) => Some(answer),
             _ => self.serve(world, id),
         };
-        self.quiet_calls = 0;
+        self.instant_calls = 0;
         while let Some(given) = answer {
-            if self.quiet_calls == 0 && !is_traceless(&world.members.thread(id).notification.call) {
-                let is_urgent = world.is_turn_ending || world.birth != Birth::None;
+            if self.instant_calls == 0 && !is_unrecorded(&world.members.thread(id).notification.call) {
+                let is_urgent = world.is_turn_ending || world.new_child != NewChild::None;
                 let fuel = if is_urgent { 1 } else { world.scheduler.fuel(id) };
                 world.page.fuel.store(fuel, Relaxed);
             }
             let fuel = world.page.fuel.load(Relaxed);
-            self.actions.prepare(world, id);
+            self.operations.prepare(world, id);
             world.restarted.clear();
             world.answer(id, given);
-            if !watch::await_call(world, id) {
+            if !quiescence::await_call(world, id) {
                 futex::recheck(world, pid);
                 break;
             }
@@ -91,28 +91,28 @@ impl<'a> Server<'a> {
             }
             answer = self.serve(world, id);
         }
-        world.journal.end_turn(world.now());
+        world.run_log.end_turn(world.now());
     }
 
     /// Serves the call at which a thread has arrived. Returns the answer if the thread goes on at once.
     fn serve(&mut self, world: &mut World, id: ThreadId) -> Option<Answer> {
         let call = world.members.thread(id).notification.call;
-        if lives::release_if_unprepared(world, id, &call) {
+        if lifecycle::release_if_not_preloaded(world, id, &call) {
             return None;
         }
-        if is_traceless(&call) {
-            return Some(Answer::Value(self.serve_traceless(world, id, &call)));
+        if is_unrecorded(&call) {
+            return Some(Answer::Value(self.serve_unrecorded(world, id, &call)));
         }
-        if self.quiet_calls < MAX_QUIET_CALLS && is_quiet(world, id, &call) {
-            self.quiet_calls += 1;
+        if self.instant_calls < MAX_INSTANT_CALLS && is_instant(world, id, &call) {
+            self.instant_calls += 1;
             if call.number == libc::SYS_futex {
                 return Some(Answer::Value(0));
             }
         } else {
-            self.quiet_calls = 0;
+            self.instant_calls = 0;
             let now = world.page.now.fetch_add(CALL_TIME, Relaxed);
-            world.journal.record_call(&world.members, id, now, &call);
-            if call.request() != Some(request::POINT) {
+            world.run_log.record_call(&world.members, id, now, &call);
+            if call.request() != Some(request::OUT_OF_FUEL) {
                 world.scheduler.load(id).count_call();
             }
         }
@@ -120,45 +120,52 @@ impl<'a> Server<'a> {
             Some(request) => self.serve_request(world, id, request, &call),
             None => self.serve_call(world, id, &call),
         };
-        let held = match served.unwrap_or_else(|error| Step::Go(Answer::Error(error))) {
+        let held = match served.unwrap_or_else(|error| Step::Resume(Answer::Error(error))) {
             // The answer to a call that the kernel makes cannot wait: the supervisor has prepared for its effects.
-            Step::Go(Answer::Proceed) => return Some(Answer::Proceed),
-            Step::Go(answer) if self.quiet_calls > 0 || call.request() == Some(request::ACTION) => return Some(answer),
-            Step::Go(answer) if !world.scheduler.interrupt_busy_loop(id, world.now()) => return Some(answer),
-            Step::Go(answer) | Step::Hold(answer) => answer,
-            Step::Leave => return None,
+            Step::Resume(Answer::Proceed) => return Some(Answer::Proceed),
+            Step::Resume(answer) if self.instant_calls > 0 || call.request() == Some(request::OPERATION) => {
+                return Some(answer)
+            }
+            Step::Resume(answer) if !world.scheduler.interrupt_busy_loop(id, world.now()) => return Some(answer),
+            Step::Resume(answer) | Step::Park(answer) => answer,
+            Step::NoAnswer => return None,
         };
-        world.members.thread(id).stage = Stage::Held(held);
+        world.members.thread(id).state = ThreadState::Parked(held);
         None
     }
 
-    fn serve_traceless(&mut self, world: &mut World, id: ThreadId, call: &Call) -> i64 {
+    fn serve_unrecorded(&mut self, world: &mut World, id: ThreadId, call: &Call) -> i64 {
         let [_, a, b, c, d, _] = call.arguments;
-        match (call.request(), &mut self.actions.stacks) {
-            (Some(request::PLACE), _) => return self.actions.serve_place(world, id, [a, b, c, d]),
-            (Some(request::CLIENTS), _) => return deadlocks::note_wait(world, id, a).into(),
-            (Some(request::STACK), Some(stacks)) => stacks.note(world, id, [a, b, c, d]),
+        match (call.request(), &mut self.operations.stacks) {
+            (Some(request::PREEMPTION_POINT), _) => {
+                return self.operations.serve_preemption_point(world, id, [a, b, c, d])
+            }
+            (Some(request::CLIENTS), _) => return deadlocks::serve_clients(world, id, a).into(),
+            (Some(request::STACK), Some(stacks)) => stacks.record(world, id, [a, b, c, d]),
             (Some(request::FILE_TIME), _) => {
-                world.hint(id, "has asked for the times of a new file. File times are real, and the clock is virtual");
+                world.add_hint(
+                    id,
+                    "has asked for the times of a new file. File times are real, and the clock is virtual",
+                );
             }
             (Some(request::CRASH), _) => world.crashes.add_signal(Pid::from_raw(a as i32), b as i32),
             (Some(request::CPU_CLOCK), _) => {
-                world.hint(id, "has read a CPU clock, which follows the virtual time. Waiting counts as CPU time");
+                world.add_hint(id, "has read a CPU clock, which follows the virtual time. Waiting counts as CPU time");
             }
             _ => {}
         }
         0
     }
 
-    fn report_charge(&mut self, world: &mut World, id: ThreadId) {
+    fn report_busy_wait(&mut self, world: &mut World, id: ThreadId) {
         let load = world.scheduler.load(id);
-        if load.charged < NOTABLE_CHARGE {
+        if load.charged < BUSY_WAIT_THRESHOLD {
             return;
         }
         let readings = load.work;
         let name = world.members.name_of(world.members.threads[&id].pid);
-        if self.charged.insert(name.to_owned()) {
-            world.journal.say(format_args!(
+        if self.busy_waiters.insert(name.to_owned()) {
+            world.run_log.print(format_args!(
                 "{name} has read a clock {readings} times without sleeping. That looks like a busy wait, so each further \
                  reading takes more virtual time. If it computes against a deadline, let it read the clock less often"
             ));
@@ -168,27 +175,29 @@ impl<'a> Server<'a> {
     fn serve_request(&mut self, world: &mut World, id: ThreadId, request: i32, call: &Call) -> Served {
         let [_, a, b, c, d, _] = call.arguments;
         match request {
-            request::HELLO => return lives::serve_hello(world, id, &self.page),
+            request::HELLO => return lifecycle::serve_hello(world, id, &self.page),
             request::IDLE => return idle(world, id, call),
-            request::POINT if world.is_turn_ending => {
+            request::OUT_OF_FUEL if world.is_turn_ending => {
                 world.scheduler.make_ready(id, world.now(), Wake::Turn);
-                return Ok(Step::Hold(Answer::Value(0)));
+                return Ok(Step::Park(Answer::Value(0)));
             }
-            request::POINT if world.scheduler.interrupt_busy_loop(id, world.now()) => {
-                self.report_charge(world, id);
-                return Ok(Step::Hold(Answer::Value(0)));
+            request::OUT_OF_FUEL if world.scheduler.interrupt_busy_loop(id, world.now()) => {
+                self.report_busy_wait(world, id);
+                return Ok(Step::Park(Answer::Value(0)));
             }
-            request::POINT => {}
+            request::OUT_OF_FUEL => {}
             request::HOLD => return hold(world, id, a),
             request::EXEC => world.members.process_of(id).control = Control::Loading,
             request::EXEC_FAILED => world.members.process_of(id).control = Control::Full,
-            request::ACTION => return self.actions.serve(world, id, [a, b, c, d]),
-            request::ENDPOINT => drop(actions::note_endpoint(world, id, [a, b, c])),
-            request::CONGESTED => world.connect(id, "has filled a TCP connection, whose capacity the kernel decides"),
-            request::REAL_CLOCK => world.connect(id, "reads the real clock, without the C library"),
-            request::OUTSIDE => self.contacts.check_descriptor(world, id, a as i32),
-            request::ADDRESS => self.contacts.prepare(world, id, [a, b, c]),
-            request::SOCKET => self.contacts.check_socket(world, id, [a, b, c, d]),
+            request::OPERATION => return self.operations.serve(world, id, [a, b, c, d]),
+            request::ENDPOINT => drop(operations::record_endpoint(world, id, [a, b, c])),
+            request::CONGESTED => {
+                world.report_external_io(id, "has filled a TCP connection, whose capacity the kernel decides")
+            }
+            request::REAL_CLOCK => world.report_external_io(id, "reads the real clock, without the C library"),
+            request::OUTSIDE => self.external_io.check_descriptor(world, id, a as i32),
+            request::ADDRESS => self.external_io.prepare(world, id, [a, b, c]),
+            request::SOCKET => self.external_io.check_socket(world, id, [a, b, c, d]),
             request::PROCESSES => return self.list_processes(world, id),
             _ => return PROCEED,
         }
@@ -209,11 +218,11 @@ impl<'a> Server<'a> {
             }
             libc::SYS_sched_yield => {
                 world.scheduler.pause_busy_loop(id, world.now());
-                Ok(Step::Hold(Answer::Value(0)))
+                Ok(Step::Park(Answer::Value(0)))
             }
             libc::SYS_getrandom => {
                 let mut bytes = vec![0; b.min(1 << 25) as usize];
-                world.members.process_of(id).lineage.random.fill(&mut bytes);
+                world.members.process_of(id).inherited.random.fill(&mut bytes);
                 world.members.memory(id).write(a, &bytes).map_or(Err(Errno::EFAULT), |()| value(bytes.len() as i64))
             }
             libc::SYS_sched_getaffinity if (b as u32) < 8 => Err(Errno::EINVAL),
@@ -222,7 +231,7 @@ impl<'a> Server<'a> {
             }
             // Only the scheduler of the run decides who runs.
             libc::SYS_sched_setaffinity | libc::SYS_sched_setscheduler | libc::SYS_sched_setparam => {
-                world.hint(id, "has set a priority or an affinity, which has no effect in a run");
+                world.add_hint(id, "has set a priority or an affinity, which has no effect in a run");
                 value(0)
             }
             libc::SYS_mmap | libc::SYS_shmat => {
@@ -231,20 +240,21 @@ impl<'a> Server<'a> {
             }
             // This is the first call of each thread, of a forked process, and of a program.
             libc::SYS_set_robust_list => PROCEED,
-            libc::SYS_clone => lives::serve_clone(world, id, a as i32),
+            libc::SYS_clone => lifecycle::serve_clone(world, id, a as i32),
             #[cfg(target_arch = "x86_64")]
-            libc::SYS_fork => lives::serve_clone(world, id, 0),
+            libc::SYS_fork => lifecycle::serve_clone(world, id, 0),
             #[cfg(target_arch = "x86_64")]
-            libc::SYS_vfork => lives::serve_clone(world, id, libc::CLONE_VFORK),
-            libc::SYS_unshare => lives::refuse_namespace(world, id),
-            libc::SYS_exit => lives::serve_exit(world, id, false),
-            libc::SYS_exit_group => lives::serve_exit(world, id, true),
+            libc::SYS_vfork => lifecycle::serve_clone(world, id, libc::CLONE_VFORK),
+            libc::SYS_unshare => lifecycle::refuse_namespace(world, id),
+            libc::SYS_exit => lifecycle::serve_exit(world, id, false),
+            libc::SYS_exit_group => lifecycle::serve_exit(world, id, true),
             libc::SYS_kill => self.signals.serve_kill(world, id, a as i32, b as i32),
             libc::SYS_tgkill => self.signals.serve_thread_kill(world, id, [a, b, c].map(|argument| argument as i32)),
             // Programs fall back to `epoll`, as on an older kernel.
             libc::SYS_io_uring_setup => Err(Errno::ENOSYS),
             number => self.timers.serve(world, id, call).unwrap_or_else(|| {
-                world.mark(id, format_args!("calls {}, which shoal sim does not model", name_of(number)));
+                world
+                    .report_uncontrolled(id, format_args!("calls {}, which shoal sim does not model", name_of(number)));
                 PROCEED
             }),
         }
@@ -257,21 +267,21 @@ impl<'a> Server<'a> {
             std::fs::create_dir(&self.process_list).and_then(|()| world.members.pids().into_iter().try_for_each(link));
         let list = filled.and_then(|()| File::open(&self.process_list)).map_err(|_| Errno::EIO)?;
         let notification = world.members.thread(id).notification;
-        value(world.listener.give(notification.id, list.as_fd(), true)?)
+        value(world.listener.add_descriptor(notification.id, list.as_fd(), true)?)
     }
 }
 
 /// Whether nothing in the run may depend on a call. The replay of a seed makes other such calls than the seed.
-fn is_traceless(call: &Call) -> bool {
-    use request::{CLIENTS, CPU_CLOCK, CRASH, FILE_TIME, PLACE, STACK};
-    matches!(call.request(), Some(PLACE | STACK | CLIENTS | FILE_TIME | CRASH | CPU_CLOCK))
+fn is_unrecorded(call: &Call) -> bool {
+    use request::{CLIENTS, CPU_CLOCK, CRASH, FILE_TIME, PREEMPTION_POINT, STACK};
+    matches!(call.request(), Some(PREEMPTION_POINT | STACK | CLIENTS | FILE_TIME | CRASH | CPU_CLOCK))
 }
 
 /// Whether a call leaves the schedule as it is: it takes no time, and is no scheduling point. How many of these a
 /// program makes depends on its locale, its `PATH` and its user.
-fn is_quiet(world: &mut World, id: ThreadId, call: &Call) -> bool {
+fn is_instant(world: &mut World, id: ThreadId, call: &Call) -> bool {
     match call.request() {
-        Some(request) => !matches!(request, request::HELLO | request::IDLE | request::POINT),
+        Some(request) => !matches!(request, request::HELLO | request::IDLE | request::OUT_OF_FUEL),
         None if call.number == libc::SYS_futex => futex::wakes_nobody(world, id, call.arguments),
         None => matches!(call.number, libc::SYS_mmap | libc::SYS_getrandom | libc::SYS_sched_getaffinity),
     }
@@ -283,7 +293,7 @@ fn hold(world: &mut World, id: ThreadId, until: u64) -> Served {
     } else {
         world.scheduler.make_ready(id, until, Wake::Turn);
     }
-    Ok(Step::Hold(Answer::Value(0)))
+    Ok(Step::Park(Answer::Value(0)))
 }
 
 fn idle(world: &mut World, id: ThreadId, call: &Call) -> Served {
@@ -298,12 +308,12 @@ fn idle(world: &mut World, id: ThreadId, call: &Call) -> Served {
     // The thread has seen all that has happened so far, so only the others have to try again.
     world.report_io();
     world.scheduler.wait(id, cause, call.arguments[1], world.now());
-    Ok(Step::Hold(Answer::Value(0)))
+    Ok(Step::Park(Answer::Value(0)))
 }
 
 /// A sleep that has bypassed the preloaded library.
 fn sleep(world: &mut World, id: ThreadId, time: u64, clock: Option<i32>) -> Served {
     let until = futex::deadline(world, id, time, clock)?;
     world.scheduler.wait(id, Awaited::Time, until, world.now());
-    Ok(Step::Hold(Answer::Value(0)))
+    Ok(Step::Park(Answer::Value(0)))
 }

@@ -1,9 +1,9 @@
 //! Signals between the processes of a run. They are queued, and sent while no thread runs.
 
 use super::futex;
-use super::watch::{self, Restarts};
+use super::quiescence::{self, Restarts};
 use super::world::{value, Served, World, PROCEED};
-use crate::linux::family;
+use crate::linux::children;
 use crate::linux::procfs::{self, Activity, Status};
 use crate::scheduler::ThreadId;
 use nix::errno::Errno;
@@ -55,8 +55,8 @@ impl Signals {
         let can_send = |index: &usize| {
             let Signal { pid, number, .. } = self.queue[*index];
             let is_first = self.queue[..*index].iter().all(|earlier| earlier.pid != pid);
-            (number == libc::SIGKILL || (is_first && !members.would_break(pid, number)))
-                && !members.would_break_parent(pid)
+            (number == libc::SIGKILL || (is_first && !members.would_interrupt_call(pid, number)))
+                && !members.would_interrupt_parent(pid)
         };
         let Some(index) = (0..self.queue.len()).find(can_send) else { return false };
         let Signal { pid, tid, number, timer_value, sender } = self.queue.remove(index);
@@ -65,10 +65,14 @@ impl Signals {
         }
         prepare_for_handlers(world);
         match timer_value {
-            Some(value) => family::send_timer_signal(pid, number, value),
-            None => family::send_signal(pid, tid, number, sender.unwrap_or(Pid::this())),
+            Some(value) => children::send_timer_signal(pid, number, value),
+            None => children::send_signal(pid, tid, number, sender.unwrap_or(Pid::this())),
         }
-        watch::settle(world, pid, if number == libc::SIGCONT { Restarts::Harmless } else { Restarts::ByHandlers });
+        quiescence::await_process(
+            world,
+            pid,
+            if number == libc::SIGCONT { Restarts::Harmless } else { Restarts::ByHandlers },
+        );
         futex::recheck(world, pid);
         true
     }
@@ -139,7 +143,7 @@ pub fn prepare_for_handlers(world: &mut World) {
 /// Answers a signal to something that is not a running process of the run.
 fn outside(world: &mut World, id: ThreadId, target: i32) -> Served {
     if target > 0 && procfs::activity(Pid::from_raw(target), true) != Activity::Dead {
-        world.mark(id, "has tried to signal a process outside the run, which was refused");
+        world.report_uncontrolled(id, "has tried to signal a process outside the run, which was refused");
         return Err(Errno::EPERM);
     }
     // A child that has not been reaped yet still exists.

@@ -2,12 +2,12 @@
 //! held, and what the other threads ran meanwhile.
 
 use super::world::World;
-use crate::folders::Sheet;
-use crate::linux::family;
+use crate::folders::LogFile;
+use crate::linux::children;
 use crate::linux::listener::{Answer, Notification};
 use crate::linux::procfs::{self, ProcessMemory};
 use crate::point::Event;
-use crate::protocol::{order, request, STACK_SIGNAL};
+use crate::protocol::{directive, request, STACK_SIGNAL};
 use crate::scheduler::ThreadId;
 use nix::unistd::Pid;
 use serde::{Deserialize, Serialize};
@@ -16,9 +16,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
 /// So many passes of other threads are noted during one hold.
-const MAX_PASSES: u32 = 5000;
+const MAX_HITS: u32 = 5000;
 /// A thread that blocks the signal, or cannot get the lock of its interpreter, shows no stack.
-const PATIENCE: Duration = Duration::from_millis(500);
+const STACK_TIMEOUT: Duration = Duration::from_millis(500);
 const MAX_TEXT_LENGTH: u64 = 1 << 16;
 
 #[derive(Clone, PartialEq, Eq, Hash, Serialize, Deserialize)]
@@ -58,10 +58,10 @@ pub struct Stack {
 }
 
 pub struct Stacks {
-    pub sheet: Sheet,
+    pub file: LogFile,
     /// The threads that are held now.
     held: Vec<ThreadId>,
-    passes: u32,
+    hits: u32,
     /// Why the next thread shows its stack.
     occasion: Occasion,
     /// The contents of `/proc/PID/maps`, as they were first needed since the latest hold.
@@ -69,8 +69,8 @@ pub struct Stacks {
 }
 
 impl Stacks {
-    pub fn new(sheet: Sheet) -> Self {
-        Self { sheet, held: Vec::new(), passes: 0, occasion: Occasion::Meanwhile, maps: HashMap::new() }
+    pub fn new(file: LogFile) -> Self {
+        Self { file, held: Vec::new(), hits: 0, occasion: Occasion::Meanwhile, maps: HashMap::new() }
     }
 
     /// Lets a thread report each place while another one is held. Call this before the thread runs.
@@ -80,38 +80,38 @@ impl Stacks {
             self.held.retain(|held| *held != id);
         }
         self.held.retain(|held| world.members.threads.contains_key(held));
-        let is_watched = self.passes < MAX_PASSES && !self.held.is_empty() && !world.scheduler.is_background(id);
-        world.page.places.are_all_watched.store(is_watched, Relaxed);
+        let is_watched = self.hits < MAX_HITS && !self.held.is_empty() && !world.scheduler.is_background(id);
+        world.page.preemption.are_all_watched.store(is_watched, Relaxed);
     }
 
     /// The order for a thread that has reached a place or an action, and may be held before an event.
-    pub fn order(&mut self, world: &World, id: ThreadId, held_before: Option<&Event>) -> u64 {
+    pub fn directive(&mut self, world: &World, id: ThreadId, held_before: Option<&Event>) -> u64 {
         self.occasion = held_before.cloned().map_or(Occasion::Meanwhile, Occasion::Held);
         if held_before.is_some() {
             self.held.push(id);
-            self.passes = 0;
+            self.hits = 0;
             self.maps.clear();
-        } else if world.page.places.are_all_watched.load(Relaxed) {
-            self.passes += 1;
+        } else if world.page.preemption.are_all_watched.load(Relaxed) {
+            self.hits += 1;
         } else {
             return 0;
         }
-        order::SHOW_STACK
+        directive::SHOW_STACK
     }
 
     /// Notes where each thread waits. The threads run outside of the schedule for that, so the run cannot go on.
-    pub fn note_hang(&mut self, world: &World) {
+    pub fn record_hang(&mut self, world: &World) {
         self.maps.clear();
         let threads = world.members.threads.iter().filter(|(id, _)| !world.scheduler.is_background(**id));
         for (id, thread) in threads {
-            family::send_signal(thread.pid, Some(thread.tid), STACK_SIGNAL, Pid::this());
+            children::send_signal(thread.pid, Some(thread.tid), STACK_SIGNAL, Pid::this());
             let Some(notification) = run_until(world, thread.tid, request::STACK) else {
                 self.write(world, *id, Occasion::Hang, Vec::new());
                 continue;
             };
             self.occasion = Occasion::Hang;
             let [_, a, b, c, d, _] = notification.call.arguments;
-            self.note(world, *id, [a, b, c, d]);
+            self.record(world, *id, [a, b, c, d]);
             world.listener.answer(notification.id, Answer::Proceed);
             // The thread has yet to give back the lock of its interpreter, which the next thread needs.
             run_until(world, thread.tid, request::HOLD);
@@ -119,13 +119,13 @@ impl Stacks {
     }
 
     /// Serves [`request::STACK`].
-    pub fn note(&mut self, world: &World, id: ThreadId, [text, length, addresses, count]: [u64; 4]) {
+    pub fn record(&mut self, world: &World, id: ThreadId, [text, length, addresses, count]: [u64; 4]) {
         let thread = &world.members.threads[&id];
         let process = &world.members.processes[&thread.pid];
         let mut bytes = vec![0; length.min(MAX_TEXT_LENGTH) as usize];
         process.memory.read_into(text, &mut bytes);
         let mut frames: Vec<Frame> = String::from_utf8_lossy(&bytes).lines().filter_map(python_frame).collect();
-        let returns = (0..count).map_while(|index| process.memory.long(addresses + 8 * index));
+        let returns = (0..count).map_while(|index| process.memory.read_u64(addresses + 8 * index));
         let maps = self.maps.entry(thread.pid).or_insert_with(|| procfs::maps(thread.tid));
         frames.extend(returns.filter_map(|address| compiled_frame(maps, &process.memory, address.checked_sub(1)?)));
         let occasion = std::mem::replace(&mut self.occasion, Occasion::Meanwhile);
@@ -134,7 +134,7 @@ impl Stacks {
 
     fn write(&mut self, world: &World, id: ThreadId, occasion: Occasion, frames: Vec<Frame>) {
         let thread = &world.members.threads[&id];
-        self.sheet.line(serde_json::json!(Stack {
+        self.file.line(serde_json::json!(Stack {
             occasion,
             process: world.members.processes[&thread.pid].number.0,
             thread: thread.number,
@@ -146,7 +146,7 @@ impl Stacks {
 
 /// Lets the calls of one thread pass until it sends a request, which this does not answer. `None` if it sends none in time.
 fn run_until(world: &World, tid: Pid, request: i32) -> Option<Notification> {
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + STACK_TIMEOUT;
     loop {
         let left = end.checked_duration_since(Instant::now())?;
         let Some(notification) = world.listener.receive(left).filter(|notification| notification.tid == tid) else {

@@ -41,18 +41,18 @@ pub fn connect(command: &mut Command, page: &Page, is_shown: bool, log: Option<F
         command.stderr(writer);
     }
     command.stdout(writer);
-    list_outer_files(page)?;
+    list_inherited_files(page)?;
     Ok(streams)
 }
 
-fn list_outer_files(page: &Page) -> io::Result<()> {
+fn list_inherited_files(page: &Page) -> io::Result<()> {
     let files = std::fs::read_dir("/proc/self/fd")?.filter_map(|entry| entry.ok()?.path().metadata().ok());
     let is_channel = |file: &Metadata| file.file_type().is_fifo() || file.file_type().is_socket();
     let mut files: Vec<_> = files.filter(is_channel).map(|file| (file.dev(), file.ino())).collect();
     // The newest come first, which are the pipes of this module.
     files.sort_unstable_by_key(|(_, inode)| std::cmp::Reverse(*inode));
     files.dedup();
-    for (entry, (device, inode)) in page.outer.iter().zip(files) {
+    for (entry, (device, inode)) in page.inherited.iter().zip(files) {
         entry.major.store(major(device) as u32, Relaxed);
         entry.minor.store(minor(device) as u32, Relaxed);
         entry.inode.store(inode, Relaxed);
@@ -75,7 +75,7 @@ impl Stream {
                 return Ok(());
             }
             if let Some(screen) = &mut self.screen {
-                terminal::show(screen, &buffer[..count])?;
+                terminal::print_output(screen, &buffer[..count])?;
             }
             if let Some(log) = &mut self.log {
                 log.write_all(&buffer[..count])?;

@@ -4,9 +4,9 @@
 //! response to where it is taken.
 
 use super::members::Members;
-use crate::folders::Sheet;
+use crate::folders::LogFile;
 use crate::point::{Event, Point};
-use crate::protocol::{Action, START};
+use crate::protocol::{Operation, START};
 use crate::scheduler::ThreadId;
 use serde_json::{json, Value};
 use std::collections::{BTreeMap, HashMap, VecDeque};
@@ -16,20 +16,20 @@ const MAX_REMEMBERED: usize = 1000;
 
 /// A time on the track of a thread.
 #[derive(Clone, Copy)]
-struct Place {
+struct Position {
     process: u32,
     thread: u32,
     time: u64,
 }
 
 pub struct Timeline {
-    sheet: Sheet,
-    turn: Option<Place>,
+    file: LogFile,
+    turn: Option<Position>,
     /// The latest name of each process, and of each thread with its process.
     processes: BTreeMap<u32, String>,
     threads: BTreeMap<(u32, u32), u32>,
     /// What has been sent lately, by the action and the name.
-    sent: HashMap<(Action, String), VecDeque<Place>>,
+    sent: HashMap<(Operation, String), VecDeque<Position>>,
     arrows: u64,
 }
 
@@ -38,30 +38,30 @@ fn microseconds(nanoseconds: u64) -> f64 {
 }
 
 impl Timeline {
-    pub fn new(mut sheet: Sheet) -> Self {
-        sheet.line("[");
+    pub fn new(mut file: LogFile) -> Self {
+        file.line("[");
         let (processes, threads) = Default::default();
-        Self { sheet, turn: None, processes, threads, sent: HashMap::new(), arrows: 0 }
+        Self { file, turn: None, processes, threads, sent: HashMap::new(), arrows: 0 }
     }
 
-    fn write(&mut self, Place { process, thread, time }: Place, mut entry: Value) {
+    fn write(&mut self, Position { process, thread, time }: Position, mut entry: Value) {
         // Perfetto keeps the number 0 for the kernel, and takes a thread with the number of its process for the main one.
         entry["pid"] = json!(process + 1);
         entry["tid"] = json!(thread + 1);
         entry["ts"] = json!(microseconds(time.saturating_sub(START)));
-        self.sheet.line(format_args!("{entry},"));
+        self.file.line(format_args!("{entry},"));
     }
 
-    fn place(&mut self, members: &Members, id: ThreadId, time: u64) -> Place {
+    fn position(&mut self, members: &Members, id: ThreadId, time: u64) -> Position {
         let thread = &members.threads[&id];
         let process = members.processes[&thread.pid].number.0;
         self.processes.insert(process, members.name_of(thread.pid).into());
         self.threads.insert((process, id.0), thread.number);
-        Place { process, thread: id.0, time }
+        Position { process, thread: id.0, time }
     }
 
     pub fn begin_turn(&mut self, members: &Members, id: ThreadId, now: u64) {
-        self.turn = Some(self.place(members, id, now));
+        self.turn = Some(self.position(members, id, now));
     }
 
     pub fn end_turn(&mut self, now: u64) {
@@ -72,54 +72,54 @@ impl Timeline {
 
     pub fn add_delay(&mut self, members: &Members, id: ThreadId, start: u64, length: u64, kind: &str) {
         // A stall may begin before its thread's last call has ended, so delays have their own tracks.
-        let place = self.place(members, id, start);
+        let position = self.position(members, id, start);
         let name = format!("injected {kind} of thread {}", members.threads[&id].number);
         for (phase, time) in [("b", start), ("e", start + length)] {
             let entry = json!({"ph": phase, "cat": "delay", "name": name, "id2": {"local": id.0}});
-            self.write(Place { time, ..place }, entry);
+            self.write(Position { time, ..position }, entry);
         }
     }
 
     pub fn add_event(&mut self, event: &Event) {
-        let Point { who, action, what, .. } = &event.point;
-        let place = Place { process: event.process, thread: event.thread, time: event.time };
-        if *action == Action::Start && event.point.is_of_node() && !self.processes[&event.process].starts_with('/') {
+        let Point { who, operation, what, .. } = &event.point;
+        let position = Position { process: event.process, thread: event.thread, time: event.time };
+        if *operation == Operation::Start && event.point.is_node() && !self.processes[&event.process].starts_with('/') {
             self.processes.insert(event.process, who.clone());
         }
-        let name = format!("{} {}", action.name(), if what.is_empty() { who } else { what });
+        let name = format!("{} {}", operation.name(), if what.is_empty() { who } else { what });
         let details = json!({"node": who, "point": event.point.to_string()});
-        self.write(place, json!({"ph": "X", "cat": "action", "name": name, "dur": 0, "args": details}));
-        if matches!(action, Action::Publish | Action::Call | Action::Respond) {
-            let sent = self.sent.entry((*action, what.clone())).or_default();
-            sent.push_front(place);
+        self.write(position, json!({"ph": "X", "cat": "action", "name": name, "dur": 0, "args": details}));
+        if matches!(operation, Operation::Publish | Operation::Call | Operation::Respond) {
+            let sent = self.sent.entry((*operation, what.clone())).or_default();
+            sent.push_front(position);
             sent.truncate(MAX_REMEMBERED);
         }
-        if let Some(sending) = action.sender() {
-            self.add_arrow(sending, event, place);
+        if let Some(sending) = operation.sender() {
+            self.add_arrow(sending, event, position);
         }
     }
 
-    fn add_arrow(&mut self, sending: Action, event: &Event, end: Place) {
+    fn add_arrow(&mut self, sending: Operation, event: &Event, end: Position) {
         let mut sent = self.sent.get(&(sending, event.point.what.clone())).into_iter().flatten();
         let Some(&start) = sent.find(|start| Some(start.time) <= event.sent_at) else { return };
         self.arrows += 1;
-        for (phase, place) in [("s", start), ("f", end)] {
+        for (phase, position) in [("s", start), ("f", end)] {
             self.write(
-                place,
+                position,
                 json!({"ph": phase, "bp": "e", "cat": "message", "name": event.point.what, "id": self.arrows}),
             );
         }
     }
 
-    pub fn finish(mut self) -> Sheet {
+    pub fn finish(mut self) -> LogFile {
         for ((process, thread), number) in std::mem::take(&mut self.threads) {
             let entry = json!({"ph": "M", "name": "thread_name", "args": {"name": format!("thread {number}")}});
-            self.write(Place { process, thread, time: START }, entry);
+            self.write(Position { process, thread, time: START }, entry);
         }
         let name = |(process, name): (&u32, &String)| {
             json!({"ph": "M", "name": "process_name", "pid": process + 1, "args": {"name": name}}).to_string()
         };
-        self.sheet.line(format_args!("{}\n]", Vec::from_iter(self.processes.iter().map(name)).join(",\n")));
-        self.sheet
+        self.file.line(format_args!("{}\n]", Vec::from_iter(self.processes.iter().map(name)).join(",\n")));
+        self.file
     }
 }

@@ -16,14 +16,14 @@ use std::os::unix::fs::{MetadataExt, OpenOptionsExt};
 use std::sync::atomic::Ordering::Relaxed;
 
 #[derive(Clone, Copy, PartialEq)]
-enum Name {
-    Alarm(Pid),
+enum TimerId {
+    LineKind(Pid),
     Posix(Pid, u32),
     /// A timerfd is a pipe with this inode.
     Descriptor(u64),
 }
 
-enum Action {
+enum OnExpiry {
     Signal(Signal),
     /// Adds to the count that is waiting in this pipe.
     Count(File),
@@ -31,18 +31,18 @@ enum Action {
 
 /// When a timer expires, and its period. A period of zero means once.
 #[derive(Clone, Copy)]
-struct Setting {
+struct TimerSetting {
     at: u64,
     period: u64,
 }
 
-const DISARMED: Setting = Setting { at: NEVER, period: 0 };
+const DISARMED: TimerSetting = TimerSetting { at: NEVER, period: 0 };
 
 struct Timer {
-    name: Name,
+    name: TimerId,
     clock: i32,
-    setting: Setting,
-    action: Action,
+    setting: TimerSetting,
+    on_expiry: OnExpiry,
 }
 
 /// The unit of the second field of the times that a call passes, in nanoseconds.
@@ -63,16 +63,16 @@ impl Timers {
     /// Fires the timers whose time has come, and forgets those whose owners are gone.
     pub fn fire(&mut self, world: &World, signals: &mut Signals) {
         let now = world.now();
-        self.timers.retain_mut(|Timer { setting, action, .. }| {
+        self.timers.retain_mut(|Timer { setting, on_expiry, .. }| {
             let Some(late) = now.checked_sub(setting.at) else { return true };
             let count = 1 + late.checked_div(setting.period).unwrap_or(0);
             setting.at = if setting.period == 0 { NEVER } else { setting.at.saturating_add(count * setting.period) };
-            match action {
-                Action::Signal(signal) => {
+            match on_expiry {
+                OnExpiry::Signal(signal) => {
                     signals.queue(*signal);
                     world.members.processes.contains_key(&signal.pid)
                 }
-                Action::Count(pipe) => {
+                OnExpiry::Count(pipe) => {
                     world.page.has_io.store(true, Relaxed);
                     let total = take_count(pipe) + count;
                     pipe.write_all(&total.to_ne_bytes()).is_ok()
@@ -85,24 +85,25 @@ impl Timers {
     pub fn serve(&mut self, world: &mut World, id: ThreadId, call: &Call) -> Option<Served> {
         let [a, b, c, d, ..] = call.arguments;
         let pid = world.members.thread(id).pid;
-        let posix = Name::Posix(pid, a as u32);
-        let descriptor =
-            || Name::Descriptor(std::fs::metadata(format!("/proc/{pid}/fd/{}", a as i32)).map_or(0, |file| file.ino()));
+        let posix = TimerId::Posix(pid, a as u32);
+        let descriptor = || {
+            TimerId::Descriptor(std::fs::metadata(format!("/proc/{pid}/fd/{}", a as i32)).map_or(0, |file| file.ino()))
+        };
         Some(match call.number {
             #[cfg(target_arch = "x86_64")]
             libc::SYS_alarm => self.alarm(pid, u64::from(a as u32), world.now()),
             libc::SYS_setitimer | libc::SYS_getitimer if a as i32 != libc::ITIMER_REAL => {
-                world.mark(id, "uses a timer on CPU time, which shoal sim does not model");
+                world.report_uncontrolled(id, "uses a timer on CPU time, which shoal sim does not model");
                 PROCEED
             }
-            libc::SYS_setitimer => self.alarm_of(pid).exchange(world, id, TIMEVAL, [0, b, c]),
-            libc::SYS_getitimer => self.alarm_of(pid).exchange(world, id, TIMEVAL, [0, 0, b]),
+            libc::SYS_setitimer => self.classify(pid).get_and_set(world, id, TIMEVAL, [0, b, c]),
+            libc::SYS_getitimer => self.classify(pid).get_and_set(world, id, TIMEVAL, [0, 0, b]),
             libc::SYS_timer_create => self.create_posix(world, id, a as i32, b, c),
             libc::SYS_timer_settime => {
-                self.find(posix).and_then(|timer| timer.exchange(world, id, TIMESPEC, [b, c, d]))
+                self.find(posix).and_then(|timer| timer.get_and_set(world, id, TIMESPEC, [b, c, d]))
             }
             libc::SYS_timer_gettime => {
-                self.find(posix).and_then(|timer| timer.exchange(world, id, TIMESPEC, [0, 0, b]))
+                self.find(posix).and_then(|timer| timer.get_and_set(world, id, TIMESPEC, [0, 0, b]))
             }
             libc::SYS_timer_getoverrun => self.find(posix).and(value(0)),
             libc::SYS_timer_delete => {
@@ -112,66 +113,67 @@ impl Timers {
             }
             libc::SYS_timerfd_create => self.create_descriptor(world, id, a as i32, b as i32),
             libc::SYS_timerfd_settime => {
-                self.find(descriptor()).and_then(|timer| timer.exchange(world, id, TIMESPEC, [b, c, d]))
+                self.find(descriptor()).and_then(|timer| timer.get_and_set(world, id, TIMESPEC, [b, c, d]))
             }
             libc::SYS_timerfd_gettime => {
-                self.find(descriptor()).and_then(|timer| timer.exchange(world, id, TIMESPEC, [0, 0, b]))
+                self.find(descriptor()).and_then(|timer| timer.get_and_set(world, id, TIMESPEC, [0, 0, b]))
             }
             _ => return None,
         })
     }
 
-    fn find(&mut self, name: Name) -> Result<&mut Timer, Errno> {
+    fn find(&mut self, name: TimerId) -> Result<&mut Timer, Errno> {
         self.timers.iter_mut().find(|timer| timer.name == name).ok_or(Errno::EINVAL)
     }
 
-    fn add(&mut self, name: Name, clock: i32, action: Action) {
-        self.timers.push(Timer { name, clock, setting: DISARMED, action });
+    fn add(&mut self, name: TimerId, clock: i32, on_expiry: OnExpiry) {
+        self.timers.push(Timer { name, clock, setting: DISARMED, on_expiry });
     }
 
-    fn alarm_of(&mut self, pid: Pid) -> &mut Timer {
-        let name = Name::Alarm(pid);
+    fn classify(&mut self, pid: Pid) -> &mut Timer {
+        let name = TimerId::LineKind(pid);
         if self.find(name).is_err() {
-            self.add(name, libc::CLOCK_MONOTONIC, Action::Signal(Signal::new(pid, libc::SIGALRM)));
+            self.add(name, libc::CLOCK_MONOTONIC, OnExpiry::Signal(Signal::new(pid, libc::SIGALRM)));
         }
         self.find(name).expect("the timer has been added")
     }
 
     #[cfg_attr(not(target_arch = "x86_64"), allow(dead_code))]
     fn alarm(&mut self, pid: Pid, seconds: u64, now: u64) -> Served {
-        let timer = self.alarm_of(pid);
+        let timer = self.classify(pid);
         let left = timer.time_left(now).div_ceil(SECOND);
-        timer.setting = if seconds == 0 { DISARMED } else { Setting { at: now + seconds * SECOND, period: 0 } };
+        timer.setting = if seconds == 0 { DISARMED } else { TimerSetting { at: now + seconds * SECOND, period: 0 } };
         value(left as i64)
     }
 
     fn create_posix(&mut self, world: &mut World, id: ThreadId, clock: i32, event: u64, result: u64) -> Served {
         let pid = world.members.thread(id).pid;
         let memory = world.members.memory(id);
-        let field = |offset| memory.word(event + offset).map(|field| field as i32).ok_or(Errno::EFAULT);
+        let field = |offset| memory.read_u32(event + offset).map(|field| field as i32).ok_or(Errno::EFAULT);
         let [number, kind] = if event == 0 { [libc::SIGALRM, libc::SIGEV_SIGNAL] } else { [field(8)?, field(12)?] };
         if kind != libc::SIGEV_SIGNAL {
-            world.mark(
+            world.report_uncontrolled(
                 id,
                 "asks for a POSIX timer without SIGEV_SIGNAL, which shoal sim does not model and has refused",
             );
             return Err(Errno::ENOTSUP);
         }
         self.last_id += 1;
-        let timer_value = if event == 0 { Some(self.last_id.into()) } else { memory.long(event) };
+        let timer_value = if event == 0 { Some(self.last_id.into()) } else { memory.read_u64(event) };
         let signal = Signal { timer_value, ..Signal::new(pid, number) };
         memory.write(result, &self.last_id.to_ne_bytes()).ok_or(Errno::EFAULT)?;
-        self.add(Name::Posix(pid, self.last_id), clock, Action::Signal(signal));
+        self.add(TimerId::Posix(pid, self.last_id), clock, OnExpiry::Signal(signal));
         value(0)
     }
 
     fn create_descriptor(&mut self, world: &mut World, id: ThreadId, clock: i32, flags: i32) -> Served {
-        self.timers.retain(|timer| !matches!(&timer.action, Action::Count(pipe) if is_abandoned(pipe)));
+        self.timers.retain(|timer| !matches!(&timer.on_expiry, OnExpiry::Count(pipe) if is_abandoned(pipe)));
         let (reader, writer) = nix::unistd::pipe2(OFlag::from_bits_truncate(flags) & OFlag::O_NONBLOCK)?;
         let inode = nix::sys::stat::fstat(&writer)?.st_ino;
         let notification = world.members.thread(id).notification;
-        let descriptor = world.listener.give(notification.id, reader.as_fd(), flags & libc::O_CLOEXEC != 0)?;
-        self.add(Name::Descriptor(inode), clock, Action::Count(writer.into()));
+        let descriptor =
+            world.listener.add_descriptor(notification.id, reader.as_fd(), flags & libc::O_CLOEXEC != 0)?;
+        self.add(TimerId::Descriptor(inode), clock, OnExpiry::Count(writer.into()));
         value(descriptor)
     }
 }
@@ -185,7 +187,7 @@ impl Timer {
     }
 
     /// Stores the setting at the address `old`, and reads a new one from `new`. Either address may be null.
-    fn exchange(&mut self, world: &World, id: ThreadId, unit: i64, [flags, new, old]: [u64; 3]) -> Served {
+    fn get_and_set(&mut self, world: &World, id: ThreadId, unit: i64, [flags, new, old]: [u64; 3]) -> Served {
         const SECOND_TIME: u64 = 16;
         let memory = world.members.memory(id);
         let before = [self.setting.period, self.time_left(world.now())];
@@ -196,8 +198,8 @@ impl Timer {
                 time if flags as i32 & libc::TIMER_ABSTIME != 0 => from_clock(self.clock, time),
                 time => world.now().saturating_add(time),
             };
-            self.setting = Setting { at, period };
-            if let Action::Count(pipe) = &self.action {
+            self.setting = TimerSetting { at, period };
+            if let OnExpiry::Count(pipe) = &self.on_expiry {
                 take_count(pipe);
             }
         }

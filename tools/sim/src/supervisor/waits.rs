@@ -3,7 +3,7 @@
 //! A thread is *blocked* if it waits without a timeout for a futex that only its own process can wake.
 
 use super::world::World;
-use crate::protocol::Action;
+use crate::protocol::Operation;
 use crate::scheduler::{Awaited, FutexKey, ThreadId};
 use nix::unistd::Pid;
 use std::collections::{BTreeMap, BTreeSet, HashSet};
@@ -22,8 +22,8 @@ fn is_listening(world: &World, id: ThreadId) -> bool {
 
 /// Whether a process is not in the middle of anything that ends by itself. A wait for messages with a timeout may be
 /// nested in a callback, so it counts as rest only beside a thread that is stuck after a call.
-pub fn is_at_rest(world: &World, pid: Pid) -> bool {
-    let is_calling = |id| world.members.threads[&id].endeavor.call.is_some();
+pub fn is_quiescent(world: &World, pid: Pid) -> bool {
+    let is_calling = |id| world.members.threads[&id].activity.call.is_some();
     let has_stuck_caller = world.members.threads_of(pid).any(|id| is_blocked(world, id) && is_calling(id));
     let is_idle = |id| world.scheduler.waits_for_ever(id) || (has_stuck_caller && !is_calling(id));
     world.members.threads_of(pid).all(|id| {
@@ -37,14 +37,14 @@ pub fn has_worker(world: &World, pid: Pid) -> bool {
     world.members.threads_of(pid).any(is_worker)
 }
 
-pub fn is_wholly_blocked(world: &World, pid: Pid) -> bool {
+pub fn is_fully_blocked(world: &World, pid: Pid) -> bool {
     world.members.threads_of(pid).all(|id| world.scheduler.waits_in_background(id) || is_blocked(world, id))
 }
 
 /// `pthread_join` waits on the ID of the thread, with a shared futex in private memory.
 pub fn joined_thread(world: &World, id: ThreadId) -> Option<ThreadId> {
     let thread = &world.members.threads[&id];
-    let word = thread.watched.first().filter(|word| is_blocked(world, id) && !word.is_private)?;
+    let word = thread.futexes.first().filter(|word| is_blocked(world, id) && !word.is_private)?;
     let joined = world.members.find(Pid::from_raw(word.expected? as i32))?;
     (joined != id && world.members.threads[&joined].pid == thread.pid).then_some(joined)
 }
@@ -54,23 +54,23 @@ pub fn owner_of_awaited_mutex(world: &World, id: ThreadId) -> Option<ThreadId> {
     const CONTENDED: u32 = 2;
     const OWNER: u64 = 8;
     let thread = &world.members.threads[&id];
-    let word = thread.watched.first().filter(|word| is_blocked(world, id) && word.expected == Some(CONTENDED))?;
-    let owner = world.members.find(Pid::from_raw(world.members.memory(id).word(word.address + OWNER)? as i32))?;
+    let word = thread.futexes.first().filter(|word| is_blocked(world, id) && word.expected == Some(CONTENDED))?;
+    let owner = world.members.find(Pid::from_raw(world.members.memory(id).read_u32(word.address + OWNER)? as i32))?;
     (world.members.threads[&owner].pid == thread.pid).then_some(owner)
 }
 
 /// A line for each process, and one for each node that has never got a message of a subscription.
 pub fn describe_waits(world: &World) -> String {
     let mut text = String::new();
-    let endpoints = || world.members.processes.values().flat_map(|process| process.actor.endpoints.values());
+    let endpoints = || world.members.processes.values().flat_map(|process| process.info.endpoints.values());
     let published: HashSet<&str> =
-        endpoints().filter(|endpoint| endpoint.kind == Action::Advertise).map(|endpoint| &*endpoint.name).collect();
+        endpoints().filter(|endpoint| endpoint.kind == Operation::Advertise).map(|endpoint| &*endpoint.name).collect();
     for pid in world.members.pids() {
         let process = &world.members.processes[&pid];
         let wait = |id| match world.scheduler.cause(id) {
             _ if world.members.threads[&id].is_stopped => "SIGCONT".into(),
-            _ if is_listening(world, id) && !process.actor.nodes.is_empty() => "messages".into(),
-            Some(Awaited::Futex { .. }) => match &world.members.threads[&id].endeavor.call {
+            _ if is_listening(world, id) && !process.info.nodes.is_empty() => "messages".into(),
+            Some(Awaited::Futex { .. }) => match &world.members.threads[&id].activity.call {
                 Some(call) => format!("the response of {}", call.point.what),
                 None => "another thread".into(),
             },
@@ -84,17 +84,19 @@ pub fn describe_waits(world: &World) -> String {
         }
         let waits = waits.iter().map(|(what, numbers)| format!("{what} (thread {})", numbers.join(", ")));
         // As in all reports, the first node names the process. A test suite creates hundreds of others.
-        let node = process.actor.nodes.first().map_or(String::new(), |node| format!(" ({node})"));
+        let node = process.info.nodes.first().map_or(String::new(), |node| format!(" ({node})"));
         text += &format!("\n  the threads of {}{node} wait for: {}", process.program, Vec::from_iter(waits).join("; "));
         let mut silent = BTreeSet::new();
-        for endpoint in process.actor.endpoints.values() {
+        for endpoint in process.info.endpoints.values() {
             let (node, name) = (&endpoint.node, &endpoint.name);
             match endpoint.kind {
-                Action::Subscribe if !endpoint.is_used && name != "/parameter_events" => {
+                Operation::Subscribe if !endpoint.is_used && name != "/parameter_events" => {
                     let remark = if published.contains(&**name) { "" } else { ", which has no publisher now" };
                     silent.insert(format!("\n    {node} has never got a message on {name}{remark}"));
                 }
-                Action::Connect if !endpoints().any(|other| other.kind == Action::Serve && other.name == *name) => {
+                Operation::Connect
+                    if !endpoints().any(|other| other.kind == Operation::Serve && other.name == *name) =>
+                {
                     silent.insert(format!("\n    {node} has a client of {name}, which no node serves"));
                 }
                 _ => {}

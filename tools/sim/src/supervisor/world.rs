@@ -1,8 +1,8 @@
 //! The state of a run, and the calls that come in.
 
-use super::actors::Actor;
-use super::journal::{Crashes, Journal};
-use super::members::{Control, Lineage, Members, Process, Stage};
+use super::members::{Control, Inherited, Members, Process, ThreadState};
+use super::nodes::ProcessInfo;
+use super::run_log::{Crashes, RunLog};
 use crate::error::Error;
 use crate::linux::interrupts;
 use crate::linux::listener::{Answer, Listener, Notification};
@@ -19,25 +19,25 @@ use std::time::{Duration, Instant};
 /// The result of serving a call.
 pub enum Step {
     /// The thread gets this answer, and goes on.
-    Go(Answer),
+    Resume(Answer),
     /// The scheduler has taken the thread. It gets this answer in its turn, unless a futex wakes it.
-    Hold(Answer),
+    Park(Answer),
     /// The thread needs no answer any more, or its call is served again later.
-    Leave,
+    NoAnswer,
 }
 
 /// An error is the answer to the call.
 pub type Served = Result<Step, Errno>;
 
 pub fn value(value: i64) -> Served {
-    Ok(Step::Go(Answer::Value(value)))
+    Ok(Step::Resume(Answer::Value(value)))
 }
 
-pub const PROCEED: Served = Ok(Step::Go(Answer::Proceed));
+pub const PROCEED: Served = Ok(Step::Resume(Answer::Proceed));
 
 /// The thread or process that the running thread is creating.
 #[derive(Clone, Copy, PartialEq)]
-pub enum Birth {
+pub enum NewChild {
     None,
     /// A thread, or a forked process.
     Clone,
@@ -54,18 +54,18 @@ pub struct World {
     pub page: &'static Page,
     pub scheduler: Scheduler,
     pub members: Members,
-    pub journal: Journal,
-    pub birth: Birth,
+    pub run_log: RunLog,
+    pub new_child: NewChild,
     /// Whether the running thread has to give way at its next scheduling point.
     pub is_turn_ending: bool,
     /// Threads that have made a call outside of their turn, and that the scheduler does not know to be ready.
-    pub strays: Vec<ThreadId>,
+    pub arrivals: Vec<ThreadId>,
     /// Held threads whose call has come again. A debugger causes that, and so does a handler with `SA_RESTART`.
     pub restarted: Vec<ThreadId>,
     /// Counts the calls and the deaths.
     pub changes: u64,
     /// For the command, and for processes whose parent is unknown.
-    pub lineage: Lineage,
+    pub inherited: Inherited,
     pub spin_limit: Duration,
     pub command: Pid,
     pub command_status: Option<u8>,
@@ -81,14 +81,14 @@ impl World {
         self.page.now.load(Relaxed)
     }
 
-    pub fn is_connected(&self) -> bool {
-        self.page.is_connected.load(Relaxed)
+    pub fn follows_real_time(&self) -> bool {
+        self.page.follows_real_time.load(Relaxed)
     }
 
     /// Names something outside on which the run depends. Virtual time is then no faster than real time.
-    pub fn connect(&mut self, id: ThreadId, what: impl std::fmt::Display) {
-        self.page.is_connected.store(true, Relaxed);
-        self.mark(id, format_args!("{what}. From now on, virtual time passes like real time"));
+    pub fn report_external_io(&mut self, id: ThreadId, what: impl std::fmt::Display) {
+        self.page.follows_real_time.store(true, Relaxed);
+        self.report_uncontrolled(id, format_args!("{what}. From now on, virtual time passes like real time"));
     }
 
     /// Whether all processes have to be killed at once.
@@ -106,18 +106,18 @@ impl World {
     }
 
     /// Names something that a thread does, and that the supervisor cannot control.
-    pub fn mark(&mut self, id: ThreadId, what: impl std::fmt::Display) {
-        self.journal.mark_uncontrolled(format!("{} {what}", self.members.program(id)));
+    pub fn report_uncontrolled(&mut self, id: ThreadId, what: impl std::fmt::Display) {
+        self.run_log.mark_uncontrolled(format!("{} {what}", self.members.program(id)));
     }
 
     /// Notes something that a thread does, and that has another effect than outside. Only a failure makes it worth a line.
-    pub fn hint(&mut self, id: ThreadId, what: &str) {
-        self.journal.hints.insert(format!("{} {what}", self.members.program(id)));
+    pub fn add_hint(&mut self, id: ThreadId, what: &str) {
+        self.run_log.hints.insert(format!("{} {what}", self.members.program(id)));
     }
 
     /// Lets the other threads go on while this one is outside of the schedule.
-    pub fn let_loose(&mut self, id: ThreadId) {
-        self.members.thread(id).stage = Stage::Loose;
+    pub fn leave_unscheduled(&mut self, id: ThreadId) {
+        self.members.thread(id).state = ThreadState::Unscheduled;
         self.scheduler.release(id);
     }
 
@@ -147,15 +147,15 @@ impl World {
     pub fn answer(&mut self, id: ThreadId, answer: Answer) {
         let thread = self.members.thread(id);
         let has_arrived = self.listener.answer(thread.notification.id, answer);
-        thread.stage = if has_arrived { Stage::Running } else { Stage::Unanswered(answer) };
+        thread.state = if has_arrived { ThreadState::Running } else { ThreadState::Unanswered(answer) };
     }
 
     /// Hands the strays to the scheduler, in an order that does not depend on when their calls came.
-    pub fn admit_strays(&mut self) {
-        self.strays.sort_unstable();
-        self.strays.dedup();
-        for id in std::mem::take(&mut self.strays) {
-            if self.members.threads.get(&id).is_some_and(|thread| thread.stage == Stage::Arrived) {
+    pub fn schedule_arrivals(&mut self) {
+        self.arrivals.sort_unstable();
+        self.arrivals.dedup();
+        for id in std::mem::take(&mut self.arrivals) {
+            if self.members.threads.get(&id).is_some_and(|thread| thread.state == ThreadState::Arrived) {
                 self.scheduler.make_ready(id, self.now(), Wake::Turn);
             }
         }
@@ -167,24 +167,24 @@ impl World {
         if thread.notification.call.request() == Some(request::IDLE) {
             thread.interrupted = Some(thread.notification.call);
         }
-        thread.stage = Stage::Arrived;
-        thread.was_held = true;
-        self.strays.push(id);
+        thread.state = ThreadState::Arrived;
+        thread.was_interrupted = true;
+        self.arrivals.push(id);
     }
 
     /// Takes the next call, if one comes in time.
     pub fn receive(&mut self, timeout: Duration) -> bool {
-        self.listener.receive(timeout).map(|notification| self.take(notification)).is_some()
+        self.listener.receive(timeout).map(|notification| self.dispatch(notification)).is_some()
     }
 
-    pub fn take(&mut self, notification: Notification) {
+    pub fn dispatch(&mut self, notification: Notification) {
         match self.members.find(notification.tid) {
-            Some(id) => self.accept(id, notification),
-            None => self.welcome(notification),
+            Some(id) => self.on_call(id, notification),
+            None => self.on_first_call(notification),
         }
     }
 
-    fn accept(&mut self, id: ThreadId, notification: Notification) {
+    fn on_call(&mut self, id: ThreadId, notification: Notification) {
         let process = self.members.process_of(id);
         if process.control == Control::None && notification.call.request() != Some(request::HELLO) {
             self.listener.answer(notification.id, Answer::Proceed);
@@ -193,24 +193,24 @@ impl World {
         self.changes += 1;
         let thread = self.members.thread(id);
         let is_repeated = thread.notification.call == notification.call;
-        match thread.stage {
-            Stage::Unanswered(answer) if is_repeated => {
+        match thread.state {
+            ThreadState::Unanswered(answer) if is_repeated => {
                 thread.notification = notification;
                 return self.answer(id, answer);
             }
-            Stage::Arrived | Stage::Held(_) if is_repeated => self.restarted.push(id),
-            Stage::Arrived | Stage::Held(_) => self.interrupt(id),
-            Stage::Running | Stage::Unanswered(_) | Stage::Loose => {
-                thread.stage = Stage::Arrived;
-                thread.was_held = false;
-                self.strays.push(id);
+            ThreadState::Arrived | ThreadState::Parked(_) if is_repeated => self.restarted.push(id),
+            ThreadState::Arrived | ThreadState::Parked(_) => self.interrupt(id),
+            ThreadState::Running | ThreadState::Unanswered(_) | ThreadState::Unscheduled => {
+                thread.state = ThreadState::Arrived;
+                thread.was_interrupted = false;
+                self.arrivals.push(id);
             }
         }
         self.members.thread(id).notification = notification;
     }
 
     /// Takes the first call of a thread.
-    fn welcome(&mut self, notification: Notification) {
+    fn on_first_call(&mut self, notification: Notification) {
         let status = Status::of(notification.tid);
         let Some(pid) = status.pid("Tgid") else { return };
         let parent = status.pid("PPid");
@@ -226,41 +226,41 @@ impl World {
         let id = if own_control.is_some() {
             self.scheduler.add()
         } else {
-            let is_fork = self.birth == Birth::Clone && parent_control == Some(Control::Full);
+            let is_fork = self.new_child == NewChild::Clone && parent_control == Some(Control::Full);
             let control = if is_fork { Control::Full } else { Control::Loading };
             let program = procfs::program(pid);
             let memory = match ProcessMemory::open(notification.tid) {
                 Ok(memory) => memory,
-                Err(_) if !self.listener.holds(notification.id) => return,
+                Err(_) if !self.listener.is_pending(notification.id) => return,
                 Err(source) => {
                     self.failure = Some(Error::Memory { program, source });
                     return;
                 }
             };
             let known_parent = parent.and_then(|parent| self.members.processes.get_mut(&parent));
-            let lineage = known_parent.map_or(&mut self.lineage, |parent| &mut parent.lineage).child();
+            let inherited = known_parent.map_or(&mut self.inherited, |parent| &mut parent.inherited).child();
             let number = self.scheduler.add();
             let process =
-                Process { number, program, actor: Actor::default(), lineage, control, memory, mappings: None };
+                Process { number, program, info: ProcessInfo::default(), inherited, control, memory, mappings: None };
             self.members.processes.insert(pid, process);
             self.members.parents.extend(parent.map(|parent| (pid, parent)));
             number
         };
         if is_expected {
-            self.birth = Birth::None;
+            self.new_child = NewChild::None;
         }
         self.members.add(id, pid, notification);
-        self.strays.push(id);
+        self.arrivals.push(id);
         self.changes += 1;
     }
 
     /// Follows the child of `posix_spawn`. Returns whether it has made this call before its program was loaded.
     fn is_spawning(&mut self, Notification { call, .. }: Notification) -> bool {
-        self.birth = match (self.birth, call.request(), call.number) {
-            (Birth::Spawn, Some(request::EXEC), _) => Birth::Exec,
-            (Birth::Exec, Some(request::EXEC_FAILED), _) => Birth::Spawn,
-            (Birth::Spawn, _, libc::SYS_sched_setscheduler | libc::SYS_sched_setparam) => Birth::Spawn,
-            (Birth::Spawn, _, libc::SYS_exit_group) => Birth::None,
+        self.new_child = match (self.new_child, call.request(), call.number) {
+            (NewChild::Spawn, Some(request::EXEC), _) => NewChild::Exec,
+            (NewChild::Exec, Some(request::EXEC_FAILED), _) => NewChild::Spawn,
+            (NewChild::Spawn, _, libc::SYS_sched_setscheduler | libc::SYS_sched_setparam) => NewChild::Spawn,
+            (NewChild::Spawn, _, libc::SYS_exit_group) => NewChild::None,
             _ => return false,
         };
         true

@@ -5,28 +5,28 @@ use std::collections::{BTreeSet, VecDeque};
 use std::io::{BufRead, BufReader};
 use std::path::Path;
 
-const MAX_ALARMS: usize = 300;
+const MAX_SUSPECTS: usize = 300;
 const MAX_LAST_LINES: usize = 20;
 const MAX_LINE_LENGTH: usize = 300;
 
 /// What a line says about a failure.
 #[derive(Clone, Copy, PartialEq)]
-pub(super) enum Alarm {
+pub(super) enum LineKind {
     /// ctest names a failed program.
     Program,
     /// It names a failed test.
-    Verdict,
+    FailedTest,
     /// A failed assertion, an exception or a deadlock.
     Error,
     /// What the framework adds after that error: pytest its line, and googletest the text of an exception.
     Detail,
     /// It has a word that passing runs use, too.
-    Complaint,
+    ErrorWord,
     /// The supervisor names a process that has crashed.
     Crash,
 }
 
-fn is_of_hang(line: &str) -> bool {
+fn reports_hang(line: &str) -> bool {
     ["shoal sim: deadlock", "shoal sim: nothing happens", "shoal sim: hang"].iter().any(|start| line.starts_with(start))
 }
 
@@ -36,15 +36,15 @@ pub(super) fn is_heading(line: &str) -> bool {
     title.is_some_and(|title| !title.starts_with('_')) || line.starts_with("FAIL: ") || line.starts_with("ERROR: ")
 }
 
-fn alarm_of(line: &str) -> Option<Alarm> {
+fn classify(line: &str) -> Option<LineKind> {
     if line.starts_with("shoal sim: crash: ") {
-        return Some(Alarm::Crash);
+        return Some(LineKind::Crash);
     }
     if line.starts_with("shoal sim: ") {
-        return is_of_hang(line).then_some(Alarm::Error);
+        return reports_hang(line).then_some(LineKind::Error);
     }
     if line.contains("Test ") && line.contains(" #") && line.contains("***") {
-        return Some(Alarm::Program);
+        return Some(LineKind::Program);
     }
     // The forms of googletest, `cargo test` and `pytest -v`. Elsewhere within a line, the word may be a printed value.
     let has_failed = line.contains("[  FAILED  ]") || line.ends_with("... FAILED");
@@ -52,22 +52,23 @@ fn alarm_of(line: &str) -> Option<Alarm> {
     // A log that pytest has captured has several spaces after its level. A bracket begins pytest's progress.
     let is_named = |start: &&str| line.strip_prefix(start).is_some_and(|name| !name.starts_with([' ', '[']));
     if has_failed || ["FAILED ", "FAILED: ", "FAIL: ", "FAIL ", "ERROR: ", "ERROR "].iter().any(is_named) {
-        return Some(Alarm::Verdict);
+        return Some(LineKind::FailedTest);
     }
-    let is_place = pytest_place(line).is_some_and(|(_, exception)| !exception.is_empty() && !exception.contains(' '));
-    if is_place || line.starts_with("C++ exception with description") {
-        return Some(Alarm::Detail);
+    let is_location =
+        pytest_location(line).is_some_and(|(_, exception)| !exception.is_empty() && !exception.contains(' '));
+    if is_location || line.starts_with("C++ exception with description") {
+        return Some(LineKind::Detail);
     }
     let name = line.split([':', ' ']).next().unwrap_or_default();
     // "Exception in thread" and "Exception ignored" only begin a traceback.
     let is_exception = name.ends_with("Error") || (name.ends_with("Exception") && !line.contains("Exception i"));
     let marks = [": Failure", "Assertion", "terminate called", "Sanitizer:", "process has died"];
     if is_exception || line.starts_with("E   ") || marks.iter().any(|mark| line.contains(mark)) {
-        return Some(Alarm::Error);
+        return Some(LineKind::Error);
     }
     let lowercase = line.to_lowercase();
-    let complains = ["error", "fail", "fatal"].iter().any(|word| lowercase.contains(word));
-    (complains || is_heading(line)).then_some(Alarm::Complaint)
+    let has_error_word = ["error", "fail", "fatal"].iter().any(|word| lowercase.contains(word));
+    (has_error_word || is_heading(line)).then_some(LineKind::ErrorWord)
 }
 
 /// The text without the escape sequences of a terminal.
@@ -80,7 +81,7 @@ fn without_colors(bytes: &[u8]) -> String {
 
 /// A line without the number that `ctest -V` puts before it, without the process that `launch` puts there, and without
 /// the message that pytest cuts off anywhere.
-fn essence(line: &str) -> &str {
+fn without_prefixes(line: &str) -> &str {
     let numbered = line.split_once(": ").filter(|(number, _)| is_number(number));
     let line = numbered.map_or(line, |(_, rest)| rest);
     let is_process = |name: &str| name.starts_with('[') && name.rsplit_once('-').is_some_and(|(_, it)| is_number(it));
@@ -93,8 +94,9 @@ pub(super) fn is_number(text: &str) -> bool {
 }
 
 /// Splits a line such as `test_dock.py:8: AssertionError`.
-fn pytest_place(line: &str) -> Option<(&str, &str)> {
-    line.split_once(": ").filter(|(place, _)| place.contains(".py:") && !place.contains(' ') && !place.contains("::"))
+fn pytest_location(line: &str) -> Option<(&str, &str)> {
+    line.split_once(": ")
+        .filter(|(location, _)| location.contains(".py:") && !location.contains(' ') && !location.contains("::"))
 }
 
 fn names_pytest_test(line: &str) -> bool {
@@ -113,8 +115,8 @@ fn running_pytest_test(line: &str) -> Option<String> {
 
 /// `FILE:LINE`, if this is a frame of a traceback.
 fn python_frame(line: &str) -> Option<String> {
-    if let Some((place, _)) = pytest_place(line).filter(|(_, rest)| rest.starts_with("in ")) {
-        return Some(place.rsplit('/').next()?.into());
+    if let Some((location, _)) = pytest_location(line).filter(|(_, rest)| rest.starts_with("in ")) {
+        return Some(location.rsplit('/').next()?.into());
     }
     let (path, rest) = line.strip_prefix("  File \"")?.split_once("\", line ")?;
     Some(format!("{}:{}", path.rsplit('/').next()?, rest.split(',').next()?))
@@ -124,10 +126,10 @@ fn python_frame(line: &str) -> Option<String> {
 /// `test[2]` and `test.cpp:42` stay.
 pub(super) fn pattern_of(line: &str) -> String {
     const MAX_DIGITS_OF_A_NAME: usize = 2;
-    let is_of_word = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_';
+    let is_word_byte = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_';
     let mut pattern = Vec::new();
     let line = Vec::from_iter(line.split_whitespace()).join(" ");
-    for piece in line.as_bytes().chunk_by(|a, b| is_of_word(a) == is_of_word(b)) {
+    for piece in line.as_bytes().chunk_by(|a, b| is_word_byte(a) == is_word_byte(b)) {
         let digits = piece.iter().filter(|byte| byte.is_ascii_digit()).count();
         let is_name = !piece[0].is_ascii_digit() && digits <= MAX_DIGITS_OF_A_NAME;
         let is_index =
@@ -143,7 +145,7 @@ pub(super) fn pattern_of(line: &str) -> String {
 #[derive(Default)]
 pub struct Digest {
     pub(super) status: u8,
-    pub(super) alarms: Vec<(Alarm, String)>,
+    pub(super) suspects: Vec<(LineKind, String)>,
     pub(super) last_lines: VecDeque<String>,
 }
 
@@ -160,28 +162,31 @@ impl Digest {
         let mut frame = None;
         // After a crash or a hang, only this tells which test of googletest it was.
         let mut running: Option<String> = None;
-        for mut line in lines.map(|line| essence(&line).to_owned()).filter(|line| !line.trim().is_empty()) {
-            if let Some(place) = python_frame(&line) {
-                frame = Some(place);
-            } else if let Some(place) = frame.take_if(|_| !line.starts_with(' ')) {
+        for mut line in lines.map(|line| without_prefixes(&line).to_owned()).filter(|line| !line.trim().is_empty()) {
+            if let Some(location) = python_frame(&line) {
+                frame = Some(location);
+            } else if let Some(location) = frame.take_if(|_| !line.starts_with(' ')) {
                 // The exception comes after the indented lines of its traceback.
-                line += &format!(" (at {place})");
+                line += &format!(" (at {location})");
             }
             if let Some(test) = line.strip_prefix("[ RUN      ] ") {
                 let crashed = running.replace(format!("{test} has not ended"));
-                digest.alarms.extend(crashed.map(|test| (Alarm::Verdict, test)));
+                digest.suspects.extend(crashed.map(|test| (LineKind::FailedTest, test)));
             } else if ["[       OK ]", "[  FAILED  ]", "[  SKIPPED ]"].iter().any(|result| line.contains(result)) {
                 running = None;
-            } else if is_of_hang(&line) {
+            } else if reports_hang(&line) {
                 let test = running.take().or_else(|| running_pytest_test(digest.last_lines.front()?));
-                digest.alarms.extend(test.map(|test| (Alarm::Verdict, test)));
+                digest.suspects.extend(test.map(|test| (LineKind::FailedTest, test)));
             }
-            let has_room = |alarm: &Alarm| known.len() < MAX_ALARMS * if *alarm == Alarm::Complaint { 1 } else { 2 };
-            if let Some(alarm) = alarm_of(line.trim_end()).filter(has_room) {
+            let has_room = |line_kind: &LineKind| {
+                known.len() < MAX_SUSPECTS * if *line_kind == LineKind::ErrorWord { 1 } else { 2 }
+            };
+            if let Some(line_kind) = classify(line.trim_end()).filter(has_room) {
                 // The reports on two tests may have the same line.
-                let heading = digest.alarms.iter().rposition(|(_, earlier)| is_heading(earlier) && !is_heading(&line));
+                let heading =
+                    digest.suspects.iter().rposition(|(_, earlier)| is_heading(earlier) && !is_heading(&line));
                 if known.insert((heading, pattern_of(&line))) {
-                    digest.alarms.push((alarm, line.clone()));
+                    digest.suspects.push((line_kind, line.clone()));
                 }
             }
             if !line.starts_with("shoal sim: ") {
@@ -189,12 +194,12 @@ impl Digest {
                 digest.last_lines.truncate(MAX_LAST_LINES);
             }
         }
-        digest.alarms.extend(running.map(|test| (Alarm::Verdict, test)));
+        digest.suspects.extend(running.map(|test| (LineKind::FailedTest, test)));
         digest
     }
 
     pub(super) fn patterns(&self) -> impl Iterator<Item = String> + '_ {
-        self.alarms.iter().map(|(_, line)| line).chain(&self.last_lines).map(|line| pattern_of(line))
+        self.suspects.iter().map(|(_, line)| line).chain(&self.last_lines).map(|line| pattern_of(line))
     }
 }
 

@@ -5,7 +5,7 @@ mod digest;
 
 pub use digest::Digest;
 
-use digest::{is_heading, is_number, pattern_of, Alarm};
+use digest::{is_heading, is_number, pattern_of, LineKind};
 use std::collections::BTreeSet;
 use std::fmt;
 
@@ -17,9 +17,9 @@ const KILLED: u8 = 128;
 fn identity_of(line: &str) -> String {
     const SOURCES: [&str; 7] = [".py", ".c", ".cc", ".cpp", ".h", ".hpp", ".rs"];
     let pieces = Vec::from_iter(line.split([':', ' ', ')', ']']));
-    let is_place = |pair: &&[&str]| SOURCES.iter().any(|ending| pair[0].ends_with(ending)) && is_number(pair[1]);
-    match pieces.windows(2).rfind(is_place) {
-        Some(place) => pattern_of(&format!("{} {}", pieces[0], place.join(":"))),
+    let is_location = |pair: &&[&str]| SOURCES.iter().any(|ending| pair[0].ends_with(ending)) && is_number(pair[1]);
+    match pieces.windows(2).rfind(is_location) {
+        Some(location) => pattern_of(&format!("{} {}", pieces[0], location.join(":"))),
         None if line.starts_with("E   ") => "E".into(),
         None => pattern_of(line),
     }
@@ -43,8 +43,11 @@ impl Baseline {
     }
 
     pub fn lacks_a_failed_test(&self, output: &Digest) -> bool {
-        let is_failed_test = |alarm: &Alarm| matches!(alarm, Alarm::Program | Alarm::Verdict);
-        output.alarms.iter().any(|(alarm, line)| is_failed_test(alarm) && !self.usual.contains(&pattern_of(line)))
+        let is_failed_test = |line_kind: &LineKind| matches!(line_kind, LineKind::Program | LineKind::FailedTest);
+        output
+            .suspects
+            .iter()
+            .any(|(line_kind, line)| is_failed_test(line_kind) && !self.usual.contains(&pattern_of(line)))
     }
 
     /// Whether a run has ended like the undisturbed one.
@@ -78,25 +81,28 @@ impl Symptom {
         let status = output.status;
         let is_new = |line: &&String| status != 0 && !usual.contains(&pattern_of(line));
         // After a deadlock the command gets SIGINT. What it then prints counts only for a test that had failed before.
-        let deadlock = output.alarms.iter().position(|(_, line)| line.starts_with("shoal sim: deadlock at"));
-        let has_failed = |(kind, line): &(_, String)| *kind == Alarm::Verdict && line.contains("FAIL") && is_new(&line);
-        let end = deadlock.filter(|index| !output.alarms[..*index].iter().any(has_failed));
-        let alarms = end.map_or(&output.alarms[..], |index| &output.alarms[..=index]);
+        let deadlock = output.suspects.iter().position(|(_, line)| line.starts_with("shoal sim: deadlock at"));
+        let has_failed =
+            |(kind, line): &(_, String)| *kind == LineKind::FailedTest && line.contains("FAIL") && is_new(&line);
+        let end = deadlock.filter(|index| !output.suspects[..*index].iter().any(has_failed));
+        let suspects = end.map_or(&output.suspects[..], |index| &output.suspects[..=index]);
         // Other errors than those below the heading of a newly failed test may be those of any thread or test.
-        let report = alarms.iter().skip_while(|(_, line)| !is_heading(line) || !is_new(&line));
+        let report = suspects.iter().skip_while(|(_, line)| !is_heading(line) || !is_new(&line));
         let first = |kind| {
-            let own = report.clone().find(|(alarm, _)| *alarm == kind && matches!(kind, Alarm::Error | Alarm::Detail));
-            own.or(alarms.iter().find(|(alarm, line)| *alarm == kind && is_new(&line))).map(|(_, line)| line)
+            let own = report
+                .clone()
+                .find(|(line_kind, _)| *line_kind == kind && matches!(kind, LineKind::Error | LineKind::Detail));
+            own.or(suspects.iter().find(|(line_kind, line)| *line_kind == kind && is_new(&line))).map(|(_, line)| line)
         };
-        let kinds = [Alarm::Program, Alarm::Verdict, Alarm::Error, Alarm::Detail];
+        let kinds = [LineKind::Program, LineKind::FailedTest, LineKind::Error, LineKind::Detail];
         let mut lines = Vec::from_iter(kinds.into_iter().filter_map(first));
         if lines.is_empty() && status < KILLED {
-            lines.extend(first(Alarm::Complaint).or(output.last_lines.iter().find(is_new)));
+            lines.extend(first(LineKind::ErrorWord).or(output.last_lines.iter().find(is_new)));
         }
-        lines.extend(first(Alarm::Crash));
+        lines.extend(first(LineKind::Crash));
         Self {
             status,
-            names_a_test: first(Alarm::Verdict).is_some(),
+            names_a_test: first(LineKind::FailedTest).is_some(),
             lines: lines.iter().map(|line| line.trim_start_matches("shoal sim: ").trim().into()).collect(),
         }
     }

@@ -3,14 +3,14 @@
 use super::members::Members;
 use super::timeline::Timeline;
 use crate::error::Error;
-use crate::folders::Sheet;
+use crate::folders::LogFile;
 use crate::linux::listener::{name_of, Call};
 use crate::outcome::Elapsed;
 use crate::point::{Event, Point};
 use crate::protocol::{event, request, FAULTS};
 use crate::scheduler::ThreadId;
 use crate::terminal;
-use crate::times::exact;
+use crate::times::format_exact;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -22,14 +22,14 @@ use std::io::Write;
 const MAX_CAUSES: usize = 20;
 
 #[derive(Default)]
-pub struct Journal {
+pub struct RunLog {
     hash: DefaultHasher,
-    pub trace: Option<Sheet>,
+    pub trace: Option<LogFile>,
     pub timeline: Option<Timeline>,
     /// Gets each event as a line of JSON, when a thread reaches it.
-    pub events: Option<Sheet>,
+    pub events: Option<LogFile>,
     /// Gets each action when it happens, which is later after a hold.
-    pub actions: Option<Sheet>,
+    pub operations: Option<LogFile>,
     /// Where messages go instead of the terminal. The command may have left its last line there unfinished.
     pub log: Option<File>,
     pub uncontrolled: Vec<String>,
@@ -37,7 +37,7 @@ pub struct Journal {
     pub hints: BTreeSet<String>,
 }
 
-impl Journal {
+impl RunLog {
     fn trace(&mut self, members: &Members, id: ThreadId, time: u64, what: impl FnOnce() -> String) {
         if let Some(trace) = &mut self.trace {
             let name = members.name_of(members.threads[&id].pid);
@@ -54,10 +54,10 @@ impl Journal {
 
     /// Adds an action to the schedule. The time at which a message was sent tells it from all others.
     pub fn record_event(&mut self, members: &Members, id: ThreadId, event: &Event) {
-        let Point { who, action, what, .. } = &event.point;
-        (event.time, id, action, event.sent_at).hash(&mut self.hash);
+        let Point { who, operation, what, .. } = &event.point;
+        (event.time, id, operation, event.sent_at).hash(&mut self.hash);
         // A program may put its PID into a name, and may have another name elsewhere.
-        if event.point.is_of_node() {
+        if event.point.is_node() {
             hash_without_long_numbers(who, &mut self.hash);
             hash_without_long_numbers(what, &mut self.hash);
         }
@@ -68,13 +68,13 @@ impl Journal {
         if let Some(timeline) = &mut self.timeline {
             timeline.add_event(event);
         }
-        if let Some(actions) = &mut self.actions {
-            actions.line(serde_json::json!(event));
+        if let Some(operations) = &mut self.operations {
+            operations.line(serde_json::json!(event));
         }
     }
 
     /// Notes an action when it is reached, because the run may end before its delay does.
-    pub fn record_plan(&mut self, event: &Event) {
+    pub fn record_reached(&mut self, event: &Event) {
         if let Some(events) = &mut self.events {
             events.line(serde_json::json!(event));
         }
@@ -86,7 +86,7 @@ impl Journal {
         if *delay == 0 {
             return self.trace(members, id, *time, || format!("injected switch at {point}"));
         }
-        self.trace(members, id, time - delay, || format!("injected {kind} of {} at {point}", exact(*delay)));
+        self.trace(members, id, time - delay, || format!("injected {kind} of {} at {point}", format_exact(*delay)));
         if let Some(timeline) = &mut self.timeline {
             timeline.add_delay(members, id, time - delay, *delay, kind);
         }
@@ -106,25 +106,25 @@ impl Journal {
 
     /// Returns the hash of the schedule.
     pub fn close(&mut self) -> Result<u64, Error> {
-        let sheets =
-            [self.trace.take(), self.events.take(), self.actions.take(), self.timeline.take().map(Timeline::finish)];
-        sheets.into_iter().flatten().try_for_each(Sheet::close)?;
+        let files =
+            [self.trace.take(), self.events.take(), self.operations.take(), self.timeline.take().map(Timeline::finish)];
+        files.into_iter().flatten().try_for_each(LogFile::close)?;
         Ok(self.hash.finish())
     }
 
-    pub fn say(&mut self, text: impl std::fmt::Display) {
+    pub fn print(&mut self, text: impl std::fmt::Display) {
         match &mut self.log {
             Some(log) => {
                 let _ = log.write_all(format!("\nshoal sim: {text}\n").as_bytes());
             }
-            None => terminal::say(text),
+            None => terminal::print(text),
         }
     }
 
     /// Names something that the supervisor cannot control, once.
     pub fn mark_uncontrolled(&mut self, cause: String) {
         if self.uncontrolled.len() < MAX_CAUSES && !self.uncontrolled.contains(&cause) {
-            self.say(format_args!("not repeatable: {cause}"));
+            self.print(format_args!("not repeatable: {cause}"));
             self.uncontrolled.push(cause);
         }
     }
@@ -147,7 +147,7 @@ fn describe(call: &Call) -> &'static str {
             event::CHILD => "waits for a child",
             _ => "sleeps",
         },
-        Some(request::POINT) => "passes a scheduling point",
+        Some(request::OUT_OF_FUEL) => "passes a scheduling point",
         Some(_) => "reports to the supervisor",
         None if call.number == libc::SYS_set_robust_list => "starts",
         None if call.number == libc::SYS_futex => match call.arguments[1] as i32 & libc::FUTEX_CMD_MASK {

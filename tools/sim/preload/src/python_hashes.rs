@@ -7,8 +7,8 @@
 //! Python calls these functions with the interpreter's lock held.
 
 use crate::heap;
-use crate::interpose::optional;
-use crate::protocol::places::{hash_of, mix};
+use crate::interpose::weak_symbol;
+use crate::protocol::preemption::{hash_of, mix};
 use crate::supervisor::SALT;
 use crate::system::kill_self;
 use core::cell::UnsafeCell;
@@ -146,8 +146,8 @@ static STATE: Locked =
 
 /// Replaces the hash of `object`, which the other classes inherit, if the program is a Python with the known layout.
 pub fn prepare() {
-    let known = [optional!("_Py_HashPointer"), optional!("PyObject_GenericHash")];
-    let base = optional!("PyBaseObject_Type") as *mut Type;
+    let known = [weak_symbol!("_Py_HashPointer"), weak_symbol!("PyObject_GenericHash")];
+    let base = weak_symbol!("PyBaseObject_Type") as *mut Type;
     // SAFETY: this is a `PyTypeObject`, and Python has not started yet.
     if let Some(class) = unsafe { base.as_mut() } {
         if class.hash != 0 && known.contains(&class.hash) {
@@ -188,7 +188,7 @@ unsafe extern "C" fn hash(object: *const Object) -> isize {
 fn watch_allocator() -> Option<unsafe extern "C" fn(usize, usize)> {
     type Access = unsafe extern "C" fn(c_int, &mut Allocator);
     const OBJECTS: c_int = 2;
-    let [get, set] = [optional!("PyMem_GetAllocator"), optional!("PyMem_SetAllocator")];
+    let [get, set] = [weak_symbol!("PyMem_GetAllocator"), weak_symbol!("PyMem_SetAllocator")];
     let mut allocator = Allocator { _context_and_allocations: [0; 4], free: None };
     // SAFETY: these are the signatures of the two functions, and Python allows an allocator that wraps the current one.
     unsafe {

@@ -8,12 +8,12 @@ use crate::linux::procfs::{self, Activity, Status};
 use crate::options::{Host, Options, Target};
 use crate::outcome::Elapsed;
 use crate::protocol::{NEVER, START};
-use crate::times::exact;
+use crate::times::format_exact;
 use nix::unistd::Pid;
 use std::path::PathBuf;
 use std::time::Duration;
 
-pub struct Staging<'a> {
+pub struct TimedOptions<'a> {
     /// The latest comes first.
     kills: Vec<&'a Target>,
     debug: Option<&'a Target>,
@@ -22,10 +22,10 @@ pub struct Staging<'a> {
 }
 
 fn mistake(option: &str, target: &Target, problem: String) -> Error {
-    Error::Target { option: format!("{option} {}@{}", target.name, exact(target.time)), problem }
+    Error::Target { option: format!("{option} {}@{}", target.name, format_exact(target.time)), problem }
 }
 
-impl<'a> Staging<'a> {
+impl<'a> TimedOptions<'a> {
     pub fn new(options: &'a Options, host: &'a Host, domains: PathBuf) -> Self {
         let mut kills: Vec<_> = options.kill.iter().collect();
         kills.sort_by_key(|target| std::cmp::Reverse(target.time));
@@ -38,7 +38,7 @@ impl<'a> Staging<'a> {
     }
 
     /// Does what is due.
-    pub fn perform(&mut self, world: &mut World, signals: &mut Signals) -> Result<(), Error> {
+    pub fn apply_due(&mut self, world: &mut World, signals: &mut Signals) -> Result<(), Error> {
         if let Some(target) = self.debug.take_if(|target| START + target.time <= world.now()) {
             let pid = self.find(world, "--debug", target)?;
             await_debugger(world, target, pid);
@@ -46,7 +46,7 @@ impl<'a> Staging<'a> {
         while self.next_kill() <= world.now() {
             let Some(target) = self.kills.pop() else { break };
             let pid = self.find(world, "--kill", target)?;
-            world.journal.say(format_args!("killing {} at {}", target.name, Elapsed(world.now())));
+            world.run_log.print(format_args!("killing {} at {}", target.name, Elapsed(world.now())));
             signals.queue(Signal::new(pid, libc::SIGKILL));
         }
         Ok(())
@@ -54,9 +54,9 @@ impl<'a> Staging<'a> {
 
     /// An error for each act whose time has not come.
     pub fn missed(&self) -> Vec<Error> {
-        let acts =
+        let targets =
             self.kills.iter().map(|target| ("--kill", *target)).chain(self.debug.map(|target| ("--debug", target)));
-        acts.map(|(option, target)| mistake(option, target, "the run has ended before that time".into())).collect()
+        targets.map(|(option, target)| mistake(option, target, "the run has ended before that time".into())).collect()
     }
 
     /// The process of the node with this name, or else of the program.
@@ -85,7 +85,7 @@ impl<'a> Staging<'a> {
 
 fn await_debugger(world: &mut World, target: &Target, pid: Pid) {
     let now = Elapsed(world.now());
-    world.journal.say(format_args!("paused at {now} until a debugger attaches to {}: gdb -p {pid}", target.name));
+    world.run_log.print(format_args!("paused at {now} until a debugger attaches to {}: gdb -p {pid}", target.name));
     while Status::of(pid).pid("TracerPid").is_none() && interrupts::count() == 0 && !world.is_aborted() {
         world.receive(Duration::from_millis(20));
     }

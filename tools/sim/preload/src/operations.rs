@@ -1,11 +1,11 @@
 //! Reports what nodes do. These functions stand between rcl and the RMW, and between the client libraries and rcl.
 
 use crate::idle::sleep_until;
-use crate::interpose::hidden_or_local;
-use crate::places::Order;
-use crate::protocol::{request, Action};
+use crate::interpose::next_or_local_symbol;
+use crate::preemption::Directive;
+use crate::protocol::{request, Operation};
 use crate::python;
-use crate::supervisor::{ask, now, page, point};
+use crate::supervisor::{ask, now, page, scheduling_point};
 use crate::system::output;
 use core::ffi::{c_int, CStr};
 use core::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
@@ -17,12 +17,12 @@ type Arguments = [usize; 7];
 static HAS_NEW_CALLS: AtomicBool = AtomicBool::new(false);
 
 /// Reports an action. The supervisor may delay the thread here.
-pub fn report(action: Action, [a, b, c]: [usize; 3]) {
-    point();
+pub fn report(operation: Operation, [a, b, c]: [usize; 3]) {
+    scheduling_point();
     let cost = loop {
-        let answer = ask(request::ACTION, [action as usize, a, b, c]);
-        match Order::of(answer) {
-            Some(order) => order.obey(),
+        let answer = ask(request::OPERATION, [operation as usize, a, b, c]);
+        match Directive::of(answer) {
+            Some(directive) => directive.execute(),
             None => break answer,
         }
     };
@@ -47,7 +47,7 @@ impl Real {
     fn address(&self) -> usize {
         if self.address.load(Relaxed) == 0 {
             let libraries = [c"librcl.so", c"librmw_implementation.so", c"librmw_shoal.so"];
-            self.address.store(hidden_or_local(self.name, &libraries), Relaxed);
+            self.address.store(next_or_local_symbol(self.name, &libraries), Relaxed);
         }
         self.address.load(Relaxed)
     }
@@ -76,18 +76,18 @@ impl Real {
 unsafe fn create_node(real: &Real, arguments: Arguments) -> usize {
     let [_, name, namespace, ..] = arguments;
     if name != 0 {
-        report(Action::Start, [name, namespace, 0]);
+        report(Operation::Start, [name, namespace, 0]);
     }
     // SAFETY: these are the caller's arguments.
     unsafe { real.call(arguments) }.unwrap_or(0)
 }
 
-unsafe fn create(real: &Real, arguments: Arguments, action: Action) -> usize {
+unsafe fn create(real: &Real, arguments: Arguments, operation: Operation) -> usize {
     let [node, _, name, qos, ..] = arguments;
-    report(action, [node, name, qos]);
+    report(operation, [node, name, qos]);
     // SAFETY: these are the caller's arguments.
     let endpoint = unsafe { real.call(arguments) }.unwrap_or(0);
-    ask(request::ENDPOINT, [endpoint, node, action as usize]);
+    ask(request::ENDPOINT, [endpoint, node, operation as usize]);
     endpoint
 }
 
@@ -97,24 +97,24 @@ unsafe fn destroy(real: &Real, arguments: Arguments) -> usize {
     unsafe { real.status(arguments) }
 }
 
-unsafe fn send(real: &Real, arguments: Arguments, action: Action) -> usize {
-    report(action, [arguments[0], 0, 0]);
+unsafe fn send(real: &Real, arguments: Arguments, operation: Operation) -> usize {
+    report(operation, [arguments[0], 0, 0]);
     // SAFETY: these are the caller's arguments.
     unsafe { real.status(arguments) }
 }
 
 /// A client notes its request only after it has sent it, so another thread may get the response before that.
 unsafe fn call(real: &Real, arguments: Arguments) -> usize {
-    report(Action::Call, [arguments[0], 0, python::is_in_synchronous_call().into()]);
+    report(Operation::Call, [arguments[0], 0, python::is_in_synchronous_call().into()]);
     HAS_NEW_CALLS.store(true, Relaxed);
     // SAFETY: these are the caller's arguments.
     let status = unsafe { real.status(arguments) };
-    report(Action::Called, [arguments[0], 0, 0]);
+    report(Operation::Called, [arguments[0], 0, 0]);
     status
 }
 
 /// `taken` and `info` are the indices of those arguments.
-unsafe fn take(real: &Real, arguments: Arguments, action: Action, taken: usize, info: Option<usize>) -> usize {
+unsafe fn take(real: &Real, arguments: Arguments, operation: Operation, taken: usize, info: Option<usize>) -> usize {
     page().has_polled.store(true, Relaxed);
     // SAFETY: these are the caller's arguments. After a successful call, the flag and the info are valid, and each kind
     // of info begins with the source timestamp.
@@ -122,7 +122,7 @@ unsafe fn take(real: &Real, arguments: Arguments, action: Action, taken: usize, 
         let status = real.status(arguments);
         if status == 0 && *(arguments[taken] as *const bool) {
             let stamp = info.map_or(0, |info| *(arguments[info] as *const usize));
-            report(action, [arguments[0], stamp, 0]);
+            report(operation, [arguments[0], stamp, 0]);
         }
         status
     }
@@ -147,7 +147,7 @@ unsafe fn call_timer(real: &Real, arguments: Arguments) -> usize {
         let status = real.status(arguments);
         if status == 0 {
             GET_PERIOD.status([arguments[0], output(&mut period), 0, 0, 0, 0, 0]);
-            report(Action::Timer, [period, 0, 0]);
+            report(Operation::Timer, [period, 0, 0]);
         }
         status
     }
@@ -182,27 +182,27 @@ macro_rules! hooks {
 
 hooks! {
     rmw_create_node: create_node();
-    rmw_create_publisher: create(Action::Advertise);
-    rmw_create_subscription: create(Action::Subscribe);
-    rmw_create_service: create(Action::Serve);
-    rmw_create_client: create(Action::Connect);
+    rmw_create_publisher: create(Operation::Advertise);
+    rmw_create_subscription: create(Operation::Subscribe);
+    rmw_create_service: create(Operation::Serve);
+    rmw_create_client: create(Operation::Connect);
     rmw_destroy_publisher: destroy();
     rmw_destroy_subscription: destroy();
     rmw_destroy_service: destroy();
     rmw_destroy_client: destroy();
-    rmw_publish: send(Action::Publish);
-    rmw_publish_serialized_message: send(Action::Publish);
-    rmw_publish_loaned_message: send(Action::Publish);
+    rmw_publish: send(Operation::Publish);
+    rmw_publish_serialized_message: send(Operation::Publish);
+    rmw_publish_loaned_message: send(Operation::Publish);
     rmw_send_request: call();
-    rmw_send_response: send(Action::Respond);
-    rmw_take: take(Action::Take, 2, None);
-    rmw_take_with_info: take(Action::Take, 2, Some(3));
-    rmw_take_serialized_message: take(Action::Take, 2, None);
-    rmw_take_serialized_message_with_info: take(Action::Take, 2, Some(3));
-    rmw_take_loaned_message: take(Action::Take, 2, None);
-    rmw_take_loaned_message_with_info: take(Action::Take, 2, Some(3));
-    rmw_take_request: take(Action::Handle, 3, Some(1));
-    rmw_take_response: take(Action::Receive, 3, Some(1));
+    rmw_send_response: send(Operation::Respond);
+    rmw_take: take(Operation::Take, 2, None);
+    rmw_take_with_info: take(Operation::Take, 2, Some(3));
+    rmw_take_serialized_message: take(Operation::Take, 2, None);
+    rmw_take_serialized_message_with_info: take(Operation::Take, 2, Some(3));
+    rmw_take_loaned_message: take(Operation::Take, 2, None);
+    rmw_take_loaned_message_with_info: take(Operation::Take, 2, Some(3));
+    rmw_take_request: take(Operation::Handle, 3, Some(1));
+    rmw_take_response: take(Operation::Receive, 3, Some(1));
     rmw_wait: wait();
     rcl_timer_call: call_timer_without_info();
     rcl_timer_call_with_info: call_timer();

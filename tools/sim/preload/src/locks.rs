@@ -1,8 +1,8 @@
 //! A thread can be held at locks, condition variables and semaphores, also if they need no futex, and before it changes
 //! a folder.
 
-use crate::interpose::{hidden, hidden_version, is_same_library, optional};
-use crate::places::{self, Order, WEIGHT_AFTER_CHECK};
+use crate::interpose::{is_same_library, next_symbol, next_symbol_version, weak_symbol};
+use crate::preemption::{self, Directive, WEIGHT_AFTER_CHECK};
 use crate::python;
 use crate::supervisor::page;
 use core::ffi::{c_int, CStr};
@@ -26,9 +26,9 @@ impl Real {
     #[cold]
     fn resolve(&self) -> usize {
         let name = CStr::from_bytes_with_nul(self.name.as_bytes()).unwrap_or_default();
-        let any_version = hidden(name);
+        let any_version = next_symbol(name);
         // Before glibc 2.36, `dlsym` finds the condition variables of the year 2002. A sanitizer has no versions.
-        let newer = hidden_version(name, c"GLIBC_2.3.2").filter(|newer| is_same_library(*newer, any_version));
+        let newer = next_symbol_version(name, c"GLIBC_2.3.2").filter(|newer| is_same_library(*newer, any_version));
         let address = newer.unwrap_or(any_version);
         self.address.store(address, Relaxed);
         address
@@ -49,32 +49,32 @@ impl Real {
 }
 
 /// Python takes locks for each system call, and some of those depend on variables and paths.
-fn reach(weight: u32) -> Option<Order> {
-    if !HAS_THREADS.load(Relaxed) || !places::are_counted() || python::is_python_thread() {
+fn reach(weight: u32) -> Option<Directive> {
+    if !HAS_THREADS.load(Relaxed) || !preemption::are_counted() || python::is_python_thread() {
         return None;
     }
-    places::reach_caller(weight)
+    preemption::reach_caller(weight)
 }
 
 /// With seed 0, a lock must cost hardly more than outside.
 #[inline(always)]
-fn pass(weight: u32) {
-    if page().places.is_active.load(Relaxed) {
-        pass_slow(weight);
+fn preemption_point(weight: u32) {
+    if page().preemption.is_active.load(Relaxed) {
+        preemption_point_slow(weight);
     }
 }
 
 #[cold]
 #[inline(never)]
-fn pass_slow(weight: u32) {
-    if let Some(order) = reach(weight) {
-        order.obey();
+fn preemption_point_slow(weight: u32) {
+    if let Some(directive) = reach(weight) {
+        directive.execute();
     }
 }
 
 #[inline(always)]
 unsafe fn before(real: &Real, arguments: Arguments) -> c_int {
-    pass(1);
+    preemption_point(1);
     // SAFETY: these are the caller's arguments.
     unsafe { real.call(arguments) }
 }
@@ -82,12 +82,12 @@ unsafe fn before(real: &Real, arguments: Arguments) -> c_int {
 unsafe fn after(real: &Real, arguments: Arguments) -> c_int {
     // SAFETY: these are the caller's arguments.
     let result = unsafe { real.call(arguments) };
-    pass(1);
+    preemption_point(1);
     result
 }
 
 unsafe fn changes_folder(real: &Real, arguments: Arguments) -> c_int {
-    places::pass_before_change();
+    preemption::point_before_change();
     // SAFETY: these are the caller's arguments.
     unsafe { real.call(arguments) }
 }
@@ -96,16 +96,16 @@ unsafe fn changes_folder(real: &Real, arguments: Arguments) -> c_int {
 unsafe fn condition(real: &Real, arguments: Arguments) -> c_int {
     const ETIMEDOUT: c_int = 110;
     let mutex = [arguments[1], 0, 0, 0, 0];
-    pass(WEIGHT_AFTER_CHECK);
+    preemption_point(WEIGHT_AFTER_CHECK);
     // SAFETY: these are the caller's arguments. With both results, the thread holds the mutex.
     unsafe {
         let mut result = real.call(arguments);
-        if let Some(order) = reach(1).filter(|_| [0, ETIMEDOUT].contains(&result)) {
+        if let Some(directive) = reach(1).filter(|_| [0, ETIMEDOUT].contains(&result)) {
             let lock_again = |_| match real::pthread_mutex_lock.call(mutex) {
                 0 => {}
                 error => result = error,
             };
-            order.obey_with(|| real::pthread_mutex_unlock.call(mutex), lock_again);
+            directive.execute_with(|| real::pthread_mutex_unlock.call(mutex), lock_again);
         }
         result
     }
@@ -129,7 +129,7 @@ macro_rules! hooks {
             #[no_mangle]
             unsafe extern "C" fn $function(a: usize, b: usize, c: usize, d: usize, e: usize) -> c_int {
                 // The suppressions of ThreadSanitizer go by the caller of a function. `before` ends in a tail call.
-                if optional!("__tsan_init") != 0 {
+                if weak_symbol!("__tsan_init") != 0 {
                     // SAFETY: these are the caller's arguments.
                     return unsafe { before(&real::$function, [a, b, c, d, e]) };
                 }

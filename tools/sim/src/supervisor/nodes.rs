@@ -2,7 +2,7 @@
 
 use crate::linux::procfs::ProcessMemory;
 use crate::point::{Event, Point};
-use crate::protocol::{Action, SECOND};
+use crate::protocol::{Operation, SECOND};
 use nix::unistd::Pid;
 use std::collections::HashMap;
 
@@ -11,7 +11,7 @@ const NAME: u64 = 16;
 const NAMESPACE: u64 = 24;
 
 #[derive(Default)]
-pub struct Actor {
+pub struct ProcessInfo {
     /// The oldest comes first.
     pub nodes: Vec<String>,
     /// By their addresses.
@@ -19,9 +19,9 @@ pub struct Actor {
     pub created_threads: u32,
 }
 
-impl Actor {
+impl ProcessInfo {
     /// The node that has such an endpoint.
-    pub fn owner_of(&self, kind: Action, name: &str) -> Option<&str> {
+    pub fn owner_of(&self, kind: Operation, name: &str) -> Option<&str> {
         let endpoints = self.endpoints.values().filter(|endpoint| endpoint.kind == kind && endpoint.name == name);
         endpoints.map(|endpoint| endpoint.node.as_str()).min()
     }
@@ -31,7 +31,7 @@ pub struct Endpoint {
     pub node: String,
     pub name: String,
     /// The action that has created it.
-    pub kind: Action,
+    pub kind: Operation,
     pub is_used: bool,
     /// Of a client: the oldest call from a callback that has no response yet.
     pub call: Option<OpenCall>,
@@ -46,7 +46,7 @@ pub struct Pending {
 
 /// What a thread is in the middle of.
 #[derive(Default)]
-pub struct Endeavor {
+pub struct ThreadActivity {
     pub pending: Option<Pending>,
     /// The message, request or timer that it has taken last, unless it has waited for more since.
     pub callback: Option<Event>,
@@ -68,9 +68,9 @@ pub struct OpenCall {
     pub was_awaited: bool,
 }
 
-impl Endeavor {
+impl ThreadActivity {
     /// Notes a wait of the thread. `is_listening` if it waits for other processes, as the plugin does for messages.
-    pub fn note_wait(&mut self, is_listening: bool, timeout: Option<u64>) {
+    pub fn on_wait(&mut self, is_listening: bool, timeout: Option<u64>) {
         // Python waits for its interpreter's lock for 5 ms at a time.
         const MAX_LOCK_TIMEOUT: u64 = SECOND / 100;
         if is_listening {
@@ -86,20 +86,20 @@ impl Endeavor {
 /// The full name of a node, from the addresses of its name and its namespace.
 pub fn full_name(memory: &ProcessMemory, pid: Pid, name: u64, namespace: u64) -> Option<String> {
     let namespace = memory.string(namespace).unwrap_or_default();
-    Some(stable(&format!("{}/{}", namespace.trim_end_matches('/'), memory.string(name)?), pid))
+    Some(stable_name(&format!("{}/{}", namespace.trim_end_matches('/'), memory.string(name)?), pid))
 }
 
 pub fn node_name(memory: &ProcessMemory, pid: Pid, node: u64) -> Option<String> {
-    full_name(memory, pid, memory.long(node + NAME)?, memory.long(node + NAMESPACE)?)
+    full_name(memory, pid, memory.read_u64(node + NAME)?, memory.read_u64(node + NAMESPACE)?)
 }
 
 pub fn endpoint_name(memory: &ProcessMemory, pid: Pid, endpoint: u64) -> Option<String> {
-    Some(stable(&memory.string(memory.long(endpoint + NAME)?)?, pid))
+    Some(stable_name(&memory.string(memory.read_u64(endpoint + NAME)?)?, pid))
 }
 
 /// Replaces the parts of a name that differ from run to run: the PID in those of `ros2` and `launch`, and the address in
 /// that of tf2's listener.
-pub fn stable(name: &str, pid: Pid) -> String {
+pub fn stable_name(name: &str, pid: Pid) -> String {
     const MIN_ADDRESS_LENGTH: usize = 10;
     let pid = pid.to_string();
     let stable_part = |part: &str| match part.rsplit_once('_') {
@@ -119,8 +119,8 @@ mod tests {
     #[test]
     fn only_generated_parts_of_names_are_replaced() {
         let pid = Pid::from_raw(12);
-        assert_eq!(stable("/launch_ros_12/get_parameters", pid), "/launch_ros_PID/get_parameters");
-        assert_eq!(stable("/a/transform_listener_impl_55d0c8a3b2f0", pid), "/a/transform_listener_impl_ID");
-        assert_eq!(stable("/robot_12/camera_face", pid), "/robot_12/camera_face");
+        assert_eq!(stable_name("/launch_ros_12/get_parameters", pid), "/launch_ros_PID/get_parameters");
+        assert_eq!(stable_name("/a/transform_listener_impl_55d0c8a3b2f0", pid), "/a/transform_listener_impl_ID");
+        assert_eq!(stable_name("/robot_12/camera_face", pid), "/robot_12/camera_face");
     }
 }

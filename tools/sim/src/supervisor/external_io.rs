@@ -14,11 +14,11 @@ use std::path::Path;
 use std::time::{Duration, Instant};
 
 /// The real time in which a peer outside the run would show itself. Gazebo sends a heartbeat each second.
-const PATIENCE: Duration = Duration::from_millis(1200);
+const PEER_TIMEOUT: Duration = Duration::from_millis(1200);
 /// The ports of the `ros2` daemons of all domains. A daemon outside never sees the nodes of a run.
 const DAEMON_PORTS: std::ops::RangeInclusive<u16> = 11511..=11511 + 232;
 
-pub struct Contacts<'a> {
+pub struct ExternalIo<'a> {
     network: &'a Network,
     /// The ports of all sockets of the run.
     ports: HashSet<u16>,
@@ -32,7 +32,7 @@ pub struct Contacts<'a> {
     terminals: HashSet<(u64, i64, i64)>,
 }
 
-impl<'a> Contacts<'a> {
+impl<'a> ExternalIo<'a> {
     pub fn new(network: &'a Network) -> Self {
         let (ports, unix_names, fixed_ports, awaited, terminals) = Default::default();
         Self { network, ports, unix_names, fixed_ports, awaited, terminals }
@@ -62,8 +62,10 @@ impl<'a> Contacts<'a> {
                         Some(Error::NeedsHost(format!("{} needs the address {outside}", world.members.program(id))));
                 }
             }
-            Network::InTurns(turn) if address.is_some_and(|address| self.may_meet_others(address, is_own != 0)) => {
-                while !turn.try_take() && !world.is_aborted() && interrupts::count() == 0 {
+            Network::HostWithLock(lock)
+                if address.is_some_and(|address| self.may_meet_others(address, is_own != 0)) =>
+            {
+                while !lock.try_lock() && !world.is_aborted() && interrupts::count() == 0 {
                     interrupts::sleep(Duration::from_millis(10));
                 }
             }
@@ -85,8 +87,8 @@ impl<'a> Contacts<'a> {
 
     /// Whether another run on the host's network could use this address, too.
     fn may_meet_others(&self, address: SocketAddr, is_own: bool) -> bool {
-        let is_of_others = is_local(address.ip()) && !self.ports.contains(&address.port());
-        address.port() != 0 && (is_own || is_of_others || address.ip().is_multicast())
+        let belongs_to_others = is_local(address.ip()) && !self.ports.contains(&address.port());
+        address.port() != 0 && (is_own || belongs_to_others || address.ip().is_multicast())
     }
 
     /// Checks the peer of a socket. The arguments are those of [`request::SOCKET`](crate::protocol::request::SOCKET).
@@ -120,7 +122,7 @@ impl<'a> Contacts<'a> {
             (family, _) => format!("a socket of the address family {family}"),
         };
         let advice = if internet_address(&peer).is_some() { " (--network=own would keep it away)" } else { "" };
-        world.connect(id, format_args!("talks to {outside}, which is outside the run{advice}"));
+        world.report_external_io(id, format_args!("talks to {outside}, which is outside the run{advice}"));
     }
 
     /// Sending to a group or serving a port makes no run depend on the outside. A packet from there does, so one has to
@@ -130,7 +132,7 @@ impl<'a> Contacts<'a> {
             return;
         }
         let start = Instant::now();
-        while start.elapsed() < PATIENCE && !world.is_connected() && interrupts::count() == 0 {
+        while start.elapsed() < PEER_TIMEOUT && !world.follows_real_time() && interrupts::count() == 0 {
             interrupts::sleep(Duration::from_millis(50));
         }
     }
@@ -140,12 +142,12 @@ impl<'a> Contacts<'a> {
         let link = format!("/proc/{}/fd/{descriptor}", world.members.thread(id).tid);
         let path = std::fs::read_link(&link).unwrap_or_default();
         if !path.is_absolute() {
-            world.connect(
+            world.report_external_io(
                 id,
                 format_args!("reads a pipe or socket (descriptor {descriptor}), which is outside the run"),
             );
         } else if !self.is_inner_terminal(world, &link, &path) {
-            world.connect(id, format_args!("uses {}, which is outside the run", path.display()));
+            world.report_external_io(id, format_args!("uses {}, which is outside the run", path.display()));
         }
     }
 
@@ -169,10 +171,10 @@ impl<'a> Contacts<'a> {
 
 /// Whether an address is one of this computer, in the network of the run.
 fn is_local(address: IpAddr) -> bool {
-    address.is_loopback() || address.is_unspecified() || (!address.is_multicast() && is_of_interface(address))
+    address.is_loopback() || address.is_unspecified() || (!address.is_multicast() && belongs_to_interface(address))
 }
 
-fn is_of_interface(address: IpAddr) -> bool {
+fn belongs_to_interface(address: IpAddr) -> bool {
     // A socket can be bound to a broadcast address, too, but not connected to one without further ado.
     UdpSocket::bind((address, 0)).is_ok_and(|socket| socket.connect((address, 9)).is_ok())
 }

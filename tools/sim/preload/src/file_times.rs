@@ -3,7 +3,7 @@
 //! The times of files stay real. With virtual times for new files, those could seem older than the files from which they
 //! were made. With shifted times for all files, Python would compile each module again.
 
-use crate::kinds::Status;
+use crate::kinds::Statx;
 use crate::protocol::{request, Timespec};
 use crate::supervisor::{ask, page};
 use crate::system::{call, number, to_c};
@@ -25,7 +25,7 @@ pub struct Stat {
 
 /// Programs ask for an open file's size all the time, and the plugin for its own files. Those in `/proc` are always
 /// new.
-fn note(path: *const c_char, mode: u32, device: u64, modified: Timespec) {
+fn report_if_new(path: *const c_char, mode: u32, device: u64, modified: Timespec) {
     const REGULAR: u32 = 0o10;
     static IS_REPORTED: AtomicBool = AtomicBool::new(false);
     // SAFETY: the kernel has accepted the path, so it is null or a C string.
@@ -44,20 +44,20 @@ pub unsafe extern "C" fn fstatat(folder: c_int, path: *const c_char, file: *mut 
     unsafe {
         let result = call(number::NEWFSTATAT, [folder as usize, path as usize, file as usize, flags as usize]);
         if result == 0 {
-            note(path, (*file).mode, (*file).device, (*file).modified);
+            report_if_new(path, (*file).mode, (*file).device, (*file).modified);
         }
         to_c(result) as c_int
     }
 }
 
 #[no_mangle]
-unsafe extern "C" fn statx(folder: c_int, path: *const c_char, flags: c_int, mask: c_uint, file: *mut Status) -> c_int {
+unsafe extern "C" fn statx(folder: c_int, path: *const c_char, flags: c_int, mask: c_uint, file: *mut Statx) -> c_int {
     // SAFETY: these are the caller's arguments. After a success, the kernel has filled in the file.
     unsafe {
         let result =
             call(number::STATX, [folder as usize, path as usize, flags as usize, mask as usize, file as usize]);
         if result == 0 {
-            note(path, (*file).mode.into(), (*file).file_system_id(), (*file).modified());
+            report_if_new(path, (*file).mode.into(), (*file).file_system_id(), (*file).modified());
         }
         to_c(result) as c_int
     }

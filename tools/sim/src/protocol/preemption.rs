@@ -11,12 +11,12 @@ const COUNTERS: usize = 1 << 18;
 const MAX_PROBES: usize = 16;
 const WATCH_WORDS: usize = 1 << 13;
 /// Stands for each pass of a place. Passes count from 1.
-pub const EACH_PASS: u32 = 0;
+pub const EVERY_HIT: u32 = 0;
 /// The chance that draws each ticket.
 pub const CERTAIN: u32 = u32::MAX;
 
 #[repr(C)]
-pub struct Places {
+pub struct PreemptionPoints {
     /// Whether passes are counted at all.
     pub is_active: AtomicBool,
     /// Whether each pass is reported.
@@ -26,10 +26,10 @@ pub struct Places {
     /// Decides the tickets of the running process.
     pub key: AtomicU64,
     /// Whether the passes of a place share their luck.
-    pub is_drawn_by_place: AtomicBool,
+    pub is_drawn_by_location: AtomicBool,
     /// The first so many passes of a place have the full chance, the next so many half of it, and so on. Otherwise a
     /// loop would get all the holds.
-    pub early_passes: AtomicU32,
+    pub early_hits: AtomicU32,
     /// The tickets below this are drawn.
     pub chance: AtomicU32,
     /// The same, once the running thread may have ended another one's wait for a descriptor.
@@ -41,23 +41,23 @@ pub struct Places {
 }
 
 #[allow(dead_code, reason = "only the library counts")]
-impl Places {
+impl PreemptionPoints {
     /// Counts a pass of the running process, and returns its number. `None` if the table is full.
-    pub fn count(&self, place: u32) -> Option<u32> {
-        let hash = mix(self.who.load(Relaxed).into(), place);
+    pub fn count(&self, location: u32) -> Option<u32> {
+        let hash = mix(self.who.load(Relaxed).into(), location);
         let tag = hash >> 32 | 1;
         let mut entries = (0..MAX_PROBES).map(|step| &self.counters[(hash as u32 as usize + step) % COUNTERS]);
         let entry = entries.find(|entry| [0, tag].contains(&(entry.load(Relaxed) >> 32)))?;
-        let pass = (entry.load(Relaxed) as u32).checked_add(1)?;
-        entry.store(tag << 32 | u64::from(pass), Relaxed);
-        Some(pass)
+        let hit = (entry.load(Relaxed) as u32).checked_add(1)?;
+        entry.store(tag << 32 | u64::from(hit), Relaxed);
+        Some(hit)
     }
 
     /// A random number for a pass. The lower it is, the more likely is a hold.
-    pub fn ticket(&self, place: u32, pass: u32, weight: u32) -> u32 {
-        let of_place = mix(self.key.load(Relaxed), place);
-        let random = if self.is_drawn_by_place.load(Relaxed) { of_place } else { mix(of_place, pass) };
-        (random as u32 / weight).saturating_mul(pass.div_ceil(self.early_passes.load(Relaxed).max(1))).min(CERTAIN - 1)
+    pub fn ticket(&self, location: u32, hit: u32, weight: u32) -> u32 {
+        let of_location = mix(self.key.load(Relaxed), location);
+        let random = if self.is_drawn_by_location.load(Relaxed) { of_location } else { mix(of_location, hit) };
+        (random as u32 / weight).saturating_mul(hit.div_ceil(self.early_hits.load(Relaxed).max(1))).min(CERTAIN - 1)
     }
 
     pub fn is_drawn(&self, ticket: u32, has_io: bool) -> bool {
@@ -65,19 +65,19 @@ impl Places {
         ticket < chance.load(Relaxed)
     }
 
-    pub fn watch(&self, place: u32, pass: u32) {
-        let (word, bit) = self.watch_bit(place, pass);
+    pub fn watch(&self, location: u32, hit: u32) {
+        let (word, bit) = self.watch_bit(location, hit);
         word.fetch_or(bit, Relaxed);
     }
 
     /// May also be true of other passes.
-    pub fn is_watched(&self, place: u32, pass: u32) -> bool {
+    pub fn is_watched(&self, location: u32, hit: u32) -> bool {
         let is_set = |(word, bit): (&AtomicU64, u64)| word.load(Relaxed) & bit != 0;
-        self.are_all_watched.load(Relaxed) || [pass, EACH_PASS].iter().any(|pass| is_set(self.watch_bit(place, *pass)))
+        self.are_all_watched.load(Relaxed) || [hit, EVERY_HIT].iter().any(|hit| is_set(self.watch_bit(location, *hit)))
     }
 
-    fn watch_bit(&self, place: u32, pass: u32) -> (&AtomicU64, u64) {
-        let hash = mix(place.into(), pass);
+    fn watch_bit(&self, location: u32, hit: u32) -> (&AtomicU64, u64) {
+        let hash = mix(location.into(), hit);
         (&self.watched[(hash / 64) as usize % WATCH_WORDS], 1 << (hash % 64))
     }
 }
@@ -88,7 +88,7 @@ pub fn of_line(file_name: &[u8], line: u32) -> u32 {
 }
 
 /// Whether a file belongs to Python's standard library, which has no places.
-pub fn is_of_standard_library(path: &str) -> bool {
+pub fn is_in_standard_library(path: &str) -> bool {
     let is_installed = path.contains("/lib/python3") || path.contains("/lib64/python3");
     path.starts_with("<frozen") || (is_installed && !path.contains("-packages/"))
 }

@@ -1,6 +1,6 @@
-//! Counts and reports the [places](crate::protocol::places) at which a thread can be held.
+//! Counts and reports the [places](crate::protocol::preemption) at which a thread can be held.
 
-use crate::protocol::{order, places, request};
+use crate::protocol::{directive, preemption, request};
 use crate::supervisor::{ask, page};
 use crate::system::{call, number};
 use crate::{callers, python, stack};
@@ -12,87 +12,90 @@ use core::sync::atomic::Ordering::Relaxed;
 pub const WEIGHT_AFTER_CHECK: u32 = 4;
 
 /// A loop that only takes a lock may be waiting for a thread that is held. It has to let time pass.
-const PASSES_PER_YIELD: u32 = 1 << 13;
+const HITS_PER_YIELD: u32 = 1 << 13;
 
 /// What the supervisor wants from a thread before it goes on.
 #[derive(Clone, Copy)]
-pub struct Order {
+pub struct Directive {
     bits: u64,
     /// Where a thread of Python is.
     frame: Option<python::Frame>,
 }
 
-impl Order {
+impl Directive {
     /// `None` if the answer has no order.
     pub fn of(answer: isize) -> Option<Self> {
-        let bits = u64::try_from(answer).ok().filter(|bits| bits & (order::SHOW_STACK | order::HOLD) != 0)?;
+        let bits = u64::try_from(answer).ok().filter(|bits| bits & (directive::SHOW_STACK | directive::HOLD) != 0)?;
         Some(Self { bits, frame: None })
     }
 
     /// Does what is wanted. The thread calls `release` before it is held, and `resume` afterwards.
-    pub fn obey_with<T>(self, release: impl FnOnce() -> T, resume: impl FnOnce(T)) {
-        if self.bits & order::SHOW_STACK != 0 {
+    pub fn execute_with<T>(self, release: impl FnOnce() -> T, resume: impl FnOnce(T)) {
+        if self.bits & directive::SHOW_STACK != 0 {
             stack::show(self.frame);
         }
-        if self.bits & order::HOLD != 0 {
+        if self.bits & directive::HOLD != 0 {
             let released = release();
-            ask(request::HOLD, [(self.bits % order::HOLD) as usize]);
+            ask(request::HOLD, [(self.bits % directive::HOLD) as usize]);
             resume(released);
         }
     }
 
-    pub fn obey(self) {
-        self.obey_with(|| (), drop);
+    pub fn execute(self) {
+        self.execute_with(|| (), drop);
     }
 }
 
 /// Without fuel, the thread may be in a signal handler and outside of its turn.
 pub fn are_counted() -> bool {
-    page().places.is_active.load(Relaxed) && page().fuel.load(Relaxed) != 0 && !stack::IS_SHOWING.load(Relaxed)
+    page().preemption.is_active.load(Relaxed) && page().fuel.load(Relaxed) != 0 && !stack::IS_SHOWING.load(Relaxed)
 }
 
 /// Counts a pass, which has `weight` times the usual chance. In Python, `source` is the address of the file's path, and
 /// the line.
-fn reach(place: u32, weight: u32, source: [usize; 2]) -> Option<Order> {
-    let places = &page().places;
-    let pass = places.count(place)?;
-    if pass % PASSES_PER_YIELD == 0 {
+fn reach(location: u32, weight: u32, source: [usize; 2]) -> Option<Directive> {
+    let preemption = &page().preemption;
+    let hit = preemption.count(location)?;
+    if hit % HITS_PER_YIELD == 0 {
         // SAFETY: there are no pointers.
         unsafe { call(number::SCHED_YIELD, []) };
     }
-    let ticket = places.ticket(place, pass, weight);
-    if !places.is_drawn(ticket, page().has_io.load(Relaxed)) && !places.is_watched(place, pass) {
+    let ticket = preemption.ticket(location, hit, weight);
+    if !preemption.is_drawn(ticket, page().has_io.load(Relaxed)) && !preemption.is_watched(location, hit) {
         return None;
     }
-    Order::of(ask(request::PLACE, [(place as usize) << 32 | pass as usize, ticket as usize, source[0], source[1]]))
+    Directive::of(ask(
+        request::PREEMPTION_POINT,
+        [(location as usize) << 32 | hit as usize, ticket as usize, source[0], source[1]],
+    ))
 }
 
 /// Counts a pass of the call of this library that is under way.
-pub fn reach_caller(weight: u32) -> Option<Order> {
-    if !are_counted() || python::has_own_places() {
+pub fn reach_caller(weight: u32) -> Option<Directive> {
+    if !are_counted() || python::has_line_preemption() {
         return None;
     }
-    reach(callers::place(), weight, [0; 2])
+    reach(callers::location(), weight, [0; 2])
 }
 
 /// The thread may be held here.
-pub fn pass() {
-    if let Some(order) = reach_caller(1) {
-        order.obey();
+pub fn point() {
+    if let Some(directive) = reach_caller(1) {
+        directive.execute();
     }
 }
 
 /// The same, before the thread creates or removes a file or a folder, or opens a port.
-pub fn pass_before_change() {
-    if let Some(order) = reach_caller(WEIGHT_AFTER_CHECK) {
-        order.obey();
+pub fn point_before_change() {
+    if let Some(directive) = reach_caller(WEIGHT_AFTER_CHECK) {
+        directive.execute();
     }
 }
 
 /// Call this before a thread is created with the function `main`. Once a Python program has threads, its lines are its
 /// places, and a thread that is held there lets the others have the interpreter.
 pub fn prepare_for_thread(main: usize) {
-    if page().places.is_active.load(Relaxed) {
+    if page().preemption.is_active.load(Relaxed) {
         python::profile_if_python_starts_thread(main, on_python_event);
     }
 }
@@ -102,10 +105,12 @@ unsafe extern "C" fn on_python_event(_: usize, frame: python::Frame, event: c_in
     let path = frame.path();
     let name = path.rsplit('/').next().unwrap_or(path);
     let line = frame.line();
-    if let Some(order) = reach(places::of_line(name.as_bytes(), line), 1, [path.as_ptr() as usize, line as usize]) {
-        let order = Order { frame: Some(frame), ..order };
+    if let Some(directive) =
+        reach(preemption::of_line(name.as_bytes(), line), 1, [path.as_ptr() as usize, line as usize])
+    {
+        let directive = Directive { frame: Some(frame), ..directive };
         // SAFETY: this is the profiler.
-        order.obey_with(|| unsafe { python::unlock() }, |state| unsafe { python::lock(state) });
+        directive.execute_with(|| unsafe { python::unlock() }, |state| unsafe { python::lock(state) });
     }
     0
 }

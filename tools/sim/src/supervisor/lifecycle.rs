@@ -1,9 +1,9 @@
 //! The start and the end of threads, processes and programs.
 
-use super::actors::Actor;
-use super::members::{Control, Stage};
-use super::watch::{self, Restarts};
-use super::world::{Birth, Served, Step, World, PROCEED};
+use super::members::{Control, ThreadState};
+use super::nodes::ProcessInfo;
+use super::quiescence::{self, Restarts};
+use super::world::{NewChild, Served, Step, World, PROCEED};
 use super::{futex, signals};
 use crate::error::Error;
 use crate::linux::launch::Library;
@@ -26,7 +26,7 @@ pub fn serve_clone(world: &mut World, id: ThreadId, flags: i32) -> Served {
     if flags & libc::CLONE_UNTRACED != 0 {
         return await_leak_check(world, id);
     }
-    world.birth = if flags & libc::CLONE_VFORK != 0 { Birth::Spawn } else { Birth::Clone };
+    world.new_child = if flags & libc::CLONE_VFORK != 0 { NewChild::Spawn } else { NewChild::Clone };
     PROCEED
 }
 
@@ -40,28 +40,28 @@ fn await_leak_check(world: &mut World, id: ThreadId) -> Served {
     while !world.members.thread(id).is_in_call() && !world.is_aborted() {
         let Some(notification) = world.listener.receive(Duration::from_millis(10)) else {
             if procfs::activity(tid, tid == pid) == Activity::Dead {
-                watch::settle(world, pid, Restarts::ByHandlers);
-                return Ok(Step::Leave);
+                quiescence::await_process(world, pid, Restarts::ByHandlers);
+                return Ok(Step::NoAnswer);
             }
             continue;
         };
         let number = notification.call.number;
-        let is_of_helper = world.members.find(notification.tid).is_none();
-        is_helper_done |= is_of_helper && matches!(number, libc::SYS_exit | libc::SYS_exit_group);
+        let is_from_helper = world.members.find(notification.tid).is_none();
+        is_helper_done |= is_from_helper && matches!(number, libc::SYS_exit | libc::SYS_exit_group);
         let is_polling = number == libc::SYS_sched_yield || (number == libc::SYS_futex && !is_helper_done);
-        if is_of_helper || (notification.tid == tid && is_polling) {
+        if is_from_helper || (notification.tid == tid && is_polling) {
             world.listener.answer(notification.id, Answer::Proceed);
         } else {
-            world.take(notification);
+            world.dispatch(notification);
         }
     }
-    watch::settle(world, pid, Restarts::Harmless);
-    Ok(Step::Leave)
+    quiescence::await_process(world, pid, Restarts::Harmless);
+    Ok(Step::NoAnswer)
 }
 
 /// The supervisor could not tell which process a PID of another namespace means.
 pub fn refuse_namespace(world: &mut World, id: ThreadId) -> Served {
-    world.journal.say(format_args!("{} may not create a PID namespace inside a run", world.members.program(id)));
+    world.run_log.print(format_args!("{} may not create a PID namespace inside a run", world.members.program(id)));
     Err(Errno::EPERM)
 }
 
@@ -73,7 +73,7 @@ pub fn reload(world: &mut World, id: ThreadId) {
         world.remove(other);
     }
     let process = world.members.process_of(id);
-    process.actor = Actor::default();
+    process.info = ProcessInfo::default();
     process.program = procfs::program(pid);
     process.mappings = None;
     match ProcessMemory::open(pid) {
@@ -89,24 +89,24 @@ pub fn serve_hello(world: &mut World, id: ThreadId, page: &File) -> Served {
     reload(world, id);
     world.members.process_of(id).control = Control::Full;
     let notification = world.members.thread(id).notification;
-    let given = world.listener.give(notification.id, page.as_fd(), true);
+    let given = world.listener.add_descriptor(notification.id, page.as_fd(), true);
     if given == Err(Errno::EINVAL) {
         world.failure = Some(Error::Filter("the kernel cannot pass descriptors".into()));
     }
-    let salt = world.members.process_of(id).lineage.salt >> 33;
+    let salt = world.members.process_of(id).inherited.salt >> 33;
     let answer = Answer::Value(given? | (salt << 32) as i64);
     if world.members.thread(id).pid == world.command {
-        return Ok(Step::Go(answer));
+        return Ok(Step::Resume(answer));
     }
     world.scheduler.make_ready(id, world.now(), Wake::Turn);
-    Ok(Step::Hold(answer))
+    Ok(Step::Park(answer))
 }
 
 /// Lets a program run freely if this call shows that it lacks the preloaded library. Returns whether it does.
-pub fn release_if_unprepared(world: &mut World, id: ThreadId, call: &Call) -> bool {
-    let is_of_loader = matches!(call.number, libc::SYS_set_robust_list | libc::SYS_getrandom | libc::SYS_mmap)
+pub fn release_if_not_preloaded(world: &mut World, id: ThreadId, call: &Call) -> bool {
+    let is_loader_call = matches!(call.number, libc::SYS_set_robust_list | libc::SYS_getrandom | libc::SYS_mmap)
         || matches!(call.request(), Some(request::HELLO | request::EXEC_FAILED));
-    if world.members.process_of(id).control != Control::Loading || is_of_loader {
+    if world.members.process_of(id).control != Control::Loading || is_loader_call {
         return false;
     }
     reload(world, id);
@@ -116,7 +116,7 @@ pub fn release_if_unprepared(world: &mut World, id: ThreadId, call: &Call) -> bo
     // The dynamic loader ends a program before all constructors if a library or a symbol is missing.
     let has_library = procfs::maps(world.members.thread(id).tid).contains(Library::NAME);
     if !(is_exit && (is_ldconfig || has_library)) {
-        world.mark(id, "is a static program, or does not use glibc. It runs freely, on the real clock");
+        world.report_uncontrolled(id, "is a static program, or does not use glibc. It runs freely, on the real clock");
     }
     if is_exit {
         world.members.process_of(id).control = Control::Full;
@@ -124,7 +124,7 @@ pub fn release_if_unprepared(world: &mut World, id: ThreadId, call: &Call) -> bo
     }
     world.members.process_of(id).control = Control::None;
     world.answer(id, Answer::Proceed);
-    world.let_loose(id);
+    world.leave_unscheduled(id);
     true
 }
 
@@ -132,10 +132,10 @@ pub fn release_if_unprepared(world: &mut World, id: ThreadId, call: &Call) -> bo
 pub fn serve_exit(world: &mut World, id: ThreadId, ends_process: bool) -> Served {
     let pid = world.members.thread(id).pid;
     let ends_process = ends_process || world.members.threads_of(pid).count() == 1;
-    if ends_process && world.members.would_break_parent(pid) {
-        world.members.thread(id).stage = Stage::Arrived;
+    if ends_process && world.members.would_interrupt_parent(pid) {
+        world.members.thread(id).state = ThreadState::Arrived;
         world.scheduler.make_ready(id, world.now() + EXIT_PAUSE, Wake::Turn);
-        return Ok(Step::Leave);
+        return Ok(Step::NoAnswer);
     }
     if ends_process && pid != world.command && world.members.is_node(pid) {
         let status = world.members.thread(id).notification.call.arguments[0] as u8;
@@ -143,10 +143,10 @@ pub fn serve_exit(world: &mut World, id: ThreadId, ends_process: bool) -> Served
     }
     signals::prepare_for_handlers(world);
     world.answer(id, Answer::Proceed);
-    watch::await_rest(world, id);
+    quiescence::await_thread(world, id);
     if ends_process {
-        watch::settle(world, pid, Restarts::ByHandlers);
+        quiescence::await_process(world, pid, Restarts::ByHandlers);
     }
     futex::recheck(world, pid);
-    Ok(Step::Leave)
+    Ok(Step::NoAnswer)
 }

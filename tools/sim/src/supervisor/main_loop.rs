@@ -2,11 +2,11 @@
 //! the end.
 
 use super::deadlocks::SEARCH_PERIOD;
-use super::members::Stage;
+use super::members::ThreadState;
+use super::quiescence::{self, Restarts};
 use super::server::Server;
 use super::signals::{Signal, Signals};
-use super::staging::Staging;
-use super::watch::{self, Restarts};
+use super::timed_options::TimedOptions;
 use super::world::World;
 use super::{futex, waits};
 use crate::deadline::Watchdog;
@@ -27,10 +27,10 @@ const GRACE_SECONDS: u64 = 15;
 /// After the end of the command, the other processes get this much virtual time to take its last messages.
 const DRAIN_TIME: u64 = SECOND / 100;
 
-pub struct Course<'a> {
+pub struct MainLoop<'a> {
     pub world: World,
     pub server: Server<'a>,
-    pub staging: Staging<'a>,
+    pub timed_options: TimedOptions<'a>,
     /// The virtual time at which `--duration` ends the run.
     pub limit: u64,
     pub watchdog: Watchdog,
@@ -41,16 +41,16 @@ pub struct Course<'a> {
     pub has_deadlocked_node: bool,
 }
 
-impl Course<'_> {
+impl MainLoop<'_> {
     /// Returns when all processes have ended, or when they have to be killed.
     pub fn run(&mut self) {
-        watch::await_command(&mut self.world);
+        quiescence::await_command(&mut self.world);
         while !self.world.is_aborted() && !self.world.members.threads.is_empty() && self.do_what_is_due() {
             self.world.show_progress();
             if self.server.signals.deliver(&mut self.world) {
                 continue;
             }
-            self.world.admit_strays();
+            self.world.schedule_arrivals();
             self.world.report_io();
             match self.world.scheduler.next(self.world.now()) {
                 Next::Run(id, wake) => self.server.run_turn(&mut self.world, id, wake),
@@ -61,7 +61,7 @@ impl Course<'_> {
 
     fn end(&mut self, reason: Reason) {
         if self.ending.is_none() {
-            let since = self.server.actions.deadlocks.report(&mut self.world, SEARCH_PERIOD, SEARCH_PERIOD);
+            let since = self.server.operations.deadlocks.report(&mut self.world, SEARCH_PERIOD, SEARCH_PERIOD);
             self.has_deadlocked_node |= since.is_some();
             self.ending = Some(Ending::begin(&self.world, reason));
         }
@@ -69,26 +69,26 @@ impl Course<'_> {
 
     fn hangs(&self) -> bool {
         let is_deadlocked = self.ending.as_ref().is_some_and(|ending| ending.reason == Reason::Deadlock);
-        is_deadlocked || self.server.actions.deadlocks.is_at_a_standstill || self.world.now() >= self.limit
+        is_deadlocked || self.server.operations.deadlocks.is_at_a_standstill || self.world.now() >= self.limit
     }
 
     /// Returns false if the remaining processes have to be killed.
     fn do_what_is_due(&mut self) -> bool {
         if self.hangs() {
-            if let Some(stacks) = &mut self.server.actions.stacks {
-                stacks.note_hang(&self.world);
+            if let Some(stacks) = &mut self.server.operations.stacks {
+                stacks.record_hang(&self.world);
                 return false;
             }
         }
         self.server.timers.fire(&self.world, &mut self.server.signals);
-        let held = self.server.actions.holds.total;
+        let held = self.server.operations.holds.total;
         if self.ending.is_none() {
             if self.world.command_status.is_some() {
                 self.end(Reason::CommandEnded);
             } else if interrupts::count() > 0 {
                 self.end(Reason::Interrupt);
-            } else if let Err(mistake) = self.staging.perform(&mut self.world, &mut self.server.signals) {
-                self.world.journal.say(mistake);
+            } else if let Err(mistake) = self.timed_options.apply_due(&mut self.world, &mut self.server.signals) {
+                self.world.run_log.print(mistake);
                 self.end(Reason::Mistake);
             } else if self.world.now() >= self.limit {
                 self.end(Reason::Duration);
@@ -96,8 +96,8 @@ impl Course<'_> {
                 self.watchdog.check(self.world.now(), held, || procfs::family_cpu_time(self.world.members.pids()))
             {
                 self.end(reason);
-                self.world.journal.say("hang: the command has not ended in time");
-                self.server.actions.stacks.iter_mut().for_each(|stacks| stacks.note_hang(&self.world));
+                self.world.run_log.print("hang: the command has not ended in time");
+                self.server.operations.stacks.iter_mut().for_each(|stacks| stacks.record_hang(&self.world));
                 return false;
             }
         }
@@ -110,24 +110,25 @@ impl Course<'_> {
 
     /// No thread can run before `until`.
     fn pass_time(&mut self, until: u64) {
-        let end = self.limit.min(self.watchdog.end(self.server.actions.holds.total));
-        let staged = self.ending.as_ref().map_or(end.min(self.staging.next_kill()), |ending| ending.next_time);
-        let until = until.min(self.server.timers.next_expiry()).min(staged);
+        let end = self.limit.min(self.watchdog.end(self.server.operations.holds.total));
+        let next_deadline =
+            self.ending.as_ref().map_or(end.min(self.timed_options.next_kill()), |ending| ending.next_time);
+        let until = until.min(self.server.timers.next_expiry()).min(next_deadline);
         let threads = self.world.members.threads.iter();
-        let loose: Vec<ThreadId> =
-            threads.filter(|(_, thread)| thread.stage == Stage::Loose).map(|(id, _)| *id).collect();
-        if self.ending.is_none() && self.server.actions.deadlocks.watch(&mut self.world) {
+        let unscheduled: Vec<ThreadId> =
+            threads.filter(|(_, thread)| thread.state == ThreadState::Unscheduled).map(|(id, _)| *id).collect();
+        if self.ending.is_none() && self.server.operations.deadlocks.check(&mut self.world) {
             return self.end(Reason::Deadlock);
         }
-        if self.world.is_connected() || !loose.is_empty() {
-            return self.pass_real_time(until, &loose);
+        if self.world.follows_real_time() || !unscheduled.is_empty() {
+            return self.pass_real_time(until, &unscheduled);
         }
-        let is_anything_due = self.server.timers.next_expiry().min(self.staging.next_kill()) != NEVER;
-        let is_known = self.server.actions.deadlocks.is_at_a_standstill;
+        let is_anything_due = self.server.timers.next_expiry().min(self.timed_options.next_kill()) != NEVER;
+        let is_known = self.server.operations.deadlocks.is_at_a_standstill;
         if self.ending.is_none() && !is_anything_due && !is_known && self.world.scheduler.is_stuck() {
             return self.handle_standstill();
         }
-        let next_search = if self.ending.is_none() { self.server.actions.deadlocks.next_search } else { NEVER };
+        let next_search = if self.ending.is_none() { self.server.operations.deadlocks.next_search } else { NEVER };
         self.world.page.now.fetch_max(until.min(next_search), Relaxed);
     }
 
@@ -136,16 +137,16 @@ impl Course<'_> {
         if self.notice_outside_signals() {
             return;
         }
-        self.server.actions.deadlocks.is_at_a_standstill = true;
-        let has_deadlocked_node = self.server.actions.deadlocks.report(&mut self.world, 0, 0).is_some();
+        self.server.operations.deadlocks.is_at_a_standstill = true;
+        let has_deadlocked_node = self.server.operations.deadlocks.report(&mut self.world, 0, 0).is_some();
         let (now, waits) = (Elapsed(self.world.now()), waits::describe_waits(&self.world));
         let problem = format!("every thread waits, and none has a timeout{waits}");
         let may_wait = self.limit != NEVER && self.watchdog.timeout != Some(self.limit - START);
         if has_deadlocked_node || !may_wait {
-            self.world.journal.say(format_args!("deadlock at {now}: {problem}"));
+            self.world.run_log.print(format_args!("deadlock at {now}: {problem}"));
             self.end(Reason::Deadlock);
         } else {
-            self.world.journal.say(format_args!("nothing happens from {now} to the end of --duration: {problem}"));
+            self.world.run_log.print(format_args!("nothing happens from {now} to the end of --duration: {problem}"));
         }
     }
 
@@ -157,9 +158,9 @@ impl Course<'_> {
             let Some(program) = world.members.processes.get(&pid).map(|process| process.program.clone()) else {
                 continue;
             };
-            watch::settle(world, pid, Restarts::ByHandlers);
+            quiescence::await_process(world, pid, Restarts::ByHandlers);
             if world.changes != before {
-                world.journal.mark_uncontrolled(format!("{program} has got a signal from outside the run"));
+                world.run_log.mark_uncontrolled(format!("{program} has got a signal from outside the run"));
                 futex::recheck(world, pid);
                 return true;
             }
@@ -168,22 +169,22 @@ impl Course<'_> {
     }
 
     /// Lets virtual time follow real time for a moment, so that no timeout ends before an answer from outside can come.
-    fn pass_real_time(&mut self, until: u64, loose: &[ThreadId]) {
+    fn pass_real_time(&mut self, until: u64, unscheduled: &[ThreadId]) {
         let world = &mut self.world;
         let now = world.now();
         let start = Instant::now();
         world.receive(Duration::from_nanos(until.saturating_sub(now)).min(REAL_TIME_STEP));
         world.page.now.fetch_max(until.min(now + start.elapsed().as_nanos() as u64), Relaxed);
-        for id in loose {
+        for id in unscheduled {
             let Some(thread) = world.members.threads.get(id) else { continue };
             let pid = thread.pid;
             if procfs::activity(thread.tid, thread.tid == pid) == Activity::Dead {
-                watch::settle(world, pid, Restarts::ByHandlers);
+                quiescence::await_process(world, pid, Restarts::ByHandlers);
                 futex::recheck(world, pid);
             }
         }
-        watch::reap(world);
-        world.admit_strays();
+        quiescence::reap(world);
+        world.schedule_arrivals();
         world.retry_all();
     }
 }
@@ -221,7 +222,7 @@ impl Ending {
             if self.signals_sent > 0 {
                 let program = world.members.processes[&pid].program.clone();
                 let name = if number == libc::SIGKILL { "SIGKILL" } else { "SIGTERM" };
-                world.journal.say(format_args!("{program} has not ended within {GRACE_SECONDS} s, and gets {name}"));
+                world.run_log.print(format_args!("{program} has not ended within {GRACE_SECONDS} s, and gets {name}"));
             }
             if number == libc::SIGINT {
                 signals.interrupted.insert(pid);

@@ -1,8 +1,8 @@
 //! Waits in real time until threads have come to rest. No decision of the scheduler is made while a thread runs.
 
-use super::members::{Control, Stage};
-use super::world::{Birth, World};
-use crate::linux::family::{self, Reaped};
+use super::members::{Control, ThreadState};
+use super::world::{NewChild, World};
+use crate::linux::children::{self, Reaped};
 use crate::linux::interrupts;
 use crate::linux::listener::name_of;
 use crate::linux::procfs::{self, Activity, Status};
@@ -17,7 +17,7 @@ const MAX_PAUSE: Duration = Duration::from_millis(10);
 /// A thread that is found asleep in the kernel so many times in a row waits for something that is not modelled.
 const MAX_SLEEPING_CHECKS: u32 = 15;
 /// A file system gets this long, before it is suspected of waiting for a thread of the run.
-const FILE_SYSTEM_PATIENCE: Duration = Duration::from_secs(20);
+const FILE_SYSTEM_TIMEOUT: Duration = Duration::from_secs(20);
 /// After Ctrl-C, a thread that computes is given this much time to reach its next call.
 const SPIN_LIMIT_AFTER_INTERRUPT: Duration = Duration::from_secs(1);
 
@@ -33,63 +33,63 @@ pub enum Restarts {
 /// Returns false if the thread has died, stopped or got loose instead.
 pub fn await_call(world: &mut World, id: ThreadId) -> bool {
     let pid = world.members.threads[&id].pid;
-    let was_in_call = world.members.threads[&id].stage == Stage::Running;
+    let was_in_call = world.members.threads[&id].state == ThreadState::Running;
     let program = (!was_in_call).then(|| world.members.program(id).to_owned());
     let has_arrived = |world: &World| world.members.threads.get(&id).is_some_and(|thread| thread.is_in_call());
     while !has_arrived(world) && !world.is_aborted() && world.receive(MAX_PAUSE) {}
     if !has_arrived(world) {
-        await_rest(world, id);
+        await_thread(world, id);
     }
     let is_back = has_arrived(world);
     if is_back {
-        world.strays.retain(|stray| *stray != id);
-        name_outside_signals(world);
+        world.arrivals.retain(|arrival| *arrival != id);
+        report_outside_signals(world);
     }
     if let Some(program) = program.filter(|_| !world.members.threads.contains_key(&id)) {
-        world.journal.mark_uncontrolled(format!("{program} was killed from outside the run"));
+        world.run_log.mark_uncontrolled(format!("{program} was killed from outside the run"));
     }
-    await_birth(world);
+    await_new_child(world);
     if is_back {
-        world.admit_strays();
+        world.schedule_arrivals();
     } else {
-        settle(world, pid, Restarts::ByHandlers);
+        await_process(world, pid, Restarts::ByHandlers);
     }
     is_back && has_arrived(world)
 }
 
 /// Names the threads that have left a wait although the supervisor has sent no signal.
-fn name_outside_signals(world: &mut World) {
-    for id in world.strays.clone() {
+fn report_outside_signals(world: &mut World) {
+    for id in world.arrivals.clone() {
         let thread = world.members.threads.get(&id);
-        if thread.is_some_and(|thread| thread.was_held) {
-            world.mark(id, "has got a signal from outside the run");
+        if thread.is_some_and(|thread| thread.was_interrupted) {
+            world.report_uncontrolled(id, "has got a signal from outside the run");
         }
     }
 }
 
-fn await_birth(world: &mut World) {
-    if world.birth == Birth::None {
+fn await_new_child(world: &mut World) {
+    if world.new_child == NewChild::None {
         return;
     }
     // A `clone` can fail. Then no thread of the run has a child that the supervisor does not know.
     let start = Instant::now();
-    while world.birth != Birth::None && !world.is_aborted() {
-        let may_sleep = start.elapsed() < FILE_SYSTEM_PATIENCE;
+    while world.new_child != NewChild::None && !world.is_aborted() {
+        let may_sleep = start.elapsed() < FILE_SYSTEM_TIMEOUT;
         if !world.receive(MAX_PAUSE) && !has_unknown_child(world, may_sleep) && !world.receive(Duration::ZERO) {
             if !may_sleep {
                 world
-                    .journal
-                    .mark_uncontrolled(format!("a new process has not started within {FILE_SYSTEM_PATIENCE:?}"));
+                    .run_log
+                    .mark_uncontrolled(format!("a new process has not started within {FILE_SYSTEM_TIMEOUT:?}"));
             }
             break;
         }
         world.show_progress();
     }
-    world.birth = Birth::None;
+    world.new_child = NewChild::None;
 }
 
 fn has_unknown_child(world: &World, may_sleep: bool) -> bool {
-    let is_unborn = |tid: Pid| {
+    let is_starting = |tid: Pid| {
         world.members.find(tid).is_none()
             && match procfs::activity(tid, true) {
                 Activity::Busy => true,
@@ -99,14 +99,15 @@ fn has_unknown_child(world: &World, may_sleep: bool) -> bool {
             }
     };
     let is_controlled = |pid: Pid| world.members.processes.get(&pid).map(|process| process.control != Control::None);
-    let has_unborn = |pid: Pid| match is_controlled(pid) {
-        Some(is_controlled) => is_controlled && procfs::threads(pid).into_iter().any(is_unborn),
+    let has_starting_thread = |pid: Pid| match is_controlled(pid) {
+        Some(is_controlled) => is_controlled && procfs::threads(pid).into_iter().any(is_starting),
         None => {
             let parent = Status::of(pid).pid("PPid");
-            parent.is_some_and(|parent| parent == Pid::this() || is_controlled(parent) == Some(true)) && is_unborn(pid)
+            parent.is_some_and(|parent| parent == Pid::this() || is_controlled(parent) == Some(true))
+                && is_starting(pid)
         }
     };
-    procfs::processes().into_iter().any(has_unborn)
+    procfs::processes().into_iter().any(has_starting_thread)
 }
 
 /// Whether a debugger that is itself a part of the run has this thread. It goes on only if the debugger gets a turn.
@@ -116,13 +117,13 @@ fn is_traced_from_inside(world: &World, tid: Pid) -> bool {
 
 /// Waits for the first call of the command.
 pub fn await_command(world: &mut World) {
-    await_birth(world);
-    world.admit_strays();
+    await_new_child(world);
+    world.schedule_arrivals();
     reap(world);
 }
 
 /// Waits until a thread sleeps in a supervised call, is stopped, has died, or has got loose.
-pub fn await_rest(world: &mut World, id: ThreadId) {
+pub fn await_thread(world: &mut World, id: ThreadId) {
     let mut pause = MIN_PAUSE;
     let mut sleeping_checks = 0;
     let mut computing = None;
@@ -130,15 +131,15 @@ pub fn await_rest(world: &mut World, id: ThreadId) {
     while let Some(thread) = world.members.threads.get(&id).filter(|_| !world.is_aborted()) {
         let tid = thread.tid;
         let activity = procfs::activity(tid, tid == thread.pid);
-        let is_held = thread.is_in_call() && world.listener.holds(thread.notification.id);
+        let is_held = thread.is_in_call() && world.listener.is_pending(thread.notification.id);
         match activity {
             Activity::Dead => return world.remove(id),
-            _ if thread.stage == Stage::Loose => return,
+            _ if thread.state == ThreadState::Unscheduled => return,
             Activity::Stopped => return set_stopped(world, id, true),
             Activity::Sleeping(_) if is_held => return set_stopped(world, id, false),
             Activity::Traced if is_traced_from_inside(world, tid) => {
-                world.connect(id, "runs below a debugger inside the run, unlike with --debug");
-                return world.let_loose(id);
+                world.report_external_io(id, "runs below a debugger inside the run, unlike with --debug");
+                return world.leave_unscheduled(id);
             }
             _ => {}
         }
@@ -156,20 +157,23 @@ pub fn await_rest(world: &mut World, id: ThreadId) {
                 if sleeping_checks < MAX_SLEEPING_CHECKS {
                     continue;
                 }
-                let is_patient = asleep_since.elapsed() < FILE_SYSTEM_PATIENCE;
+                let is_patient = asleep_since.elapsed() < FILE_SYSTEM_TIMEOUT;
                 let waits_for_files = is_patient && procfs::waits_for_files(tid, world.members.memory(id));
                 // Check this last: a thread that has just woken up no longer shows what it has waited for.
                 let is_awake = procfs::activity(tid, false) != activity || world.page.is_outside.load(Relaxed);
                 if !waits_for_files && !is_awake {
-                    world.mark(id, format_args!("waits in {}, which shoal sim does not model", name_of(number)));
-                    return world.let_loose(id);
+                    world.report_uncontrolled(
+                        id,
+                        format_args!("waits in {}, which shoal sim does not model", name_of(number)),
+                    );
+                    return world.leave_unscheduled(id);
                 }
             }
             Activity::Busy if pause == MAX_PAUSE => {
                 sleeping_checks = 0;
                 let start = computing.get_or_insert_with(|| (Instant::now(), procfs::cpu_time(tid)));
                 if is_spinning(world, id, *start) {
-                    return world.let_loose(id);
+                    return world.leave_unscheduled(id);
                 }
             }
             _ => sleeping_checks = 0,
@@ -188,7 +192,7 @@ fn is_spinning(world: &mut World, id: ThreadId, (since, cpu_time): (Instant, Dur
         return false;
     }
     let advice = "so the other threads run beside it. If it does not spin, raise --spin-limit";
-    world.mark(id, format_args!("has computed for {limit:?} without a system call, {advice}"));
+    world.report_uncontrolled(id, format_args!("has computed for {limit:?} without a system call, {advice}"));
     true
 }
 
@@ -199,17 +203,17 @@ fn set_stopped(world: &mut World, id: ThreadId, is_stopped: bool) {
 
 /// Waits for all that follows from a signal to a process, or from its end: its handler has reached a call, or it has
 /// stopped, or it is dead; and the same holds for the relatives that the kernel signals in turn.
-pub fn settle(world: &mut World, pid: Pid, restarts: Restarts) {
+pub fn await_process(world: &mut World, pid: Pid, restarts: Restarts) {
     let mut affected = vec![pid];
     affected.extend(world.members.parents.get(&pid).copied());
     loop {
         let before = world.changes;
         let threads: Vec<_> = affected.iter().flat_map(|pid| world.members.threads_of(*pid)).collect();
         for id in threads {
-            await_rest(world, id);
+            await_thread(world, id);
         }
         reap(world);
-        for relative in world.members.mourn() {
+        for relative in world.members.take_relatives_of_dead() {
             if !affected.contains(&relative) {
                 affected.push(relative);
             }
@@ -223,14 +227,14 @@ pub fn settle(world: &mut World, pid: Pid, restarts: Restarts) {
             world.interrupt(id);
         }
     }
-    world.admit_strays();
+    world.schedule_arrivals();
     world.retry_all();
 }
 
 /// Reaps the children of the supervisor. Returns whether any are left.
 pub fn reap(world: &mut World) -> bool {
     loop {
-        match family::reap() {
+        match children::reap() {
             Reaped::Exited(pid, status) if pid == world.command => world.command_status = Some(status),
             Reaped::Killed(pid, signal) if pid == world.command => world.command_status = Some(128 + signal as u8),
             Reaped::Exited(..) => {}

@@ -33,15 +33,15 @@ pub fn children() -> Vec<Pid> {
 /// Kills and reaps all children except `spared`, then the children that they leave, and so on.
 pub fn kill_descendants(spared: &[Pid]) {
     loop {
-        let mut doomed = children();
-        doomed.retain(|child| !spared.contains(child));
-        if doomed.is_empty() {
+        let mut to_kill = children();
+        to_kill.retain(|child| !spared.contains(child));
+        if to_kill.is_empty() {
             return;
         }
-        for child in &doomed {
+        for child in &to_kill {
             let _ = kill(*child, Signal::SIGKILL);
         }
-        for child in doomed {
+        for child in to_kill {
             while waitpid(child, None) == Err(Errno::EINTR) {}
         }
     }
