@@ -29,7 +29,7 @@ impl Deadline {
         Self { time: Some(5 * (run.end - START) + 120 * SECOND), cpu_time: Some(cpu_seconds * SECOND) }
     }
 
-    /// For the seeds. A run that has failed may have ended early, so it does not show the usual length.
+    /// The deadline of the seeds. A run that has failed may have ended early, so it does not show the usual length.
     pub fn after_undisturbed(run: &Outcome, options: &Options) -> Self {
         match run.status {
             0 => Self::like(run),

@@ -1,15 +1,17 @@
 //! `shoal sim` runs a command with all its processes, one thread at a time, on a virtual clock.
 //! `docs/guides/simulation.md` is the manual.
 //!
-//! The process of `shoal` forks a *supervisor* for each run. A seccomp filter hands the futexes, sleeps, signals and exits
-//! of the command to that supervisor, which holds each thread in its call until the thread's turn comes. A preloaded
-//! library (`tools/sim/preload`) serves the clocks, and turns all other waits into requests to the supervisor. Pipes, sockets,
-//! files and the process tree stay with the kernel.
+//! The `shoal` process forks a supervisor for each run. A seccomp filter hands the futexes, sleeps, signals and exits
+//! of the command to that supervisor, which parks each thread in its call until the thread's turn comes. A preloaded
+//! library (`tools/sim/preload`) serves the clocks, and turns all other waits into requests to the supervisor. Pipes,
+//! sockets, files and the process tree stay with the kernel.
 //!
-//! From the bottom up: `protocol` is shared with the preloaded library; `scheduler` decides who runs, and `strategy`
-//! where a seed holds a thread, both without system calls; `linux` has the system calls; `supervisor` connects them; `run`
-//! starts a supervisor with a `plan`; `repeat`, `seeds` and `shrink` start several, and tell failures apart by their
-//! `symptom`.
+//! A seed looks for races by holding threads back, for a switch to another thread or for some virtual time. A thread
+//! can be held at an operation, such as a publish, and at a preemption point, such as a lock. The manual calls these
+//! two "action" and "place".
+//!
+//! Start at `run`, which starts one `supervisor`. The `scheduler` decides which thread runs, and `strategy` where a
+//! seed holds a thread. `repeat`, `seeds` and `shrink` make several runs, and compare their failures by `symptom`.
 #![deny(unsafe_code)]
 
 mod deadline;

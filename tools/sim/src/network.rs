@@ -9,13 +9,13 @@ use nix::sys::memfd::{memfd_create, MFdFlags};
 use std::os::fd::OwnedFd;
 
 pub enum Network {
-    /// Each run has a network namespace. If `may_leave`, a run that needs the outside is repeated on the host's network.
+    /// Each run has a network namespace. If `may_leave`, a run that needs the outside is repeated on the host's.
     Own {
         may_leave: bool,
     },
     Host,
-    /// On the host's network, the first run that uses a port of this computer keeps the others from doing so.
-    HostWithLock(PortLock),
+    /// On the host's network, the first run that uses a port of this computer locks the other runs out.
+    HostLocked(PortLock),
 }
 
 impl Network {
@@ -44,9 +44,8 @@ impl Network {
         if options.seeds.is_none() {
             return Ok(Self::Host);
         }
-        Ok(Self::HostWithLock(PortLock(
-            memfd_create(c"shoal-sim-network", MFdFlags::MFD_CLOEXEC).context("create a lock")?,
-        )))
+        let file = memfd_create(c"shoal-sim-network", MFdFlags::MFD_CLOEXEC).context("create a lock")?;
+        Ok(Self::HostLocked(PortLock(file)))
     }
 }
 
@@ -68,7 +67,7 @@ fn remedy(read: impl Fn(&str) -> Option<String>) -> String {
     IN_DOCKER.to_owned()
 }
 
-/// A lock that each supervisor inherits. It holds the lock from [`try_lock`](Self::try_lock) until it ends.
+/// A lock that each supervisor inherits. A supervisor holds the lock from [`try_lock`](Self::try_lock) until it ends.
 pub struct PortLock(OwnedFd);
 
 impl PortLock {

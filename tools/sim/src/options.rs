@@ -128,7 +128,7 @@ impl Options {
         matches!(&self.command[..], [program, verb, ..] if Path::new(program).ends_with("ros2") && verb == "launch")
     }
 
-    /// The longest time for which a seed delays an action.
+    /// The longest time for which a seed delays an operation.
     pub(crate) fn longest_delay(&self, operation: Operation) -> u64 {
         if operation == Operation::Start {
             self.max_start_delay.max(self.max_stall)
@@ -215,10 +215,8 @@ mod tests {
 
     #[test]
     fn times_have_units() {
-        assert_eq!(
-            ["30ms", "1.5", "2min", "7us"].map(parse_time),
-            [30_000_000, 1_500_000_000, 120 * SECOND, 7000].map(Ok)
-        );
+        let times = ["30ms", "1.5", "2min", "7us"].map(parse_time);
+        assert_eq!(times, [30_000_000, 1_500_000_000, 120 * SECOND, 7000].map(Ok));
         for wrong in ["", "ms", "5m", "nan", "-1s", "9000h"] {
             assert!(parse_time(wrong).is_err_and(|text| text.contains(wrong)), "{wrong}");
         }

@@ -25,7 +25,7 @@ pub enum Reason {
     Deadlock,
     /// An option has named something that does not exist.
     Mistake,
-    /// The run has used up so many nanoseconds of virtual time.
+    /// The run has used up this many nanoseconds of virtual time.
     Timeout(u64),
     CpuTimeout(u64),
 }
@@ -37,7 +37,7 @@ pub struct Outcome {
     pub reason: Reason,
     /// The virtual time at the end.
     pub end: u64,
-    /// A hash of every call and action, with its thread and its virtual time.
+    /// A hash of every call and operation, with its thread and its virtual time.
     pub schedule: u64,
     /// What the supervisor could not control. If there is anything, the run is not repeatable.
     pub uncontrolled: Vec<String>,

@@ -7,18 +7,18 @@ use std::collections::HashMap;
 
 #[derive(Clone, Copy, Default, PartialEq)]
 pub enum Purpose {
-    /// The user watches it.
+    /// The only run, whose output the user sees.
     #[default]
     Single,
-    /// It leaves its output and its trace. The user watches only the first run.
+    /// A run of `--check`, which stores its output and its trace. The user sees only the first run.
     Check { is_shown: bool },
-    /// It leaves its output, with the supervisor's messages.
+    /// A run of `--seeds`, which stores its output with the supervisor's messages.
     Search,
     /// Like `Search`, and it shows its own progress.
     Alone,
-    /// Like `Search`, and it leaves its events. It ends with the command, so that its output ends with the failure.
+    /// Like `Search`, and it stores its events. It ends with the command, so that its output ends with the failure.
     Shrink,
-    /// Like `Shrink`, and it leaves the stacks of the threads that are held, and of those that run meanwhile.
+    /// Like `Shrink`, and it stores the stacks of the threads that are held, and of those that run meanwhile.
     Explain,
 }
 
@@ -31,7 +31,7 @@ pub struct Plan {
     pub random_seed: u64,
     /// In addition to those of the options. These need not occur.
     pub delays: Vec<Delay>,
-    /// Holds that a seed has made. Unlike a pattern, each names exactly one point, or each pass of one.
+    /// Holds that a seed has made. Unlike a pattern, each names exactly one point, or every hit of one.
     pub replay: HashMap<Point, Hold>,
     /// Limits the replay to one thread.
     pub replayed_thread: Option<u32>,

@@ -1,4 +1,5 @@
-//! Names for the moments of a run, which stay the same when the code or the schedule changes: `WHO[:OPERATION[:WHAT]][#N]`.
+//! Names for the moments of a run, which stay the same when the code or the schedule changes:
+//! `WHO[:OPERATION[:WHAT]][#N]`.
 
 use crate::protocol::{preemption, Operation};
 use crate::times::{format_exact, parse_time};
@@ -35,7 +36,7 @@ impl Operation {
         OPERATIONS[self as usize].1
     }
 
-    /// For an action that takes something, the action that has sent it.
+    /// For an operation that takes something, the operation that has sent it.
     pub fn sender(self) -> Option<Self> {
         match self {
             Self::Take => Some(Self::Publish),
@@ -45,7 +46,7 @@ impl Operation {
         }
     }
 
-    /// Whether the action concerns a topic or a service.
+    /// Whether the operation concerns a topic or a service.
     pub fn has_endpoint(self) -> bool {
         (Self::Advertise..=Self::Receive).contains(&self)
     }
@@ -63,15 +64,15 @@ impl<'de> Deserialize<'de> for Operation {
     }
 }
 
-/// One action of a node or a program.
+/// The name of one operation of a node or a program, or a pattern that matches several.
 #[derive(Clone, PartialEq, Eq, Hash, Debug, Serialize, Deserialize)]
 pub struct Point {
     /// The full name of a node, or the name of a program.
     pub who: String,
     #[serde(rename = "action")]
     pub operation: Operation,
-    /// A topic, a service, the period of a timer, the number of a thread in its process, or a place. In a pattern, empty
-    /// means any. A line of Python is `FILE:LINE@CHECKSUM`, and a pattern may leave out the checksum.
+    /// A topic, a service, the period of a timer, the number of a thread in its process, or a preemption point. In a
+    /// pattern, empty means any. A line of Python is `FILE:LINE@CHECKSUM`, and a pattern may leave out the checksum.
     pub what: String,
     /// Counts the points that are otherwise equal, from 1. In a pattern, `None` means each.
     pub number: Option<u32>,
@@ -109,7 +110,7 @@ impl Point {
         Ok(point)
     }
 
-    /// The number of the place, if this is one: a line of Python, or a number in hexadecimal for compiled code.
+    /// The location, if this is a preemption point: a line of Python, or a number in hexadecimal for compiled code.
     pub fn location(&self) -> Option<u32> {
         if self.operation != Operation::At {
             return None;
@@ -120,7 +121,7 @@ impl Point {
         }
     }
 
-    /// The pattern for each such point.
+    /// The pattern that matches this point with any number.
     pub fn each(&self) -> Self {
         Self { number: None, ..self.clone() }
     }
@@ -180,12 +181,12 @@ impl fmt::Display for Point {
     }
 }
 
-/// How a thread is kept from going on.
+/// How a seed or an option holds a thread back.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize, Deserialize)]
 pub enum Hold {
     /// The other threads run first. That takes no time.
     Switch,
-    /// For so many nanoseconds.
+    /// The thread is delayed by this many nanoseconds.
     Stall(u64),
 }
 
@@ -197,7 +198,7 @@ impl Hold {
         }
     }
 
-    /// One after the other.
+    /// The sum of two holds.
     pub fn and(self, other: Self) -> Self {
         match self.length() + other.length() {
             0 => self.min(other),
@@ -206,7 +207,7 @@ impl Hold {
     }
 }
 
-/// A point that a run has passed. Places count only where a thread is held.
+/// A point that a run has reached. A preemption point is an event only where a thread is held.
 #[derive(Clone, Serialize, Deserialize)]
 pub struct Event {
     pub point: Point,

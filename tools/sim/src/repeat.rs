@@ -1,4 +1,4 @@
-//! Runs a command again, and says what has differed: for `--check`, and before a failure is reported.
+//! Runs a command again, and reports what has differed: for `--check`, and before a failure is reported.
 
 use crate::error::{Context, Error};
 use crate::folders::{OUTPUT_FILE, TRACE_FILE};
@@ -13,7 +13,7 @@ use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 use std::time::SystemTime;
 
-/// The search for changed files ends after so many entries.
+/// The search for changed files ends after this many entries.
 const MAX_ENTRIES: usize = 200_000;
 const MAX_NAMED_FILES: usize = 5;
 

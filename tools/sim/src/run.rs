@@ -27,13 +27,13 @@ pub const POLL_PERIOD: Duration = Duration::from_millis(100);
 pub struct Runner<'a> {
     pub options: &'a Options,
     pub host: &'a Host,
-    /// That of the next runs.
+    /// The network of the next runs.
     pub network: RefCell<Network>,
     /// The children that belong to no run: supervisors, and those that this process has had from the start.
     own_children: RefCell<Vec<Pid>>,
 }
 
-/// What a supervisor leaves in [`OUTCOME_FILE`].
+/// What a supervisor writes to [`OUTCOME_FILE`].
 #[derive(serde::Serialize, serde::Deserialize)]
 enum Report {
     Ended(Outcome),
@@ -41,7 +41,7 @@ enum Report {
     Failed(String),
 }
 
-/// A supervisor.
+/// A run whose supervisor has been started.
 pub struct Run {
     pub plan: Plan,
     pub folders: Folders,

@@ -64,10 +64,8 @@ pub fn run(runner: &Runner, mut count: u64) -> Result<u8, Error> {
     if plain.outcome.reason == Reason::Duration {
         print("even without a seed, the command runs until --duration. If it should end by itself, use --timeout");
     } else if plain.outcome.status != 0 && interrupts::count() == 0 {
-        print(format_args!(
-            "the first run, without a seed, has failed: {}",
-            search.baseline.symptom_of(&plain.digest())
-        ));
+        let symptom = search.baseline.symptom_of(&plain.digest());
+        print(format_args!("the first run, without a seed, has failed: {symptom}"));
     }
     if !plain.outcome.is_overdue() {
         let mut running = Vec::new();
@@ -84,7 +82,7 @@ pub fn run(runner: &Runner, mut count: u64) -> Result<u8, Error> {
     search.conclude(count)
 }
 
-/// Leaves the runner on the host's network if the command needs that.
+/// Makes the first run, without a seed. This leaves the runner on the host's network if the command needs that.
 fn run_undisturbed(runner: &Runner) -> Result<Trial, Error> {
     let plan = Plan { deadline: Deadline::of_options(runner.options), ..Plan::of_seed(0, Purpose::Alone) };
     let own = runner.run(plan.clone())?;
@@ -247,7 +245,9 @@ impl Search<'_> {
                 print("add --shrink to a command that repeats a failure, to get its cause");
             } else if interrupts::count() == 0 {
                 let options = self.runner.options.parse_own(&failures[0].command_line)?;
-                shrink::run(&Runner::new(&options, self.runner.host)?).map_or_else(print, drop);
+                if let Err(error) = shrink::run(&Runner::new(&options, self.runner.host)?) {
+                    print(error);
+                }
             }
         }
         print(NOT_VARIED);

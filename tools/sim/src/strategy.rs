@@ -1,10 +1,12 @@
 //! How a seed disturbs a run.
 //!
-//! The scheduler itself is the same for all seeds. A seed only *holds* threads, at their actions and at places in their
-//! code. A *switch* lets the other threads run first, and takes no time. A *stall* and a late start take virtual time.
+//! The scheduler itself is the same for all seeds. A seed only holds threads, at their operations and at preemption
+//! points. A hold is a switch or a stall. A switch lets the other threads run first, and takes no time. A stall, which
+//! includes a late start, takes virtual time.
 //!
-//! A thread that has to be overtaken needs priorities, as in PCT: it is switched as soon as a higher thread is ready, and
-//! stays behind until the higher ones have nothing left to do. So does a thread after a random switch. Threads that
+//! Different races need different holds. If a thread has to be overtaken, priorities help, as in probabilistic
+//! concurrency testing (PCT): the thread is switched as soon as a thread with a higher priority is ready, and waits
+//! until those threads have nothing left to do. After a random switch, a thread waits in the same way. Threads that
 //! have to alternate need many random switches. A race with a thread that sleeps needs a stall until that thread has
 //! woken, and a timeout needs a stall anywhere. No single mix finds them all, so each seed draws its own.
 
@@ -14,17 +16,17 @@ use crate::scheduler::{Candidate, Candidates, ThreadId};
 use fastrand::Rng;
 use std::collections::{HashMap, HashSet};
 
-/// A stall counts against the limit for so many times its length. A real node passes thousands of places in a second,
-/// so independent stalls would add up to a standstill that no timeout survives.
+/// A stall counts against the limit for this many times its length. A real node hits thousands of preemption points per
+/// second, so independent stalls would add up to a standstill that no timeout survives.
 const RECOVERY_FACTOR: u64 = 10;
-/// There are far fewer actions than places, so a stall is so many times more likely at an action.
+/// There are far fewer operations than preemption points, so a stall is this many times more likely at an operation.
 const OPERATION_WEIGHT: u32 = 12;
-/// Each switch takes real time. After so many, the chance of another is halved, then divided by three, and so on.
+/// Each switch takes real time. After this many, the chance of another is halved, then divided by three, and so on.
 const MANY_SWITCHES: u32 = 3000;
 
-/// The same for the stalls that wait for a sleeper, which take virtual time.
+/// The same for the stalls that last until a sleeping thread wakes, which take virtual time.
 const MANY_SLEEPERS: u32 = 30;
-/// A sleeper gets so many nanoseconds for its work.
+/// Such a stall gives the woken thread this many nanoseconds for its work.
 const SLEEPERS_TIME: u64 = 300_000;
 
 /// The longest delays, in nanoseconds.
@@ -43,11 +45,11 @@ pub struct Strategy {
     has_priorities: bool,
     /// The threads whose latest switch was a random one. While that lasts, they have the lowest priority.
     lowered: HashSet<ThreadId>,
-    /// A thread that has a rival is switched at one of so many places.
+    /// A thread is switched at one in this many hits, if another thread could run.
     switch_one_in: u32,
     /// Whether a random switch has to wait while another one lasts, so that it does not end that one.
     is_exclusive: bool,
-    /// Any thread is stalled at one of so many places.
+    /// Any thread is stalled at one in this many hits.
     stall_one_in: u32,
     /// See [`PreemptionPoints`](crate::protocol::preemption::PreemptionPoints).
     pub is_drawn_by_location: bool,
@@ -112,7 +114,7 @@ impl Strategy {
         Some(candidates.time_to_sleeper.saturating_add(SLEEPERS_TIME)).filter(|length| *length <= self.longest_stall)
     }
 
-    /// The tickets below this are drawn.
+    /// The threshold for a hold: a hit is drawn if its random ticket is below this number.
     pub fn chance(&self, thread: ThreadId, candidates: &Candidates) -> u32 {
         let of_switch = CERTAIN / self.switch_one_in;
         let chance = if self.is_outranked(thread, candidates) {
@@ -191,7 +193,7 @@ impl Strategy {
         }
     }
 
-    /// A time up to `limit`, so that a run with many of them still gets on.
+    /// A time up to `limit`, so that a run with many of them still makes progress.
     fn mostly_short(&mut self, limit: u64) -> u64 {
         let scale = limit >> self.random.u32(..8);
         self.random.u64(scale / 2..=scale)

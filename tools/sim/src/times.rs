@@ -2,12 +2,12 @@
 
 use crate::protocol::SECOND;
 
-/// A time as [`parse_time`] reads it.
+/// Formats a time without loss, so that [`parse_time`] reads it back.
 pub fn format_exact(nanoseconds: u64) -> String {
     format!("{}s", nanoseconds as f64 / SECOND as f64)
 }
 
-/// A time for a sentence.
+/// Formats a time for a message.
 pub fn format_rounded(nanoseconds: u64) -> String {
     if nanoseconds < SECOND {
         format!("{} ms", (nanoseconds as f64 / 1e4).round() / 100.0)

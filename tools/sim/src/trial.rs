@@ -19,7 +19,7 @@ pub struct Trial {
 }
 
 impl Trial {
-    /// The entries of one of its files.
+    /// Reads the JSON entries of one of the run's files.
     pub fn read<T: DeserializeOwned>(&self, name: &str) -> Result<Vec<T>, Error> {
         let path = self.folders.disk.join(name);
         let what = || format!("read {}", path.display());
@@ -27,7 +27,7 @@ impl Trial {
         serde_json::Deserializer::from_reader(file).into_iter().collect::<Result<_, _>>().context(what())
     }
 
-    /// In the order in which the threads have reached them.
+    /// The events, in the order in which the threads reached them.
     pub fn events(&self) -> Result<Vec<Event>, Error> {
         self.read(EVENTS_FILE)
     }
@@ -46,7 +46,7 @@ impl Trial {
         Digest::read(&self.output_file(), self.outcome.status)
     }
 
-    /// The command line that makes this run. `replayed` has the holds of a replay.
+    /// The command line that repeats this run. `replayed` has the holds of a replay.
     pub fn command_line(&self, options: &Options, replayed: &[Delay]) -> String {
         let Plan { seed, random_seed, ref delays, ignores_duration, .. } = self.plan;
         let mut words = Vec::from_iter(delays.iter().chain(replayed).map(Delay::to_string));

@@ -1,4 +1,4 @@
-//! Identifies the caller of this library, independently of the addresses at which the program and its stacks are loaded.
+//! Identifies the caller of this library, independently of the addresses of the program and its stacks.
 
 use crate::interpose::next_symbol;
 use core::arch::asm;
@@ -51,7 +51,7 @@ pub fn position() -> usize {
 }
 
 /// The position of the call, and the depth of the stack. In a program that is not optimized, all locks have one caller,
-/// and only the depth tells them apart.
+/// and only the depth distinguishes them.
 pub fn location() -> u32 {
     let frame = entry() as usize;
     // SAFETY: this has no arguments. glibc keeps the descriptor of a thread at the top of its stack.

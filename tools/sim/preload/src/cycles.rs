@@ -5,7 +5,7 @@
 //! passes real faults on to the program's handler.
 
 use crate::clock::tick;
-use crate::handlers::{SigAction, SA_SIGINFO};
+use crate::handlers::{SigAction, SigInfo, SA_SIGINFO};
 use crate::interpose::{getauxval, next_symbol, redirect, weak_symbol};
 use crate::protocol::request;
 use crate::supervisor::ask;
@@ -33,13 +33,6 @@ const TRAPPED: c_int = 2;
 
 const DEFAULT: SigAction = SigAction { handler: SIG_DFL, mask: [0; 16], flags: 0, restorer: 0 };
 
-/// The beginning of a `siginfo_t`.
-#[repr(C)]
-struct SigInfo {
-    _signal_and_error: [c_int; 2],
-    code: c_int,
-}
-
 /// The beginning of a `ucontext_t`.
 #[repr(C)]
 struct Context {
@@ -53,7 +46,7 @@ struct Context {
 
 struct ProgramSigAction(UnsafeCell<SigAction>);
 
-// SAFETY: one thread runs at a time, and none gives way during an access.
+// SAFETY: one thread runs at a time, and none yields during an access.
 unsafe impl Sync for ProgramSigAction {}
 
 /// What the program has set for SIGSEGV.
@@ -151,7 +144,7 @@ unsafe extern "C" fn on_fault(_signal: c_int, info: &SigInfo, context: &mut Cont
     const SI_KERNEL: c_int = 0x80;
     const RDTSC: &[u8] = b"\x0f\x31";
     const RDTSCP: &[u8] = b"\x0f\x01\xf9";
-    // SAFETY: with this code the CPU has refused an instruction, so that instruction is readable up to where it differs.
+    // SAFETY: with this code the CPU has refused an instruction, so the instruction is readable up to where it differs.
     let is_at =
         |code: &[u8]| info.code == SI_KERNEL && (0..code.len()).all(|at| unsafe { *context.rip.add(at) } == code[at]);
     let Some(code) = [RDTSC, RDTSCP].into_iter().find(|code| is_at(code)) else { return forward_fault(info, context) };
@@ -181,7 +174,7 @@ fn read_counter(reader: usize) -> u64 {
 fn forward_fault(info: &SigInfo, context: &mut Context) {
     type Handler = extern "C" fn(c_int, &SigInfo, &mut Context);
     let was_sent = info.code <= 0;
-    // SAFETY: `ProgramSigAction` explains the access to the cell. A handler ignores the arguments that it does not have.
+    // SAFETY: `ProgramSigAction` explains the access to the cell. A handler ignores any extra arguments.
     unsafe {
         let action = *PROGRAM_ACTION.0.get();
         match action.handler {

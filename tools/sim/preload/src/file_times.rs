@@ -1,7 +1,7 @@
 //! Notices when a program may compare the time of a file with the virtual clock.
 //!
-//! The times of files stay real. With virtual times for new files, those could seem older than the files from which they
-//! were made. With shifted times for all files, Python would compile each module again.
+//! The times of files stay real. With virtual times for new files, those could seem older than the files from which
+//! they were made. With shifted times for all files, Python would compile each module again.
 
 use crate::kinds::Statx;
 use crate::protocol::{request, Timespec};
@@ -23,8 +23,8 @@ pub struct Stat {
     modified: Timespec,
 }
 
-/// Programs ask for an open file's size all the time, and the plugin for its own files. Those in `/proc` are always
-/// new.
+/// Reports the first `stat` by name of a file that has changed during the run. This ignores open files, whose size
+/// programs ask for all the time, the plugin's own files, and those in `/proc`, which are always new.
 fn report_if_new(path: *const c_char, mode: u32, device: u64, modified: Timespec) {
     const REGULAR: u32 = 0o10;
     static IS_REPORTED: AtomicBool = AtomicBool::new(false);

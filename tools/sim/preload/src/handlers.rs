@@ -21,7 +21,7 @@ static SET_HANDLER: AtomicUsize = AtomicUsize::new(0);
 #[repr(C)]
 pub struct SigInfo {
     _signal_and_error: [c_int; 2],
-    code: c_int,
+    pub code: c_int,
     _sender: u64,
     value: u64,
 }
@@ -70,7 +70,7 @@ unsafe extern "C" fn on_signal(signal: c_int, info: *mut SigInfo, context: usize
     }
 }
 
-/// Puts [`on_signal`] in the place of a handler.
+/// Puts [`on_signal`] between the kernel and a handler.
 fn wrap(signal: usize, handler: &mut usize) {
     let own = on_signal as *const () as usize;
     if *handler > SIG_IGN && *handler != own {
@@ -83,7 +83,7 @@ unsafe extern "C" fn sigaction(signal: c_int, new: *const SigAction, old: *mut S
     type Set = unsafe extern "C" fn(c_int, Option<&SigAction>, *mut SigAction) -> c_int;
     let index = signal as usize;
     let wrapped_before = HANDLERS.get(index).map(|handler| handler.load(Relaxed));
-    // The handlers of faults look at the stack, and stay as they are.
+    // The handlers of faults inspect the stack, and stay as they are.
     let can_wrap = wrapped_before.is_some() && !FAULTS.contains(&signal) && !GLIBC_SIGNALS.contains(&index);
     // SAFETY: the caller passes an action and room for one, or null. The C library has the function.
     unsafe {

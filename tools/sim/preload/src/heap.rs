@@ -2,15 +2,15 @@
 //!
 //! rclcpp keeps its subscriptions, timers and callback groups in maps by address, and so do many other libraries. With
 //! `malloc`, a longer path or another variable moves all later objects, and changes the order of callbacks. Here each
-//! place in the code that calls `new` has its own *pool* for each size. A pool's addresses follow from the position of
-//! that call in its page, which does not depend on where the library is loaded. So they also survive address
-//! randomization. Outside a run the order does change with the addresses, so a seed shuffles the pools.
+//! call site of `new` has its own pool for each size. A pool's addresses follow from the position of that call in its
+//! page, which does not depend on where the library is loaded. So they also survive address randomization. Outside a
+//! run the order does change with the addresses, so a seed shuffles the pools.
 //!
 //! The pools of one size share a region. It holds the first object of each pool, then the next two of each, then the
 //! next four, and so on. So small pools share pages. Large objects, and those beyond a pool's capacity, use `malloc`.
 
 use crate::callers;
-use crate::interpose::{is_in_libc, is_in_library, next_or_local_symbol, next_symbol};
+use crate::interpose::{find_symbol, is_in_libc, is_in_library, next_symbol};
 use crate::supervisor::SALT;
 use crate::system::{call, malloc, number};
 use core::cell::UnsafeCell;
@@ -27,7 +27,7 @@ const SIZES: usize = (MAX_SIZE / MIN_SIZE).ilog2() as usize + 1;
 const POOLS: usize = 4096;
 /// The objects of a pool have the numbers from 1 up to this one, which is excluded.
 const CAPACITY: usize = 4096;
-/// The region of a size begins at so many times that size.
+/// The region of a size begins at this many times that size.
 const REGION: usize = POOLS * CAPACITY;
 /// Memory is mapped in blocks, so that `mlockall` and core dumps do not meet the unused parts.
 const BLOCK: usize = 1 << 17;
@@ -46,8 +46,8 @@ struct Pool {
     deleted: usize,
 }
 
-/// Threads give way only outside of this module, so only a loose thread can find the lock taken. It is a spin lock,
-/// because a futex would be a scheduling point.
+/// Threads yield only outside of this module, so only a thread that has left the schedule can find the lock taken. It
+/// is a spin lock, because a futex would be a scheduling point.
 struct Pools {
     is_locked: AtomicBool,
     all: UnsafeCell<[[Pool; POOLS]; SIZES]>,
@@ -145,8 +145,8 @@ fn size_of_pooled(address: usize) -> usize {
     1 << ((address - BASE) / REGION).ilog2()
 }
 
-/// The operators that this module hides. A library that Python loads may have its own, and those must not be mixed with
-/// the ones here. So this has each form without an alignment.
+/// The operators that this module replaces. A library that Python loads may have its own, and those must not be mixed
+/// with the ones here. So this has each form without an alignment.
 const OPERATORS: [&CStr; 8] =
     [c"_Znwm", c"_Znam", c"_ZnwmRKSt9nothrow_t", c"_ZnamRKSt9nothrow_t", c"_ZdlPv", c"_ZdlPvm", c"_ZdaPv", c"_ZdaPvm"];
 /// Their addresses, or 0 if the program itself does not use C++.
@@ -170,7 +170,7 @@ fn function(address: &AtomicUsize) -> Option<Operator> {
     unsafe { transmute::<usize, Option<Operator>>(address.load(Relaxed)) }
 }
 
-/// The hidden function with this index in [`OPERATORS`].
+/// The real function with this index in [`OPERATORS`].
 fn operator(index: usize) -> Option<Operator> {
     if !IS_RESOLVED.load(Acquire) {
         for (name, address) in OPERATORS.iter().zip(&REAL_OPERATORS) {
@@ -221,12 +221,10 @@ unsafe extern "C" fn new(size: usize) -> usize {
 }
 
 unsafe fn malloc_or_throw(size: usize) -> usize {
-    // SAFETY: the caller of `operator new` has loaded a library that defines it. That function throws if memory is short.
+    // SAFETY: the caller of `operator new` has loaded a library that defines it. It throws if memory is short.
     unsafe {
         match malloc(size) {
-            0 => transmute::<usize, Operator>(next_or_local_symbol(c"_Znwm", &[c"libstdc++.so.6", c"libc++.so.1"]))(
-                size, 0,
-            ),
+            0 => transmute::<usize, Operator>(find_symbol(c"_Znwm", &[c"libstdc++.so.6", c"libc++.so.1"]))(size, 0),
             address => address,
         }
     }
@@ -274,7 +272,7 @@ deletes! {
 /// A library with its own copy of the C++ library deletes the objects of other libraries through this.
 #[no_mangle]
 pub unsafe extern "C" fn free(address: usize) {
-    // SAFETY: the caller gives the allocation up. Before `prepare`, the dynamic loader may free a few bytes, which leak.
+    // SAFETY: the caller gives the allocation up. Before `prepare`, the few bytes that the loader frees leak.
     unsafe {
         if is_pooled(address) {
             release(address);

@@ -78,6 +78,7 @@ unsafe extern "C" fn pthread_cancel(thread: usize) -> c_int {
 }
 
 /// Lets a cancellation end the thread during a wait. No frame of this library may have a destructor.
+#[inline(never)]
 fn cancellable<T>(wait: impl FnOnce() -> T) -> T {
     const ASYNCHRONOUS: c_int = 1;
     let mut before = 0;

@@ -44,7 +44,7 @@ pub(crate) use weak_symbol;
 
 const RTLD_NEXT: *mut c_void = usize::MAX as _;
 
-/// The address of the function that this library hides, or 0.
+/// The address of the real function that this library replaces (`RTLD_NEXT`), or 0.
 pub fn next_symbol(name: &CStr) -> usize {
     // SAFETY: the name is a C string.
     found(unsafe { dlsym(RTLD_NEXT, name.as_ptr()) }).unwrap_or(0)
@@ -59,7 +59,7 @@ pub fn next_symbol_version(name: &CStr, version: &CStr) -> Option<usize> {
 /// This also prevents a tail call: `dlsym` has to see that this library calls it.
 fn found(address: usize) -> Option<usize> {
     if address == 0 {
-        // SAFETY: this only clears the error, which is none of the program's.
+        // SAFETY: this only clears the error, which the program has not caused.
         unsafe { dlerror() };
         return None;
     }
@@ -68,16 +68,14 @@ fn found(address: usize) -> Option<usize> {
 
 /// Like [`next_symbol`], but also finds a function of these libraries if they were loaded without making their symbols
 /// global, as Python does.
-pub fn next_or_local_symbol(name: &CStr, libraries: &[&CStr]) -> usize {
+pub fn find_symbol(name: &CStr, libraries: &[&CStr]) -> usize {
     const LAZY_IF_LOADED: c_int = 5;
     let in_library = |library: &&CStr| {
         // SAFETY: both names are C strings, and nothing is loaded.
         unsafe { dlopen(library.as_ptr(), LAZY_IF_LOADED).as_mut().map_or(0, |found| dlsym(found, name.as_ptr())) }
     };
-    core::iter::once(next_symbol(name))
-        .chain(libraries.iter().map(in_library))
-        .find(|address| *address != 0)
-        .unwrap_or(0)
+    let mut addresses = core::iter::once(next_symbol(name)).chain(libraries.iter().map(in_library));
+    addresses.find(|address| *address != 0).unwrap_or(0)
 }
 
 /// Whether an address belongs to a library whose file name contains `part`.

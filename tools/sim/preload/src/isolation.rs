@@ -40,9 +40,9 @@ const CPU_FILES: [(&[u8], Option<&[u8]>); 7] = [
 ];
 const CPU_LIST: &[u8] = &[b'0', b'-', b'0' + CPUS as u8 - 1, b'\n'];
 
-/// Hides the machine's CPUs, and the states of the process's own threads. After a shutdown the plugin waits while one of
-/// those is runnable. In a run that would only show whether the machine has already put a thread to sleep whose turn is
-/// over.
+/// Hides the machine's CPUs, and the states of the process's own threads. After a shutdown the plugin waits while one
+/// of those is runnable. In a run that would only show whether the machine has already put a thread to sleep whose turn
+/// is over.
 #[no_mangle]
 pub unsafe extern "C" fn open64(path: *const c_char, flags: c_int, mode: u32) -> c_int {
     const AT_FDCWD: isize = -100;
@@ -79,8 +79,8 @@ fn file_in_memory(name: &CStr) -> isize {
     unsafe { call(number::MEMFD_CREATE, [name.as_ptr() as usize, MFD_CLOEXEC]) }
 }
 
-/// LTTng, which ROS 2 loads, forks if its file in `/dev/shm` is missing. So the first run on a machine would differ from
-/// the later ones. Each process gets a private file instead.
+/// LTTng, which ROS 2 loads, forks if its file in `/dev/shm` is missing. So the first run on a machine would differ
+/// from the later ones. Each process gets a private file instead.
 #[no_mangle]
 unsafe extern "C" fn shm_open(name: *const c_char, flags: c_int, mode: u32) -> c_int {
     type Open = unsafe extern "C" fn(*const c_char, c_int, u32) -> c_int;

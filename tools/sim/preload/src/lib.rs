@@ -1,11 +1,12 @@
-//! The part of `shoal sim` that runs inside each process, through `LD_PRELOAD`.
+//! The part of `shoal sim` that runs inside each process, through `LD_PRELOAD`. `tools/sim/build.rs` compiles it.
 //!
-//! It serves the clocks from the page that it shares with the supervisor. It also turns each call that could sleep in
-//! the kernel into a loop: try without waiting; if nothing came, report to the supervisor that this thread is idle; try
-//! again when the supervisor answers. A thread that slept in the kernel would wake up out of turn.
+//! The library serves the clocks from the page that it shares with the supervisor. A thread that slept in the kernel
+//! would wake up out of turn. So the library turns each call that could sleep into a loop: try without waiting; if
+//! nothing came, report to the supervisor that this thread is idle; try again when the supervisor answers. Start at
+//! `start`, the constructor, and at `idle`, which has that loop.
 //!
-//! It reports what nodes do (`ros`), and keeps the order of their callbacks independent of addresses (`heap`, `hashes`).
-//! It counts the `preemption` at which a seed can hold a thread: at `shared_state`, clocks and waits, and at the calls of `python`.
+//! The library also reports the `operations` of nodes, and counts the hits of the `preemption` points at which a seed
+//! can hold a thread. `heap` and `python_hashes` keep the order of callbacks independent of addresses.
 //!
 //! The exported functions replace those of other libraries, and have the same contracts. Those that may run in signal
 //! handlers, after `fork` or before the C library is initialized never allocate or lock.

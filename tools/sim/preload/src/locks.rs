@@ -1,5 +1,4 @@
-//! A thread can be held at locks, condition variables and semaphores, also if they need no futex, and before it changes
-//! a folder.
+//! The preemption points at locks, condition variables and semaphores (even uncontended), and at changes of folders.
 
 use crate::interpose::{is_same_library, next_symbol, next_symbol_version, weak_symbol};
 use crate::preemption::{self, Directive, WEIGHT_AFTER_CHECK};
@@ -48,7 +47,8 @@ impl Real {
     }
 }
 
-/// Python takes locks for each system call, and some of those depend on variables and paths.
+/// Counts a hit, except in a thread of Python. Python takes locks for each system call, and some of those depend on
+/// variables and paths.
 fn reach(weight: u32) -> Option<Directive> {
     if !HAS_THREADS.load(Relaxed) || !preemption::are_counted() || python::is_python_thread() {
         return None;

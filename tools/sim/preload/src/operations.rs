@@ -1,7 +1,8 @@
-//! Reports what nodes do. These functions stand between rcl and the RMW, and between the client libraries and rcl.
+//! Reports the operations of nodes and threads to the supervisor. To see what nodes do, this file replaces the
+//! functions of the RMW that rcl calls, and the timer functions of rcl.
 
 use crate::idle::sleep_until;
-use crate::interpose::next_or_local_symbol;
+use crate::interpose::find_symbol;
 use crate::preemption::Directive;
 use crate::protocol::{request, Operation};
 use crate::python;
@@ -16,7 +17,7 @@ type Arguments = [usize; 7];
 /// Whether the process may have a call for whose response nothing has waited yet.
 static HAS_NEW_CALLS: AtomicBool = AtomicBool::new(false);
 
-/// Reports an action. The supervisor may delay the thread here.
+/// Reports an operation. The supervisor may delay the thread here.
 pub fn report(operation: Operation, [a, b, c]: [usize; 3]) {
     scheduling_point();
     let cost = loop {
@@ -32,7 +33,7 @@ pub fn report(operation: Operation, [a, b, c]: [usize; 3]) {
     }
 }
 
-/// A function that this library hides.
+/// A real function that this library replaces.
 struct Real {
     name: &'static CStr,
     address: AtomicUsize,
@@ -47,7 +48,7 @@ impl Real {
     fn address(&self) -> usize {
         if self.address.load(Relaxed) == 0 {
             let libraries = [c"librcl.so", c"librmw_implementation.so", c"librmw_shoal.so"];
-            self.address.store(next_or_local_symbol(self.name, &libraries), Relaxed);
+            self.address.store(find_symbol(self.name, &libraries), Relaxed);
         }
         self.address.load(Relaxed)
     }
@@ -103,7 +104,7 @@ unsafe fn send(real: &Real, arguments: Arguments, operation: Operation) -> usize
     unsafe { real.status(arguments) }
 }
 
-/// A client notes its request only after it has sent it, so another thread may get the response before that.
+/// A client records its request only after it has sent it, so another thread may get the response before that.
 unsafe fn call(real: &Real, arguments: Arguments) -> usize {
     report(Operation::Call, [arguments[0], 0, python::is_in_synchronous_call().into()]);
     HAS_NEW_CALLS.store(true, Relaxed);

@@ -1,4 +1,4 @@
-//! The options and addresses of a socket. The supervisor learns of each peer, and decides whether it belongs to the run.
+//! The options and addresses of a socket. The supervisor decides whether each peer belongs to the run.
 
 use crate::descriptor_set::DescriptorSet;
 use crate::protocol::{request, Address};
@@ -39,7 +39,8 @@ pub fn report(socket: c_int, peer: &Address, is_outgoing: bool) {
     ask(request::SOCKET, [input(&own), input(peer), pid as usize, is_outgoing.into()]);
 }
 
-/// Datagram sockets that are connected, and have not been used. Programs connect one only to learn their own address.
+/// Datagram sockets that are connected, and have not been used. Programs often connect such a socket only to learn
+/// their own address.
 pub static UNUSED: DescriptorSet = DescriptorSet::new();
 
 /// Reports the peer of a connected datagram socket at its first use.

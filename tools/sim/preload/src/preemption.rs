@@ -1,4 +1,4 @@
-//! Counts and reports the [places](crate::protocol::preemption) at which a thread can be held.
+//! Counts and reports the hits of [preemption points](crate::protocol::preemption), at which a thread can be held.
 
 use crate::protocol::{directive, preemption, request};
 use crate::supervisor::{ask, page};
@@ -8,7 +8,7 @@ use core::ffi::c_int;
 use core::sync::atomic::Ordering::Relaxed;
 
 /// Many races are between a check and the call that relies on it: a wait for a condition variable, or a new file. Those
-/// places have so many times the usual chance.
+/// preemption points have this many times the usual chance.
 pub const WEIGHT_AFTER_CHECK: u32 = 4;
 
 /// A loop that only takes a lock may be waiting for a thread that is held. It has to let time pass.
@@ -23,13 +23,13 @@ pub struct Directive {
 }
 
 impl Directive {
-    /// `None` if the answer has no order.
+    /// `None` if the answer has no directive.
     pub fn of(answer: isize) -> Option<Self> {
         let bits = u64::try_from(answer).ok().filter(|bits| bits & (directive::SHOW_STACK | directive::HOLD) != 0)?;
         Some(Self { bits, frame: None })
     }
 
-    /// Does what is wanted. The thread calls `release` before it is held, and `resume` afterwards.
+    /// Does what the supervisor wants. The thread calls `release` before it is held, and `resume` afterwards.
     pub fn execute_with<T>(self, release: impl FnOnce() -> T, resume: impl FnOnce(T)) {
         if self.bits & directive::SHOW_STACK != 0 {
             stack::show(self.frame);
@@ -51,7 +51,7 @@ pub fn are_counted() -> bool {
     page().preemption.is_active.load(Relaxed) && page().fuel.load(Relaxed) != 0 && !stack::IS_SHOWING.load(Relaxed)
 }
 
-/// Counts a pass, which has `weight` times the usual chance. In Python, `source` is the address of the file's path, and
+/// Counts a hit, which has `weight` times the usual chance. In Python, `source` is the address of the file's path, and
 /// the line.
 fn reach(location: u32, weight: u32, source: [usize; 2]) -> Option<Directive> {
     let preemption = &page().preemption;
@@ -64,13 +64,11 @@ fn reach(location: u32, weight: u32, source: [usize; 2]) -> Option<Directive> {
     if !preemption.is_drawn(ticket, page().has_io.load(Relaxed)) && !preemption.is_watched(location, hit) {
         return None;
     }
-    Directive::of(ask(
-        request::PREEMPTION_POINT,
-        [(location as usize) << 32 | hit as usize, ticket as usize, source[0], source[1]],
-    ))
+    let location_and_hit = (location as usize) << 32 | hit as usize;
+    Directive::of(ask(request::PREEMPTION, [location_and_hit, ticket as usize, source[0], source[1]]))
 }
 
-/// Counts a pass of the call of this library that is under way.
+/// Counts a hit at the location from which the program has called this library.
 pub fn reach_caller(weight: u32) -> Option<Directive> {
     if !are_counted() || python::has_line_preemption() {
         return None;
@@ -78,7 +76,7 @@ pub fn reach_caller(weight: u32) -> Option<Directive> {
     reach(callers::location(), weight, [0; 2])
 }
 
-/// The thread may be held here.
+/// A preemption point: the thread may be held here.
 pub fn point() {
     if let Some(directive) = reach_caller(1) {
         directive.execute();
@@ -93,7 +91,7 @@ pub fn point_before_change() {
 }
 
 /// Call this before a thread is created with the function `main`. Once a Python program has threads, its lines are its
-/// places, and a thread that is held there lets the others have the interpreter.
+/// preemption points, and a thread that is held there lets the others have the interpreter.
 pub fn prepare_for_thread(main: usize) {
     if page().preemption.is_active.load(Relaxed) {
         python::profile_if_python_starts_thread(main, on_python_event);
@@ -105,9 +103,8 @@ unsafe extern "C" fn on_python_event(_: usize, frame: python::Frame, event: c_in
     let path = frame.path();
     let name = path.rsplit('/').next().unwrap_or(path);
     let line = frame.line();
-    if let Some(directive) =
-        reach(preemption::of_line(name.as_bytes(), line), 1, [path.as_ptr() as usize, line as usize])
-    {
+    let location = preemption::of_line(name.as_bytes(), line);
+    if let Some(directive) = reach(location, 1, [path.as_ptr() as usize, line as usize]) {
         let directive = Directive { frame: Some(frame), ..directive };
         // SAFETY: this is the profiler.
         directive.execute_with(|| unsafe { python::unlock() }, |state| unsafe { python::lock(state) });

@@ -93,8 +93,8 @@ impl Frame {
         preemption::is_in_standard_library(self.path())
     }
 
-    /// The frame outside the standard library in which an event of the profiler lets another thread run. The interpreter
-    /// itself changes threads at the start of a function, and after a call of C.
+    /// The frame outside the standard library in which an event of the profiler lets another thread run. The
+    /// interpreter itself changes threads at the start of a function, and after a call of C.
     pub fn at_switch(self, event: c_int) -> Option<Self> {
         match event {
             CALL => self.caller().into_iter().chain([self]).find(|frame| !frame.is_standard()),
@@ -116,7 +116,7 @@ fn holds_lock() -> bool {
     is_python_thread() && unsafe { python!("PyGILState_Check") } as c_int != 0
 }
 
-/// Whether the profiler finds the places of the current thread.
+/// Whether the profiler finds the preemption points of the current thread.
 pub fn has_line_preemption() -> bool {
     IS_PROFILED.load(Relaxed) && is_python_thread()
 }
@@ -189,7 +189,7 @@ pub fn with_lock(work: impl FnOnce()) {
     }
 }
 
-/// Whether a function `NAME` has called the current one, `NAME_async`, in the same file. So rclpy makes the calls that wait.
+/// Whether a function `NAME` has called the current one, `NAME_async`, in the same file, as in rclpy's blocking calls.
 pub fn is_in_synchronous_call() -> bool {
     if !holds_lock() {
         return false;

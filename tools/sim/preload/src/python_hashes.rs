@@ -1,8 +1,8 @@
 //! Hashes of Python objects that do not depend on addresses.
 //!
 //! An object without its own `__hash__` is hashed by its address, so the order of a set of such objects changes with
-//! each variable and path. rclpy's executors keep their nodes in a set. Here the hash is a serial number among the objects
-//! of the same class, drawn at first use. A table keeps it until Python frees the object. A seed scrambles it.
+//! each variable and path. rclpy's executors keep their nodes in a set. Here the hash is a serial number among the
+//! objects of the same class, drawn at first use. A table keeps it until Python frees the object. A seed scrambles it.
 //!
 //! Python calls these functions with the interpreter's lock held.
 

@@ -192,7 +192,7 @@ unsafe fn each_message(
     mut transfer: impl FnMut(*mut MsgHdr, usize) -> isize,
 ) -> c_int {
     for index in 0..count as usize {
-        // SAFETY: the caller passes so many entries.
+        // SAFETY: the caller passes this many entries.
         let entry = unsafe { &mut *entries.add(index) };
         match transfer(&mut entry.header, index) {
             ..0 if index == 0 => return -1,

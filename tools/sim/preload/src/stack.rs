@@ -10,15 +10,15 @@ use core::sync::atomic::{AtomicBool, Ordering::Relaxed};
 
 const MAX_FRAMES: usize = 32;
 
-/// The unwinder takes locks, which are no places of the program. The flag is not in the shared page, so a process that
-/// dies while it shows its stack leaves the places of the others as they are.
+/// The unwinder takes locks, which are not preemption points of the program. The flag is not in the shared page, so a
+/// process that dies while it shows its stack leaves the preemption points of the others as they are.
 pub static IS_SHOWING: AtomicBool = AtomicBool::new(false);
 
 extern "C" {
     fn backtrace(addresses: *mut usize, count: c_int) -> c_int;
 }
 
-/// Takes no more once it is full.
+/// A buffer that refuses further text once it is full.
 struct Text {
     bytes: [u8; 4096],
     length: usize,
@@ -59,7 +59,7 @@ pub fn show(innermost: Option<Frame>) {
         None => python::visit_frames(add),
     }
     let mut addresses = [0; MAX_FRAMES];
-    // SAFETY: the list has room for so many addresses.
+    // SAFETY: the list has room for this many addresses.
     let count = if text.length == 0 { unsafe { backtrace(addresses.as_mut_ptr(), MAX_FRAMES as c_int) } } else { 0 };
     IS_SHOWING.store(was_showing, Relaxed);
     ask(request::STACK, [text.bytes.as_ptr() as usize, text.length, addresses.as_ptr() as usize, count as usize]);

@@ -1,8 +1,8 @@
 //! TCP between the processes of a run.
 //!
 //! The kernel holds bytes back until its timers expire or acknowledgements arrive, on the real clock. So a sender waits
-//! until its bytes are with the receiver, while virtual time stands still. Receive buffers are large and senders give
-//! way, so that the window stays open: how much a full connection holds differs from run to run.
+//! until its bytes are with the receiver, while virtual time stands still. Receive buffers are large and senders yield,
+//! so that the window stays open: how much a full connection holds differs from run to run.
 
 use crate::idle::sleep_until;
 use crate::peers::{option, set_option, SOL_SOCKET};
@@ -12,7 +12,7 @@ use crate::system::{call, number, output, EAGAIN};
 use core::ffi::c_int;
 use core::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-/// A sender gives way after so many bytes.
+/// A sender yields after this many bytes.
 pub const PORTION: usize = 256 << 10;
 
 const IPPROTO_TCP: usize = 6;

@@ -22,7 +22,7 @@ pub struct Transfer {
     pub is_output: bool,
     /// False for `MSG_DONTWAIT`.
     pub may_wait: bool,
-    /// A socket has its own.
+    /// Ignored for a blocking socket, which has its own timeout.
     pub timeout: Option<Timespec>,
 }
 

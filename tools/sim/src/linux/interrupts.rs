@@ -5,7 +5,7 @@ use nix::unistd::Pid;
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering::Relaxed};
 use std::time::Duration;
 
-/// Tells a supervisor that nobody waits for its run any more.
+/// Notifies a supervisor that nobody waits for its run any more.
 pub const ORPHANED: Signal = Signal::SIGUSR1;
 
 static COUNT: AtomicU32 = AtomicU32::new(0);

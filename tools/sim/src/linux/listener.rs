@@ -105,7 +105,7 @@ impl Listener {
     }
 
     /// Gives the process that sleeps in a call a copy of a descriptor, and returns the number of that copy.
-    pub fn add_descriptor(&self, id: u64, file: BorrowedFd, closes_on_exec: bool) -> nix::Result<i64> {
+    pub fn add_fd(&self, id: u64, file: BorrowedFd, closes_on_exec: bool) -> nix::Result<i64> {
         let newfd_flags = if closes_on_exec { libc::O_CLOEXEC as u32 } else { 0 };
         let mut raw = libc::seccomp_notif_addfd { id, flags: 0, srcfd: file.as_raw_fd() as u32, newfd: 0, newfd_flags };
         // SAFETY: this request reads a `seccomp_notif_addfd`.

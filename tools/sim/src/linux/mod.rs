@@ -1,4 +1,5 @@
-//! The interfaces of Linux that the supervisor uses. All unsafe code of the crate is here.
+//! The interfaces of Linux that the supervisor uses. All unsafe code of the crate is here. Start at `filter`, which
+//! selects the supervised system calls, and `listener`, which receives and answers them.
 
 pub mod children;
 pub mod filter;

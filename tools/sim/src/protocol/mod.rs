@@ -1,4 +1,5 @@
-//! What the supervisor and the preloaded library agree on. Both crates compile this module.
+//! The protocol between the supervisor and the preloaded library: the shared [`Page`], and each [`request`] that a
+//! thread can send. Both crates compile this module.
 
 pub mod preemption;
 
@@ -19,7 +20,8 @@ pub const CPUS: u32 = 4;
 #[repr(C)]
 pub struct Page {
     pub now: AtomicU64,
-    /// How many more scheduling points the running thread may pass before it has to send [`request::OUT_OF_FUEL`].
+    /// How many more scheduling points (such as clock readings and waits) the running thread may reach before it has to
+    /// send [`request::OUT_OF_FUEL`].
     pub fuel: AtomicU32,
     /// Set after a call that may have ended another thread's wait for a descriptor.
     pub has_io: AtomicBool,
@@ -27,8 +29,8 @@ pub struct Page {
     pub has_polled: AtomicBool,
     /// Set after a write to a pseudo terminal, until a reader has waited for the kernel to pass the bytes on.
     pub has_terminal_output: AtomicBool,
-    /// Set while the running thread waits for the kernel, or for one of the `inherited` files. Virtual time stands still
-    /// meanwhile.
+    /// Set while the running thread waits for the kernel, or for one of the `inherited` files. Virtual time stands
+    /// still meanwhile.
     pub is_outside: AtomicBool,
     /// Whether the run depends on something outside. Virtual time is then no faster than real time.
     pub follows_real_time: AtomicBool,
@@ -51,10 +53,10 @@ pub struct FileId {
     pub inode: AtomicU64,
 }
 
-/// A request is a call of `sched_getparam` with one of these numbers in place of a PID. Container runtimes allow that
+/// A request is a call of `sched_getparam` with one of these numbers instead of a PID. Container runtimes allow that
 /// call. Up to four arguments follow, and then a serial number, by which the supervisor recognizes a restarted call.
 pub mod request {
-    /// A program has started. Returns a descriptor of the [`Page`](super::Page) in the lower half, and a *salt* in the
+    /// A program has started. Returns a descriptor of the [`Page`](super::Page) in the lower half, and a salt in the
     /// upper half. Unless that is 0, it changes the addresses and hashes of objects.
     pub const HELLO: i32 = -7001;
     /// The thread has nothing to do until a time (first argument) or an [`event`](super::event) (second argument).
@@ -65,9 +67,9 @@ pub mod request {
     /// The thread is about to call `execve`.
     pub const EXEC: i32 = -7004;
     pub const EXEC_FAILED: i32 = -7005;
-    /// The thread has reached an [`Operation`](super::Operation) (first argument). The other arguments depend on that action.
-    /// Returns an [`directive`](super::directive), after which the thread asks again. Otherwise it returns for how many
-    /// nanoseconds the thread has to sleep because of `--cost`.
+    /// The thread has reached an [`Operation`](super::Operation) (first argument). The other arguments depend on that
+    /// operation. Returns an [`directive`](super::directive), after which the thread asks again. Otherwise it returns
+    /// for how many nanoseconds the thread has to sleep because of `--cost`.
     pub const OPERATION: i32 = -7006;
     /// The thread uses a descriptor (the argument) whose data may come from outside the run.
     pub const OUTSIDE: i32 = -7007;
@@ -86,17 +88,17 @@ pub mod request {
     pub const CONGESTED: i32 = -7012;
     /// The thread has read the real clock through the vDSO.
     pub const REAL_CLOCK: i32 = -7013;
-    /// The thread has reached a [place](super::preemption) (upper half of the first argument) for the Nth time (lower
-    /// half), and has a ticket (second argument). In Python, the address of the file's path and the line follow.
-    /// Returns an [`directive`](super::directive), or 0.
-    pub const PREEMPTION_POINT: i32 = -7014;
+    /// The thread has reached a [preemption point](super::preemption) (upper half of the first argument) for the Nth
+    /// time (lower half), and has a ticket (second argument). In Python, the address of the file's path and the line
+    /// follow. Returns an [`directive`](super::directive), or 0.
+    pub const PREEMPTION: i32 = -7014;
     /// The thread stays where it is until a time (the argument). With 0, it only lets the other threads run first.
     pub const HOLD: i32 = -7015;
     /// The thread shows its stack: the address and the length of a text with a line `NUMBER\tFUNCTION\tFILE` for each
     /// frame of Python, and the address and the length of a list of return addresses.
     pub const STACK: i32 = -7016;
-    /// The thread is about to wait for the clients in the `rmw_clients_t` to which the argument points. Returns 1 if its
-    /// process has other calls for whose responses nothing has waited yet.
+    /// The thread is about to wait for the clients in the `rmw_clients_t` to which the argument points. Returns 1 if
+    /// its process has other calls for whose responses nothing has waited yet.
     pub const CLIENTS: i32 = -7017;
     /// The thread has read the times of a file that has changed during the run.
     pub const FILE_TIME: i32 = -7018;
@@ -114,7 +116,8 @@ pub mod directive {
     pub const HOLD: u64 = 1 << 61;
 }
 
-/// What a thread does, in the terms of its program. `--delay` names these, and the schedule records them.
+/// What a thread does, in the terms of its program. `--delay` names these operations, and the schedule records them.
+/// The documentation, the messages and the stored files call them "actions".
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Operation {
     /// A program starts, without arguments. Or a node is created, with the addresses of its name and its namespace.
@@ -147,7 +150,8 @@ pub enum Operation {
     Run,
     /// A sleep has ended.
     Wake,
-    /// The thread passes a [place](preemption) in its code. It reports that with [`request::PREEMPTION_POINT`].
+    /// The thread hits a [preemption point](preemption) in its code. It reports that with
+    /// [`request::PREEMPTION`].
     At,
 }
 

@@ -1,40 +1,42 @@
-//! The *places* in a program's code at which a thread can be held.
+//! Preemption points: the locations in a program's code at which a thread can be held. The documentation and the
+//! messages call them "places".
 //!
-//! A run passes millions of them, so the library counts the passes itself, and reports only those that may matter: the
-//! ones that the seed has drawn, and the ones that an option watches. Whether a pass is drawn depends only on the seed,
-//! the place and the count. So a pass that is not held leaves no trace in the run, and the list of the holds repeats it.
+//! A run hits them millions of times, so the preloaded library counts the hits itself. It reports only the hits that
+//! the seed has drawn, and those that an option watches. For the draw, each hit gets a random number (its ticket),
+//! which depends only on the seed, the location and the count. So a hit without a hold has no effect on the run, and
+//! the list of the holds is enough to repeat the run.
 
 use core::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering::Relaxed};
 
 const COUNTERS: usize = 1 << 18;
-/// The search for a free counter ends after so many others.
+/// The search for a free counter ends after this many others.
 const MAX_PROBES: usize = 16;
 const WATCH_WORDS: usize = 1 << 13;
-/// Stands for each pass of a place. Passes count from 1.
+/// Stands for every hit of a preemption point. Hits count from 1.
 pub const EVERY_HIT: u32 = 0;
-/// The chance that draws each ticket.
+/// The chance at which every hit is drawn.
 pub const CERTAIN: u32 = u32::MAX;
 
 #[repr(C)]
 pub struct PreemptionPoints {
-    /// Whether passes are counted at all.
+    /// Whether hits are counted at all.
     pub is_active: AtomicBool,
-    /// Whether each pass is reported.
+    /// Whether each hit is reported.
     pub are_all_watched: AtomicBool,
-    /// A hash of the name of the running process. Processes of one name share their counts, as they do for actions.
+    /// A hash of the name of the running process. Processes of one name share their counts, as they do for operations.
     pub who: AtomicU32,
     /// Decides the tickets of the running process.
     pub key: AtomicU64,
-    /// Whether the passes of a place share their luck.
+    /// Whether all hits of a preemption point share one random number.
     pub is_drawn_by_location: AtomicBool,
-    /// The first so many passes of a place have the full chance, the next so many half of it, and so on. Otherwise a
+    /// This many hits of a preemption point have the full chance, as many again have half of it, and so on. Otherwise a
     /// loop would get all the holds.
     pub early_hits: AtomicU32,
-    /// The tickets below this are drawn.
+    /// A hit is drawn if its ticket is below this number.
     pub chance: AtomicU32,
     /// The same, once the running thread may have ended another one's wait for a descriptor.
     pub chance_after_io: AtomicU32,
-    /// A Bloom filter of the watched passes.
+    /// A Bloom filter of the watched hits.
     watched: [AtomicU64; WATCH_WORDS],
     /// A hash table. Each entry has a tag in its upper half, and the count in its lower half.
     counters: [AtomicU64; COUNTERS],
@@ -42,7 +44,7 @@ pub struct PreemptionPoints {
 
 #[allow(dead_code, reason = "only the library counts")]
 impl PreemptionPoints {
-    /// Counts a pass of the running process, and returns its number. `None` if the table is full.
+    /// Counts a hit of the running process, and returns its number. `None` if the table is full.
     pub fn count(&self, location: u32) -> Option<u32> {
         let hash = mix(self.who.load(Relaxed).into(), location);
         let tag = hash >> 32 | 1;
@@ -53,7 +55,7 @@ impl PreemptionPoints {
         Some(hit)
     }
 
-    /// A random number for a pass. The lower it is, the more likely is a hold.
+    /// A random number for a hit. The lower it is, the more likely is a hold.
     pub fn ticket(&self, location: u32, hit: u32, weight: u32) -> u32 {
         let of_location = mix(self.key.load(Relaxed), location);
         let random = if self.is_drawn_by_location.load(Relaxed) { of_location } else { mix(of_location, hit) };
@@ -70,7 +72,7 @@ impl PreemptionPoints {
         word.fetch_or(bit, Relaxed);
     }
 
-    /// May also be true of other passes.
+    /// May also be true of other hits.
     pub fn is_watched(&self, location: u32, hit: u32) -> bool {
         let is_set = |(word, bit): (&AtomicU64, u64)| word.load(Relaxed) & bit != 0;
         self.are_all_watched.load(Relaxed) || [hit, EVERY_HIT].iter().any(|hit| is_set(self.watch_bit(location, *hit)))
@@ -82,18 +84,18 @@ impl PreemptionPoints {
     }
 }
 
-/// The place of a line of Python. The name of the file has no folders.
+/// The location of a line of Python. The name of the file has no folders.
 pub fn of_line(file_name: &[u8], line: u32) -> u32 {
     mix(hash_of(file_name).into(), line) as u32
 }
 
-/// Whether a file belongs to Python's standard library, which has no places.
+/// Whether a file belongs to Python's standard library, which has no preemption points.
 pub fn is_in_standard_library(path: &str) -> bool {
     let is_installed = path.contains("/lib/python3") || path.contains("/lib64/python3");
     path.starts_with("<frozen") || (is_installed && !path.contains("-packages/"))
 }
 
-/// FNV-1a, from 0 on.
+/// FNV-1a, with an offset basis of 0.
 pub fn hash_of(text: &[u8]) -> u32 {
     text.iter().fold(0, |hash, byte| (hash ^ u32::from(*byte)).wrapping_mul(0x0100_0193))
 }

@@ -6,16 +6,16 @@
 
 use crate::protocol::SECOND;
 
-/// A thread that has read a clock so often without sleeping is busy. Creating a node takes 4,000 readings.
+/// A thread that has read a clock this often without sleeping is busy. Creating a node takes 4,000 readings.
 pub(super) const BUSY_WORK: u64 = 20_000;
-/// A supervised call counts as so many readings.
+/// A supervised call counts as this many readings.
 const CALL_WORK: u64 = 10;
-/// A busy thread gives way after so many readings.
+/// A busy thread yields after this many readings.
 const BUSY_FUEL: u64 = 20;
 /// The longest time that a round of a busy loop takes.
 pub(super) const MAX_PAUSE: u64 = SECOND / 1000;
-/// Without polling, a reading takes one more nanosecond after each so many readings. The first 200,000 take 0.4 s
-/// together, and the first million 10 s.
+/// Without polling, a reading takes one more nanosecond each time this many have been made. The first 200,000 take 0.4 s together,
+/// and the first million 10 s.
 const WORK_PER_NANOSECOND: u64 = 50;
 
 /// What a thread has done since it has last slept.

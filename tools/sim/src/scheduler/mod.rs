@@ -1,8 +1,8 @@
-//! Decides which thread runs next. This is a state machine: it gets the virtual time as an argument, and makes no system
-//! calls.
+//! Decides which thread runs next. This is a state machine: it gets the virtual time as an argument, and makes no
+//! system calls.
 //!
 //! A thread is running, ready, or waiting. The supervisor reports what the running thread does, and calls
-//! [`Scheduler::next`] when that thread has given way. If no thread is ready, the answer is the time to which the clock
+//! [`Scheduler::next`] when that thread has yielded. If no thread is ready, the answer is the time to which the clock
 //! may jump. Nothing here is random: threads run in the order in which they became ready.
 
 mod load;
@@ -51,7 +51,7 @@ pub enum Awaited {
 /// Why a thread may run.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum Wake {
-    /// It has only given way.
+    /// The thread has only yielded.
     Turn,
     TimedOut,
     /// What it waits for may have happened.
@@ -67,7 +67,7 @@ pub enum Next {
     Idle(u64),
 }
 
-/// A thread that could run in the place of the running one.
+/// A thread that could run instead of the running one.
 #[derive(Clone, Copy)]
 pub struct Candidate {
     pub id: ThreadId,
@@ -84,13 +84,13 @@ pub struct Candidates {
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Rank {
     Usual,
-    /// It waits for the threads that it has woken.
+    /// The thread lets the threads that it has woken run first.
     Deferred,
     Switched,
 }
 
 enum State {
-    /// The scheduler does not hold the thread.
+    /// The thread has its turn, or runs outside of the schedule.
     Running,
     /// The thread may run from `at` on. Its rank counts for [`MAX_DEFERRAL`].
     Ready {
@@ -110,7 +110,7 @@ struct Thread {
     /// Orders the threads by when they have entered their states.
     sequence: u64,
     is_stopped: bool,
-    /// It only serves logging or tracing, so its timeouts end no deadlock.
+    /// The thread only serves logging or tracing, so its timeouts end no deadlock.
     is_background: bool,
     load: Load,
     /// Its load before its latest sleep.
@@ -243,7 +243,7 @@ impl Scheduler {
         self.load(id).fuel()
     }
 
-    /// Makes the thread give way if it is in a busy loop, and returns whether it is.
+    /// Makes the thread yield if it is in a busy loop, and returns whether it is.
     pub fn interrupt_busy_loop(&mut self, id: ThreadId, now: u64) -> bool {
         let is_busy = self.load(id).is_busy();
         if is_busy {
@@ -321,8 +321,8 @@ impl Scheduler {
         waiters.len()
     }
 
-    /// Threads that only wake each other, as those of a multi-threaded executor can, form one busy loop. So a thread that
-    /// `waker` is about to wake keeps its load, up to that of the waker.
+    /// Threads that only wake each other, as those of a multi-threaded executor can, form one busy loop. So a thread
+    /// that `waker` is about to wake keeps its load, up to that of the waker.
     pub fn share_load(&mut self, waker: ThreadId, woken: ThreadId) {
         let limit = *self.load(waker);
         let thread = self.thread(woken);
@@ -377,7 +377,7 @@ impl Scheduler {
             }
             _ => None,
         });
-        // Of the courteous threads the last one goes first, because the earlier ones wait for it.
+        // Of the deferred threads the last one goes first, because the earlier ones wait for it.
         let (thread, wake, _) = ready.min_by_key(|(thread, _, rank)| {
             (*rank, if *rank == Rank::Deferred { u64::MAX - thread.sequence } else { thread.sequence })
         })?;

@@ -1,9 +1,10 @@
 //! `--shrink`: reduces a failing seed to the fewest holds that fail in the same way.
 //!
-//! A seed's run is an undisturbed run with a list of holds, so a replay of that list is the same run. Each hold is named
-//! by its process, its action or place, and a count. Most names stay valid when other holds are removed. `search` removes
-//! them while the [symptom](crate::symptom) remains, and `simplify` turns the rest into options that a user can keep. A
-//! last run shows the stacks for `sources`, and `order` compares its actions with those of the undisturbed run.
+//! A seed's run is the undisturbed run (seed 0) with a list of holds, so a replay of that list is the same run. Each
+//! hold is named by its process, its operation or preemption point, and a count. Most names stay valid when other holds
+//! are removed. `search` removes them while the [symptom](crate::symptom) remains, and `simplify` turns the rest into
+//! options that a user can keep. A last run shows the stacks for `sources`, and `order` compares its operations with
+//! those of the undisturbed run.
 
 mod order;
 mod reduce;

@@ -1,4 +1,4 @@
-//! Finds the actions whose order in the failing run differs from that in the undisturbed run.
+//! Finds the operations whose order in the failing run differs from that in the undisturbed run.
 
 use crate::error::Error;
 use crate::folders::OPERATIONS_FILE;
@@ -11,7 +11,7 @@ use std::collections::{BTreeSet, HashMap};
 /// Every node has these, and hardly any test depends on them.
 const NOISE: [&str; 2] = ["/rosout", "/parameter_events"];
 
-/// The order of two actions is compared if they belong to the same group, which is a topic, a service or a node.
+/// The order of two operations is compared if they belong to the same group, which is a topic, a service or a node.
 type Group = fn(&Event) -> Option<&str>;
 
 fn of_sending(Event { point, .. }: &Event) -> Option<&str> {
@@ -30,8 +30,8 @@ fn of_node(Event { point, .. }: &Event) -> Option<&str> {
     Some(&point.who)
 }
 
-/// Names the pair of actions whose order has changed. If several pairs have, nothing shows which of them the failure
-/// needs, so the text is empty. The other actions of a node count only if all its messages and calls keep their order.
+/// Names the pair of operations whose order has changed. If several pairs have, nothing shows which of them the failure
+/// needs, so the text is empty. A node's other operations count only if its messages and calls keep their order.
 pub fn describe(failure: &Trial, undisturbed: &Trial) -> Result<String, Error> {
     let (failing, usual) = (operations_of(failure)?, operations_of(undisturbed)?);
     let changed = |early, late| reorderings(&failing, &usual, early, late);
@@ -53,7 +53,7 @@ fn operations_of(trial: &Trial) -> Result<Vec<Event>, Error> {
     Ok(events)
 }
 
-/// Each action of the group `late` that is overtaken, after the first action of the group `early` that overtakes it.
+/// Pairs each overtaken operation of the group `late` with the first one of the group `early` that overtakes it.
 fn reorderings<'a>(failing: &'a [Event], usual: &'a [Event], early: Group, late: Group) -> Vec<(&'a Event, &'a Point)> {
     let positions: HashMap<_, _> = usual.iter().enumerate().map(|(index, event)| (&event.point, index)).collect();
     let mut due: BTreeSet<_> = usual.iter().enumerate().filter_map(|(index, it)| Some((late(it)?, index))).collect();

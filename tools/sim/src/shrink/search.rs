@@ -10,11 +10,11 @@ use crate::protocol::Operation;
 use crate::trial::Trial;
 use std::collections::{HashMap, HashSet};
 
-/// After so many runs, the holds that remain are reported as they are.
+/// After this many runs, the holds that remain are reported as they are.
 const MAX_RUNS: u32 = 200;
-/// The passes of single points need the remaining runs.
+/// The removal of whole points stops after this many runs. The removal of single hits needs the remaining ones.
 const MAX_RUNS_FOR_POINTS: u32 = 110;
-/// So many of the remaining points are tried on their own.
+/// This many of the remaining points are tried on their own.
 const MAX_SINGLE_POINTS: usize = 8;
 
 /// The shortest list that is known to fail, and its run.
@@ -28,7 +28,8 @@ struct Search<'a, 'b> {
 pub fn fewest_holds(trials: &mut Trials, holds: &[Delay]) -> Result<Option<Trial>, Error> {
     let Some(last) = trials.fails_in_replay(holds)? else { return Ok(None) };
     let mut search = Search { trials, holds: holds.to_vec(), last };
-    // A failure without any delay cannot be a time limit that is too short. Late starts are the next plainest cause.
+    // Try switches first: a failure without any delay cannot be caused by a timeout that is too short. Late starts are
+    // the next simplest cause.
     let kinds: [fn(&Delay) -> bool; 3] = [
         |delay| delay.hold == Hold::Switch,
         |delay| delay.hold != Hold::Switch && delay.pattern.operation == Operation::Start,
@@ -49,7 +50,7 @@ pub fn fewest_holds(trials: &mut Trials, holds: &[Delay]) -> Result<Option<Trial
 }
 
 impl Search<'_, '_> {
-    /// Goes on with the holds of a trial if it has failed, and returns whether it has.
+    /// Continues with the holds of a trial that has failed. Returns whether there is such a trial.
     fn adopt(&mut self, trial: Option<Trial>) -> Result<bool, Error> {
         let Some(trial) = trial else { return Ok(false) };
         self.holds = trial.holds()?;
@@ -57,7 +58,7 @@ impl Search<'_, '_> {
         Ok(true)
     }
 
-    /// Needs no run if that removes nothing, or everything.
+    /// Removes the other holds if the command still fails then. This needs no run if all or none would be removed.
     fn keep_only(&mut self, is_kept: impl Fn(&Delay) -> bool) -> Result<bool, Error> {
         let fewer: Vec<Delay> = self.holds.iter().filter(|delay| is_kept(delay)).cloned().collect();
         if fewer.is_empty() || fewer.len() == self.holds.len() {
@@ -103,8 +104,7 @@ impl Search<'_, '_> {
         Ok(())
     }
 
-    /// Some holds may be needed only because they change the count of another. A switch at each pass of one
-    /// thread needs no count.
+    /// A hold may be needed only because it changes the count of another. A switch at every hit needs no count.
     fn switch_at_one_point(&mut self) -> Result<bool, Error> {
         let mut known = HashSet::new();
         let held = self.last.events()?.into_iter().rev().filter(|event| event.hold.is_some());

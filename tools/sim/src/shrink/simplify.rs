@@ -10,16 +10,16 @@ use crate::protocol::Operation;
 use crate::trial::Trial;
 
 const MAX_OPTIONS: usize = 8;
-/// A thread of Python keeps the interpreter's lock at an action. Another one has to wait 5 ms before it can ask for it.
+/// A Python thread keeps the interpreter's lock at an operation. Another one has to wait 5 ms to ask for the lock.
 const TIME_FOR_INTERPRETER: u64 = 10_000_000;
 
-/// The options that are known to fail, in the plan of their run.
+/// The plan of `last` has the simplest options that are known to fail.
 struct Simplifier<'a, 'b> {
     trials: &'a mut Trials<'b>,
     last: Trial,
 }
 
-/// Returns a run whose plan has the options. `None` if the replay has too many holds, or if those do not fail as options.
+/// Returns a run whose plan has the options. `None` if the replay has too many holds, or if they pass as options.
 pub fn as_options(trials: &mut Trials, replay: &Trial) -> Result<Option<Trial>, Error> {
     let events = replay.events()?;
     let mut delays = replay.holds()?;
@@ -46,7 +46,7 @@ impl Simplifier<'_, '_> {
         self.last.plan.delays.clone()
     }
 
-    /// Goes on with another option if that fails too, and returns whether it does.
+    /// Replaces an option if the command still fails with the new one, and returns whether it does.
     fn replace(&mut self, index: usize, pattern: Point, hold: Hold) -> Result<bool, Error> {
         let mut delays = self.delays();
         delays[index] = Delay { pattern, hold };
@@ -55,7 +55,7 @@ impl Simplifier<'_, '_> {
         Ok(true)
     }
 
-    /// An option may have been needed only for the count of a place that has since become an action.
+    /// An option may have been needed only for the count of a preemption point that has since become an operation.
     fn drop_needless(&mut self) -> Result<(), Error> {
         reduce::fewest(self.delays(), |fewer| {
             let Some(trial) = self.trials.fails_with(fewer)? else { return Ok(false) };
@@ -64,13 +64,12 @@ impl Simplifier<'_, '_> {
         })
     }
 
-    /// A stall at a place may need no time at all. If it does, it often works at the thread's next or previous action.
+    /// A stall at a preemption point may need no time at all. If it does, it often works at the thread's next or
+    /// previous operation.
     fn prefer_switch_or_operation(&mut self, index: usize) -> Result<(), Error> {
         let Delay { pattern, hold } = self.delays().swap_remove(index);
-        if pattern.operation != Operation::At
-            || hold == Hold::Switch
-            || self.replace(index, pattern.clone(), Hold::Switch)?
-        {
+        let is_stall_in_code = pattern.operation == Operation::At && hold != Hold::Switch;
+        if !is_stall_in_code || self.replace(index, pattern.clone(), Hold::Switch)? {
             return Ok(());
         }
         let events = self.last.events()?;
@@ -99,7 +98,7 @@ impl Simplifier<'_, '_> {
     }
 }
 
-/// An action needs no number if it occurs only once.
+/// An operation needs no number if it occurs only once.
 fn pattern_of(point: &Point, events: &[Event]) -> Point {
     let each = point.each();
     if point.operation == Operation::At || events.iter().filter(|event| each.includes(&event.point)).count() > 1 {

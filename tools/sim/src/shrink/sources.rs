@@ -22,7 +22,7 @@ pub struct Sources {
 }
 
 impl Sources {
-    /// An option in words.
+    /// Describes an option in words.
     pub fn condition(&self, Delay { pattern, hold }: &Delay) -> String {
         let held = self.holds.iter().find(|(point, ..)| pattern.includes(point));
         let time =
@@ -98,7 +98,7 @@ pub fn describe_hang(stacks: &[Stack]) -> String {
     waits.iter().map(describe).collect()
 }
 
-/// The stack without the system. Beside source lines, only the innermost function without one is worth a line.
+/// The stack without system code. If any frame has a source line, only the innermost frame may lack one.
 fn own_lines(symbols: &mut Symbols, stack: &Stack) -> Vec<Line> {
     let mut lines = symbols.lines_without(&stack.frames, Line::is_system_code);
     lines.dedup();
@@ -109,7 +109,7 @@ fn own_lines(symbols: &mut Symbols, stack: &Stack) -> Vec<Line> {
     lines
 }
 
-/// The innermost frames, and the outermost one, which tells what the thread is for.
+/// The innermost frames, and the outermost one, which shows what the thread is for.
 fn shortened(lines: &[Line]) -> Vec<Line> {
     let mut lines = lines.to_vec();
     if lines.len() > MAX_FRAMES {

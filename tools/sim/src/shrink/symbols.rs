@@ -36,7 +36,7 @@ impl Line {
         self.is_simulator_code() || (self.number == 0 && NAMES.iter().any(|name| self.file_name().starts_with(name)))
     }
 
-    /// Whether it belongs to the language, to the C library, to `shoal sim` or to the plugin.
+    /// Whether the line belongs to the language, to the C library, to `shoal sim` or to the plugin.
     pub fn is_system_code(&self) -> bool {
         const FOLDERS: [&str; 3] = ["/include/c++/", "/bits/", "/rustc/"];
         let is_python_library = preemption::is_in_standard_library(&self.file);

@@ -1,4 +1,4 @@
-//! Runs the command again and again, and tells whether a run has failed like the seed.
+//! Runs the command again and again, and checks whether a run has failed like the seed.
 
 use crate::deadline::Deadline;
 use crate::error::Error;
@@ -10,7 +10,7 @@ use crate::symptom::{Baseline, Symptom};
 use crate::terminal::Progress;
 use crate::trial::Trial;
 
-/// So many seeds are tried, to find one that passes.
+/// This many seeds are tried, to find one that passes.
 const MAX_SEEDS: u64 = 12;
 /// With more holds, the seed is the better command.
 const MAX_PRINTED_HOLDS: usize = 200;
@@ -78,10 +78,10 @@ impl<'a> Trials<'a> {
     /// Runs with only the random numbers of a seed. Later runs are compared with this one.
     pub fn run_undisturbed(&mut self, random_seed: u64) -> Result<Trial, Error> {
         self.base.random_seed = random_seed;
-        let plain = self.run(self.base.clone())?;
-        self.baseline = Baseline::of(&plain.digest());
-        self.base.deadline = Deadline::after_undisturbed(&plain.outcome, self.runner.options);
-        Ok(plain)
+        let undisturbed = self.run(self.base.clone())?;
+        self.baseline = Baseline::of(&undisturbed.digest());
+        self.base.deadline = Deadline::after_undisturbed(&undisturbed.outcome, self.runner.options);
+        Ok(undisturbed)
     }
 
     /// Makes this the result that the later runs have to repeat.
@@ -128,7 +128,7 @@ impl<'a> Trials<'a> {
         self.fails(Plan { replay, ..self.base.clone() })
     }
 
-    /// Runs with these as options.
+    /// Runs with these delays as options.
     pub fn fails_with(&mut self, delays: &[Delay]) -> Result<Option<Trial>, Error> {
         self.fails(Plan { delays: delays.to_vec(), ..self.base.clone() })
     }

@@ -1,4 +1,4 @@
-//! What a supervisor is given, and the files that it opens for that.
+//! The configuration of one run, and the output files that follow from it.
 
 use super::run_log::RunLog;
 use super::stacks::Stacks;
@@ -26,12 +26,8 @@ impl RunConfig<'_> {
             return Ok(None);
         }
         let path = self.folders.disk.join(OUTPUT_FILE);
-        File::options()
-            .create(true)
-            .append(true)
-            .open(&path)
-            .map(Some)
-            .context(format_args!("create {}", path.display()))
+        let file = File::options().create(true).append(true).open(&path);
+        file.map(Some).context(format_args!("create {}", path.display()))
     }
 
     pub(super) fn stacks(&self) -> Result<Option<Stacks>, Error> {

@@ -1,9 +1,9 @@
 //! Finds the nodes that wait for ever, also while others go on.
 //!
-//! A [blocked](super::waits) thread alone is no deadlock: idle workers and programs that wait for a signal are blocked
-//! too. A call without a response is none either,
-//! because its caller may not need the response. A deadlock is *proven* only if it is known for what a thread waits, and
-//! that this cannot come. Everything else is only *likely*, and changes no status.
+//! A [blocked](super::waits) thread alone is not a deadlock: idle workers and programs that wait for a signal are
+//! blocked too. Neither is a call without a response, because its caller may not need the response. A deadlock is
+//! reported as proven only if the supervisor knows what a thread waits for, and that it cannot come. Everything else is
+//! reported as likely, and does not change the exit status.
 
 use super::members::{Members, Thread};
 use super::nodes::OpenCall;
@@ -16,10 +16,10 @@ use crate::scheduler::ThreadId;
 use nix::unistd::Pid;
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 
-/// While the run goes on, a likely deadlock has to be so old before it is reported. A proven one ends the run if no
+/// While the run goes on, a likely deadlock has to be this old before it is reported. A proven one ends the run if no
 /// watchdog or signal has ended it within this time.
 const DEADLOCK_TIMEOUT: u64 = 30 * SECOND;
-/// A callback's call is a likely deadlock if its own process has left it waiting for so long.
+/// A callback's call is a likely deadlock if its own process has left it waiting for this long.
 const SUSPICIOUS_AGE: u64 = 5 * SECOND;
 /// How often the search runs, and how old a call has to be for any finding.
 pub const SEARCH_PERIOD: u64 = SECOND;
@@ -59,14 +59,8 @@ pub struct Deadlocks {
 }
 
 impl Deadlocks {
-    /// Notes an action, with the arguments of its request.
-    pub fn on_operation(
-        &mut self,
-        members: &mut Members,
-        id: ThreadId,
-        event: Event,
-        [_, endpoint, _, flag]: [u64; 4],
-    ) {
+    /// Updates the open calls and callbacks after an operation, with the arguments of its request.
+    pub fn record(&mut self, members: &mut Members, id: ThreadId, event: Event, [_, endpoint, _, flag]: [u64; 4]) {
         let Point { who, operation, what, .. } = &event.point;
         let pid = members.thread(id).pid;
         match operation {
@@ -114,8 +108,7 @@ impl Deadlocks {
         }
     }
 
-    /// Reports the deadlocks of single nodes, each once. Call this while no thread is ready. Returns whether the run has
-    /// to end.
+    /// Reports each deadlock of a node once, and returns whether the run has to end. Call it while no thread is ready.
     pub fn check(&mut self, world: &mut World) -> bool {
         if world.now() < self.next_search {
             return false;
@@ -129,8 +122,8 @@ impl Deadlocks {
         end <= world.now()
     }
 
-    /// Reports the deadlocks whose calls and callbacks have these ages. Returns when the oldest of the proven ones was
-    /// first reported.
+    /// Reports the deadlocks whose calls and callbacks are at least this old. Returns when the oldest of the proven
+    /// ones was first reported.
     pub fn report(&mut self, world: &mut World, proven_age: u64, likely_age: u64) -> Option<u64> {
         let mut oldest = None;
         for finding in self.find(world, proven_age, likely_age) {
@@ -193,7 +186,7 @@ impl Deadlocks {
         findings
     }
 
-    /// `None` if the call of a process is under way.
+    /// Why a service call makes no progress. `None` if the call is being handled.
     fn stuck(&self, world: &World, caller: Pid, call: &OpenCall) -> Option<Stuck> {
         let Point { who, what, .. } = &call.point;
         world.members.processes[&caller].info.owner_of(Operation::Connect, what)?;
@@ -203,8 +196,7 @@ impl Deadlocks {
         if !is_request && service.unanswered > 0 {
             return None;
         }
-        let context =
-            call.callback.as_ref().map_or(String::new(), |callback| format!(" {}", describe_callback(callback)));
+        let context = call.callback.as_ref().map_or(String::new(), |callback| format!(" {}", in_callback(callback)));
         let advice = match call.callback {
             Some(_) => {
                 "If it waits in the callback, let the callback return, or use another callback group and a \
@@ -275,8 +267,8 @@ fn server_of<'a>(members: &'a Members, service: &str) -> Option<(&'a str, Pid)> 
     members.pids().into_iter().find_map(in_process)
 }
 
-/// Whether a thread is blocked in a synchronous call of rclpy, or on a `std::future` right after a call. Beside a worker
-/// that will go on by itself, the future may be that worker's.
+/// Whether a thread is blocked in a synchronous call of rclpy, or on a `std::future` right after a call. If the process
+/// has a worker thread that will continue by itself, the future may be that worker's.
 fn awaits_its_response(world: &World, id: ThreadId) -> bool {
     // libstdc++ waits for this value while a future is not ready.
     const UNREADY_FUTURE: u32 = 1 << 31;
@@ -293,14 +285,13 @@ fn stuck_callback(world: &World, thread: &Thread, callback: &Event) -> Option<St
             "{} waits {}, which began at {}. If it is in the callback, it waits for something that only its own \
              executor could do, such as finishing a future or a Rate",
             callback.point.who,
-            describe_callback(&callback.point),
+            in_callback(&callback.point),
             Elapsed(callback.time)
         )
     })
 }
 
-/// A thread waits for a mutex or joins a thread, and the other thread, in the end, waits for this one. Only the oldest of
-/// them is reported.
+/// Finds a cycle of threads that wait for each other's mutexes or joins. Only its oldest thread reports it.
 fn wait_cycle(world: &World, id: ThreadId) -> Option<String> {
     let mut cycle = vec![id];
     loop {
@@ -317,7 +308,7 @@ fn wait_cycle(world: &World, id: ThreadId) -> Option<String> {
     let describe = |id: &ThreadId| {
         let thread = &world.members.threads[id];
         let callback = thread.activity.callback.as_ref();
-        let context = callback.map_or(String::new(), |callback| format!(" ({})", describe_callback(&callback.point)));
+        let context = callback.map_or(String::new(), |callback| format!(" ({})", in_callback(&callback.point)));
         format!("thread {}{context}", thread.number)
     };
     let name = world.members.name_of(world.members.threads[&id].pid);
@@ -339,7 +330,7 @@ fn wait_cycle(world: &World, id: ThreadId) -> Option<String> {
 }
 
 /// The supervisor does not see a callback return. It only sees the executor wait again.
-fn describe_callback(Point { operation, what, .. }: &Point) -> String {
+fn in_callback(Point { operation, what, .. }: &Point) -> String {
     match operation {
         Operation::Timer => format!("in or after the callback of its timer with a period of {what}"),
         _ => format!("in or after its callback of {what}"),

@@ -62,9 +62,7 @@ impl<'a> ExternalIo<'a> {
                         Some(Error::NeedsHost(format!("{} needs the address {outside}", world.members.program(id))));
                 }
             }
-            Network::HostWithLock(lock)
-                if address.is_some_and(|address| self.may_meet_others(address, is_own != 0)) =>
-            {
+            Network::HostLocked(lock) if address.is_some_and(|address| self.may_meet_others(address, is_own != 0)) => {
                 while !lock.try_lock() && !world.is_aborted() && interrupts::count() == 0 {
                     interrupts::sleep(Duration::from_millis(10));
                 }
@@ -125,8 +123,8 @@ impl<'a> ExternalIo<'a> {
         world.report_external_io(id, format_args!("talks to {outside}, which is outside the run{advice}"));
     }
 
-    /// Sending to a group or serving a port makes no run depend on the outside. A packet from there does, so one has to
-    /// be able to come before the clock jumps.
+    /// Sending to a group or serving a port does not make the run depend on the outside, but a packet from outside
+    /// does. So this waits in real time for such a packet, before the clock can jump.
     fn await_peers(&mut self, world: &mut World, address: SocketAddr) {
         if !self.awaited.insert(address) {
             return;
@@ -137,7 +135,7 @@ impl<'a> ExternalIo<'a> {
         }
     }
 
-    /// Notes that a thread uses a device, a terminal, or input that the command has inherited.
+    /// Called when a thread uses a device, a terminal, or input that the command has inherited.
     pub fn check_descriptor(&mut self, world: &mut World, id: ThreadId, descriptor: i32) {
         let link = format!("/proc/{}/fd/{descriptor}", world.members.thread(id).tid);
         let path = std::fs::read_link(&link).unwrap_or_default();
@@ -175,7 +173,7 @@ fn is_local(address: IpAddr) -> bool {
 }
 
 fn belongs_to_interface(address: IpAddr) -> bool {
-    // A socket can be bound to a broadcast address, too, but not connected to one without further ado.
+    // A socket can be bound to a broadcast address, too, but not connected to one without `SO_BROADCAST`.
     UdpSocket::bind((address, 0)).is_ok_and(|socket| socket.connect((address, 9)).is_ok())
 }
 

@@ -43,10 +43,7 @@ pub fn serve(world: &mut World, id: ThreadId, [address, operation, number, timeo
         libc::FUTEX_TRYLOCK_PI => Err(Errno::EAGAIN),
         libc::FUTEX_UNLOCK_PI => unlock(world, id, key, address),
         other => {
-            world.report_uncontrolled(
-                id,
-                format_args!("uses the futex operation {other}, which shoal sim does not model"),
-            );
+            world.report_unmodelled(id, format_args!("uses the futex operation {other}"));
             Err(Errno::ENOSYS)
         }
     }
@@ -177,7 +174,7 @@ fn recheck_thread(world: &mut World, id: ThreadId) {
     let key = keys[0];
     let FutexWait { address, expected, .. } = world.members.threads[&id].futexes[0];
     let is_free = match expected {
-        // If a process has changed a shared word and died before its wake-up, that wake-up stays lost, as in the kernel.
+        // If a process changed a shared word and died before its wake-up, the wake-up stays lost, as in the kernel.
         Some(expected) => read(world, id, address).is_ok_and(|word| {
             word != expected && (matches!(key, FutexKey::Private { .. }) || word & !HAS_WAITERS == OWNER_DIED)
         }),

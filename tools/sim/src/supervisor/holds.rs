@@ -24,7 +24,7 @@ pub struct Holds<'a> {
     held_until: u64,
     /// The names of the lines of Python, by their paths and numbers.
     lines: HashMap<(String, u64), String>,
-    /// How often each action has been reached. The keys have no number.
+    /// How often each operation has been reached. The keys have no number.
     counts: HashMap<Point, u32>,
     /// The index of each delay that has been applied, with the process.
     applied: BTreeSet<(usize, u32)>,
@@ -51,7 +51,7 @@ impl<'a> Holds<'a> {
         Self { options, plan, strategy, longest: 0, total: 0, held_until: 0, lines, counts, applied }
     }
 
-    /// Tells the library which passes of a thread are drawn. Call this before the thread runs.
+    /// Sets in the shared page which hits the thread has to report. Call this before the thread runs.
     pub fn prepare(&self, world: &World, id: ThreadId) {
         let preemption = &world.page.preemption;
         if !preemption.is_active.load(Relaxed) {
@@ -65,8 +65,8 @@ impl<'a> Holds<'a> {
         preemption.chance_after_io.store(strategy.chance(id, &world.scheduler.candidates(world.now(), true)), Relaxed);
     }
 
-    /// Numbers an action that a thread has reached, and returns whether the thread is held before it.
-    pub fn reach_operation(&mut self, world: &mut World, id: ThreadId, event: &mut Event) -> bool {
+    /// Numbers an operation that a thread has reached, and returns whether the thread is held before it.
+    pub fn on_operation(&mut self, world: &mut World, id: ThreadId, event: &mut Event) -> bool {
         let count = self.counts.entry(event.point.clone()).or_default();
         *count += 1;
         event.point.number = Some(*count);
@@ -85,16 +85,13 @@ impl<'a> Holds<'a> {
         self.decide(world, id, event, drawn)
     }
 
-    /// Serves [`request::PREEMPTION_POINT`](crate::protocol::request::PREEMPTION_POINT). Returns an event if the thread is held.
-    pub fn reach_preemption_point(&mut self, world: &mut World, id: ThreadId, arguments: [u64; 4]) -> Option<Event> {
+    /// Called when a thread reports a hit of a preemption point. Returns an event if the thread is held.
+    pub fn on_hit(&mut self, world: &mut World, id: ThreadId, arguments: [u64; 4]) -> Option<Event> {
         let [location_and_hit, ticket, file, line] = arguments;
         let (location, hit, ticket) = ((location_and_hit >> 32) as u32, location_and_hit as u32, ticket as u32);
         let is_drawn = world.page.preemption.is_drawn(ticket, world.page.has_io.load(Relaxed));
-        let drawn = self
-            .strategy
-            .as_mut()
-            .filter(|_| is_drawn)
-            .and_then(|it| it.hold(id, &candidates(world), ticket, world.now()));
+        let strategy = self.strategy.as_mut().filter(|_| is_drawn);
+        let drawn = strategy.and_then(|strategy| strategy.hold(id, &candidates(world), ticket, world.now()));
         let what = match file {
             0 => format!("{location:#x}"),
             _ => {
@@ -112,8 +109,8 @@ impl<'a> Holds<'a> {
         Some(event)
     }
 
-    /// Adds the options and the replay to what the seed has `drawn`, and completes the event. Returns whether
-    /// the thread is held.
+    /// Adds the options and the replay to the `drawn` hold, and completes the event. Returns whether the thread is
+    /// held.
     fn decide(&mut self, world: &mut World, id: ThreadId, event: &mut Event, drawn: Option<Hold>) -> bool {
         let point = &event.point;
         self.longest = self.longest.max(drawn.map_or(0, Hold::length));
@@ -144,7 +141,7 @@ impl<'a> Holds<'a> {
         true
     }
 
-    /// An error for each `--delay` and `--switch` that has named nothing.
+    /// An error for each `--delay` and `--switch` that has matched nothing.
     pub fn missed(&self) -> Vec<Error> {
         let is_applied = |index| self.applied.iter().any(|(applied, _)| *applied == index);
         let missed = self.options.delays().enumerate().filter(|(index, _)| !is_applied(*index));
@@ -171,8 +168,8 @@ impl<'a> Holds<'a> {
     }
 }
 
-/// `FILE:LINE@CHECKSUM`. The checksum covers the line and the one above it, so that an option does not name another line
-/// after the code has moved. Code without a file has none.
+/// `FILE:LINE@CHECKSUM`. The checksum covers the line and the one above it, so that an option does not name another
+/// line after the code has moved. Code without a file has none.
 fn name_of_line(path: &str, line: usize) -> String {
     let name = format!("{}:{line}", path.rsplit('/').next().unwrap_or(path));
     let Some(Ok(text)) = Path::new(path).is_file().then(|| std::fs::read(path)) else { return name };
@@ -181,7 +178,7 @@ fn name_of_line(path: &str, line: usize) -> String {
     format!("{name}@{:04x}", preemption::mix(0, preemption::hash_of(&code)) as u16)
 }
 
-/// A place belongs to no single node, so a pattern may name each node of the process, or its program.
+/// A preemption point belongs to no single node, so a pattern may name each node of the process, or its program.
 fn names_same_process(world: &World, id: ThreadId, pattern: &Point, point: &Point) -> bool {
     if pattern.operation != Operation::At {
         return false;

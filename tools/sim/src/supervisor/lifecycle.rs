@@ -16,7 +16,7 @@ use std::fs::File;
 use std::os::fd::AsFd;
 use std::time::Duration;
 
-/// How long the end of a process is put off while SIGCHLD would break a call of its parent.
+/// How long the end of a process is put off while SIGCHLD would interrupt a call of its parent that must not fail.
 const EXIT_PAUSE: u64 = 100_000;
 
 pub fn serve_clone(world: &mut World, id: ThreadId, flags: i32) -> Served {
@@ -59,13 +59,13 @@ fn await_leak_check(world: &mut World, id: ThreadId) -> Served {
     Ok(Step::NoAnswer)
 }
 
-/// The supervisor could not tell which process a PID of another namespace means.
+/// The supervisor could not know which process a PID of another namespace means.
 pub fn refuse_namespace(world: &mut World, id: ThreadId) -> Served {
     world.run_log.print(format_args!("{} may not create a PID namespace inside a run", world.members.program(id)));
     Err(Errno::EPERM)
 }
 
-/// Notes that a process may have loaded another program, which has new memory and only this thread.
+/// Records that a process may have loaded another program, which has new memory and only this thread.
 pub fn reload(world: &mut World, id: ThreadId) {
     let pid = world.members.thread(id).pid;
     let others: Vec<_> = world.members.threads_of(pid).filter(|other| *other != id).collect();
@@ -84,12 +84,12 @@ pub fn reload(world: &mut World, id: ThreadId) {
     world.retry_all();
 }
 
-/// The preloaded library reports, and gets the page.
+/// Serves [`request::HELLO`]: the preloaded library has started, and gets the shared page.
 pub fn serve_hello(world: &mut World, id: ThreadId, page: &File) -> Served {
     reload(world, id);
     world.members.process_of(id).control = Control::Full;
     let notification = world.members.thread(id).notification;
-    let given = world.listener.add_descriptor(notification.id, page.as_fd(), true);
+    let given = world.listener.add_fd(notification.id, page.as_fd(), true);
     if given == Err(Errno::EINVAL) {
         world.failure = Some(Error::Filter("the kernel cannot pass descriptors".into()));
     }

@@ -1,5 +1,4 @@
-//! The main loop of a run. It gives threads their turns, advances the virtual clock, and shuts the processes down at
-//! the end.
+//! The main loop of a run: it gives threads their turns, advances the virtual clock, and shuts the processes down.
 
 use super::deadlocks::SEARCH_PERIOD;
 use super::members::ThreadState;
@@ -72,7 +71,7 @@ impl MainLoop<'_> {
         is_deadlocked || self.server.operations.deadlocks.is_at_a_standstill || self.world.now() >= self.limit
     }
 
-    /// Returns false if the remaining processes have to be killed.
+    /// Fires the timers, and checks whether the run has to end. Returns false if all processes have to be killed.
     fn do_what_is_due(&mut self) -> bool {
         if self.hangs() {
             if let Some(stacks) = &mut self.server.operations.stacks {
@@ -97,7 +96,9 @@ impl MainLoop<'_> {
             {
                 self.end(reason);
                 self.world.run_log.print("hang: the command has not ended in time");
-                self.server.operations.stacks.iter_mut().for_each(|stacks| stacks.record_hang(&self.world));
+                if let Some(stacks) = &mut self.server.operations.stacks {
+                    stacks.record_hang(&self.world);
+                }
                 return false;
             }
         }
@@ -108,7 +109,7 @@ impl MainLoop<'_> {
         self.ending.as_mut().is_none_or(|ending| ending.escalate(&mut self.world, &mut self.server.signals))
     }
 
-    /// No thread can run before `until`.
+    /// Advances the clock while no thread can run, at most to `until`.
     fn pass_time(&mut self, until: u64) {
         let end = self.limit.min(self.watchdog.end(self.server.operations.holds.total));
         let next_deadline =
@@ -132,7 +133,8 @@ impl MainLoop<'_> {
         self.world.page.now.fetch_max(until.min(next_search), Relaxed);
     }
 
-    /// Every thread waits without a timeout. A script may wait so for `--duration`, unless `--timeout` is the same.
+    /// Called when every thread waits without a timeout. A script may wait like this for the end of `--duration`, so
+    /// the run continues, unless `--timeout` has the same value.
     fn handle_standstill(&mut self) {
         if self.notice_outside_signals() {
             return;
@@ -203,7 +205,7 @@ impl Ending {
         Self { reason, next_time: world.now() + pause, signals_sent: 0 }
     }
 
-    /// Queues the signals that are due. Returns false when nothing is left to try.
+    /// Queues the signals that are due. Returns false once SIGKILL has had its time, too.
     fn escalate(&mut self, world: &mut World, signals: &mut Signals) -> bool {
         if world.now() < self.next_time {
             return true;

@@ -11,14 +11,14 @@ use std::collections::{BTreeMap, HashMap};
 /// Where a thread is, seen from the supervisor.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum ThreadState {
-    /// It sleeps in a call that has not been served yet.
+    /// The thread sleeps in a call that has not been served yet.
     Arrived,
-    /// It sleeps in a call that has been served, and gets this answer in its turn.
+    /// The thread sleeps in a call that has been served, and gets this answer in its turn.
     Parked(Answer),
-    /// A debugger or a signal took it out of its call before this answer came.
+    /// A debugger or a signal took the thread out of its call before this answer came.
     Unanswered(Answer),
     Running,
-    /// It runs or sleeps outside of the schedule, until its next call.
+    /// The thread runs or sleeps outside of the schedule, until its next call.
     Unscheduled,
 }
 
@@ -45,7 +45,7 @@ pub struct Thread {
     pub is_stopped: bool,
     /// Whether a signal has taken the thread out of the call before this one.
     pub was_interrupted: bool,
-    /// Counts the threads of its process, from 1.
+    /// The number of the thread in its process, from 1.
     pub number: u32,
     pub activity: ThreadActivity,
 }
@@ -79,7 +79,7 @@ pub enum Control {
     None,
 }
 
-/// What a process passes on to its children.
+/// What a process inherits from its parent.
 pub struct Inherited {
     /// Each process has its own random numbers, so that they do not depend on when the others draw theirs.
     pub random: fastrand::Rng,
@@ -104,7 +104,7 @@ impl Inherited {
 }
 
 pub struct Process {
-    /// The first of its threads.
+    /// The ID of its first thread, which numbers the process.
     pub number: ThreadId,
     pub program: String,
     pub info: ProcessInfo,
@@ -119,7 +119,7 @@ pub struct Process {
 pub struct Members {
     pub threads: BTreeMap<ThreadId, Thread>,
     pub processes: HashMap<Pid, Process>,
-    /// The parent of each process. An entry stays until [`take_relatives_of_dead`](Self::take_relatives_of_dead) has seen the death.
+    /// The parent of each process. An entry stays until `take_relatives_of_dead` has seen the death.
     pub parents: HashMap<Pid, Pid>,
     ids: HashMap<Pid, ThreadId>,
     /// The IDs of all threads so far, in the order of their creation.
@@ -205,13 +205,13 @@ impl Members {
         pids
     }
 
-    /// Whether a signal would now make a call of this process fail that must not.
+    /// Whether a signal would now interrupt a call of this process that must not fail with `EINTR`.
     pub fn would_interrupt_call(&self, pid: Pid, signal: i32) -> bool {
         self.threads.values().any(|thread| thread.pid == pid && thread.must_not_be_interrupted())
             && Status::of(pid).has_signal("SigCgt", signal)
     }
 
-    /// Whether the end of this process would now break a call of its parent.
+    /// Whether the SIGCHLD from the end of this process would now interrupt such a call of its parent.
     pub fn would_interrupt_parent(&self, pid: Pid) -> bool {
         self.parents.get(&pid).is_some_and(|parent| self.would_interrupt_call(*parent, libc::SIGCHLD))
     }

@@ -1,9 +1,12 @@
 //! The supervisor of one run.
 //!
-//! At most one thread runs. Every other thread sleeps in a system call that the supervisor has received and not answered.
-//! The supervisor answers the thread that the scheduler chooses, waits for that thread's next call, and serves the call.
-//! After anything that makes other threads run, such as a `clone`, a signal or an exit, it waits until they have all come
-//! to rest. So real time never decides anything, except where a run is marked as not repeatable.
+//! At most one thread runs. Every other thread sleeps in a system call that the supervisor has received and not
+//! answered. The supervisor answers the thread that the scheduler chooses, waits for that thread's next call, and
+//! serves the call. After anything that makes other threads run, such as a `clone`, a signal or an exit, it waits until
+//! they all sleep again. So real time never decides anything, except where a run is marked as not repeatable.
+//!
+//! This file starts the command and computes the outcome. Read `main_loop` next, then `server`, which passes each call
+//! to the file that serves it. `world` has the state that they share.
 
 mod config;
 mod deadlocks;
@@ -67,7 +70,7 @@ const DEFAULT_VARIABLES: [(&str, &str); 5] = [
     ("PYTHONUNBUFFERED", "1"),
 ];
 
-/// The clock of a seed starts up to so many nanoseconds late.
+/// The clock of a seed starts up to this many nanoseconds late.
 const MAX_START_OFFSET: u64 = 400_000;
 
 /// Runs the command to its end, and leaves none of its processes. This process must have no other children or threads.
@@ -171,7 +174,9 @@ fn conclude(main_loop: MainLoop, config: RunConfig) -> Result<Outcome, Error> {
     if let Some(failure) = world.failure.take() {
         return Err(failure);
     }
-    server.operations.stacks.take().map(|stacks| stacks.file.close()).transpose()?;
+    if let Some(stacks) = server.operations.stacks.take() {
+        stacks.file.close()?;
+    }
     let unplanned = if interrupts::count() > 0 { Reason::Interrupt } else { Reason::CommandEnded };
     let command_status = world.command_status.unwrap_or(128 + libc::SIGKILL as u8);
     let reason = match ending.map_or(unplanned, |ending| ending.reason) {

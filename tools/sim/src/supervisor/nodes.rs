@@ -30,16 +30,16 @@ impl ProcessInfo {
 pub struct Endpoint {
     pub node: String,
     pub name: String,
-    /// The action that has created it.
+    /// The operation that has created it.
     pub kind: Operation,
     pub is_used: bool,
-    /// Of a client: the oldest call from a callback that has no response yet.
+    /// For a client: the oldest call from a callback that has no response yet.
     pub call: Option<OpenCall>,
 }
 
-/// An action that has been reached, and happens after a hold.
+/// An operation that has been reached, and happens after a hold.
 pub struct Pending {
-    /// Those of the request, which comes again.
+    /// The arguments of the request, which the thread sends again after the hold.
     pub arguments: [u64; 4],
     pub event: Event,
 }
@@ -69,7 +69,7 @@ pub struct OpenCall {
 }
 
 impl ThreadActivity {
-    /// Notes a wait of the thread. `is_listening` if it waits for other processes, as the plugin does for messages.
+    /// Called before a wait. `is_listening` means a wait for other processes, as the plugin's for messages.
     pub fn on_wait(&mut self, is_listening: bool, timeout: Option<u64>) {
         // Python waits for its interpreter's lock for 5 ms at a time.
         const MAX_LOCK_TIMEOUT: u64 = SECOND / 100;
@@ -97,8 +97,8 @@ pub fn endpoint_name(memory: &ProcessMemory, pid: Pid, endpoint: u64) -> Option<
     Some(stable_name(&memory.string(memory.read_u64(endpoint + NAME)?)?, pid))
 }
 
-/// Replaces the parts of a name that differ from run to run: the PID in those of `ros2` and `launch`, and the address in
-/// that of tf2's listener.
+/// Replaces the parts of a name that differ from run to run: the PID in those of `ros2` and `launch`, and the address
+/// in that of tf2's listener.
 pub fn stable_name(name: &str, pid: Pid) -> String {
     const MIN_ADDRESS_LENGTH: usize = 10;
     let pid = pid.to_string();

@@ -1,4 +1,4 @@
-//! Serves the reports of what nodes and threads do: names each action and place, holds the thread, and records it.
+//! Serves the reports of operations and preemption points: names the event, decides on a hold, and records it.
 
 use super::config::RunConfig;
 use super::deadlocks::Deadlocks;
@@ -42,15 +42,15 @@ impl<'a> Operations<'a> {
         }
     }
 
-    /// The answer for a thread that is held before an event, or for one that only passes a place.
+    /// The answer for a thread that is held before an event, or for one that only hits a preemption point.
     fn directive(&mut self, world: &World, id: ThreadId, held_before: Option<&Event>) -> i64 {
         let stack_directive = self.stacks.as_mut().map_or(0, |stacks| stacks.directive(world, id, held_before));
         (stack_directive | held_before.map_or(0, holds::directive_for)) as i64
     }
 
-    /// [`request::PREEMPTION_POINT`](crate::protocol::request::PREEMPTION_POINT).
-    pub fn serve_preemption_point(&mut self, world: &mut World, id: ThreadId, arguments: [u64; 4]) -> i64 {
-        let event = self.holds.reach_preemption_point(world, id, arguments);
+    /// [`request::PREEMPTION`](crate::protocol::request::PREEMPTION).
+    pub fn serve_hit(&mut self, world: &mut World, id: ThreadId, arguments: [u64; 4]) -> i64 {
+        let event = self.holds.on_hit(world, id, arguments);
         self.directive(world, id, event.as_ref())
     }
 
@@ -66,7 +66,7 @@ impl<'a> Operations<'a> {
             None => {
                 // The RMW refuses a call whose arguments cannot be read.
                 let Some(mut event) = identify(world, id, arguments) else { return value(0) };
-                let is_held = self.holds.reach_operation(world, id, &mut event);
+                let is_held = self.holds.on_operation(world, id, &mut event);
                 world.run_log.record_reached(&event);
                 if is_held {
                     let directive = self.directive(world, id, Some(&event));
@@ -81,7 +81,7 @@ impl<'a> Operations<'a> {
         }
         world.run_log.record_event(&world.members, id, &event);
         let cost = self.cost_of(&event.point);
-        self.deadlocks.on_operation(&mut world.members, id, event, arguments);
+        self.deadlocks.record(&mut world.members, id, event, arguments);
         value(cost as i64)
     }
 
@@ -93,7 +93,7 @@ impl<'a> Operations<'a> {
         self.costs.iter().rfind(|cost| cost.name == *what).map_or(0, |cost| cost.time)
     }
 
-    /// An error for each `--cost` and `--delay` that has named nothing.
+    /// An error for each `--cost` and `--delay` that has matched nothing.
     pub fn missed(&self) -> Vec<Error> {
         let mut mistakes = self.holds.missed();
         for cost in self.costs.iter().filter(|cost| !self.taken.contains(&cost.name)) {
@@ -120,12 +120,12 @@ pub fn record_endpoint(world: &mut World, id: ThreadId, [address, node, kind]: [
     process.info.endpoints.insert(address, endpoint);
     let middleware = process.memory.string(process.memory.read_u64(node)?)?;
     if middleware != "rmw_shoal" {
-        world.add_hint(id, &format!("uses {middleware}, and not rmw_shoal. Set RMW_IMPLEMENTATION=rmw_shoal"));
+        world.hint(id, &format!("uses {middleware}, and not rmw_shoal. Set RMW_IMPLEMENTATION=rmw_shoal"));
     }
     Some(())
 }
 
-/// Reads the arguments of an action. The event has no number, time and delay yet.
+/// Reads the arguments of an operation. The event has no number, time and delay yet.
 fn identify(world: &mut World, id: ThreadId, [operation, a, b, c]: [u64; 4]) -> Option<Event> {
     const DURABILITY: u64 = 20;
     const TRANSIENT_LOCAL: u32 = 1;

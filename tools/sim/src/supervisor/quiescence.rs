@@ -1,4 +1,7 @@
-//! Waits in real time until threads have come to rest. No decision of the scheduler is made while a thread runs.
+//! Waits in real time until threads are quiescent: asleep in a supervised call, stopped or dead.
+//!
+//! The scheduler must not decide anything while a thread runs. A running thread usually just makes its next call. If no
+//! call comes, the supervisor polls `/proc` to find out what the thread does.
 
 use super::members::{Control, ThreadState};
 use super::world::{NewChild, World};
@@ -11,37 +14,50 @@ use nix::unistd::Pid;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
-/// The limits of the time between two checks in `/proc`.
+/// The limits of the exponential backoff between two checks in `/proc`.
 const MIN_PAUSE: Duration = Duration::from_micros(100);
 const MAX_PAUSE: Duration = Duration::from_millis(10);
-/// A thread that is found asleep in the kernel so many times in a row waits for something that is not modelled.
+/// A thread that is found asleep in the kernel this many times in a row waits for something that is not modelled.
 const MAX_SLEEPING_CHECKS: u32 = 15;
-/// A file system gets this long, before it is suspected of waiting for a thread of the run.
+/// A thread may wait this long for a file system. After that, it may be waiting for a thread of the run.
 const FILE_SYSTEM_TIMEOUT: Duration = Duration::from_secs(20);
 /// After Ctrl-C, a thread that computes is given this much time to reach its next call.
 const SPIN_LIMIT_AFTER_INTERRUPT: Duration = Duration::from_secs(1);
 
-/// Whether a call that comes again was interrupted by a signal handler.
+/// Why the kernel has restarted the calls of parked threads.
 #[derive(Clone, Copy, PartialEq)]
 pub enum Restarts {
+    /// A signal handler with `SA_RESTART` has interrupted them.
     ByHandlers,
     /// The process was only stopped and continued.
     Harmless,
 }
 
-/// Waits until the thread that has got an answer makes its next call, and until what it has created makes its first.
-/// Returns false if the thread has died, stopped or got loose instead.
+/// Waits for the first call of the command.
+pub fn await_command(world: &mut World) {
+    await_new_child(world);
+    world.schedule_arrivals();
+    reap(world);
+}
+
+/// Waits for the next call of a thread that has been answered, and for the first call of any child that it has created.
+/// Returns false if the thread has died, stopped or left the schedule instead.
 pub fn await_call(world: &mut World, id: ThreadId) -> bool {
     let pid = world.members.threads[&id].pid;
-    let was_in_call = world.members.threads[&id].state == ThreadState::Running;
-    let program = (!was_in_call).then(|| world.members.program(id).to_owned());
+    // If the answer has not reached the thread and the thread then dies, something outside has killed it.
+    let missed_answer = world.members.threads[&id].state != ThreadState::Running;
+    let program = missed_answer.then(|| world.members.program(id).to_owned());
     let has_arrived = |world: &World| world.members.threads.get(&id).is_some_and(|thread| thread.is_in_call());
-    while !has_arrived(world) && !world.is_aborted() && world.receive(MAX_PAUSE) {}
+    while !has_arrived(world) && !world.is_aborted() {
+        if !world.receive(MAX_PAUSE) {
+            break;
+        }
+    }
     if !has_arrived(world) {
         await_thread(world, id);
     }
-    let is_back = has_arrived(world);
-    if is_back {
+    let made_call = has_arrived(world);
+    if made_call {
         world.arrivals.retain(|arrival| *arrival != id);
         report_outside_signals(world);
     }
@@ -49,15 +65,15 @@ pub fn await_call(world: &mut World, id: ThreadId) -> bool {
         world.run_log.mark_uncontrolled(format!("{program} was killed from outside the run"));
     }
     await_new_child(world);
-    if is_back {
+    if made_call {
         world.schedule_arrivals();
     } else {
         await_process(world, pid, Restarts::ByHandlers);
     }
-    is_back && has_arrived(world)
+    made_call && has_arrived(world)
 }
 
-/// Names the threads that have left a wait although the supervisor has sent no signal.
+/// Reports the threads that have left a wait although the supervisor has sent no signal.
 fn report_outside_signals(world: &mut World) {
     for id in world.arrivals.clone() {
         let thread = world.members.threads.get(&id);
@@ -67,19 +83,19 @@ fn report_outside_signals(world: &mut World) {
     }
 }
 
+/// Waits for the first call of the thread or process that is being created, if there is one.
 fn await_new_child(world: &mut World) {
     if world.new_child == NewChild::None {
         return;
     }
-    // A `clone` can fail. Then no thread of the run has a child that the supervisor does not know.
     let start = Instant::now();
     while world.new_child != NewChild::None && !world.is_aborted() {
         let may_sleep = start.elapsed() < FILE_SYSTEM_TIMEOUT;
+        // A `clone` can fail. Then no call comes, and `/proc` shows no child that the supervisor does not know.
         if !world.receive(MAX_PAUSE) && !has_unknown_child(world, may_sleep) && !world.receive(Duration::ZERO) {
             if !may_sleep {
-                world
-                    .run_log
-                    .mark_uncontrolled(format!("a new process has not started within {FILE_SYSTEM_TIMEOUT:?}"));
+                let cause = format!("a new process has not started within {FILE_SYSTEM_TIMEOUT:?}");
+                world.run_log.mark_uncontrolled(cause);
             }
             break;
         }
@@ -88,6 +104,7 @@ fn await_new_child(world: &mut World) {
     world.new_child = NewChild::None;
 }
 
+/// Whether `/proc` shows a new child that may still make its first call. A sleeping one counts only with `may_sleep`.
 fn has_unknown_child(world: &World, may_sleep: bool) -> bool {
     let is_starting = |tid: Pid| {
         world.members.find(tid).is_none()
@@ -110,33 +127,27 @@ fn has_unknown_child(world: &World, may_sleep: bool) -> bool {
     procfs::processes().into_iter().any(has_starting_thread)
 }
 
-/// Whether a debugger that is itself a part of the run has this thread. It goes on only if the debugger gets a turn.
+/// Whether a debugger inside the run traces this thread, which then continues only if the debugger gets a turn.
 fn is_traced_from_inside(world: &World, tid: Pid) -> bool {
     Status::of(tid).pid("TracerPid").is_some_and(|tracer| world.members.find(tracer).is_some())
 }
 
-/// Waits for the first call of the command.
-pub fn await_command(world: &mut World) {
-    await_new_child(world);
-    world.schedule_arrivals();
-    reap(world);
-}
-
-/// Waits until a thread sleeps in a supervised call, is stopped, has died, or has got loose.
+/// Waits until a thread sleeps in a supervised call, is stopped, has died, or has left the schedule. A thread leaves
+/// the schedule if it spins, or sleeps in a call that is not supervised.
 pub fn await_thread(world: &mut World, id: ThreadId) {
     let mut pause = MIN_PAUSE;
     let mut sleeping_checks = 0;
-    let mut computing = None;
+    let mut busy_since = None;
     let mut asleep_since = Instant::now();
     while let Some(thread) = world.members.threads.get(&id).filter(|_| !world.is_aborted()) {
         let tid = thread.tid;
         let activity = procfs::activity(tid, tid == thread.pid);
-        let is_held = thread.is_in_call() && world.listener.is_pending(thread.notification.id);
+        let is_parked = thread.is_in_call() && world.listener.is_pending(thread.notification.id);
         match activity {
             Activity::Dead => return world.remove(id),
             _ if thread.state == ThreadState::Unscheduled => return,
             Activity::Stopped => return set_stopped(world, id, true),
-            Activity::Sleeping(_) if is_held => return set_stopped(world, id, false),
+            Activity::Sleeping(_) if is_parked => return set_stopped(world, id, false),
             Activity::Traced if is_traced_from_inside(world, tid) => {
                 world.report_external_io(id, "runs below a debugger inside the run, unlike with --debug");
                 return world.leave_unscheduled(id);
@@ -157,21 +168,18 @@ pub fn await_thread(world: &mut World, id: ThreadId) {
                 if sleeping_checks < MAX_SLEEPING_CHECKS {
                     continue;
                 }
-                let is_patient = asleep_since.elapsed() < FILE_SYSTEM_TIMEOUT;
-                let waits_for_files = is_patient && procfs::waits_for_files(tid, world.members.memory(id));
+                let is_within_timeout = asleep_since.elapsed() < FILE_SYSTEM_TIMEOUT;
+                let waits_for_files = is_within_timeout && procfs::waits_for_files(tid, world.members.memory(id));
                 // Check this last: a thread that has just woken up no longer shows what it has waited for.
                 let is_awake = procfs::activity(tid, false) != activity || world.page.is_outside.load(Relaxed);
                 if !waits_for_files && !is_awake {
-                    world.report_uncontrolled(
-                        id,
-                        format_args!("waits in {}, which shoal sim does not model", name_of(number)),
-                    );
+                    world.report_unmodelled(id, format_args!("waits in {}", name_of(number)));
                     return world.leave_unscheduled(id);
                 }
             }
             Activity::Busy if pause == MAX_PAUSE => {
                 sleeping_checks = 0;
-                let start = computing.get_or_insert_with(|| (Instant::now(), procfs::cpu_time(tid)));
+                let start = busy_since.get_or_insert_with(|| (Instant::now(), procfs::cpu_time(tid)));
                 if is_spinning(world, id, *start) {
                     return world.leave_unscheduled(id);
                 }
@@ -182,6 +190,8 @@ pub fn await_thread(world: &mut World, id: ThreadId) {
     }
 }
 
+/// Whether a busy thread has used up `--spin-limit`, which this reports. The last argument has the real time and the
+/// CPU time at which the thread was first seen busy.
 fn is_spinning(world: &mut World, id: ThreadId, (since, cpu_time): (Instant, Duration)) -> bool {
     if interrupts::count() > 0 && since.elapsed() > SPIN_LIMIT_AFTER_INTERRUPT {
         return true;
@@ -201,8 +211,8 @@ fn set_stopped(world: &mut World, id: ThreadId, is_stopped: bool) {
     world.scheduler.set_stopped(id, is_stopped);
 }
 
-/// Waits for all that follows from a signal to a process, or from its end: its handler has reached a call, or it has
-/// stopped, or it is dead; and the same holds for the relatives that the kernel signals in turn.
+/// Waits until a process is quiescent after a signal or an exit: each of its threads has reached a call, stopped or
+/// died. This also waits for its parent and its children, which the kernel may signal in turn.
 pub fn await_process(world: &mut World, pid: Pid, restarts: Restarts) {
     let mut affected = vec![pid];
     affected.extend(world.members.parents.get(&pid).copied());

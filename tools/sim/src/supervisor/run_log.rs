@@ -28,7 +28,7 @@ pub struct RunLog {
     pub timeline: Option<Timeline>,
     /// Gets each event as a line of JSON, when a thread reaches it.
     pub events: Option<LogFile>,
-    /// Gets each action when it happens, which is later after a hold.
+    /// Gets each operation when it happens. If the thread is held, that is later than when it reaches the operation.
     pub operations: Option<LogFile>,
     /// Where messages go instead of the terminal. The command may have left its last line there unfinished.
     pub log: Option<File>,
@@ -45,14 +45,14 @@ impl RunLog {
         }
     }
 
-    /// Adds a call to the schedule. Addresses and PIDs stay out of it.
+    /// Adds a call to the hash of the schedule, without its addresses and PIDs.
     pub fn record_call(&mut self, members: &Members, id: ThreadId, now: u64, call: &Call) {
         let what = describe(call);
         (now, id, what).hash(&mut self.hash);
         self.trace(members, id, now, || what.into());
     }
 
-    /// Adds an action to the schedule. The time at which a message was sent tells it from all others.
+    /// Adds an operation to the schedule. The time at which a message was sent identifies the message.
     pub fn record_event(&mut self, members: &Members, id: ThreadId, event: &Event) {
         let Point { who, operation, what, .. } = &event.point;
         (event.time, id, operation, event.sent_at).hash(&mut self.hash);
@@ -73,14 +73,14 @@ impl RunLog {
         }
     }
 
-    /// Notes an action when it is reached, because the run may end before its delay does.
+    /// Records an event as soon as it is reached, because the run may end before its delay does.
     pub fn record_reached(&mut self, event: &Event) {
         if let Some(events) = &mut self.events {
             events.line(serde_json::json!(event));
         }
     }
 
-    /// Notes that the seed or an option holds a thread before an event.
+    /// Records that the seed or an option holds a thread before an event.
     pub fn record_hold(&mut self, members: &Members, id: ThreadId, event: &Event, kind: &str) {
         let Event { point, time, delay, .. } = event;
         if *delay == 0 {
@@ -121,7 +121,7 @@ impl RunLog {
         }
     }
 
-    /// Names something that the supervisor cannot control, once.
+    /// Reports something that the supervisor cannot control. Each cause is printed once.
     pub fn mark_uncontrolled(&mut self, cause: String) {
         if self.uncontrolled.len() < MAX_CAUSES && !self.uncontrolled.contains(&cause) {
             self.print(format_args!("not repeatable: {cause}"));

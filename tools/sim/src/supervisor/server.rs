@@ -23,9 +23,9 @@ use std::sync::atomic::Ordering::Relaxed;
 /// The virtual time that a supervised call takes. So time passes even if no thread ever sleeps.
 const CALL_TIME: u64 = 1000;
 
-/// A loop of quiet calls has to give way, too.
+/// After this many instant calls in a row, a call counts as usual, so that a loop of them yields too.
 const MAX_INSTANT_CALLS: u32 = 1000;
-/// The run reports a loop that only reads a clock, once it has taken so long.
+/// The run reports a loop that only reads a clock, once the loop has taken this much virtual time.
 const BUSY_WAIT_THRESHOLD: u64 = SECOND / 2;
 
 pub struct Server<'a> {
@@ -35,9 +35,9 @@ pub struct Server<'a> {
     pub external_io: ExternalIo<'a>,
     page: File,
     process_list: PathBuf,
-    /// How many quiet calls have come in a row.
+    /// How many instant calls have come in a row.
     instant_calls: u32,
-    /// The programs that have been reported for such a loop.
+    /// The programs that have been reported for a loop that only reads a clock.
     busy_waiters: HashSet<String>,
 }
 
@@ -55,7 +55,7 @@ impl<'a> Server<'a> {
         })
     }
 
-    /// Lets a thread run until it gives way.
+    /// Lets a thread run until its turn ends.
     pub fn run_turn(&mut self, world: &mut World, id: ThreadId, wake: Wake) {
         let pid = world.members.thread(id).pid;
         world.is_turn_ending = false;
@@ -82,7 +82,7 @@ impl<'a> Server<'a> {
             }
             let readings = fuel.saturating_sub(world.page.fuel.load(Relaxed));
             world.scheduler.load(id).count_readings(readings, world.page.has_polled.swap(false, Relaxed));
-            // The kernel makes these calls, so a loop of them can give way only before.
+            // The kernel makes these calls, so a loop of them can yield only before a call.
             let number = world.members.thread(id).notification.call.number;
             if matches!(number, libc::SYS_kill | libc::SYS_tgkill)
                 && world.scheduler.interrupt_busy_loop(id, world.now())
@@ -123,9 +123,8 @@ impl<'a> Server<'a> {
         let held = match served.unwrap_or_else(|error| Step::Resume(Answer::Error(error))) {
             // The answer to a call that the kernel makes cannot wait: the supervisor has prepared for its effects.
             Step::Resume(Answer::Proceed) => return Some(Answer::Proceed),
-            Step::Resume(answer) if self.instant_calls > 0 || call.request() == Some(request::OPERATION) => {
-                return Some(answer)
-            }
+            Step::Resume(answer) if self.instant_calls > 0 => return Some(answer),
+            Step::Resume(answer) if call.request() == Some(request::OPERATION) => return Some(answer),
             Step::Resume(answer) if !world.scheduler.interrupt_busy_loop(id, world.now()) => return Some(answer),
             Step::Resume(answer) | Step::Park(answer) => answer,
             Step::NoAnswer => return None,
@@ -137,20 +136,15 @@ impl<'a> Server<'a> {
     fn serve_unrecorded(&mut self, world: &mut World, id: ThreadId, call: &Call) -> i64 {
         let [_, a, b, c, d, _] = call.arguments;
         match (call.request(), &mut self.operations.stacks) {
-            (Some(request::PREEMPTION_POINT), _) => {
-                return self.operations.serve_preemption_point(world, id, [a, b, c, d])
-            }
+            (Some(request::PREEMPTION), _) => return self.operations.serve_hit(world, id, [a, b, c, d]),
             (Some(request::CLIENTS), _) => return deadlocks::serve_clients(world, id, a).into(),
             (Some(request::STACK), Some(stacks)) => stacks.record(world, id, [a, b, c, d]),
             (Some(request::FILE_TIME), _) => {
-                world.add_hint(
-                    id,
-                    "has asked for the times of a new file. File times are real, and the clock is virtual",
-                );
+                world.hint(id, "has asked for the times of a new file. File times are real, and the clock is virtual");
             }
             (Some(request::CRASH), _) => world.crashes.add_signal(Pid::from_raw(a as i32), b as i32),
             (Some(request::CPU_CLOCK), _) => {
-                world.add_hint(id, "has read a CPU clock, which follows the virtual time. Waiting counts as CPU time");
+                world.hint(id, "has read a CPU clock, which follows the virtual time. Waiting counts as CPU time");
             }
             _ => {}
         }
@@ -231,7 +225,7 @@ impl<'a> Server<'a> {
             }
             // Only the scheduler of the run decides who runs.
             libc::SYS_sched_setaffinity | libc::SYS_sched_setscheduler | libc::SYS_sched_setparam => {
-                world.add_hint(id, "has set a priority or an affinity, which has no effect in a run");
+                world.hint(id, "has set a priority or an affinity, which has no effect in a run");
                 value(0)
             }
             libc::SYS_mmap | libc::SYS_shmat => {
@@ -253,8 +247,7 @@ impl<'a> Server<'a> {
             // Programs fall back to `epoll`, as on an older kernel.
             libc::SYS_io_uring_setup => Err(Errno::ENOSYS),
             number => self.timers.serve(world, id, call).unwrap_or_else(|| {
-                world
-                    .report_uncontrolled(id, format_args!("calls {}, which shoal sim does not model", name_of(number)));
+                world.report_unmodelled(id, format_args!("calls {}", name_of(number)));
                 PROCEED
             }),
         }
@@ -267,14 +260,14 @@ impl<'a> Server<'a> {
             std::fs::create_dir(&self.process_list).and_then(|()| world.members.pids().into_iter().try_for_each(link));
         let list = filled.and_then(|()| File::open(&self.process_list)).map_err(|_| Errno::EIO)?;
         let notification = world.members.thread(id).notification;
-        value(world.listener.add_descriptor(notification.id, list.as_fd(), true)?)
+        value(world.listener.add_fd(notification.id, list.as_fd(), true)?)
     }
 }
 
-/// Whether nothing in the run may depend on a call. The replay of a seed makes other such calls than the seed.
+/// Whether a call must have no effect on the run, not even on its fuel. A seed and its replay differ in such calls.
 fn is_unrecorded(call: &Call) -> bool {
-    use request::{CLIENTS, CPU_CLOCK, CRASH, FILE_TIME, PREEMPTION_POINT, STACK};
-    matches!(call.request(), Some(PREEMPTION_POINT | STACK | CLIENTS | FILE_TIME | CRASH | CPU_CLOCK))
+    use request::{CLIENTS, CPU_CLOCK, CRASH, FILE_TIME, PREEMPTION, STACK};
+    matches!(call.request(), Some(PREEMPTION | STACK | CLIENTS | FILE_TIME | CRASH | CPU_CLOCK))
 }
 
 /// Whether a call leaves the schedule as it is: it takes no time, and is no scheduling point. How many of these a

@@ -45,7 +45,7 @@ impl Signals {
         }
     }
 
-    /// Sends the oldest signal that breaks no call. Returns whether there was one.
+    /// Sends the oldest signal that interrupts no call that must not fail with `EINTR`. Returns whether there was one.
     pub fn deliver(&mut self, world: &mut World) -> bool {
         if self.queue.is_empty() {
             return false;
@@ -68,11 +68,8 @@ impl Signals {
             Some(value) => children::send_timer_signal(pid, number, value),
             None => children::send_signal(pid, tid, number, sender.unwrap_or(Pid::this())),
         }
-        quiescence::await_process(
-            world,
-            pid,
-            if number == libc::SIGCONT { Restarts::Harmless } else { Restarts::ByHandlers },
-        );
+        let restarts = if number == libc::SIGCONT { Restarts::Harmless } else { Restarts::ByHandlers };
+        quiescence::await_process(world, pid, restarts);
         futex::recheck(world, pid);
         true
     }

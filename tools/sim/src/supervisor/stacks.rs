@@ -15,9 +15,9 @@ use std::collections::HashMap;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
 
-/// So many passes of other threads are noted during one hold.
+/// During one hold, the stacks of other threads are recorded at most this many times.
 const MAX_HITS: u32 = 5000;
-/// A thread that blocks the signal, or cannot get the lock of its interpreter, shows no stack.
+/// A thread that blocks the signal, or cannot get the lock of its interpreter, sends no stack within this time.
 const STACK_TIMEOUT: Duration = Duration::from_millis(500);
 const MAX_TEXT_LENGTH: u64 = 1 << 16;
 
@@ -28,7 +28,7 @@ pub enum Frame {
         line: u32,
         function: String,
     },
-    /// An address inside a call, as the program or library counts it.
+    /// An address inside a call instruction, as the debug information of the binary has it.
     Compiled {
         binary: String,
         address: u64,
@@ -39,9 +39,9 @@ pub enum Frame {
 pub enum Occasion {
     /// The thread is held before this event.
     Held(Event),
-    /// It runs while another one is held.
+    /// The thread runs while another one is held.
     Meanwhile,
-    /// It waits at the end of a run that hangs. Without frames, the thread has not answered the signal.
+    /// The thread waits at the end of a run that hangs. Without frames, the thread has not answered the signal.
     Hang,
 }
 
@@ -73,7 +73,7 @@ impl Stacks {
         Self { file, held: Vec::new(), hits: 0, occasion: Occasion::Meanwhile, maps: HashMap::new() }
     }
 
-    /// Lets a thread report each place while another one is held. Call this before the thread runs.
+    /// Lets a thread report each preemption point while another one is held. Call this before the thread runs.
     pub fn prepare(&mut self, world: &World, id: ThreadId) {
         let thread = &world.members.threads[&id];
         if thread.notification.call.request() == Some(request::HOLD) {
@@ -84,7 +84,7 @@ impl Stacks {
         world.page.preemption.are_all_watched.store(is_watched, Relaxed);
     }
 
-    /// The order for a thread that has reached a place or an action, and may be held before an event.
+    /// The directive for a thread at a preemption point or an operation. `held_before` is set if it is held there.
     pub fn directive(&mut self, world: &World, id: ThreadId, held_before: Option<&Event>) -> u64 {
         self.occasion = held_before.cloned().map_or(Occasion::Meanwhile, Occasion::Held);
         if held_before.is_some() {
@@ -99,7 +99,7 @@ impl Stacks {
         directive::SHOW_STACK
     }
 
-    /// Notes where each thread waits. The threads run outside of the schedule for that, so the run cannot go on.
+    /// Records where each thread waits. The threads run outside of the schedule for that, so the run cannot go on.
     pub fn record_hang(&mut self, world: &World) {
         self.maps.clear();
         let threads = world.members.threads.iter().filter(|(id, _)| !world.scheduler.is_background(**id));
@@ -144,7 +144,7 @@ impl Stacks {
     }
 }
 
-/// Lets the calls of one thread pass until it sends a request, which this does not answer. `None` if it sends none in time.
+/// Lets the calls of one thread pass until it sends `request`, which stays unanswered. `None` after a timeout.
 fn run_until(world: &World, tid: Pid, request: i32) -> Option<Notification> {
     let end = Instant::now() + STACK_TIMEOUT;
     loop {

@@ -1,7 +1,7 @@
 //! The standard input and output of the command.
 //!
-//! The command always writes to pipes. A program that finds a terminal allocates and buffers differently, so a seed that
-//! has failed into a log file would not fail again on the screen.
+//! The command always writes to pipes. A program that finds a terminal allocates and buffers differently, so a seed
+//! that has failed into a log file would not fail again on the screen.
 
 use crate::protocol::Page;
 use crate::terminal;
@@ -21,7 +21,7 @@ pub struct Stream {
     log: Option<File>,
 }
 
-/// Connects the command with pipes, and lists in the page what it inherits.
+/// Connects the command with pipes, and lists the inherited pipes and sockets in the shared page.
 pub fn connect(command: &mut Command, page: &Page, is_shown: bool, log: Option<File>) -> io::Result<Vec<Stream>> {
     // Runs that are compared or run in parallel cannot share an input.
     if log.is_some() || io::stdin().is_terminal() {

@@ -1,4 +1,4 @@
-//! What the options stage at a virtual time: `--kill` and `--debug`.
+//! The options that take effect at a virtual time: `--kill` and `--debug`.
 
 use super::signals::{Signal, Signals};
 use super::world::World;
@@ -37,7 +37,7 @@ impl<'a> TimedOptions<'a> {
         self.kills.last().map_or(NEVER, |target| START + target.time)
     }
 
-    /// Does what is due.
+    /// Applies the options whose time has come.
     pub fn apply_due(&mut self, world: &mut World, signals: &mut Signals) -> Result<(), Error> {
         if let Some(target) = self.debug.take_if(|target| START + target.time <= world.now()) {
             let pid = self.find(world, "--debug", target)?;
@@ -52,7 +52,7 @@ impl<'a> TimedOptions<'a> {
         Ok(())
     }
 
-    /// An error for each act whose time has not come.
+    /// An error for each option whose time has not come.
     pub fn missed(&self) -> Vec<Error> {
         let targets =
             self.kills.iter().map(|target| ("--kill", *target)).chain(self.debug.map(|target| ("--debug", target)));
@@ -72,7 +72,10 @@ impl<'a> TimedOptions<'a> {
             pids.dedup();
             pids
         };
-        let found = Some(named(&nodes)).filter(|pids| !pids.is_empty()).unwrap_or_else(|| named(&programs));
+        let mut found = named(&nodes);
+        if found.is_empty() {
+            found = named(&programs);
+        }
         let list = |all: &[(String, Pid)]| all.iter().map(|(name, _)| name.as_str()).collect::<Vec<_>>().join(", ");
         let problem = match found[..] {
             [pid] => return Ok(pid),

@@ -1,6 +1,6 @@
 //! `--timeline`: the run in Chrome's trace event format, which Perfetto opens.
 //!
-//! Each thread has a track with its turns, its actions and its delays. An arrow leads from each message, request and
+//! Each thread has a track with its turns, its operations and its delays. An arrow leads from each message, request and
 //! response to where it is taken.
 
 use super::members::Members;
@@ -11,7 +11,7 @@ use crate::scheduler::ThreadId;
 use serde_json::{json, Value};
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
-/// A message that is taken after so many later ones gets no arrow.
+/// A message that is taken after this many later ones gets no arrow.
 const MAX_REMEMBERED: usize = 1000;
 
 /// A time on the track of a thread.
@@ -28,7 +28,7 @@ pub struct Timeline {
     /// The latest name of each process, and of each thread with its process.
     processes: BTreeMap<u32, String>,
     threads: BTreeMap<(u32, u32), u32>,
-    /// What has been sent lately, by the action and the name.
+    /// The latest sends, by the operation and the name of the topic or service.
     sent: HashMap<(Operation, String), VecDeque<Position>>,
     arrows: u64,
 }
@@ -45,7 +45,7 @@ impl Timeline {
     }
 
     fn write(&mut self, Position { process, thread, time }: Position, mut entry: Value) {
-        // Perfetto keeps the number 0 for the kernel, and takes a thread with the number of its process for the main one.
+        // Perfetto reserves 0 for the kernel, and takes a thread with the number of its process for the main one.
         entry["pid"] = json!(process + 1);
         entry["tid"] = json!(thread + 1);
         entry["ts"] = json!(microseconds(time.saturating_sub(START)));

@@ -45,7 +45,7 @@ struct Timer {
     on_expiry: OnExpiry,
 }
 
-/// The unit of the second field of the times that a call passes, in nanoseconds.
+/// The unit of the sub-second field of the times that a call passes, in nanoseconds.
 const TIMEVAL: i64 = 1000;
 const TIMESPEC: i64 = 1;
 
@@ -93,7 +93,7 @@ impl Timers {
             #[cfg(target_arch = "x86_64")]
             libc::SYS_alarm => self.alarm(pid, u64::from(a as u32), world.now()),
             libc::SYS_setitimer | libc::SYS_getitimer if a as i32 != libc::ITIMER_REAL => {
-                world.report_uncontrolled(id, "uses a timer on CPU time, which shoal sim does not model");
+                world.report_unmodelled(id, "uses a timer on CPU time");
                 PROCEED
             }
             libc::SYS_setitimer => self.classify(pid).get_and_set(world, id, TIMEVAL, [0, b, c]),
@@ -171,8 +171,7 @@ impl Timers {
         let (reader, writer) = nix::unistd::pipe2(OFlag::from_bits_truncate(flags) & OFlag::O_NONBLOCK)?;
         let inode = nix::sys::stat::fstat(&writer)?.st_ino;
         let notification = world.members.thread(id).notification;
-        let descriptor =
-            world.listener.add_descriptor(notification.id, reader.as_fd(), flags & libc::O_CLOEXEC != 0)?;
+        let descriptor = world.listener.add_fd(notification.id, reader.as_fd(), flags & libc::O_CLOEXEC != 0)?;
         self.add(TimerId::Descriptor(inode), clock, OnExpiry::Count(writer.into()));
         value(descriptor)
     }

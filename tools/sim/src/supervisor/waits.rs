@@ -1,6 +1,6 @@
 //! What each thread waits for.
 //!
-//! A thread is *blocked* if it waits without a timeout for a futex that only its own process can wake.
+//! Here a thread counts as blocked only if it waits without a timeout for a futex that only its own process can wake.
 
 use super::world::World;
 use crate::protocol::Operation;
@@ -20,8 +20,8 @@ fn is_listening(world: &World, id: ThreadId) -> bool {
     matches!(world.scheduler.cause(id), Some(Awaited::Futex { keys, .. }) if keys.iter().any(is_shared))
 }
 
-/// Whether a process is not in the middle of anything that ends by itself. A wait for messages with a timeout may be
-/// nested in a callback, so it counts as rest only beside a thread that is stuck after a call.
+/// Whether a process does nothing that ends by itself. A wait for messages with a timeout may be nested in a callback,
+/// so such a wait counts as idle only if another thread is stuck after a service call.
 pub fn is_quiescent(world: &World, pid: Pid) -> bool {
     let is_calling = |id| world.members.threads[&id].activity.call.is_some();
     let has_stuck_caller = world.members.threads_of(pid).any(|id| is_blocked(world, id) && is_calling(id));
@@ -65,6 +65,7 @@ pub fn describe_waits(world: &World) -> String {
     let endpoints = || world.members.processes.values().flat_map(|process| process.info.endpoints.values());
     let published: HashSet<&str> =
         endpoints().filter(|endpoint| endpoint.kind == Operation::Advertise).map(|endpoint| &*endpoint.name).collect();
+    let is_served = |name: &str| endpoints().any(|other| other.kind == Operation::Serve && other.name == name);
     for pid in world.members.pids() {
         let process = &world.members.processes[&pid];
         let wait = |id| match world.scheduler.cause(id) {
@@ -94,9 +95,7 @@ pub fn describe_waits(world: &World) -> String {
                     let remark = if published.contains(&**name) { "" } else { ", which has no publisher now" };
                     silent.insert(format!("\n    {node} has never got a message on {name}{remark}"));
                 }
-                Operation::Connect
-                    if !endpoints().any(|other| other.kind == Operation::Serve && other.name == *name) =>
-                {
+                Operation::Connect if !is_served(name) => {
                     silent.insert(format!("\n    {node} has a client of {name}, which no node serves"));
                 }
                 _ => {}

@@ -18,9 +18,9 @@ use std::time::{Duration, Instant};
 
 /// The result of serving a call.
 pub enum Step {
-    /// The thread gets this answer, and goes on.
+    /// The thread gets this answer at once, and keeps its turn.
     Resume(Answer),
-    /// The scheduler has taken the thread. It gets this answer in its turn, unless a futex wakes it.
+    /// The thread's turn ends. It gets this answer in its turn, unless a futex wakes it.
     Park(Answer),
     /// The thread needs no answer any more, or its call is served again later.
     NoAnswer,
@@ -35,13 +35,13 @@ pub fn value(value: i64) -> Served {
 
 pub const PROCEED: Served = Ok(Step::Resume(Answer::Proceed));
 
-/// The thread or process that the running thread is creating.
+/// The thread or process that is being created, and has not made its first call yet.
 #[derive(Clone, Copy, PartialEq)]
 pub enum NewChild {
     None,
     /// A thread, or a forked process.
     Clone,
-    /// The child of `posix_spawn`. Its parent sleeps until the child calls `execve`, so the child is not held before.
+    /// The child of `posix_spawn`. It runs freely until `execve`, because its parent sleeps until then.
     Spawn,
     /// That child is in `execve`.
     Exec,
@@ -56,15 +56,15 @@ pub struct World {
     pub members: Members,
     pub run_log: RunLog,
     pub new_child: NewChild,
-    /// Whether the running thread has to give way at its next scheduling point.
+    /// Whether the running thread has to yield at its next scheduling point.
     pub is_turn_ending: bool,
     /// Threads that have made a call outside of their turn, and that the scheduler does not know to be ready.
     pub arrivals: Vec<ThreadId>,
-    /// Held threads whose call has come again. A debugger causes that, and so does a handler with `SA_RESTART`.
+    /// Parked threads whose call has been restarted, by a debugger or by a handler with `SA_RESTART`.
     pub restarted: Vec<ThreadId>,
-    /// Counts the calls and the deaths.
+    /// Counts the calls and the deaths of threads. While the count stays the same, nothing has happened.
     pub changes: u64,
-    /// For the command, and for processes whose parent is unknown.
+    /// What the command inherits, and so do processes whose parent is unknown.
     pub inherited: Inherited,
     pub spin_limit: Duration,
     pub command: Pid,
@@ -85,7 +85,7 @@ impl World {
         self.page.follows_real_time.load(Relaxed)
     }
 
-    /// Names something outside on which the run depends. Virtual time is then no faster than real time.
+    /// Reports that the run depends on something outside. Virtual time is then no faster than real time.
     pub fn report_external_io(&mut self, id: ThreadId, what: impl std::fmt::Display) {
         self.page.follows_real_time.store(true, Relaxed);
         self.report_uncontrolled(id, format_args!("{what}. From now on, virtual time passes like real time"));
@@ -105,13 +105,17 @@ impl World {
         });
     }
 
-    /// Names something that a thread does, and that the supervisor cannot control.
+    /// Reports that a thread does something that the supervisor cannot control. The run is then not repeatable.
     pub fn report_uncontrolled(&mut self, id: ThreadId, what: impl std::fmt::Display) {
         self.run_log.mark_uncontrolled(format!("{} {what}", self.members.program(id)));
     }
 
-    /// Notes something that a thread does, and that has another effect than outside. Only a failure makes it worth a line.
-    pub fn add_hint(&mut self, id: ThreadId, what: &str) {
+    pub fn report_unmodelled(&mut self, id: ThreadId, what: impl std::fmt::Display) {
+        self.report_uncontrolled(id, format_args!("{what}, which shoal sim does not model"));
+    }
+
+    /// Records something that has another effect than outside a run. This is printed only after a failure.
+    pub fn hint(&mut self, id: ThreadId, what: &str) {
         self.run_log.hints.insert(format!("{} {what}", self.members.program(id)));
     }
 
@@ -150,7 +154,7 @@ impl World {
         thread.state = if has_arrived { ThreadState::Running } else { ThreadState::Unanswered(answer) };
     }
 
-    /// Hands the strays to the scheduler, in an order that does not depend on when their calls came.
+    /// Hands the `arrivals` to the scheduler, in an order that does not depend on when their calls came.
     pub fn schedule_arrivals(&mut self) {
         self.arrivals.sort_unstable();
         self.arrivals.dedup();
@@ -161,7 +165,7 @@ impl World {
         }
     }
 
-    /// Notes that a signal handler has ended the call in which a thread was held.
+    /// Records that a signal handler has ended the call in which a thread was parked.
     pub fn interrupt(&mut self, id: ThreadId) {
         let thread = self.members.thread(id);
         if thread.notification.call.request() == Some(request::IDLE) {
@@ -172,9 +176,11 @@ impl World {
         self.arrivals.push(id);
     }
 
-    /// Takes the next call, if one comes in time.
+    /// Receives and dispatches the next call. Returns whether one came in time.
     pub fn receive(&mut self, timeout: Duration) -> bool {
-        self.listener.receive(timeout).map(|notification| self.dispatch(notification)).is_some()
+        let Some(notification) = self.listener.receive(timeout) else { return false };
+        self.dispatch(notification);
+        true
     }
 
     pub fn dispatch(&mut self, notification: Notification) {
@@ -209,7 +215,7 @@ impl World {
         self.members.thread(id).notification = notification;
     }
 
-    /// Takes the first call of a thread.
+    /// Adds a thread to the run, and its process if that is new.
     fn on_first_call(&mut self, notification: Notification) {
         let status = Status::of(notification.tid);
         let Some(pid) = status.pid("Tgid") else { return };

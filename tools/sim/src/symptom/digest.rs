@@ -9,18 +9,18 @@ const MAX_SUSPECTS: usize = 300;
 const MAX_LAST_LINES: usize = 20;
 const MAX_LINE_LENGTH: usize = 300;
 
-/// What a line says about a failure.
+/// What a line of output reports about a failure.
 #[derive(Clone, Copy, PartialEq)]
 pub(super) enum LineKind {
     /// ctest names a failed program.
     Program,
-    /// It names a failed test.
+    /// A test framework names a failed test.
     FailedTest,
     /// A failed assertion, an exception or a deadlock.
     Error,
-    /// What the framework adds after that error: pytest its line, and googletest the text of an exception.
+    /// What the framework adds after that error: the source line in pytest, and the exception's text in googletest.
     Detail,
-    /// It has a word that passing runs use, too.
+    /// The line has a word such as "error", which passing runs print too.
     ErrorWord,
     /// The supervisor names a process that has crashed.
     Crash,
@@ -122,8 +122,8 @@ fn python_frame(line: &str) -> Option<String> {
     Some(format!("{}:{}", path.rsplit('/').next()?, rest.split(',').next()?))
 }
 
-/// A line without what differs from run to run: times, counts, PIDs, addresses and random names. The numbers in `test_2`,
-/// `test[2]` and `test.cpp:42` stay.
+/// A line without what differs from run to run: times, counts, PIDs, addresses and random names. The numbers in
+/// `test_2`, `test[2]` and `test.cpp:42` stay.
 pub(super) fn pattern_of(line: &str) -> String {
     const MAX_DIGITS_OF_A_NAME: usize = 2;
     let is_word_byte = |byte: &u8| byte.is_ascii_alphanumeric() || *byte == b'_';
@@ -141,7 +141,7 @@ pub(super) fn pattern_of(line: &str) -> String {
     String::from_utf8_lossy(&pattern).into_owned()
 }
 
-/// The status of a run, and the lines of its output that can tell of a failure.
+/// The status of a run, and the lines of its output that may report a failure.
 #[derive(Default)]
 pub struct Digest {
     pub(super) status: u8,
@@ -160,7 +160,7 @@ impl Digest {
         let mut digest = Self { status, ..Self::default() };
         let mut known = BTreeSet::new();
         let mut frame = None;
-        // After a crash or a hang, only this tells which test of googletest it was.
+        // After a crash or a hang, only this shows which test of googletest it was.
         let mut running: Option<String> = None;
         for mut line in lines.map(|line| without_prefixes(&line).to_owned()).filter(|line| !line.trim().is_empty()) {
             if let Some(location) = python_frame(&line) {
@@ -178,15 +178,14 @@ impl Digest {
                 let test = running.take().or_else(|| running_pytest_test(digest.last_lines.front()?));
                 digest.suspects.extend(test.map(|test| (LineKind::FailedTest, test)));
             }
-            let has_room = |line_kind: &LineKind| {
-                known.len() < MAX_SUSPECTS * if *line_kind == LineKind::ErrorWord { 1 } else { 2 }
-            };
-            if let Some(line_kind) = classify(line.trim_end()).filter(has_room) {
+            let has_room =
+                |kind: &LineKind| known.len() < MAX_SUSPECTS * if *kind == LineKind::ErrorWord { 1 } else { 2 };
+            if let Some(kind) = classify(line.trim_end()).filter(has_room) {
                 // The reports on two tests may have the same line.
                 let heading =
                     digest.suspects.iter().rposition(|(_, earlier)| is_heading(earlier) && !is_heading(&line));
                 if known.insert((heading, pattern_of(&line))) {
-                    digest.suspects.push((line_kind, line.clone()));
+                    digest.suspects.push((kind, line.clone()));
                 }
             }
             if !line.starts_with("shoal sim: ") {

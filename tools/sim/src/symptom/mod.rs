@@ -1,5 +1,7 @@
-//! Tells failures apart. Nearly each has the status 1, so the output has to decide: the first test that it calls failed,
-//! the first error, and the first crash. Lines that a passing run prints too do not count.
+//! Decides whether two runs have failed in the same way.
+//!
+//! Nearly every failure has the status 1, so the output has to decide: the first failed test, error and crash. `digest`
+//! finds such lines. This file drops those that a passing run prints too, and compares the rest.
 
 mod digest;
 
@@ -9,11 +11,11 @@ use digest::{is_heading, is_number, pattern_of, LineKind};
 use std::collections::BTreeSet;
 use std::fmt;
 
-/// From this status on, a signal has ended the command, and its last line says nothing.
+/// From this status on, a signal has ended the command, so its last line of output does not describe the failure.
 const KILLED: u8 = 128;
 
-/// What identifies the error in a line. If the line names a place in the source, the rest only has the values of one
-/// run. So has a line of pytest that begins with `E`, whose place follows in another line.
+/// What identifies the error in a line. If the line names a source location, the rest of the line has only the values
+/// of one run. The same holds for a pytest line that begins with `E`, whose location follows in another line.
 fn identity_of(line: &str) -> String {
     const SOURCES: [&str; 7] = [".py", ".c", ".cc", ".cpp", ".h", ".hpp", ".rs"];
     let pieces = Vec::from_iter(line.split([':', ' ', ')', ']']));
@@ -25,7 +27,7 @@ fn identity_of(line: &str) -> String {
     }
 }
 
-/// What the command prints without a seed. It may fail then, too.
+/// What the command prints without a seed. That undisturbed run may fail too.
 #[derive(Default)]
 pub struct Baseline {
     usual: BTreeSet<String>,
@@ -43,11 +45,8 @@ impl Baseline {
     }
 
     pub fn lacks_a_failed_test(&self, output: &Digest) -> bool {
-        let is_failed_test = |line_kind: &LineKind| matches!(line_kind, LineKind::Program | LineKind::FailedTest);
-        output
-            .suspects
-            .iter()
-            .any(|(line_kind, line)| is_failed_test(line_kind) && !self.usual.contains(&pattern_of(line)))
+        let is_failed_test = |kind: &LineKind| matches!(kind, LineKind::Program | LineKind::FailedTest);
+        output.suspects.iter().any(|(kind, line)| is_failed_test(kind) && !self.usual.contains(&pattern_of(line)))
     }
 
     /// Whether a run has ended like the undisturbed one.
@@ -66,11 +65,11 @@ impl Baseline {
     }
 }
 
-/// Two failures are the same if their symptoms are equal.
+/// The signature of a failure. Two failures are the same if their symptoms are equal.
 #[derive(Default)]
 pub struct Symptom {
     status: u8,
-    /// The status then does not count, because a later test may have decided it.
+    /// If set, the status is not compared, because a later test may have decided it.
     names_a_test: bool,
     lines: Vec<String>,
 }
@@ -86,13 +85,12 @@ impl Symptom {
             |(kind, line): &(_, String)| *kind == LineKind::FailedTest && line.contains("FAIL") && is_new(&line);
         let end = deadlock.filter(|index| !output.suspects[..*index].iter().any(has_failed));
         let suspects = end.map_or(&output.suspects[..], |index| &output.suspects[..=index]);
-        // Other errors than those below the heading of a newly failed test may be those of any thread or test.
+        // Prefer the errors below the heading of a newly failed test. The others may come from any thread or test.
         let report = suspects.iter().skip_while(|(_, line)| !is_heading(line) || !is_new(&line));
-        let first = |kind| {
-            let own = report
-                .clone()
-                .find(|(line_kind, _)| *line_kind == kind && matches!(kind, LineKind::Error | LineKind::Detail));
-            own.or(suspects.iter().find(|(line_kind, line)| *line_kind == kind && is_new(&line))).map(|(_, line)| line)
+        let first = |wanted| {
+            let is_error = matches!(wanted, LineKind::Error | LineKind::Detail);
+            let own = report.clone().find(|(kind, _)| *kind == wanted && is_error);
+            own.or(suspects.iter().find(|(kind, line)| *kind == wanted && is_new(&line))).map(|(_, line)| line)
         };
         let kinds = [LineKind::Program, LineKind::FailedTest, LineKind::Error, LineKind::Detail];
         let mut lines = Vec::from_iter(kinds.into_iter().filter_map(first));
