@@ -14,7 +14,7 @@ const CALL_WORK: u64 = 10;
 const BUSY_FUEL: u64 = 20;
 /// The longest time that a round of a busy loop takes.
 pub(super) const MAX_PAUSE: u64 = SECOND / 1000;
-/// Without polling, a reading takes one more nanosecond each time this many have been made. The first 200,000 take 0.4 s together,
+/// Without polling, a reading takes a nanosecond longer per this many readings. The first 200,000 take 0.4 s in total,
 /// and the first million 10 s.
 const WORK_PER_NANOSECOND: u64 = 50;
 
