@@ -1,7 +1,7 @@
 //! Completes the description of the command line: examples for `--help`, and the names that Tab offers.
 
 use crate::diagnosis::observe::Snapshot;
-use crate::diagnosis::usual::is_usual;
+use crate::diagnosis::usual::is_builtin;
 use crate::format::distinct;
 use crate::place;
 use clap::{Command, FromArgMatches};
@@ -89,7 +89,7 @@ fn running(cli: Command, kinds: &[Kind]) -> Option<Vec<CompletionCandidate>> {
     });
     // A shell would run some other characters.
     let is_plain = |name: &String| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_' || c == '/');
-    let candidate = |name: String| CompletionCandidate::new(&name).hide(is_usual(&name) || name.contains("/_"));
+    let candidate = |name: String| CompletionCandidate::new(&name).hide(is_builtin(&name) || name.contains("/_"));
     Some(distinct(names.filter(is_plain)).into_iter().map(candidate).collect())
 }
 

@@ -1,7 +1,7 @@
 //! The JSON of `shoal ls`. `shoal why` uses the same keys for endpoints.
 
 use crate::diagnosis::observe::{full_name, owner, Snapshot};
-use crate::diagnosis::usual::is_usual;
+use crate::diagnosis::usual::is_builtin;
 use crate::format::{self, life};
 use serde_json::{json, Value};
 use shoal_registry::{layout_version, Detail, Kind, Qos, SlotId};
@@ -51,7 +51,7 @@ pub fn endpoint(d: &Detail, s: &Snapshot, names: &HashMap<SlotId, String>) -> Va
     json!({
         "kind": kind(d.kind), "name": d.name, "type": d.type_name, "hash": d.type_hash.to_string(),
         "node": owner(names, d), "context": format!("{:016x}", d.ctx_id), "gid": d.gid.to_string(),
-        "qos": qos(&d.qos, s.knows_history(d)), "usual": is_usual(&d.name), "remote": s.is_remote(d),
+        "qos": qos(&d.qos, s.knows_history(d)), "usual": is_builtin(&d.name), "remote": s.is_remote(d),
     })
 }
 

@@ -89,10 +89,10 @@ enum Command {
 
 /// For `record` and `play`: explains after a while why the topics or nodes that the command waits for are missing. A
 /// program that runs the command gets no advice.
-fn watch(cli: &Cli, matches: &clap::ArgMatches) -> Option<waiting::Watch> {
+fn explain_later(cli: &Cli, matches: &clap::ArgMatches) -> Option<waiting::DelayedExplanation> {
     let is_for_a_program = frames::has_client() || matches!(&cli.command, Command::Record(it) if it.say_closed);
-    let wanted = waiting::Wanted::of_command(matches).filter(|_| !is_for_a_program)?;
-    wanted.watch(cli.place.place().ok()?, cli.place.domain()).ok()
+    let awaited = waiting::Awaited::of_command(matches).filter(|_| !is_for_a_program)?;
+    awaited.explain_later(cli.place.place().ok()?, cli.place.domain()).ok()
 }
 
 fn main() -> std::process::ExitCode {
@@ -115,7 +115,7 @@ fn main() -> std::process::ExitCode {
     });
     warnings::show();
     unused_options::warn(&matches);
-    let _watch = watch(&cli, &matches);
+    let _explanation = explain_later(&cli, &matches);
     let result = match &cli.command {
         Command::Ls(options) => ls::run(&cli.place, options),
         Command::Top(options) => top::run(&cli.place, options),

@@ -4,7 +4,7 @@ use clap::error::{ContextKind, ErrorKind};
 use clap::Command;
 
 /// Commands of `ros2`, and what does the same here.
-const HABITS: [(&str, &str); 22] = [
+const EQUIVALENTS: [(&str, &str); 22] = [
     ("topic list", "ls"),
     ("node list", "ls"),
     ("service list", "ls"),
@@ -30,7 +30,7 @@ const HABITS: [(&str, &str); 22] = [
 ];
 
 /// The other commands of `ros2`.
-const OF_ROS2: [&str; 13] = [
+const ROS2_COMMANDS: [&str; 13] = [
     "action",
     "bag",
     "component",
@@ -79,16 +79,16 @@ fn other_command(cli: &Command, words: &[String]) -> Option<String> {
         );
     }
     let line = |command: &str, rest: &[String]| [&[command.to_owned()], rest].concat().join(" ");
-    for (habit, command) in HABITS {
-        let length = habit.split(' ').count();
-        if words.get(..length).is_some_and(|start| start.join(" ") == habit) {
+    for (of_ros2, command) in EQUIVALENTS {
+        let length = of_ros2.split(' ').count();
+        if words.get(..length).is_some_and(|start| start.join(" ") == of_ros2) {
             // `ls`, `top` and `why` have other options than `ros2`.
             let keeps_options = !["ls", "top", "why"].contains(&command);
             let rest = words[length..].iter().take_while(|word| keeps_options || !word.starts_with('-'));
             return Some(format!("here that is: shoal {}", line(command, &rest.cloned().collect::<Vec<_>>())));
         }
     }
-    if OF_ROS2.contains(&first) {
+    if ROS2_COMMANDS.contains(&first) {
         return Some(format!("`ros2` works unchanged on rmw_shoal: ros2 {}", words.join(" ")));
     }
     let commands = cli.get_subcommands().filter(|command| !command.is_hide_set()).map(Command::get_name);

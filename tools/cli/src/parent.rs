@@ -7,7 +7,7 @@ use nix::sys::signal::SigSet;
 
 /// Unblocks all signals, drops real-time priority, and closes the descriptors of the parent, such as a serial port. Call
 /// this before any thread is started or any file is opened.
-pub fn leave() -> std::io::Result<()> {
+pub fn drop_inherited_state() -> std::io::Result<()> {
     SigSet::empty().thread_set_mask()?;
     shoal_shm::background::drop_real_time_priority();
     let entries = std::fs::read_dir("/proc/self/fd").into_iter().flatten().flatten();

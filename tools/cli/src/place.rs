@@ -80,13 +80,13 @@ impl Options {
         let host = Host::measure(&place, Duration::ZERO);
         let found = apart::of_empty_domain(&place, &host, self.domain());
         if found.is_empty() {
-            return Ok([vec![nobody], apart::sentences(&network::troubles(&host, self.domain()))].concat());
+            return Ok([vec![nobody], apart::sentences(&network::problems(&host, self.domain()))].concat());
         }
         Ok(apart::sentences(&found))
     }
 
     /// A sentence for each set of nodes that the user may miss in this domain.
-    fn nodes_apart(&self) -> Result<Vec<String>, Problem> {
+    fn isolated_nodes(&self) -> Result<Vec<String>, Problem> {
         let place = self.place()?;
         let snapshot = self.observe().ok().map(|observer| Snapshot::take(&observer, self.domain()));
         let found = if snapshot.iter().flat_map(Snapshot::nodes).all(|node| Role::of_name(&node.name) == Role::Tool) {
@@ -97,9 +97,9 @@ impl Options {
         Ok(apart::sentences(&found))
     }
 
-    /// Prints [`nodes_apart`](Self::nodes_apart) to the standard error, which leaves JSON and pictures as they are.
-    pub fn warn_of_nodes_apart(&self) -> Result<(), Problem> {
-        for sentence in self.nodes_apart()? {
+    /// Prints [`isolated_nodes`](Self::isolated_nodes) to the standard error, which leaves JSON and pictures as they are.
+    pub fn warn_of_isolated_nodes(&self) -> Result<(), Problem> {
+        for sentence in self.isolated_nodes()? {
             eprintln!("{}", folded(&sentence, "shoal: ", width()).join("\n"));
         }
         Ok(())

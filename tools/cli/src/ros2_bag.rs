@@ -14,55 +14,55 @@ use std::sync::{Mutex, PoisonError};
 static WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
 /// An option of `ros2` that `shoal` parses only to report that it has no effect or is refused.
-pub struct Other {
+pub struct CompatOption {
     pub long: &'static str,
     pub short: Option<char>,
     /// How many values follow the option.
     pub values: RangeInclusive<usize>,
-    pub answer: Answer,
+    pub handling: Handling,
 }
 
 /// What happens if such an option is given. The text is the reason, and what to use.
-pub enum Answer {
+pub enum Handling {
     /// The result is what the user wants even without the option, so the command continues.
     NoEffect(&'static str),
     Refused(&'static str),
 }
 
-impl Other {
-    pub const fn no_effect(long: &'static str, values: RangeInclusive<usize>, why: &'static str) -> Other {
-        Other { long, short: None, values, answer: Answer::NoEffect(why) }
+impl CompatOption {
+    pub const fn no_effect(long: &'static str, values: RangeInclusive<usize>, why: &'static str) -> CompatOption {
+        CompatOption { long, short: None, values, handling: Handling::NoEffect(why) }
     }
 
-    pub const fn refused(long: &'static str, values: RangeInclusive<usize>, why: &'static str) -> Other {
-        Other { long, short: None, values, answer: Answer::Refused(why) }
+    pub const fn refused(long: &'static str, values: RangeInclusive<usize>, why: &'static str) -> CompatOption {
+        CompatOption { long, short: None, values, handling: Handling::Refused(why) }
     }
 }
 
 /// The list of such options of one command.
-pub trait Table {
-    const OTHERS: &'static [Other];
+pub trait CompatTable {
+    const OPTIONS: &'static [CompatOption];
 }
 
 /// The options of a table that were given.
-pub struct Given<T>(Vec<&'static Other>, PhantomData<T>);
+pub struct CompatArgs<T>(Vec<&'static CompatOption>, PhantomData<T>);
 
-impl<T> Given<T> {
+impl<T> CompatArgs<T> {
     /// Warns of each given option that has no effect, and fails if a given option is refused.
-    pub fn answer(&self) -> Result<(), Problem> {
-        for Other { long, answer, .. } in &self.0 {
-            match answer {
-                Answer::NoEffect(why) => no_effect(&format!("--{long}"), why),
-                Answer::Refused(why) => return Err(Problem::Unsupported { option: format!("--{long}"), why }),
+    pub fn check(&self) -> Result<(), Problem> {
+        for CompatOption { long, handling, .. } in &self.0 {
+            match handling {
+                Handling::NoEffect(why) => no_effect(&format!("--{long}"), why),
+                Handling::Refused(why) => return Err(Problem::Unsupported { option: format!("--{long}"), why }),
             }
         }
         Ok(())
     }
 }
 
-impl<T: Table> clap::FromArgMatches for Given<T> {
+impl<T: CompatTable> clap::FromArgMatches for CompatArgs<T> {
     fn from_arg_matches(matches: &ArgMatches) -> Result<Self, clap::Error> {
-        Ok(Given(T::OTHERS.iter().filter(|other| matches.contains_id(other.long)).collect(), PhantomData))
+        Ok(CompatArgs(T::OPTIONS.iter().filter(|option| matches.contains_id(option.long)).collect(), PhantomData))
     }
 
     fn update_from_arg_matches(&mut self, matches: &ArgMatches) -> Result<(), clap::Error> {
@@ -70,11 +70,11 @@ impl<T: Table> clap::FromArgMatches for Given<T> {
     }
 }
 
-impl<T: Table> clap::Args for Given<T> {
+impl<T: CompatTable> clap::Args for CompatArgs<T> {
     fn augment_args(command: Command) -> Command {
-        command.args(T::OTHERS.iter().map(|other| {
-            let arg = Arg::new(other.long).long(other.long).short(other.short).action(ArgAction::Append);
-            arg.num_args(other.values.clone()).allow_negative_numbers(*other.values.end() > 0).hide(true)
+        command.args(T::OPTIONS.iter().map(|option| {
+            let arg = Arg::new(option.long).long(option.long).short(option.short).action(ArgAction::Append);
+            arg.num_args(option.values.clone()).allow_negative_numbers(*option.values.end() > 0).hide(true)
         }))
     }
 

@@ -99,7 +99,7 @@ fn with_peers<'a>(snapshot: &'a Snapshot, mut own: Vec<&'a Detail>) -> Vec<&'a D
         Kind::Client => Some(Kind::Service),
         Kind::Node => None,
     };
-    let custom = own.iter().filter(|it| !crate::diagnosis::usual::is_usual(&it.name));
+    let custom = own.iter().filter(|it| !crate::diagnosis::usual::is_builtin(&it.name));
     let wanted: Vec<_> = custom.filter_map(|it| Some((opposite(it.kind)?, it.name.clone()))).collect();
     own.extend(
         snapshot.live.iter().filter(|it| wanted.iter().any(|(kind, name)| it.kind == *kind && it.name == *name)),

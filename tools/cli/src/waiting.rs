@@ -17,13 +17,13 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 /// How long a command waits before it explains. Nodes that were started together with the command need this time.
-const PATIENCE: Duration = Duration::from_secs(2);
+const EXPLANATION_DELAY: Duration = Duration::from_secs(2);
 
 /// Enough to see whether simulated time stands still.
 const CLOCK_WINDOW: Duration = Duration::from_millis(200);
 
 /// What a command waits for.
-pub enum Wanted {
+pub enum Awaited {
     /// A message of a topic, for the node with this name.
     Message { topic: String, node: String },
     /// A publisher or a node with each of these names. Without names: any node of the robot.
@@ -31,23 +31,23 @@ pub enum Wanted {
 }
 
 /// Prints the explanation after a while, unless it is dropped before.
-pub struct Watch {
-    hurry: Sender<()>,
+pub struct DelayedExplanation {
+    skip_delay: Sender<()>,
     thread: JoinHandle<()>,
 }
 
-impl Watch {
+impl DelayedExplanation {
     /// Returns once the explanation is printed.
     pub fn explain_now(self) {
         // The thread may have explained and ended already.
-        let _ = self.hurry.send(());
+        let _ = self.skip_delay.send(());
         let _ = self.thread.join();
     }
 }
 
-impl Wanted {
+impl Awaited {
     /// What `record` or `play` waits for. `None` for all other commands.
-    pub fn of_command(matches: &ArgMatches) -> Option<Wanted> {
+    pub fn of_command(matches: &ArgMatches) -> Option<Awaited> {
         let (command, matches) = matches.subcommand()?;
         let (subject, options): (Subject, &[&str]) = match command {
             "record" => (Subject::Topic, &["names", "topics"]),
@@ -56,18 +56,18 @@ impl Wanted {
         };
         let names = options.iter().filter_map(|option| matches.get_many::<String>(option)).flatten();
         let names = names.filter(|name| !name.ends_with('*')).map(|name| full_topic(name));
-        Some(Wanted::Names(subject, names.collect()))
+        Some(Awaited::Names(subject, names.collect()))
     }
 
-    pub fn watch(self, place: Place, domain: &str) -> std::io::Result<Watch> {
-        let (hurry, hurried) = channel();
+    pub fn explain_later(self, place: Place, domain: &str) -> std::io::Result<DelayedExplanation> {
+        let (skip_delay, delay_skipped) = channel();
         let domain = domain.to_owned();
         let thread = std::thread::Builder::new().name("waiting".into()).spawn(move || {
-            if hurried.recv_timeout(PATIENCE) != Err(RecvTimeoutError::Disconnected) {
+            if delay_skipped.recv_timeout(EXPLANATION_DELAY) != Err(RecvTimeoutError::Disconnected) {
                 self.explain(&place, &domain);
             }
         })?;
-        Ok(Watch { hurry, thread })
+        Ok(DelayedExplanation { skip_delay, thread })
     }
 
     /// Prints to the standard error why something is missing now, or nothing if all is there.
@@ -83,7 +83,7 @@ impl Wanted {
 
     fn findings(&self, place: &Place, domain: &str) -> Vec<Finding> {
         match self {
-            Wanted::Message { topic, node } => {
+            Awaited::Message { topic, node } => {
                 let host = Host::measure(place, CLOCK_WINDOW);
                 let narrowed = Question::new(&host, domain, topic, Some(node));
                 let question = if narrowed.topic().is_some() { narrowed } else { Question { node: None, ..narrowed } };
@@ -93,7 +93,7 @@ impl Wanted {
                     .filter(|it| !matches!(it.cause, Cause::TooEarly | Cause::Unconfirmed))
                     .collect()
             }
-            Wanted::Names(subject, names) => missing_names(place, domain, *subject, names),
+            Awaited::Names(subject, names) => missing_names(place, domain, *subject, names),
         }
     }
 }

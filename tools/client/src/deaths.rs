@@ -26,7 +26,7 @@ pub struct Deaths {
     /// The contexts in the graph, by their IDs.
     known: BTreeMap<u64, Member>,
     /// The contexts that have left the graph in order. Their processes may still crash.
-    leavers: Vec<Member>,
+    departed: Vec<Member>,
     /// The dead nodes that were found, until their slots are reused.
     found: HashSet<SlotId>,
     /// The domain's count of dead nodes at the last check.
@@ -64,7 +64,7 @@ impl Death {
         self.node.strip_prefix("/launch_ros_").is_some_and(|pid| pid.parse::<u32>().is_ok())
     }
 
-    fn is_refuted(&self) -> bool {
+    fn has_exited_successfully(&self) -> bool {
         self.process.as_ref().is_some_and(|process| matches!(process.status(), Ok(Some(status)) if status.success()))
     }
 }
@@ -136,7 +136,7 @@ impl Deaths {
                 // Another process may be about to record the death, and then changes the graph again.
                 self.known.insert(id, member);
             } else if member.process.is_some() {
-                self.leavers.push(member);
+                self.departed.push(member);
             }
         }
         self.open_processes(registry);
@@ -157,17 +157,17 @@ impl Deaths {
                 self.unwatched = Some(node.full_name());
             }
         }
-        self.leavers.drain(..(self.leavers.len() + count).saturating_sub(MAX_PROCESSES));
+        self.departed.drain(..(self.departed.len() + count).saturating_sub(MAX_PROCESSES));
     }
 
     /// Asks the kernel about the processes that are no longer in the graph. Adds those that have crashed after their
     /// shutdown, and withdraws the deaths of those that have ended with `_exit(0)`. No change of the graph shows either.
     pub fn check_processes(&mut self) {
-        self.deaths.retain(|death| !death.is_refuted());
-        self.leavers.retain(|leaver| match leaver.process.as_ref().map(|process| process.status()) {
+        self.deaths.retain(|death| !death.has_exited_successfully());
+        self.departed.retain(|member| match member.process.as_ref().map(|process| process.status()) {
             Some(Ok(None)) => true,
             Some(Ok(Some(status))) if is_crash(status) => {
-                self.deaths.extend(leaver.nodes.iter().map(|node| Death::of(node, None)));
+                self.deaths.extend(member.nodes.iter().map(|node| Death::of(node, None)));
                 false
             }
             _ => false,

@@ -6,9 +6,9 @@
 use crate::diagnosis::cause::alike::closest;
 use crate::format::{count, plain};
 use crate::problem::Problem;
-use crate::ros2_bag::{no_effect, Given, Other, Table};
+use crate::ros2_bag::{no_effect, CompatArgs, CompatOption, CompatTable};
 use crate::seconds::seconds;
-use crate::waiting::{Wanted, Watch};
+use crate::waiting::{Awaited, DelayedExplanation};
 use crate::{contents, place};
 use shoal_bags::{full_topic, DecodeError, Decoder};
 use shoal_client::ending_signals;
@@ -52,29 +52,29 @@ pub struct Options {
     #[command(flatten)]
     contents: contents::Options,
     #[command(flatten)]
-    others: Given<Others>,
+    ros2_options: CompatArgs<Ros2Options>,
 }
 
 /// Options of `ros2 topic echo`.
-struct Others;
+struct Ros2Options;
 
-impl Table for Others {
-    const OTHERS: &'static [Other] = &[
-        Other::no_effect("qos-profile", 1..=1, ANY_QOS),
-        Other::no_effect("qos-reliability", 1..=1, ANY_QOS),
-        Other::no_effect("qos-history", 1..=1, ANY_QOS),
-        Other::no_effect("qos-depth", 1..=1, ANY_QOS),
-        Other::no_effect("qos-durability", 1..=1, "latched messages are printed, unless you give --no-latched"),
-        Other::refused("csv", 0..=0, "use --json, and convert its lines with a program such as jq"),
-        Other::refused("filter", 1..=1, "use --json, and select its lines with a program such as jq"),
-        Other::refused("no-str", 0..=0, "use --truncate-length"),
+impl CompatTable for Ros2Options {
+    const OPTIONS: &'static [CompatOption] = &[
+        CompatOption::no_effect("qos-profile", 1..=1, ANY_QOS),
+        CompatOption::no_effect("qos-reliability", 1..=1, ANY_QOS),
+        CompatOption::no_effect("qos-history", 1..=1, ANY_QOS),
+        CompatOption::no_effect("qos-depth", 1..=1, ANY_QOS),
+        CompatOption::no_effect("qos-durability", 1..=1, "latched messages are printed, unless you give --no-latched"),
+        CompatOption::refused("csv", 0..=0, "use --json, and convert its lines with a program such as jq"),
+        CompatOption::refused("filter", 1..=1, "use --json, and select its lines with a program such as jq"),
+        CompatOption::refused("no-str", 0..=0, "use --truncate-length"),
     ];
 }
 
 const ANY_QOS: &str = "the subscription is compatible with every publisher";
 
 pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
-    options.others.answer()?;
+    options.ros2_options.check()?;
     if let Some(name) = &options.message_type {
         no_effect(&plain(name), "the type is that of each publisher");
     }
@@ -87,11 +87,11 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let context = Context::new(ContextOptions { domain_id, enclave, discovery, security_enforced: false })?;
     let name = format!("_shoal_echo_{}", std::process::id());
     let node = Node::new(&context, &name, "/")?;
-    let wanted = Wanted::Message { topic: topic.clone(), node: name };
+    let awaited = Awaited::Message { topic: topic.clone(), node: name };
     // A publisher that starts later keeps its first messages until this process has subscribed.
     let first_messages = FirstMessages::keep_for(&node, Some(&[&topic]))?;
     let mut echo = Echo { options, node, topic, first_messages, inputs: BTreeMap::new(), reported_losses: 0 };
-    let result = echo.run(wanted.watch(place.place()?, place.domain())?);
+    let result = echo.run(awaited.explain_later(place.place()?, place.domain())?);
     echo.report_losses();
     drop(echo);
     context.shutdown()?;
@@ -144,9 +144,9 @@ fn warn_of_long_journal(subscription: &Subscription) -> Result<(), Problem> {
 }
 
 impl Echo<'_> {
-    /// `watch` explains why no message comes.
-    fn run(&mut self, watch: Watch) -> Result<(), Problem> {
-        let mut watch = Some(watch);
+    /// `explanation` explains why no message comes.
+    fn run(&mut self, explanation: DelayedExplanation) -> Result<(), Problem> {
+        let mut explanation = Some(explanation);
         let stop = GuardCondition::new(self.node.context());
         let is_stopped = stop_on_signals(&stop)?;
         if !self.options.no_latched {
@@ -160,7 +160,7 @@ impl Echo<'_> {
         let mut buffer = Vec::new();
         while !is_stopped.load(Ordering::Relaxed) {
             if self.print_pending(&mut buffer)? {
-                watch = None;
+                explanation = None;
                 if self.options.once {
                     return Ok(());
                 }
@@ -169,8 +169,8 @@ impl Echo<'_> {
             self.report_losses();
             let left = self.options.timeout.map(|timeout| timeout.saturating_sub(last_message.elapsed()));
             if left == Some(Duration::ZERO) {
-                if let Some(watch) = watch {
-                    watch.explain_now();
+                if let Some(explanation) = explanation {
+                    explanation.explain_now();
                 }
                 return Err(Problem::TimedOut("`shoal why` with the same topic reports the reason"));
             }
@@ -284,19 +284,19 @@ impl Echo<'_> {
 
     /// What the user may have meant by a name that has no publisher.
     fn hint(&self) -> Result<Option<String>, Problem> {
-        let (context, wanted) = (self.node.context(), &self.topic);
+        let (context, topic) = (self.node.context(), &self.topic);
         let topics = graph::topic_names_and_types(context)?;
         let names = || topics.iter().map(|(name, _)| name.as_str());
-        let feedback = action_names::join(wanted, FEEDBACK);
+        let feedback = action_names::join(topic, FEEDBACK);
         if names().any(|name| name == feedback) {
             return Ok(Some(format!("it is an action, whose feedback is on {feedback}")));
         }
-        if !graph::endpoints(context, Kind::Service, wanted)?.is_empty() {
+        if !graph::endpoints(context, Kind::Service, topic)?.is_empty() {
             return Ok(Some("it is a service".into()));
         }
-        let field = names().find_map(|name| Some((name, wanted.strip_prefix(name)?.strip_prefix('/')?)));
+        let field = names().find_map(|name| Some((name, topic.strip_prefix(name)?.strip_prefix('/')?)));
         let field = field.map(|(name, rest)| format!("for a field, write {name} --field {}", rest.replace('/', ".")));
-        Ok(closest(wanted, names()).map(|(name, _)| format!("did you mean {name}?")).or(field))
+        Ok(closest(topic, names()).map(|(name, _)| format!("did you mean {name}?")).or(field))
     }
 
     /// Reports the messages that were lost since the last call. The standard output has only messages, also with

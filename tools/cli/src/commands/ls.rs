@@ -5,7 +5,7 @@
 use crate::diagnosis::cause::pair::is_match;
 use crate::diagnosis::copies::{self, Copied};
 use crate::diagnosis::observe::{full_name, owner, Snapshot};
-use crate::diagnosis::usual::is_usual;
+use crate::diagnosis::usual::is_builtin;
 use crate::format::{self, bytes, count, fit, life, Side, Table};
 use crate::problem::Problem;
 use crate::{json, place, selection};
@@ -33,7 +33,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let mut out = std::io::stdout().lock();
     let (snapshot, copied) = match place.observe() {
         Ok(observer) => {
-            place.warn_of_nodes_apart()?;
+            place.warn_of_isolated_nodes()?;
             let mut snapshot = Snapshot::take(&observer, place.domain());
             let mut copied = copies::on_average(&observer, &snapshot);
             let selected = options.selection.select(&snapshot, &place.place()?)?;
@@ -45,7 +45,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
         }
         Err(Problem::Observe(nobody @ ObserveError::Nobody { .. })) => {
             if options.json {
-                place.warn_of_nodes_apart()?;
+                place.warn_of_isolated_nodes()?;
                 return Ok(writeln!(out, "{}", json::nobody(place.domain()))?);
             }
             let sentences = place.explain_empty_domain(nobody.to_string())?;
@@ -86,7 +86,7 @@ impl Listing<'_> {
             self.copies(),
             self.services(),
             self.actions(),
-            self.usual(),
+            self.builtin(),
             self.contexts(),
         ];
         for lines in sections.into_iter().chain([self.hint()]).filter(|lines| !lines.is_empty()) {
@@ -97,7 +97,7 @@ impl Listing<'_> {
     }
 
     fn is_shown(&self, name: &str) -> bool {
-        self.all || !is_usual(name) && action_of(name).is_none()
+        self.all || !is_builtin(name) && action_of(name).is_none()
     }
 
     fn heading(&self) -> Vec<String> {
@@ -208,8 +208,8 @@ impl Listing<'_> {
     }
 
     /// One line that summarizes the topics and services that every node has.
-    fn usual(&self) -> Vec<String> {
-        let hidden = self.s.live.iter().filter(|d| d.kind != Kind::Node && !self.all && is_usual(&d.name));
+    fn builtin(&self) -> Vec<String> {
+        let hidden = self.s.live.iter().filter(|d| d.kind != Kind::Node && !self.all && is_builtin(&d.name));
         let (topics, services): (Vec<&Detail>, Vec<&Detail>) =
             hidden.partition(|d| matches!(d.kind, Kind::Publisher | Kind::Subscription));
         if topics.is_empty() && services.is_empty() {

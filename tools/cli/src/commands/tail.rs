@@ -56,12 +56,12 @@ impl Options {
 
 pub fn run(options: &Options) -> Result<(), Problem> {
     if options.frames.is_some() || options.end_with_input {
-        parent::leave()?;
+        parent::drop_inherited_state()?;
     }
     let mut out = stdout().lock();
-    let mut follower = Feed::open(&options.file)?;
+    let mut feed = Feed::open(&options.file)?;
     if options.frames.is_some() {
-        return serve(&mut follower, options);
+        return serve(&mut feed, options);
     }
     if options.end_with_input {
         std::thread::Builder::new().name("input".into()).spawn(|| {
@@ -69,7 +69,7 @@ pub fn run(options: &Options) -> Result<(), Problem> {
             std::process::exit(1)
         })?;
     }
-    if options.timeout.is_some() && !follower.follows() {
+    if options.timeout.is_some() && !feed.follows() {
         no_effect("--timeout", "only one MCAP file or bag is followed, and this input is read as it is now");
     }
     let mut last_printed = Instant::now();
@@ -77,8 +77,8 @@ pub fn run(options: &Options) -> Result<(), Problem> {
     let mut printer = MessagePrinter { options, decoders: Decoders::default(), errors: HashMap::new(), decoded: 0 };
     loop {
         let budget = options.timeout.map(|timeout| timeout.saturating_sub(last_printed.elapsed()));
-        let next = follower.next(budget)?;
-        print_warnings(follower.take_warnings());
+        let next = feed.next(budget)?;
+        print_warnings(feed.take_warnings());
         let outcome = match next {
             Next::Message(message) => {
                 let topic = &message.channel.topic;
@@ -95,16 +95,16 @@ pub fn run(options: &Options) -> Result<(), Problem> {
             writeln!(out, "{}", json!({ "outcome": name(outcome) }))?;
         }
         let file = options.file.iter().map(|file| file.display().to_string()).collect::<Vec<_>>().join(" ");
-        print_gaps(&follower, options);
+        print_gaps(&feed, options);
         for topic in &unseen {
             eprintln!("{}", plain(&format!("{file} has no message of {topic}; `shoal info {file}` lists its topics")));
         }
         return match outcome {
             Outcome::Broken => {
-                let whole = count(follower.messages() as usize, "message");
+                let whole = count(feed.messages() as usize, "message");
                 Err(Problem::NotClosed { path: file.into(), count: whole })
             }
-            Outcome::TimedOut => Err(Problem::TimedOut(if follower.knows_its_writer() {
+            Outcome::TimedOut => Err(Problem::TimedOut(if feed.knows_its_writer() {
                 "the recorder still runs"
             } else {
                 "this file does not say whether its recorder still runs"
@@ -119,32 +119,32 @@ pub fn run(options: &Options) -> Result<(), Problem> {
 
 /// Answers "ready" first. Then answers each line of the standard input with all messages that are in the file, and the
 /// reason why there are no more. The client does the waiting, and slows this process down by not reading.
-fn serve(follower: &mut Feed, options: &Options) -> Result<(), Problem> {
+fn serve(feed: &mut Feed, options: &Options) -> Result<(), Problem> {
     // `Stdout` would search each message for line breaks.
     let mut out = BufWriter::with_capacity(1 << 16, File::from(stdout().as_fd().try_clone_to_owned()?));
     frames::end(&mut out, Ok(name(Outcome::Ready)))?;
     let mut has_ended = false;
     for _ in stdin().lines().map_while(Result::ok) {
         let end = loop {
-            match follower.try_next() {
+            match feed.try_next() {
                 Ok(Next::Message(message)) if !options.selects(&message.channel.topic) => {}
                 Ok(Next::Message(message)) => frames::message(&mut out, &message)?,
                 Ok(Next::Nothing(outcome)) => break Ok(outcome),
                 Err(error) => break Err(error.to_string()),
             }
         };
-        print_warnings(follower.take_warnings());
+        print_warnings(feed.take_warnings());
         if !has_ended && matches!(end, Ok(Outcome::EndOfStream | Outcome::Broken)) {
             has_ended = true;
-            print_gaps(follower, options);
+            print_gaps(feed, options);
         }
         frames::end(&mut out, end.map(name))?;
     }
     Ok(())
 }
 
-fn print_gaps(follower: &Feed, options: &Options) {
-    print_warnings(follower.gaps(|topic| options.selects(topic)));
+fn print_gaps(feed: &Feed, options: &Options) {
+    print_warnings(feed.gaps(|topic| options.selects(topic)));
 }
 
 fn print_warnings(warnings: Vec<String>) {

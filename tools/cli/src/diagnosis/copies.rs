@@ -12,10 +12,10 @@ use shoal_registry::{ArrayUse, Detail, Kind, Observer};
 use shoal_shm::ring;
 
 /// Copying fewer bytes per second than this is not reported: it takes less than 1 % of a core.
-const WORTHWHILE: f64 = 20e6;
+const MIN_BYTES_PER_SECOND: f64 = 20e6;
 
 /// A publisher that has been silent for this many of its mean periods counts as stopped.
-const PAUSES: u64 = 10;
+const MAX_SILENT_PERIODS: u64 = 10;
 
 /// The messages of one publisher that are copied.
 pub struct Copied {
@@ -56,7 +56,7 @@ fn find(observer: &Observer, snapshot: &Snapshot, sent: impl Fn(&Detail) -> Opti
             found.extend(sent(sender).filter(|_| readers > 0).map(copied));
         }
     }
-    found.retain(|copied: &Copied| copied.bytes_per_second() >= WORTHWHILE);
+    found.retain(|copied: &Copied| copied.bytes_per_second() >= MIN_BYTES_PER_SECOND);
     found.sort_by(|a, b| b.bytes_per_second().total_cmp(&a.bytes_per_second()));
     found
 }
@@ -74,7 +74,7 @@ pub fn on_average(observer: &Observer, snapshot: &Snapshot) -> Vec<Copied> {
 /// The mean rate in Hz; `None` if the publisher has stopped.
 fn average(total: u64, newest: &Newest, since: u64) -> Option<f64> {
     let pause = newest.sent_at.saturating_sub(since) / total.max(1);
-    (pause > 0 && newest.age() < PAUSES * pause).then(|| 1e9 / pause as f64)
+    (pause > 0 && newest.age() < MAX_SILENT_PERIODS * pause).then(|| 1e9 / pause as f64)
 }
 
 /// A finding for each topic whose messages were copied between the two measurements.

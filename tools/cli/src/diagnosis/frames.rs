@@ -1,6 +1,6 @@
 //! The tree of coordinate frames that the publishers of a topic `tf` and of its `tf_static` form.
 
-use super::cause::clock::{BadStamp, OFF_BY};
+use super::cause::clock::{BadStamp, MAX_CLOCK_OFFSET};
 use super::observe::{is_overdue, Domain, Endpoint, Pose, SimTime, Stamp, Transform};
 use super::stages::LAG;
 use crate::format::distinct;
@@ -27,7 +27,7 @@ pub struct Edge<'a> {
 impl Edge<'_> {
     /// Whether the edge still competes with other sources of its frame.
     pub fn is_current(&self) -> bool {
-        self.is_static || self.silence < OFF_BY
+        self.is_static || self.silence < MAX_CLOCK_OFFSET
     }
 
     pub fn bad_stamp(&self) -> Option<BadStamp> {

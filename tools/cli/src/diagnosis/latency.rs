@@ -3,7 +3,7 @@
 use super::cause::topic::Topic;
 use super::observe::{Endpoint, Host, CLOCK, TF_TYPE};
 use super::timing::Response;
-use super::usual::is_usual;
+use super::usual::is_builtin;
 use shoal_registry::Kind;
 use std::cmp::Reverse;
 use std::collections::HashMap;
@@ -78,10 +78,11 @@ fn busiest<'a>(senders: &[Endpoint<'a>]) -> Option<Endpoint<'a>> {
 fn hops_to<'a>(output: Endpoint<'a>) -> Vec<Hop<'a>> {
     let is_data = |end: &Endpoint<'_>| {
         let is_of_process = end.detail.ctx_id == output.detail.ctx_id;
-        is_of_process && !is_usual(&end.detail.name) && end.detail.name != CLOCK && end.detail.type_name != TF_TYPE
+        is_of_process && !is_builtin(&end.detail.name) && end.detail.name != CLOCK && end.detail.type_name != TF_TYPE
     };
     let hop = |input: Endpoint<'a>| {
-        let Response { delay, is_in_callback } = output.timing()?.response(output.subject(), input.subject())?;
+        let Response { delay, is_in_callback } =
+            output.timing()?.response(output.timeline_id(), input.timeline_id())?;
         let is_own = |end: Endpoint<'_>| end.detail.node == output.detail.node;
         let is_heartbeat = input.domain.endpoints(Kind::Publisher, &input.detail.name).any(is_own);
         let is_stream = is_own(input) && input.received().taken > 0 && !is_heartbeat;

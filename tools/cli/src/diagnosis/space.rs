@@ -7,10 +7,10 @@ use crate::format::{bytes, distinct, list};
 use std::path::Path;
 
 /// With less free space than this, a few camera images fill the file system.
-const LITTLE: u64 = 64 << 20;
+const LOW_SPACE_BYTES: u64 = 64 << 20;
 
 /// With less free space than this, the file system counts as full: `publish` may fail at any time.
-const NOTHING: u64 = 64 << 10;
+const MIN_FREE_BYTES: u64 = 64 << 10;
 
 /// The size and the free space of a file system in bytes.
 #[derive(Clone, Copy)]
@@ -27,7 +27,7 @@ impl Space {
 
     /// Whether there is hardly room for another message.
     fn is_full(self) -> bool {
-        self.free < NOTHING.max(self.size / 100)
+        self.free < MIN_FREE_BYTES.max(self.size / 100)
     }
 }
 
@@ -51,7 +51,7 @@ pub fn room(root: &Path, space: Space) -> Option<Finding> {
     let what = format!("{} has {} of {} free", root.display(), bytes(space.free), bytes(space.size));
     match space.free {
         _ if space.is_full() => None,
-        free if free < LITTLE => {
+        free if free < LOW_SPACE_BYTES => {
             Some(note(format!("{what}, which a few images fill"), larger(root)).cause(Cause::LittleSpace))
         }
         _ => Some(ok(what)),

@@ -1,7 +1,7 @@
 //! The topics and services that every node has. Listings hide them, because they are the same in every robot.
 
 /// Whether every rclcpp or rclpy node has this topic or service.
-pub fn is_usual(name: &str) -> bool {
+pub fn is_builtin(name: &str) -> bool {
     const SERVICES: [&str; 7] = [
         "/describe_parameters",
         "/get_parameter_types",

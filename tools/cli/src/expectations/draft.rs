@@ -9,7 +9,7 @@ use crate::diagnosis::cause::lifecycle::is_inactive;
 use crate::diagnosis::generated_name::is_generated;
 use crate::diagnosis::observe::{Domain, Endpoint, Host};
 use crate::diagnosis::role::is_watcher;
-use crate::diagnosis::usual::is_usual;
+use crate::diagnosis::usual::is_builtin;
 use crate::format::{latency, list, rate, span};
 use crate::place;
 use crate::problem::Problem;
@@ -101,12 +101,12 @@ impl Parts {
         let name = publisher.detail.name.clone();
         let subscriptions = publisher.domain.endpoints(Kind::Subscription, &name);
         let (others, readers): (Vec<_>, Vec<_>) = subscriptions.partition(|end| is_watcher(*end) || end.is_remote());
-        if readers.is_empty() || is_usual(&name) || is_of_action(&name) {
+        if readers.is_empty() || is_builtin(&name) || is_of_action(&name) {
             return;
         }
-        let is_drawn_out = others.iter().any(|other| !other.detail.is_passive())
+        let may_be_intra_process = others.iter().any(|other| !other.detail.is_passive())
             && readers.iter().all(|reader| reader.detail.ctx_id == publisher.detail.ctx_id);
-        if is_drawn_out {
+        if may_be_intra_process {
             self.left_out_topics.insert(name, "it may pass the middleware only while a viewer or recorder runs");
         } else if publisher.has_generated_name() && name.starts_with(&publisher.node()) {
             self.left_out_topics.insert(name, GENERATED);

@@ -4,7 +4,7 @@ use super::check::{Part, Violations};
 use super::file::{Expectations, Limits};
 use super::meter::Reading;
 use super::transforms;
-use crate::diagnosis::cause::survey::troubles;
+use crate::diagnosis::cause::survey::topic_findings;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::cause::{lifecycle, process, tf};
 use crate::diagnosis::finding::{Finding, Level};
@@ -54,7 +54,7 @@ fn add_faults_of_topic(expectations: &Expectations, mut topic: Topic<'_>, found:
     // A remote sender matters only together with a node of this computer.
     let remote =
         Vec::from_iter(topic.senders.iter().filter(|end| end.is_remote() && !is_listed(end)).map(|end| end.node()));
-    let mut faults = troubles(&topic, false);
+    let mut faults = topic_findings(&topic, false);
     // `doctor` cannot tell a slow callback from one that hangs, and what is unknown does not hold.
     let may_hang = topic.senders.iter().any(is_listed) && topic.readers.iter().any(|server| is_in_callback(*server));
     faults.retain(|fault| is_present_fault(&topic, fault) || fault.cause == Cause::Unanswered && may_hang);
@@ -90,8 +90,9 @@ fn unusable_by_tf(topic: &Topic<'_>, limits: &Limits) -> Vec<Finding> {
 }
 
 fn is_in_callback(reader: Endpoint<'_>) -> bool {
-    let occupation = reader.timing().and_then(|timing| timing.occupation(reader.subject(), reader.domain.began()));
-    occupation.is_some_and(|it| it.is_running && it.work == Work::Callback(reader.subject()))
+    let dominant_work =
+        reader.timing().and_then(|timing| timing.dominant_work(reader.timeline_id(), reader.domain.began()));
+    dominant_work.is_some_and(|it| it.is_running && it.work == Work::Callback(reader.timeline_id()))
 }
 
 /// Removes the visitors, unless no other endpoint would remain. Returns the nodes of all visitors.

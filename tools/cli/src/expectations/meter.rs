@@ -107,7 +107,7 @@ impl Meter {
 
     /// Waits for the next reading, and meanwhile collects what the nodes keep only for a short time.
     pub fn wait(&mut self, time: Duration) {
-        self.monitor.watch(time);
+        self.monitor.poll_for(time);
     }
 
     /// The facts of `doctor` and `why`, with the traffic since the previous call.
@@ -140,7 +140,9 @@ impl Meter {
             let since = self.start.max(now.saturating_sub(MIN_SPAN));
             let mut ages = Vec::new();
             let mut has_reader = false;
-            for reader in view.endpoints(Kind::Subscription, name).filter(|it| is_of_robot(&view.snapshot, it)) {
+            for reader in
+                view.endpoints(Kind::Subscription, name).filter(|it| is_local_part_of_robot(&view.snapshot, it))
+            {
                 has_reader |= publishers.iter().any(|publisher| is_match(publisher, reader));
                 let Some(stats) = view.observer.stats(reader) else { continue };
                 let unread = view.oldest_unread(reader, &publishers, &senders, stats.newest_taken.max(stats.since));
@@ -194,7 +196,7 @@ impl View {
 }
 
 /// Whether a node or endpoint is a part of the robot on this computer, and of no viewer or tool.
-fn is_of_robot(snapshot: &Snapshot, end: &Detail) -> bool {
+fn is_local_part_of_robot(snapshot: &Snapshot, end: &Detail) -> bool {
     let is_watcher = |node: &Detail| Role::of_name(&node.name) != Role::Node;
     let Some(node) = snapshot.nodes().find(|node| node.slot == end.node.unwrap_or(end.slot)) else { return false };
     let serves_watcher =

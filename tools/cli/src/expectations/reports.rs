@@ -5,7 +5,7 @@ use super::check::{Part, Violations};
 use super::file::Expectations;
 use super::meter::OWN_NODE;
 use crate::diagnosis::observe::Host;
-use crate::format::whose;
+use crate::format::owner_name;
 use crate::place;
 use crate::problem::Problem;
 use shoal_message::msg::parse_definition;
@@ -30,25 +30,25 @@ const OK: u8 = 0;
 const ERROR: u8 = 2;
 
 /// How long a black box may take to answer.
-const SAVE_TIME: Duration = Duration::from_secs(30);
+const SAVE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// The node of `doctor`. It leaves the domain when it is dropped.
-pub struct Member(Arc<Node>);
+pub struct DoctorNode(Arc<Node>);
 
-impl Member {
-    pub fn join(place: &place::Options) -> Result<Member, Problem> {
+impl DoctorNode {
+    pub fn join(place: &place::Options) -> Result<DoctorNode, Problem> {
         let host = Host::measure(&place.place()?, Duration::ZERO);
         if let Some(domain) = host.shown(place.domain()).filter(|domain| !domain.is_ours) {
             return Err(Problem::Usage(format!(
                 "the nodes of domain {} belong to {}, so they would not see a node of this command: run it like them, \
                  or without --diagnostics and --save-black-box",
                 domain.name,
-                whose(domain.owner)
+                owner_name(domain.owner)
             )));
         }
         let (domain_id, enclave, discovery) = (place.joinable()?, "/".into(), Discovery::SystemDefault);
         let context = Context::new(ContextOptions { domain_id, enclave, discovery, security_enforced: false })?;
-        Ok(Member(Node::new(&context, OWN_NODE, "/")?))
+        Ok(DoctorNode(Node::new(&context, OWN_NODE, "/")?))
     }
 
     pub fn diagnostics(&self) -> Result<Diagnostics, Problem> {
@@ -66,7 +66,7 @@ impl Member {
         let client = Client::new(&self.0, &name, ty, Qos::DEFAULT)?;
         // A request without fields has one byte.
         client.send(&Body(vec![0]))?;
-        wait(context, &[Waitable::Client(&client)], &mut [false], Some(SAVE_TIME))?;
+        wait(context, &[Waitable::Client(&client)], &mut [false], Some(SAVE_TIMEOUT))?;
         let mut response = Vec::new();
         match client.take_serialized(&mut response)? {
             // `success` follows the header of CDR.
@@ -77,7 +77,7 @@ impl Member {
     }
 }
 
-impl Drop for Member {
+impl Drop for DoctorNode {
     fn drop(&mut self) {
         // A shutdown fails only if the domain's files are damaged, and the process ends anyway.
         let _ = self.0.context().shutdown();

@@ -4,15 +4,15 @@ use shoal_rmw::tools::neighbours::NodeOwner;
 use std::cmp::Ordering;
 
 /// How many names a sentence lists.
-const LISTED: usize = 3;
+const MAX_LISTED: usize = 3;
 
 /// `/a`, `/a and /b`, or `/a, /b, /c and 4 more`.
 pub fn list(names: &[String]) -> String {
-    let more = match names.len().saturating_sub(LISTED) {
+    let more = match names.len().saturating_sub(MAX_LISTED) {
         0 => None,
         more => Some(format!("{more} more")),
     };
-    let mut parts: Vec<String> = names.iter().take(LISTED).cloned().chain(more).collect();
+    let mut parts: Vec<String> = names.iter().take(MAX_LISTED).cloned().chain(more).collect();
     match parts.pop() {
         Some(last) if parts.is_empty() => last,
         Some(last) => format!("{} and {last}", parts.join(", ")),
@@ -27,8 +27,8 @@ pub fn distinct(names: impl Iterator<Item = String>) -> Vec<String> {
 }
 
 /// The user or group that runs the nodes of a domain, by name if the system knows the name.
-pub fn whose(whose: NodeOwner) -> String {
-    match whose {
+pub fn owner_name(owner: NodeOwner) -> String {
+    match owner {
         NodeOwner::User(uid) => match nix::unistd::User::from_uid(uid.into()) {
             Ok(Some(user)) => format!("user {}", user.name),
             _ => format!("user {uid}"),
@@ -37,12 +37,12 @@ pub fn whose(whose: NodeOwner) -> String {
             Ok(Some(group)) => format!("group {}", group.name),
             _ => format!("group {gid}"),
         },
-        NodeOwner::Outside => whose.to_string(),
+        NodeOwner::Outside => owner.to_string(),
     }
 }
 
 /// The plural noun for messages of this type, such as `images`.
-pub fn things(type_name: &str) -> &'static str {
+pub fn plural_noun(type_name: &str) -> &'static str {
     match type_name.rsplit('/').next().unwrap_or_default() {
         "Image" | "CompressedImage" => "images",
         "LaserScan" => "scans",

@@ -18,7 +18,7 @@ use super::turn::{run_turn, StepTimer, MAX_GAP};
 use super::warnings::Warnings;
 
 /// The sleep between two attempts while no context takes its messages.
-const RETRY: Duration = Duration::from_millis(1);
+const RETRY_DELAY: Duration = Duration::from_millis(1);
 
 /// How often the player checks all contexts, also those without messages.
 const AUDIT_PERIOD: Duration = Duration::from_millis(100);
@@ -167,7 +167,7 @@ impl LockStep {
         let mut with_ignored = true;
         loop {
             self.admit_newcomers(timer)?;
-            while self.sweep(std::mem::take(&mut with_ignored), timer)? {}
+            while self.run_round(std::mem::take(&mut with_ignored), timer)? {}
             // The player reads the graph only when nothing is unread. So the moment at which a tool joins the domain
             // cannot change the order of turns.
             if !self.read_graph()? {
@@ -251,10 +251,10 @@ impl LockStep {
     /// Removes a context that has ended from `members`.
     fn remove(&mut self, index: usize) -> StepError {
         let member = self.members.remove(index);
-        self.note_end(&member)
+        self.record_end(&member)
     }
 
-    fn note_end(&mut self, member: &Member) -> StepError {
+    fn record_end(&mut self, member: &Member) -> StepError {
         let registry = self.context.registry();
         let has_shut_down =
             member.node_slot.is_some_and(|node| registry.endings().has_shut_down(member.index, member.id, node));
@@ -273,7 +273,7 @@ impl LockStep {
         self.members = Member::all(registry, &mut earlier, &self.options.leave_out);
         let mut result = Ok(true);
         for member in earlier.iter().filter(|member| member.is_needed()) {
-            result = Err(self.note_end(member));
+            result = Err(self.record_end(member));
         }
         result
     }
@@ -304,7 +304,7 @@ impl LockStep {
     }
 
     /// Gives one turn to each context that has unread messages. False: no context had any.
-    fn sweep(&mut self, with_ignored: bool, timer: &mut StepTimer<'_>) -> Result<bool> {
+    fn run_round(&mut self, with_ignored: bool, timer: &mut StepTimer<'_>) -> Result<bool> {
         let registry = self.context.registry().clone();
         let (mut has_given, mut is_stuck) = (false, true);
         for index in 0..self.members.len() {
@@ -326,14 +326,14 @@ impl LockStep {
     /// Sleeps for a moment, because contexts have finished their turns without taking all of their messages.
     fn wait_for_unread(&mut self) {
         let before = Instant::now();
-        std::thread::sleep(RETRY);
+        std::thread::sleep(RETRY_DELAY);
         let (slept, mut warnings) = (before.elapsed().min(MAX_GAP), Vec::new());
         for member in &mut self.members {
             let is_idle = member.last_turn.is_some_and(|(_, end)| end == TurnEnd::Idle);
             let left = member.inputs.iter_mut().filter(|input| input.was_left_unread);
-            for input in left.filter(|input| is_idle || input.is_bookkeeping()) {
-                input.neglected += slept;
-                if input.is_ignored() && !input.is_bookkeeping() {
+            for input in left.filter(|input| is_idle || input.is_builtin()) {
+                input.unread_for += slept;
+                if input.is_ignored() && !input.is_builtin() {
                     let (node, name) = (&input.node, &input.name);
                     warnings
                         .push(format!("{node} does not take its messages of {name}, so the steps go on without that"));
@@ -356,11 +356,11 @@ impl LockStep {
         self.round.add_turn(member.id, timer.spent() - before);
         member.last_turn = Some((turn, end));
         for output in &mut member.outputs {
-            output.has_moved(registry);
+            output.update_head(registry);
         }
         for input in &mut member.inputs {
             input.was_left_unread = input.is_due(registry);
-            input.neglected = if input.was_left_unread { input.neglected } else { Duration::ZERO };
+            input.unread_for = if input.was_left_unread { input.unread_for } else { Duration::ZERO };
         }
         Ok(())
     }
@@ -368,12 +368,12 @@ impl LockStep {
     /// Warns of the publishers of a context that have published to the run since the context's last turn.
     fn check_outputs(&mut self, index: usize) {
         for at in 0..self.members[index].outputs.len() {
-            if !self.members[index].outputs[at].has_moved(self.context.registry()) || self.audited.is_none() {
+            if !self.members[index].outputs[at].update_head(self.context.registry()) || self.audited.is_none() {
                 continue;
             }
             let output = &self.members[index].outputs[at];
             if self.members.iter().any(|member| member.takes_part() && member.subscribes_to(&output.name)) {
-                self.warnings.add_free_output(output);
+                self.warnings.add_output_outside_steps(output);
             }
         }
     }

@@ -70,7 +70,7 @@ fn counts(registry: &Registry, member: &Member, input: &Input) -> Option<Counts>
 fn loss(context: &Context, input: &Input, before: Counts, now: Counts) -> Option<Loss> {
     let lost = now.lost.saturating_sub(before.lost);
     let count = lost.max(now.missed.wrapping_sub(before.missed).into());
-    if count == 0 || input.is_bookkeeping() {
+    if count == 0 || input.is_builtin() {
         return None;
     }
     let mut writers = context.registry().graph().entries_of(&[Kind::Publisher, Kind::Client]);

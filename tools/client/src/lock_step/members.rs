@@ -20,11 +20,11 @@ pub(super) const CLOCK: &str = "/clock";
 const TF_LISTENER: &str = "transform_listener_impl_";
 
 /// Topics that every node publishes, at moments that no result depends on.
-const BOOKKEEPING: [&str; 2] = ["/rosout", "/parameter_events"];
+const BUILTIN_TOPICS: [&str; 2] = ["/rosout", "/parameter_events"];
 
 /// How long the player waits for an idle context to take its unread messages. A loop around `spin_some` takes them
 /// within this time. A helper node that was spun only once never does.
-const NEGLECT: Duration = Duration::from_secs(1);
+const UNREAD_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A subscription, service or client.
 pub(super) struct Input {
@@ -35,7 +35,7 @@ pub(super) struct Input {
     /// The input still had messages at the end of its context's last turn.
     pub(super) was_left_unread: bool,
     /// How long the steps have waited for the input's messages while its context had nothing to do.
-    pub(super) neglected: Duration,
+    pub(super) unread_for: Duration,
     /// A thread had waited for the input by the end of the last step.
     pub(super) was_awaited: bool,
 }
@@ -67,7 +67,7 @@ impl Input {
 
     /// Whether this is a subscription that the node's own code has created.
     pub(super) fn is_topic(&self) -> bool {
-        self.kind == Kind::Subscription && self.name != CLOCK && !self.is_bookkeeping()
+        self.kind == Kind::Subscription && self.name != CLOCK && !self.is_builtin()
     }
 
     /// Whether the input has messages that a thread is expected to take.
@@ -77,11 +77,11 @@ impl Input {
 
     /// Whether the steps have stopped waiting for this input's messages. That lasts until a thread has taken them.
     pub(super) fn is_ignored(&self) -> bool {
-        self.neglected >= NEGLECT
+        self.unread_for >= UNREAD_TIMEOUT
     }
 
-    pub(super) fn is_bookkeeping(&self) -> bool {
-        BOOKKEEPING.contains(&self.name.as_str())
+    pub(super) fn is_builtin(&self) -> bool {
+        BUILTIN_TOPICS.contains(&self.name.as_str())
     }
 }
 
@@ -95,12 +95,12 @@ pub(super) struct Output {
 }
 
 impl Output {
-    pub(super) fn is_bookkeeping(&self) -> bool {
-        BOOKKEEPING.contains(&self.name.as_str())
+    pub(super) fn is_builtin(&self) -> bool {
+        BUILTIN_TOPICS.contains(&self.name.as_str())
     }
 
     /// Whether the publisher has published since the last call.
-    pub(super) fn has_moved(&mut self, registry: &Registry) -> bool {
+    pub(super) fn update_head(&mut self, registry: &Registry) -> bool {
         let head = registry.graph().hot(self.slot.index).map_or(0, |hot| hot.head().load(Ordering::Relaxed));
         std::mem::replace(&mut self.head, head) != head && registry.graph().slot_state(self.slot).is_some()
     }
@@ -143,7 +143,7 @@ impl Member {
             let known = earlier.iter().position(|member| member.id == id).map(|at| earlier.swap_remove(at));
             let mut member = known.unwrap_or(Member { index, id, ..Member::default() });
             member.update(registry, entries);
-            member.is_left_out = member.last_turn.is_none() && member.is_viewer(leave_out);
+            member.is_left_out = member.last_turn.is_none() && member.runs_freely(leave_out);
             members.push(member);
         }
         members.sort_by_cached_key(Member::order);
@@ -160,19 +160,19 @@ impl Member {
         for Detail { slot, kind, name, node, .. } in entries {
             let Some(node) = node.and_then(|node| nodes.get(&node)).cloned() else { continue };
             if kind != Kind::Publisher && self.inputs.iter().all(|input| input.slot != slot) {
-                let neglected = Duration::ZERO;
+                let unread_for = Duration::ZERO;
                 self.inputs.push(Input {
                     slot,
                     kind,
                     name,
                     node,
                     was_left_unread: false,
-                    neglected,
+                    unread_for,
                     was_awaited: false,
                 });
             } else if kind == Kind::Publisher && self.outputs.iter().all(|output| output.slot != slot) {
                 let mut output = Output { slot, name, node, head: 0 };
-                output.has_moved(registry);
+                output.update_head(registry);
                 self.outputs.push(output);
             }
         }
@@ -203,9 +203,8 @@ impl Member {
     pub(super) fn is_application(&self) -> bool {
         let is_parameter_service =
             |input: &Input| input.kind == Kind::Service && input.name.ends_with("/get_parameters");
-        let has_library =
-            self.outputs.iter().any(Output::is_bookkeeping) || self.inputs.iter().any(is_parameter_service);
-        let uses_topics = self.inputs.iter().any(Input::is_topic) || !self.outputs.iter().all(Output::is_bookkeeping);
+        let has_library = self.outputs.iter().any(Output::is_builtin) || self.inputs.iter().any(is_parameter_service);
+        let uses_topics = self.inputs.iter().any(Input::is_topic) || !self.outputs.iter().all(Output::is_builtin);
         has_library && uses_topics
     }
 
@@ -216,12 +215,12 @@ impl Member {
 
     /// The topics and called services that threads of the context have waited for.
     pub(super) fn awaited_names(&self, registry: &Registry) -> BTreeSet<&str> {
-        let inputs = self.inputs.iter().filter(|input| input.kind != Kind::Service && !input.is_bookkeeping());
+        let inputs = self.inputs.iter().filter(|input| input.kind != Kind::Service && !input.is_builtin());
         inputs.filter(|input| input.is_awaited(registry)).map(|input| input.name.as_str()).collect()
     }
 
     /// Whether the context runs freely: a bridge, a tool with hidden nodes, or a process that the user has named.
-    fn is_viewer(&self, leave_out: &[String]) -> bool {
+    fn runs_freely(&self, leave_out: &[String]) -> bool {
         let is_hidden = self.nodes.iter().all(|node| node.contains("/_"));
         self.is_bridge || self.is_passive || is_hidden || self.has_node_of(leave_out)
     }
@@ -276,13 +275,11 @@ impl Member {
     /// The input that the last turn has left unread because a thread was blocked.
     pub(super) fn blocked_input(&self) -> Option<&Input> {
         let is_blocked = self.last_turn.is_some_and(|(_, end)| end == TurnEnd::Blocked);
-        self.inputs.iter().find(|input| is_blocked && input.was_left_unread && !input.is_bookkeeping())
+        self.inputs.iter().find(|input| is_blocked && input.was_left_unread && !input.is_builtin())
     }
 
     pub(super) fn subscribes_to(&self, topic: &str) -> bool {
-        self.inputs
-            .iter()
-            .any(|input| input.kind == Kind::Subscription && input.name == topic && !input.is_bookkeeping())
+        self.inputs.iter().any(|input| input.kind == Kind::Subscription && input.name == topic && !input.is_builtin())
     }
 }
 

@@ -13,7 +13,7 @@ use super::error::StepError;
 use super::members::{has_published, Member, CLOCK};
 
 /// How long the missing nodes create no endpoint before the clock starts early.
-const HALT: Duration = Duration::from_secs(2);
+const STALL_TIMEOUT: Duration = Duration::from_secs(2);
 
 pub(super) struct Startup {
     /// The names of the nodes that do not spin yet.
@@ -22,13 +22,13 @@ pub(super) struct Startup {
     endpoints: usize,
     /// When `missing` or `endpoints` last changed.
     changed: Instant,
-    halt: Duration,
+    stall_timeout: Duration,
 }
 
 impl Startup {
     pub(super) fn new(names: &[String], timeout: Option<Duration>) -> Startup {
-        let halt = timeout.map_or(HALT, |timeout| HALT.min(timeout / 2));
-        Startup { missing: names.to_vec(), endpoints: 0, changed: Instant::now(), halt }
+        let stall_timeout = timeout.map_or(STALL_TIMEOUT, |timeout| STALL_TIMEOUT.min(timeout / 2));
+        Startup { missing: names.to_vec(), endpoints: 0, changed: Instant::now(), stall_timeout }
     }
 
     /// Checks the nodes with these names. True: all of them spin.
@@ -47,7 +47,7 @@ impl Startup {
 
     /// A missing node that will not spin without `/clock`, as far as the player can tell.
     pub(super) fn waiter_for_clock(&self, registry: &Registry, members: &[Member]) -> Option<String> {
-        if self.changed.elapsed() < self.halt {
+        if self.changed.elapsed() < self.stall_timeout {
             return None;
         }
         let mut starting = members.iter().filter(|member| member.has_node_of(&self.missing));

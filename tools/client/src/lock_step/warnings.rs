@@ -42,7 +42,7 @@ pub(super) struct Warnings {
     /// All warnings so far. Each is given once.
     given: BTreeSet<String>,
     /// A node has published to the run outside the steps, as a node with a heartbeat does.
-    has_free_output: bool,
+    has_output_outside_steps: bool,
     /// The warnings of long rounds, which are given only with such a node. Without one, slow callbacks are common and
     /// harmless, and a busy computer must not make a test fail that allows no warnings.
     long_rounds: BTreeSet<String>,
@@ -56,7 +56,7 @@ impl Warnings {
     }
 
     pub(super) fn take(&mut self) -> Vec<String> {
-        if self.has_free_output {
+        if self.has_output_outside_steps {
             for text in std::mem::take(&mut self.long_rounds) {
                 self.add(text);
             }
@@ -65,8 +65,8 @@ impl Warnings {
     }
 
     /// Warns of a publisher that has published to the run outside the turns of its context.
-    pub(super) fn add_free_output(&mut self, output: &Output) {
-        self.has_free_output = true;
+    pub(super) fn add_output_outside_steps(&mut self, output: &Output) {
+        self.has_output_outside_steps = true;
         self.add(format!(
             "{} publishes {} outside the steps, for example from a wall timer or a thread of its own; results that \
              depend on it may differ between runs; {USE_SIM}",
@@ -113,7 +113,7 @@ impl Warnings {
         if clocked.is_empty() {
             nodes.insert(member.name());
         } else {
-            let outputs = member.outputs.iter().filter(|output| !output.is_bookkeeping());
+            let outputs = member.outputs.iter().filter(|output| !output.is_builtin());
             nodes.extend(outputs.filter(|output| !clocked.contains(&&output.node)).map(|output| output.node.clone()));
         }
         for node in nodes {

@@ -19,7 +19,7 @@ pub fn examine(place: &Place, host: &Host, selected: &str) -> Vec<Finding> {
         findings.extend(apart::other_middleware(host, selected));
         findings.extend(apart::other_domains(host, selected));
         findings.extend(apart::other_directory(place, host, selected));
-        findings.extend(network::troubles(host, selected));
+        findings.extend(network::problems(host, selected));
     }
     findings
 }

@@ -1,7 +1,7 @@
 //! Checks the domains that this process can see: whether they can be read, and what goes wrong between their nodes.
 
 use crate::commands::clean::names;
-use crate::diagnosis::cause::absent::{other_shm, SHARE};
+use crate::diagnosis::cause::absent::{other_shm, HOW_TO_SHARE_DOMAIN};
 use crate::diagnosis::cause::survey::domain_findings;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::cause::version::{older, releases, unreadable};
@@ -11,7 +11,7 @@ use crate::diagnosis::finding::{note, ok, remark, wrong, Finding, Level};
 use crate::diagnosis::kind::Cause;
 use crate::diagnosis::observe::{Domain, Host};
 use crate::diagnosis::role::Role;
-use crate::format::{count, distinct, list, whose};
+use crate::format::{count, distinct, list, owner_name};
 use shoal_registry::{ContextLife, Deserted, Kind, ObserveError};
 use shoal_rmw::tools::neighbours::{neighbours, Neighbour, NodeOwner};
 use shoal_rmw::tools::Place;
@@ -21,12 +21,13 @@ pub fn examine(place: &Place, host: &Host, selected: &str) -> Vec<Finding> {
     let is_cut_off = findings.iter().any(|finding| finding.level == Level::Wrong);
     let others = host.unreadable.iter().filter(|(_, e)| !matches!(e, ObserveError::Removed { .. }));
     findings.extend(others.map(|(name, e)| unreadable(name, e, &host.processes)));
-    findings
-        .extend(host.domains.iter().filter(|domain| domain.is_inhabited()).flat_map(|domain| inhabited(host, domain)));
+    findings.extend(
+        host.domains.iter().filter(|domain| domain.is_in_use()).flat_map(|domain| of_running_domain(host, domain)),
+    );
     findings.extend(other_users(place));
     findings.extend(apart::services(place));
     findings.extend(host.other_shm.iter().copied().map(other_shm));
-    let is_used = host.domains.iter().any(|domain| domain.is_ours && domain.is_inhabited());
+    let is_used = host.domains.iter().any(|domain| domain.is_ours && domain.is_in_use());
     if !is_used && !is_cut_off && host.unreadable.is_empty() {
         let what = "no node of this user is running on rmw_shoal";
         findings.push(ok(what).brief(what.into()));
@@ -46,13 +47,13 @@ fn other_users(place: &Place) -> Vec<Finding> {
             NodeOwner::User(uid) if nix::unistd::geteuid().as_raw() == uid => {
                 "that you run without SHOAL_GROUP".to_owned()
             }
-            other => format!("of {}", whose(other)),
+            other => format!("of {}", owner_name(other)),
         };
         let what = format!(
             "the nodes {theirs} (domain {}) and those started from this shell do not see each other",
             domains.join(", ")
         );
-        note(what, SHARE).cause(Cause::User)
+        note(what, HOW_TO_SHARE_DOMAIN).cause(Cause::User)
     };
     neighbours(&place.root, place.access).iter().map(finding).collect()
 }
@@ -65,7 +66,7 @@ fn deserted(place: &Place, name: &str) -> Option<Finding> {
 }
 
 /// The findings for a domain with running nodes.
-fn inhabited(host: &Host, domain: &Domain) -> Vec<Finding> {
+fn of_running_domain(host: &Host, domain: &Domain) -> Vec<Finding> {
     let mut findings = domain_findings(host, domain, |_| true);
     let mut dead = ended::dead_nodes(host, domain);
     dead.retain(|node| {
@@ -73,7 +74,7 @@ fn inhabited(host: &Host, domain: &Domain) -> Vec<Finding> {
     });
     findings.extend(dead);
     findings.extend(ended::restarts(domain, |_| true));
-    findings.extend(rivals::namesakes(domain, |_| true));
+    findings.extend(rivals::duplicate_names(domain, |_| true));
     findings.extend(lifecycle::inactive(domain, |_| true));
     findings.extend(replay::notes(domain));
     findings.extend(replay::stopped_clock(domain));
@@ -85,7 +86,7 @@ fn inhabited(host: &Host, domain: &Domain) -> Vec<Finding> {
     findings.extend(older(&domain.snapshot));
     findings.extend(leftovers(domain));
     let nodes = count(domain.snapshot.nodes().count(), "node");
-    let mut what = format!("domain {}: {nodes} of {}", domain.name, whose(domain.owner));
+    let mut what = format!("domain {}: {nodes} of {}", domain.name, owner_name(domain.owner));
     if let remote @ 1.. = domain.all(Kind::Node).filter(|node| node.is_remote()).count() {
         what += &format!(", {remote} of them remote");
     }
@@ -104,7 +105,7 @@ fn never_published(topic: &Topic<'_>) -> Option<Finding> {
     let nodes = distinct(topic.senders.iter().map(|sender| sender.node()));
     let what = format!("no message of {} was seen on {} yet", list(&nodes), topic.name);
     let mut finding = remark(what).cause(Cause::Silent).on(topic.name).of(nodes);
-    finding.is_unseen = topic.senders.iter().any(|sender| topic.home.snapshot.has_only_own_readers(sender.detail));
+    finding.is_unseen = topic.senders.iter().any(|sender| topic.domain.snapshot.has_only_own_readers(sender.detail));
     Some(finding)
 }
 

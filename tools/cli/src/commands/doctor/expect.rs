@@ -8,7 +8,7 @@ use crate::expectations::check::{self, Subject, Violations};
 use crate::expectations::faults::faults;
 use crate::expectations::file::Expectations;
 use crate::expectations::meter::{Meter, WINDOW};
-use crate::expectations::reports::Member;
+use crate::expectations::reports::DoctorNode;
 use crate::format::{count, plain, plain_json};
 use crate::place;
 use crate::problem::Problem;
@@ -151,8 +151,8 @@ fn watch(checker: &mut Checker<'_>, has_held: bool, options: &ExpectOptions, is_
         signal_hook::flag::register(signal, is_ending.clone())?;
     }
     let needs_node = options.diagnostics || options.save_black_box.is_some();
-    let member = needs_node.then(|| Member::join(checker.place)).transpose()?;
-    let diagnostics = member.as_ref().filter(|_| options.diagnostics).map(Member::diagnostics).transpose()?;
+    let node = needs_node.then(|| DoctorNode::join(checker.place)).transpose()?;
+    let diagnostics = node.as_ref().filter(|_| options.diagnostics).map(DoctorNode::diagnostics).transpose()?;
     let is_due = |last: Option<Instant>, period| last.is_none_or(|last| last.elapsed() >= period);
     let (mut known, mut published, mut saved) = (None::<Violations>, None, None);
     // The scope waits for a save that is under way.
@@ -171,10 +171,10 @@ fn watch(checker: &mut Checker<'_>, has_held: bool, options: &ExpectOptions, is_
                 diagnostics.publish(checker.expectations, &found)?;
                 published = Some(Instant::now());
             }
-            if let Some((member, recorder)) = member.as_ref().zip(options.save_black_box.as_deref()) {
+            if let Some((node, recorder)) = node.as_ref().zip(options.save_black_box.as_deref()) {
                 if found.keys().any(is_new) && is_due(saved, SAVE_PAUSE) {
                     saved = Some(Instant::now());
-                    scope.spawn(move || save(member, recorder));
+                    scope.spawn(move || save(node, recorder));
                 }
             }
             if options.exit_on_violation && !found.is_empty() {
@@ -186,8 +186,8 @@ fn watch(checker: &mut Checker<'_>, has_held: bool, options: &ExpectOptions, is_
     })
 }
 
-fn save(member: &Member, recorder: &str) {
-    if let Err(error) = member.save_black_box(&full_topic(recorder)) {
+fn save(node: &DoctorNode, recorder: &str) {
+    if let Err(error) = node.save_black_box(&full_topic(recorder)) {
         log::warn!("the black box has saved nothing: {error}");
     }
 }

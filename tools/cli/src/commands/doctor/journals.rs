@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 /// With less free space than this, journals without a bound may soon fail.
-const LITTLE: u64 = 1 << 30;
+const LOW_SPACE_BYTES: u64 = 1 << 30;
 
 /// `given` has the journaled topics from the file that `SHOAL_CONFIG` names, or the error from reading that file.
 pub fn examine(given: shoal_rmw::Result<Vec<(String, JournalOptions)>>) -> Vec<Finding> {
@@ -38,7 +38,7 @@ fn of_folder(folder: &Path, topics: &[(String, bool)]) -> Finding {
     };
     let free = crate::diagnosis::space::Space::of(&stat).free;
     let what = format!("the journal of {names} in {shown} has {}, and {} are free", bytes(size(folder)), bytes(free));
-    if free < LITTLE && topics.iter().any(|(_, is_bounded)| !is_bounded) {
+    if free < LOW_SPACE_BYTES && topics.iter().any(|(_, is_bounded)| !is_bounded) {
         return note(format!("{what}: when the disk is full, `publish` fails"), "set journal-bytes, or make room")
             .cause(Cause::Journal);
     }

@@ -63,7 +63,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
 fn examine(place: &place::Options) -> Result<Vec<Finding>, Problem> {
     let found = place.place()?;
     let host = Host::measure(&found, WINDOW);
-    let is_used = host.domains.iter().any(|domain| domain.is_ours && domain.is_inhabited());
+    let is_used = host.domains.iter().any(|domain| domain.is_ours && domain.is_in_use());
     let mut findings: Vec<Finding> = full(&found.root, &host).into_iter().collect();
     findings.extend(domains::examine(&found, &host, place.domain()));
     let shell = Shell::from_environment();

@@ -26,7 +26,7 @@ pub fn write(picture: &Picture) -> String {
     }
     for ((from, to), edge) in &picture.arrows {
         // This output is not measured over time, so a label with rates would be meaningless.
-        let is_marked = edge.has_trouble && edge.label.starts_with(char::is_alphabetic);
+        let is_marked = edge.has_problem && edge.label.starts_with(char::is_alphabetic);
         let style = if is_marked { format!(" [color=red, label={}]", quoted(&edge.label)) } else { String::new() };
         let _ = writeln!(out, "  n{from} -> n{to}{style};");
     }

@@ -19,7 +19,7 @@ mod tests;
 
 use crate::diagnosis::observe::{Domain, Host};
 use crate::diagnosis::traffic::{json, Traffic};
-use crate::diagnosis::usual::is_usual;
+use crate::diagnosis::usual::is_builtin;
 use crate::place;
 use crate::problem::Problem;
 use crate::seconds;
@@ -61,7 +61,7 @@ pub struct Options {
 }
 
 pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
-    place.warn_of_nodes_apart()?;
+    place.warn_of_isolated_nodes()?;
     // A domain that does not exist is an error, because an empty drawing is of no use.
     place.observe()?;
     // The Graphviz text has no rates, so it needs no time to measure.
@@ -87,7 +87,7 @@ fn remove_unused_services(traffic: &mut Traffic, domain: &Domain) -> usize {
     let before = traffic.services.len();
     traffic.services.retain(|service| {
         let name = &service.name;
-        is_usual(name) || is_of_action(name) || domain.endpoints(Kind::Client, name).next().is_some()
+        is_builtin(name) || is_of_action(name) || domain.endpoints(Kind::Client, name).next().is_some()
     });
     before - traffic.services.len()
 }

@@ -3,7 +3,7 @@
 use super::layout::Side;
 use super::sides::side_of;
 use crate::diagnosis::traffic::{ReceiverTraffic, SenderTraffic, TopicTraffic, Traffic};
-use crate::diagnosis::usual::is_usual;
+use crate::diagnosis::usual::is_builtin;
 use crate::format::{bytes, latency, natural_order, rate};
 use shoal_client::peek::Lag;
 use shoal_rmw::action_names::action_of;
@@ -46,7 +46,7 @@ pub struct Edge {
     pub tooltip: String,
     pub per_second: f64,
     /// The receiver does not get every message, so the arrow is red.
-    pub has_trouble: bool,
+    pub has_problem: bool,
 }
 
 impl Edge {
@@ -55,11 +55,11 @@ impl Edge {
         if !other.tooltip.is_empty() {
             self.tooltip = [std::mem::take(&mut self.tooltip), other.tooltip].join("\n").trim().to_owned();
         }
-        if self.label.is_empty() || (other.has_trouble && !self.has_trouble) {
+        if self.label.is_empty() || (other.has_problem && !self.has_problem) {
             self.label = other.label;
         }
         self.per_second += other.per_second;
-        self.has_trouble |= other.has_trouble;
+        self.has_problem |= other.has_problem;
     }
 }
 
@@ -75,7 +75,7 @@ impl Picture {
         }
         let mut topics: Vec<(&TopicTraffic, bool)> = traffic.topics.iter().map(|topic| (topic, false)).collect();
         topics.extend(traffic.services.iter().map(|topic| (topic, true)));
-        topics.retain(|(topic, _)| all || !is_usual(&topic.name));
+        topics.retain(|(topic, _)| all || !is_builtin(&topic.name));
         topics.sort_by(|a, b| natural_order(&a.0.name, &b.0.name));
         for (topic, is_service) in topics {
             let vertex = match (action_of(&topic.name), is_service) {
@@ -124,19 +124,19 @@ fn sent(topic: &TopicTraffic, sender: &SenderTraffic) -> Edge {
         _ => format!("sends {label}"),
     };
     let tooltip = format!("{} {what} on {}", sender.node, topic.name);
-    Edge { label, tooltip, per_second: sender.per_second, has_trouble: false }
+    Edge { label, tooltip, per_second: sender.per_second, has_problem: false }
 }
 
 fn read(topic: &TopicTraffic, reader: &ReceiverTraffic) -> Edge {
     let per_second = reader.sent_per_second;
-    let Some(trouble) = &reader.trouble else {
+    let Some(problem) = &reader.problem else {
         let age = reader.age.map(|age| format!(", {} old when taken", latency(age))).unwrap_or_default();
         return Edge { tooltip: format!("{} reads {}{age}", reader.node, topic.name), per_second, ..Edge::default() };
     };
-    let label = match (trouble.cause.is_slowness(), reader.lag) {
+    let label = match (problem.cause.is_slowness(), reader.lag) {
         (true, Some(Lag::Samples(n))) => format!("{n} behind"),
         (true, _) => format!("{} of {}/s", rate(reader.taken_per_second), rate(reader.sent_per_second)),
-        (false, _) => trouble.cause.label(),
+        (false, _) => problem.cause.label(),
     };
-    Edge { label, tooltip: trouble.summary().to_owned(), per_second, has_trouble: true }
+    Edge { label, tooltip: problem.summary().to_owned(), per_second, has_problem: true }
 }

@@ -10,7 +10,7 @@ use crate::format::{fit, natural_order};
 use std::collections::{BTreeMap, HashMap};
 
 /// A group of more nodes than this is divided into several sheets.
-const FEW: usize = 30;
+const MAX_SHEET_NODES: usize = 30;
 /// A namespace with fewer nodes than this gets no sheet of its own.
 const MIN_SHEET_NODES: usize = 3;
 /// A topic that more nodes of a sheet use than this is mentioned next to each node, without lines between them.
@@ -20,14 +20,14 @@ const MANY_USERS: usize = 12;
 const MAX_NAME_WIDTH: usize = 34;
 /// The widths of a character in pixels: of names, and of labels and mentions. Nearly all monospaced fonts have these
 /// widths.
-const NAME: f64 = 7.25;
-const LABEL: f64 = 6.05;
+const NAME_CHAR_WIDTH: f64 = 7.25;
+const LABEL_CHAR_WIDTH: f64 = 6.05;
 
 /// A part of a picture.
 pub struct Sheet<'a> {
     pub title: String,
     pub items: Vec<Item>,
-    pub runs: Vec<SheetArrow<'a>>,
+    pub arrows: Vec<SheetArrow<'a>>,
 }
 
 /// A box or text on a sheet. The numbers are indices into the vertices of the picture.
@@ -35,7 +35,7 @@ pub struct Sheet<'a> {
 pub enum Item {
     Vertex(usize),
     /// A text that names vertices which are drawn elsewhere.
-    Mention(Vec<usize>),
+    Reference(Vec<usize>),
 }
 
 /// An arrow between two items.
@@ -69,7 +69,7 @@ fn by_namespace(picture: &Picture, nodes: Vec<usize>, found: &mut Vec<Group>) {
     let names: Vec<&str> = nodes.iter().map(|&i| picture.vertices[i].name()).collect();
     let title = common_namespace(&names);
     let mut parts: BTreeMap<&str, Vec<usize>> = BTreeMap::new();
-    if nodes.len() > FEW {
+    if nodes.len() > MAX_SHEET_NODES {
         for (&node, name) in nodes.iter().zip(&names) {
             let rest = name.strip_prefix(title).and_then(|rest| rest.strip_prefix('/')).unwrap_or_default();
             let part = rest.split_once('/').map_or("", |(part, _)| part);
@@ -110,7 +110,7 @@ fn common_namespace<'a>(names: &[&'a str]) -> &'a str {
 
 /// Divides a large group whose longest chain of nodes would make its sheet much too wide.
 fn cut(picture: &Picture, group: Group) -> Vec<Group> {
-    if group.nodes.len() <= FEW {
+    if group.nodes.len() <= MAX_SHEET_NODES {
         return vec![group];
     }
     let whole = sheet(picture, &group);
@@ -140,7 +140,7 @@ struct Users<'a> {
 }
 
 fn sheet<'a>(picture: &'a Picture, group: &Group) -> Sheet<'a> {
-    let mut sheet = Sheet { title: group.title.clone(), items: Vec::new(), runs: Vec::new() };
+    let mut sheet = Sheet { title: group.title.clone(), items: Vec::new(), arrows: Vec::new() };
     let mut known: HashMap<usize, usize> = HashMap::new();
     for &node in &group.nodes {
         known.insert(node, sheet.add(Item::Vertex(node)));
@@ -161,25 +161,25 @@ fn sheet<'a>(picture: &'a Picture, group: &Group) -> Sheet<'a> {
         }
         let here = sheet.add(Item::Vertex(topic));
         let mut elsewhere = [senders, readers].map(|users| users.iter().map(|(node, _)| *node).collect::<Vec<_>>());
-        let is_mentioned = into.len() + out.len() > MANY_USERS;
+        let is_referenced = into.len() + out.len() > MANY_USERS;
         for (node, edge) in into {
-            let to = if is_mentioned { sheet.add(Item::Mention(vec![topic])) } else { here };
-            sheet.runs.push(SheetArrow { from: known[&node], to, edge: Some(edge) });
-            elsewhere[0].extend(is_mentioned.then_some(node));
+            let to = if is_referenced { sheet.add(Item::Reference(vec![topic])) } else { here };
+            sheet.arrows.push(SheetArrow { from: known[&node], to, edge: Some(edge) });
+            elsewhere[0].extend(is_referenced.then_some(node));
         }
         for (node, edge) in out {
-            let from = if is_mentioned { sheet.add(Item::Mention(vec![topic])) } else { here };
-            sheet.runs.push(SheetArrow { from, to: known[&node], edge: Some(edge) });
-            elsewhere[1].extend(is_mentioned.then_some(node));
+            let from = if is_referenced { sheet.add(Item::Reference(vec![topic])) } else { here };
+            sheet.arrows.push(SheetArrow { from, to: known[&node], edge: Some(edge) });
+            elsewhere[1].extend(is_referenced.then_some(node));
         }
         let [senders, readers] = elsewhere;
         if !senders.is_empty() {
-            let from = sheet.add(Item::Mention(senders));
-            sheet.runs.push(SheetArrow { from, to: here, edge: None });
+            let from = sheet.add(Item::Reference(senders));
+            sheet.arrows.push(SheetArrow { from, to: here, edge: None });
         }
         if !readers.is_empty() {
-            let to = sheet.add(Item::Mention(readers));
-            sheet.runs.push(SheetArrow { from: here, to, edge: None });
+            let to = sheet.add(Item::Reference(readers));
+            sheet.arrows.push(SheetArrow { from: here, to, edge: None });
         }
     }
     sheet
@@ -201,7 +201,7 @@ impl Sheet<'_> {
                 let relative = relative.filter(|_| !namespace.is_empty());
                 fit(relative.unwrap_or(name), MAX_NAME_WIDTH)
             }
-            Item::Mention(vertices) => match &vertices[..] {
+            Item::Reference(vertices) => match &vertices[..] {
                 [vertex] => fit(picture.vertices[*vertex].name(), MAX_NAME_WIDTH),
                 many => format!("{} nodes", many.len()),
             },
@@ -212,22 +212,24 @@ impl Sheet<'_> {
         let shape = |i: usize| {
             let n = self.text(picture, i).chars().count() as f64;
             match &self.items[i] {
-                Item::Mention(_) => Shape { width: n * LABEL + 6.0, style: Style::Close, side: Side::Middle },
+                Item::Reference(_) => {
+                    Shape { width: n * LABEL_CHAR_WIDTH + 6.0, style: Style::Close, side: Side::Middle }
+                }
                 Item::Vertex(vertex) => {
                     let is_node = matches!(picture.vertices[*vertex], Vertex::Node(_));
                     let style = if is_node { Style::Spread } else { Style::Joined };
                     Shape {
-                        width: n * NAME + 20.0,
+                        width: n * NAME_CHAR_WIDTH + 20.0,
                         style,
                         side: picture.sides.get(vertex).copied().unwrap_or_default(),
                     }
                 }
             }
         };
-        let arrow = |run: &SheetArrow| {
-            let label = run.edge.map_or(0.0, |edge| edge.label.chars().count() as f64 * LABEL);
-            Arrow { from: run.from, to: run.to, label }
+        let arrow = |arrow: &SheetArrow| {
+            let label = arrow.edge.map_or(0.0, |edge| edge.label.chars().count() as f64 * LABEL_CHAR_WIDTH);
+            Arrow { from: arrow.from, to: arrow.to, label }
         };
-        Sketch { shapes: (0..self.items.len()).map(shape).collect(), arrows: self.runs.iter().map(arrow).collect() }
+        Sketch { shapes: (0..self.items.len()).map(shape).collect(), arrows: self.arrows.iter().map(arrow).collect() }
     }
 }

@@ -17,7 +17,7 @@ const LINE: f64 = 20.0;
 /// The width of a character of the heading.
 const CHARACTER: f64 = 7.9;
 /// The heading lists at most this many findings.
-const NAMED: usize = 8;
+const MAX_FINDINGS: usize = 8;
 /// A longer finding is shortened in the heading.
 const MAX_FINDING_WIDTH: usize = 160;
 
@@ -105,9 +105,9 @@ fn heading_of(picture: &Picture, traffic: &Traffic, out: &mut String) -> (f64, f
     widest = widest.max(legend(out, y, &others));
     let findings: Vec<String> =
         traffic.findings.iter().map(|finding| fit(finding.summary(), MAX_FINDING_WIDTH)).collect();
-    let more = findings.len().saturating_sub(NAMED);
+    let more = findings.len().saturating_sub(MAX_FINDINGS);
     let more = (more > 0).then(|| format!("and {more} more"));
-    for line in findings.iter().take(NAMED).chain(&more) {
+    for line in findings.iter().take(MAX_FINDINGS).chain(&more) {
         y += LINE;
         put!(out, r##"<text x="{MARGIN}" y="{}" font-size="13" fill="#c8102e">{}</text>"##, Px(y), Text(line));
         widest = widest.max(line.chars().count() as f64 * CHARACTER);
@@ -155,18 +155,18 @@ impl Page<'_> {
     /// Each topic forms an SVG group with its arrows, so that all of them are highlighted when the mouse is on one.
     fn draw(&self, out: &mut String) {
         let mut arrows: Vec<Vec<usize>> = vec![Vec::new(); self.sheet.items.len()];
-        for (i, run) in self.sheet.runs.iter().enumerate() {
-            arrows[if self.is_node(run.from) { run.to } else { run.from }].push(i);
+        for (i, arrow) in self.sheet.arrows.iter().enumerate() {
+            arrows[if self.is_node(arrow.from) { arrow.to } else { arrow.from }].push(i);
         }
         for (item, arrows) in arrows.iter_mut().enumerate() {
             // Arrows share parts of their routes. Red arrows are drawn last, so that they stay visible there.
-            arrows.sort_by_key(|&i| self.sheet.runs[i].edge.is_some_and(|edge| edge.has_trouble));
+            arrows.sort_by_key(|&i| self.sheet.arrows[i].edge.is_some_and(|edge| edge.has_problem));
             let is_group = !arrows.is_empty();
             if is_group {
                 put!(out, r##"<g class="flow">"##);
             }
             for &i in arrows.iter() {
-                self.arrow(out, &self.sheet.runs[i], &self.layout.routes[i]);
+                self.arrow(out, &self.sheet.arrows[i], &self.layout.routes[i]);
             }
             self.shape(out, item, &self.layout.places[item]);
             if is_group {
@@ -179,22 +179,22 @@ impl Page<'_> {
         matches!(self.sheet.items[item], Item::Vertex(vertex) if matches!(self.picture.vertices[vertex], Vertex::Node(_)))
     }
 
-    fn arrow(&self, out: &mut String, run: &SheetArrow, route: &Route) {
-        let (colour, mark, dashes) = match run.edge {
+    fn arrow(&self, out: &mut String, arrow: &SheetArrow, route: &Route) {
+        let (colour, mark, dashes) = match arrow.edge {
             None => ("#8c97a8", "runs", r##" stroke-dasharray="3 3""##),
-            Some(Edge { has_trouble: true, .. }) => ("#c8102e", "slow", r##" stroke-width="1.8""##),
+            Some(Edge { has_problem: true, .. }) => ("#c8102e", "slow", r##" stroke-width="1.8""##),
             Some(edge) if edge.per_second <= 0.0 => ("#b3bbc7", "quiet", ""),
             Some(_) => ("#5f6b7e", "runs", ""),
         };
-        let tooltip = run.edge.map(|edge| format!("<title>{}</title>", Text(&edge.tooltip))).unwrap_or_default();
+        let tooltip = arrow.edge.map(|edge| format!("<title>{}</title>", Text(&edge.tooltip))).unwrap_or_default();
         put!(
             out,
             r##"<path d="{}" fill="none" stroke="{colour}"{dashes} marker-end="url(#{mark})">{tooltip}</path>"##,
             self.path(route)
         );
-        let Some(edge) = run.edge.filter(|edge| !edge.label.is_empty()) else { return };
+        let Some(edge) = arrow.edge.filter(|edge| !edge.label.is_empty()) else { return };
         // The label is drawn at the node, where each arrow has its own attachment point.
-        let is_at_start = self.is_node(if route.is_backwards { run.to } else { run.from });
+        let is_at_start = self.is_node(if route.is_backwards { arrow.to } else { arrow.from });
         let ((x, y), anchor) = if is_at_start {
             // A backward arrow has its tip at the start, so its label needs a larger offset.
             ((route.start.0 + if route.is_backwards { 12.0 } else { 7.0 }, route.start.1), "start")
@@ -202,7 +202,7 @@ impl Page<'_> {
             ((route.end.0 - 10.0, route.end.1), "end")
         };
         let (x, y, label) = (Px(x + self.left), Px(y + self.top - 3.0), Text(&edge.label));
-        let style = if edge.has_trouble { r##"fill="#c8102e" font-weight="bold""## } else { r##"fill="#44546a""## };
+        let style = if edge.has_problem { r##"fill="#c8102e" font-weight="bold""## } else { r##"fill="#44546a""## };
         put!(out, r##"<text x="{x}" y="{y}" font-size="10" text-anchor="{anchor}" {style}>{label}</text>"##);
     }
 
@@ -235,7 +235,7 @@ impl Page<'_> {
         let text = self.sheet.text(self.picture, item);
         let text = Text(&text);
         match &self.sheet.items[item] {
-            Item::Mention(vertices) => {
+            Item::Reference(vertices) => {
                 let names: Vec<&str> = vertices.iter().map(|&vertex| self.picture.vertices[vertex].name()).collect();
                 let names = names.join("\n");
                 put!(
@@ -252,7 +252,8 @@ impl Page<'_> {
                     Vertex::Service(_) => SERVICE,
                     Vertex::Action(_) => ACTION,
                 };
-                let slow = self.sheet.runs.iter().any(|run| run.to == item && run.edge.is_some_and(|s| s.has_trouble));
+                let slow =
+                    self.sheet.arrows.iter().any(|arrow| arrow.to == item && arrow.edge.is_some_and(|s| s.has_problem));
                 let (stroke, strong) = if slow { ("#c8102e", r##" stroke-width="2""##) } else { (stroke, "") };
                 put!(
                     out,

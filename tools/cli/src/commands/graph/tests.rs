@@ -20,9 +20,9 @@ fn robots(nodes: usize, seed: u64) -> Picture {
     for _ in 0..nodes * 3 {
         // A quarter of the arrows go to two topics, as with /tf.
         let topic = nodes + if random.usize(..4) == 0 { random.usize(..2) } else { random.usize(..topics) };
-        let (node, has_trouble) = (random.usize(..nodes), random.usize(..10) == 0);
+        let (node, has_problem) = (random.usize(..nodes), random.usize(..10) == 0);
         let label = if random.usize(..2) == 0 { "15/s · 900K".to_owned() } else { String::new() };
-        let edge = Edge { label, has_trouble, ..Edge::default() };
+        let edge = Edge { label, has_problem, ..Edge::default() };
         picture.arrows.insert(if random.usize(..2) == 0 { (node, topic) } else { (topic, node) }, edge);
     }
     picture

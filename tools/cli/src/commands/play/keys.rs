@@ -11,7 +11,7 @@ use std::sync::{Mutex, PoisonError};
 use std::time::Duration;
 
 /// One key press changes the rate by this factor.
-const FASTER: f64 = 1.1;
+const RATE_STEP: f64 = 1.1;
 
 /// A player in the background checks this often whether it is in the foreground again.
 const POLL_PERIOD: Duration = Duration::from_millis(500);
@@ -27,7 +27,7 @@ pub struct Keyboard {
 impl Keyboard {
     /// Starts a thread that reads keys. `None`: the input is not a terminal, or the player runs in the background.
     pub fn open(control: &PlayControl) -> Option<Keyboard> {
-        if !stdin().is_terminal() || !is_ours() {
+        if !stdin().is_terminal() || !is_in_foreground() {
             return None;
         }
         let before = tcgetattr(stdin()).ok()?;
@@ -35,7 +35,7 @@ impl Keyboard {
         listening.local_flags.remove(LocalFlags::ICANON | LocalFlags::ECHO);
         *LISTENING.lock().unwrap_or_else(PoisonError::into_inner) = Some(listening);
         let keyboard = Keyboard { before };
-        take_again();
+        reapply_settings();
         let control = control.clone();
         std::thread::Builder::new().name("keys".into()).spawn(move || listen(&control)).ok()?;
         Some(keyboard)
@@ -45,22 +45,22 @@ impl Keyboard {
 impl Drop for Keyboard {
     fn drop(&mut self) {
         *LISTENING.lock().unwrap_or_else(PoisonError::into_inner) = None;
-        if is_ours() {
+        if is_in_foreground() {
             let _ = tcsetattr(stdin(), SetArg::TCSANOW, &self.before);
         }
     }
 }
 
 /// Sets the terminal up again after the program was stopped.
-pub fn take_again() {
+pub fn reapply_settings() {
     let listening = LISTENING.lock().unwrap_or_else(PoisonError::into_inner);
-    if let Some(listening) = listening.as_ref().filter(|_| is_ours()) {
+    if let Some(listening) = listening.as_ref().filter(|_| is_in_foreground()) {
         let _ = tcsetattr(stdin(), SetArg::TCSANOW, listening);
     }
 }
 
 /// Whether the program runs in the foreground of its terminal.
-fn is_ours() -> bool {
+fn is_in_foreground() -> bool {
     tcgetpgrp(stdin()).is_ok_and(|group| group == getpgrp())
 }
 
@@ -72,7 +72,7 @@ fn listen(control: &PlayControl) {
         match read(stdin(), &mut keys) {
             // The terminal is gone.
             Ok(0) => return,
-            Ok(count) => obey(&keys[..count], control),
+            Ok(count) => handle_keys(&keys[..count], control),
             Err(_) if stdin().is_terminal() => std::thread::sleep(POLL_PERIOD),
             Err(_) => return,
         }
@@ -80,7 +80,7 @@ fn listen(control: &PlayControl) {
 }
 
 /// A terminal sends an arrow as three bytes.
-fn obey(mut keys: &[u8], control: &PlayControl) {
+fn handle_keys(mut keys: &[u8], control: &PlayControl) {
     while let [first, rest @ ..] = keys {
         keys = rest;
         match (first, rest) {
@@ -88,8 +88,8 @@ fn obey(mut keys: &[u8], control: &PlayControl) {
             (0x1b, [b'[' | b'O', arrow, rest @ ..]) => {
                 keys = rest;
                 match arrow {
-                    b'A' => control.change_rate(FASTER),
-                    b'B' => control.change_rate(1.0 / FASTER),
+                    b'A' => control.change_rate(RATE_STEP),
+                    b'B' => control.change_rate(1.0 / RATE_STEP),
                     b'C' => control.step(),
                     _ => {}
                 }

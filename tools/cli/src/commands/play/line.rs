@@ -18,7 +18,7 @@ impl Reporter {
         Reporter { quiet, line: StatusLine::new() }
     }
 
-    pub fn tell(&self, event: &PlayEvent) {
+    pub fn on_event(&self, event: &PlayEvent) {
         match event {
             PlayEvent::Note(text) => self.line.print(text),
             _ if self.quiet => {}

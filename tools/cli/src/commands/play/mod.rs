@@ -22,13 +22,13 @@ use std::io::Write;
 
 pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     ros2_bag::explain_dash_d(Some(place.domain()));
-    let mut player = Player::new(options.wanted(place.joinable()?)?)?;
+    let mut player = Player::new(options.resolve(place.joinable()?)?)?;
     let keyboard = if options.disable_keyboard_controls { None } else { Keyboard::open(&player.control()) };
-    signals::obey(player.control())?;
+    signals::forward_signals(player.control())?;
     let reporter = Reporter::new(options.is_quiet());
     let mut warnings = ros2_bag::option_warnings();
     let report = player.run(&mut |event| {
-        reporter.tell(&event);
+        reporter.on_event(&event);
         if let PlayEvent::Note(text) = event {
             warnings.push(text);
         }

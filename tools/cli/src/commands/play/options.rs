@@ -2,7 +2,7 @@
 
 use super::number;
 use crate::problem::Problem;
-use crate::ros2_bag::{no_effect, Given, LogLevel, Other, StorageId, Table};
+use crate::ros2_bag::{no_effect, CompatArgs, CompatOption, CompatTable, LogLevel, StorageId};
 use crate::seconds::{self, from_zero};
 use clap::ValueEnum;
 use shoal_bags::{full_topic, ClockOptions, Names, PlayOptions, Remap, Selection, Wanted};
@@ -11,7 +11,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// The frequency of `--clock` without a number, in Hz.
-const CLOCK: &str = "40";
+const DEFAULT_CLOCK_RATE: &str = "40";
 
 #[derive(clap::Args)]
 #[command(
@@ -86,7 +86,7 @@ pub struct Options {
     /// Publish the time of the bag on /clock, at HZ Hz (40 without a number), for nodes with use_sim_time. The clock
     /// ends with the last message that is played. With --lock-step, or an end such as --playback-duration, it runs on
     /// to that end or to the end of the bag
-    #[arg(long, value_name = "HZ", num_args = 0..=1, default_missing_value = CLOCK, value_parser = number::frequency)]
+    #[arg(long, value_name = "HZ", num_args = 0..=1, default_missing_value = DEFAULT_CLOCK_RATE, value_parser = number::frequency)]
     clock: Option<f64>,
     /// Before each message of these topics, publish its log time on /clock
     #[arg(long, value_name = "TOPIC", num_args = 1.., conflicts_with = "clock")]
@@ -133,20 +133,20 @@ pub struct Options {
     #[arg(long, value_parser = ["received", "sent"], hide = true)]
     message_order: Option<String>,
     #[command(flatten)]
-    others: Given<Others>,
+    ros2_options: CompatArgs<Ros2Options>,
 }
 
-struct Others;
+struct Ros2Options;
 
-impl Table for Others {
-    const OTHERS: &'static [Other] = &[
-        Other::no_effect("disable-loan-message", 0..=0, "each message is copied once, into shared memory"),
-        Other::no_effect("progress-bar-update-rate", 1..=1, PROGRESS),
-        Other::no_effect("progress-bar-separation-lines", 1..=1, PROGRESS),
-        Other::refused("publish-service-requests", 0..=0, REQUESTS),
-        Other::no_effect("service-requests-source", 1..=1, "no requests are sent"),
-        Other::refused("send-actions-as-client", 0..=0, REQUESTS),
-        Other::refused("storage-config-file", 1..=1, "there are no storage plugins; leave the option out"),
+impl CompatTable for Ros2Options {
+    const OPTIONS: &'static [CompatOption] = &[
+        CompatOption::no_effect("disable-loan-message", 0..=0, "each message is copied once, into shared memory"),
+        CompatOption::no_effect("progress-bar-update-rate", 1..=1, PROGRESS),
+        CompatOption::no_effect("progress-bar-separation-lines", 1..=1, PROGRESS),
+        CompatOption::refused("publish-service-requests", 0..=0, REQUESTS),
+        CompatOption::no_effect("service-requests-source", 1..=1, "no requests are sent"),
+        CompatOption::refused("send-actions-as-client", 0..=0, REQUESTS),
+        CompatOption::refused("storage-config-file", 1..=1, "there are no storage plugins; leave the option out"),
     ];
 }
 
@@ -159,8 +159,8 @@ impl Options {
     }
 
     /// Converts the command line to the player's options. Prints a warning for each option that has no effect.
-    pub fn wanted(&self, domain: usize) -> Result<PlayOptions, Problem> {
-        self.others.answer()?;
+    pub fn resolve(&self, domain: usize) -> Result<PlayOptions, Problem> {
+        self.ros2_options.check()?;
         if self.message_order.as_deref() == Some("sent") {
             let why = "messages are played in the order of their log times; use `ros2 bag play` for that";
             return Err(Problem::Unsupported { option: "--message-order sent".into(), why });

@@ -7,13 +7,13 @@ use signal_hook::consts::{SIGCONT, SIGUSR2};
 use signal_hook::iterator::Signals;
 
 /// Starts a thread that turns signals into requests to the player.
-pub fn obey(control: PlayControl) -> std::io::Result<()> {
+pub fn forward_signals(control: PlayControl) -> std::io::Result<()> {
     let mut signals = Signals::new(ending_signals().into_iter().chain([SIGCONT, SIGUSR2]))?;
     std::thread::Builder::new().name("signals".into()).spawn(move || {
         for signal in signals.forever() {
             match signal {
                 // The shell may have changed the terminal's settings while the player was stopped.
-                SIGCONT => keys::take_again(),
+                SIGCONT => keys::reapply_settings(),
                 SIGUSR2 => control.toggle_pause(),
                 _ => control.stop(),
             }

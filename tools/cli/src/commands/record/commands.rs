@@ -12,7 +12,7 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
 /// How long a recorder that has ended waits for a program that does not read its answers.
-const PATIENCE: Duration = Duration::from_secs(10);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Whether a command has not been answered yet.
 #[derive(Default)]
@@ -27,7 +27,7 @@ impl Pending {
     /// Waits for the answer, so that the process does not end before the client has the reason why its command failed.
     pub fn wait(&self) {
         let is_pending = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        drop(self.1.wait_timeout_while(is_pending, PATIENCE, |is_pending| *is_pending));
+        drop(self.1.wait_timeout_while(is_pending, ANSWER_TIMEOUT, |is_pending| *is_pending));
     }
 }
 
@@ -40,7 +40,7 @@ pub struct Commands {
 
 impl Commands {
     /// Starts a thread that carries out the commands from the standard input. The recording ends with that input.
-    pub fn obey(self, pending: Arc<Pending>) -> std::io::Result<()> {
+    pub fn spawn(self, pending: Arc<Pending>) -> std::io::Result<()> {
         std::thread::Builder::new().name("commands".into()).spawn(move || {
             let _ = stdin().lines().map_while(Result::ok).try_for_each(|line| {
                 pending.set(true);

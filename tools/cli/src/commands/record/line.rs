@@ -17,7 +17,7 @@ impl Reporter {
         Reporter { quiet, line: StatusLine::new(), before: Progress::default() }
     }
 
-    pub fn tell(&mut self, event: &Event) {
+    pub fn on_event(&mut self, event: &Event) {
         match event {
             Event::Trouble { topic, reason } => self.print(&format!("{topic} is not recorded: {reason}")),
             Event::NoServices(reason) => self.print(&format!("the recorder has no services: {reason}")),

@@ -30,11 +30,11 @@ pub fn run(place: &place::Options, options: &Options, matches: &clap::ArgMatches
     // A program gets each printed line as a warning, so it gets no advice.
     let is_for_a_program = options.frames.is_some() || options.say_closed;
     if is_for_a_program {
-        parent::leave()?;
+        parent::drop_inherited_state()?;
     } else {
         ros2_bag::explain_dash_d(Some(place.domain()));
     }
-    let wanted = options.wanted(place.joinable()?, matches)?;
+    let wanted = options.resolve(place.joinable()?, matches)?;
     let has_snapshots = wanted.has_snapshots();
     let writes_only_snapshots = wanted.snapshots.is_some();
     let is_black_box = wanted.black_box.is_some();
@@ -42,7 +42,7 @@ pub fn run(place: &place::Options, options: &Options, matches: &clap::ArgMatches
         Error::DiskFull { path, free } => Problem::DiskFull { folder: path, free },
         error => error.into(),
     })?;
-    signals::obey(recorder.control())?;
+    signals::forward_signals(recorder.control())?;
     if is_black_box {
         // If a service manager waits for this in vain, it reports its time-out.
         let _ = systemd::report_ready();
@@ -50,10 +50,10 @@ pub fn run(place: &place::Options, options: &Options, matches: &clap::ArgMatches
     let pending = Arc::new(Pending::default());
     if options.commands {
         Commands { control: recorder.control(), has_snapshots, in_frames: options.frames.is_some() }
-            .obey(Arc::clone(&pending))?;
+            .spawn(Arc::clone(&pending))?;
     }
     let mut reporter = Reporter::new(options.is_quiet());
-    let report = recorder.run(&mut |event| reporter.tell(&event));
+    let report = recorder.run(&mut |event| reporter.on_event(&event));
     if !is_for_a_program {
         reporter.advise(&report, place.domain(), writes_only_snapshots);
     }

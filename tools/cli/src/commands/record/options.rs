@@ -6,7 +6,7 @@ use super::size::{self, bytes};
 use super::storage::Storage;
 use crate::frames;
 use crate::problem::Problem;
-use crate::ros2_bag::{no_effect, Given, LogLevel, Other, Table};
+use crate::ros2_bag::{no_effect, CompatArgs, CompatOption, CompatTable, LogLevel};
 use crate::seconds::{self, seconds};
 use shoal_bags::{RecordOptions, Snapshots};
 use std::collections::BTreeMap;
@@ -14,7 +14,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// The default of `--max-cache-size` in rosbag2.
-const CACHE: u64 = 100 << 20;
+const DEFAULT_CACHE_BYTES: u64 = 100 << 20;
 
 #[derive(clap::Args)]
 #[command(after_help = "It ends with Ctrl-C, SIGTERM or SIGHUP, and closes the bag. SIGUSR1 writes a snapshot or \
@@ -109,31 +109,42 @@ pub struct Options {
     #[arg(long, value_enum, value_name = "LEVEL")]
     log_level: Option<LogLevel>,
     #[command(flatten)]
-    others: Given<Others>,
+    ros2_options: CompatArgs<Ros2Options>,
     #[command(flatten)]
     storage: Storage,
     #[command(flatten)]
     black_box: BlackBox,
 }
 
-struct Others;
+struct Ros2Options;
 
-impl Table for Others {
-    const OTHERS: &'static [Other] = &[
-        Other { short: Some('p'), ..Other::no_effect("polling-interval", 1..=1, "new topics are found at once") },
-        Other::no_effect("include-unpublished-topics", 0..=0, "a topic is recorded from its first message anyway"),
-        Other::no_effect("disable-keyboard-controls", 0..=0, "the recorder reads no keys"),
-        Other::no_effect("repeat-transient-local", 1..=usize::MAX, REPEATED),
-        Other::no_effect("repeat-all-transient-local", 0..=1, REPEATED),
-        Other::no_effect("compression-queue-size", 1..=1, COMPRESSED),
-        Other::no_effect("compression-threads", 1..=1, COMPRESSED),
-        Other::no_effect("compression-threads-priority", 1..=1, COMPRESSED),
-        Other::refused(
+impl CompatTable for Ros2Options {
+    const OPTIONS: &'static [CompatOption] = &[
+        CompatOption {
+            short: Some('p'),
+            ..CompatOption::no_effect("polling-interval", 1..=1, "new topics are found at once")
+        },
+        CompatOption::no_effect(
+            "include-unpublished-topics",
+            0..=0,
+            "a topic is recorded from its first message anyway",
+        ),
+        CompatOption::no_effect("disable-keyboard-controls", 0..=0, "the recorder reads no keys"),
+        CompatOption::no_effect("repeat-transient-local", 1..=usize::MAX, REPEATED),
+        CompatOption::no_effect("repeat-all-transient-local", 0..=1, REPEATED),
+        CompatOption::no_effect("compression-queue-size", 1..=1, COMPRESSED),
+        CompatOption::no_effect("compression-threads", 1..=1, COMPRESSED),
+        CompatOption::no_effect("compression-threads-priority", 1..=1, COMPRESSED),
+        CompatOption::refused(
             "storage-config-file",
             1..=1,
             "there are no storage plugins; use --compression and --flush-interval",
         ),
-        Other::refused("static-topics-path", 1..=1, "types come from the publishers; name the topics with --topics"),
+        CompatOption::refused(
+            "static-topics-path",
+            1..=1,
+            "types come from the publishers; name the topics with --topics",
+        ),
     ];
 }
 
@@ -160,32 +171,32 @@ impl Options {
     }
 
     /// Converts the command line to the recorder's options. Prints a warning for each option that has no effect.
-    pub fn wanted(&self, domain: usize, matches: &clap::ArgMatches) -> Result<RecordOptions, Problem> {
-        self.others.answer()?;
+    pub fn resolve(&self, domain: usize, matches: &clap::ArgMatches) -> Result<RecordOptions, Problem> {
+        self.ros2_options.check()?;
         if self.log_level == Some(LogLevel::Debug) {
             no_effect("--log-level debug", "the recorder has no debug messages");
         }
         let black_box = self.black_box.options();
         let selection = self.choice.selection(black_box.is_some(), matches)?;
-        let usual = RecordOptions::new(domain, self.folder(black_box.is_some()), selection);
-        let usual_interval = if black_box.is_some() { black_box::FLUSH_INTERVAL } else { usual.flush_interval };
+        let defaults = RecordOptions::new(domain, self.folder(black_box.is_some()), selection);
+        let default_interval = if black_box.is_some() { black_box::FLUSH_INTERVAL } else { defaults.flush_interval };
         if self.buffer.is_some() && self.lock_step {
             no_effect("--buffer", "with --lock-step, publishers keep all messages of a step");
         }
         // A recorder that a program controls offers no services by default, so it cannot take calls meant for the
         // user's recorder.
-        let usual_services = if black_box.is_some() { black_box::NODE_NAME } else { "rosbag2_recorder" };
-        let usual_node = if black_box.is_some() { black_box::NODE_NAME } else { &usual.node_name };
-        let services = self.node_name.clone().or_else(|| (!self.commands).then(|| usual_services.into()));
-        let node_name = self.node_name.clone().unwrap_or_else(|| usual_node.into());
+        let default_services = if black_box.is_some() { black_box::NODE_NAME } else { "rosbag2_recorder" };
+        let default_node = if black_box.is_some() { black_box::NODE_NAME } else { &defaults.node_name };
+        let services = self.node_name.clone().or_else(|| (!self.commands).then(|| default_services.into()));
+        let node_name = self.node_name.clone().unwrap_or_else(|| default_node.into());
         Ok(RecordOptions {
             compression: self.storage.compression()?,
             max_size: self.max_size.filter(|size| *size > 0),
             max_duration: self.max_duration.filter(|time| !time.is_zero()),
             max_files: self.max_bag_files.filter(|count| *count > 0),
-            flush_interval: self.flush_interval.unwrap_or(usual_interval),
+            flush_interval: self.flush_interval.unwrap_or(default_interval),
             min_free: self.min_free,
-            buffer: self.buffer.unwrap_or(usual.buffer),
+            buffer: self.buffer.unwrap_or(defaults.buffer),
             paused: self.start_paused,
             snapshots: self.snapshots()?,
             black_box,
@@ -198,7 +209,7 @@ impl Options {
             custom_data: self.custom_data(),
             node_name,
             services,
-            ..usual.with_active_topics(&self.active)?
+            ..defaults.with_active_topics(&self.active)?
         })
     }
 
@@ -235,7 +246,7 @@ impl Options {
             return Ok(self.snapshot.map(|span| Snapshots { span, bytes: self.snapshot_size }));
         }
         let span = self.max_cache_duration.filter(|time| !time.is_zero());
-        match (self.max_cache_size.unwrap_or(CACHE), span) {
+        match (self.max_cache_size.unwrap_or(DEFAULT_CACHE_BYTES), span) {
             (0, None) => {
                 let why = "a snapshot needs a bound; give a size, or --max-cache-duration";
                 Err(Problem::Unsupported { option: "--max-cache-size 0".into(), why })
@@ -257,6 +268,6 @@ mod tests {
         let matches = shoal.get_matches_from(["shoal", "record", "--black-box=5"]);
         let of_record = matches.subcommand_matches("record").expect("the subcommand");
         let options = Options::from_arg_matches(of_record).expect("valid options");
-        assert!(options.wanted(0, &matches).is_ok_and(|wanted| wanted.flush_interval.as_millis() <= 50));
+        assert!(options.resolve(0, &matches).is_ok_and(|wanted| wanted.flush_interval.as_millis() <= 50));
     }
 }

@@ -6,7 +6,7 @@ use signal_hook::consts::{SIGURG, SIGUSR1, SIGUSR2};
 use signal_hook::iterator::Signals;
 
 /// Starts a thread that turns signals into requests to the recorder.
-pub fn obey(control: Control) -> std::io::Result<()> {
+pub fn forward_signals(control: Control) -> std::io::Result<()> {
     let mut signals = Signals::new(ending_signals().into_iter().chain([SIGURG, SIGUSR1, SIGUSR2]))?;
     std::thread::Builder::new().name("signals".into()).spawn(move || {
         for signal in signals.forever() {

@@ -13,7 +13,7 @@ use std::collections::HashMap;
 use std::time::{Duration, Instant};
 
 /// The first interval is at most this long, so that the table appears soon.
-const FIRST: Duration = Duration::from_millis(300);
+const FIRST_INTERVAL: Duration = Duration::from_millis(300);
 
 pub fn run(place: &place::Options, mut view: View, interval: Duration) -> Result<(), Problem> {
     // Measure before the screen is opened, so that an immediate error is printed in the normal way.
@@ -23,7 +23,7 @@ pub fn run(place: &place::Options, mut view: View, interval: Duration) -> Result
     let (mut memory, mut growing) = (MemoryHistory::default(), HashMap::new());
     loop {
         let measured = Instant::now();
-        let pause = if matches!(reading, Reading::First) { interval.min(FIRST) } else { interval };
+        let pause = if matches!(reading, Reading::First) { interval.min(FIRST_INTERVAL) } else { interval };
         if let Reading::Traffic(traffic) = &reading {
             growing = memory.add(measured, traffic);
         }

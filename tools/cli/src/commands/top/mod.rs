@@ -27,7 +27,7 @@ use crate::format::plain_json;
 use crate::place;
 use crate::problem::Problem;
 use crate::seconds;
-use crate::waiting::Wanted;
+use crate::waiting::Awaited;
 use meter::{Meter, Reading};
 use serde_json::{json, Value};
 use shoal_bags::full_topic;
@@ -75,26 +75,26 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
         ..View::default()
     };
     if options.json {
-        place.warn_of_nodes_apart()?;
+        place.warn_of_isolated_nodes()?;
         return stream(place, options);
     }
     let is_terminal = std::io::stdout().is_terminal();
-    if is_terminal && !options.once && screen::is_able() {
+    if is_terminal && !options.once && screen::can_move_cursor() {
         return live::run(place, view, options.interval);
     }
     let mut meter = Meter::new(place)?;
     let page = loop {
         match meter.measure()? {
             Reading::Traffic(traffic) => {
-                place.warn_of_nodes_apart()?;
+                place.warn_of_isolated_nodes()?;
                 if !view.filter.is_empty() && !has_name_with(&traffic, &view.filter) {
-                    let wanted = Wanted::Names(Subject::Any, vec![full_topic(&view.filter)]);
-                    wanted.explain(&place.place()?, place.domain());
+                    let awaited = Awaited::Names(Subject::Any, vec![full_topic(&view.filter)]);
+                    awaited.explain(&place.place()?, place.domain());
                 }
                 break page::printout(&traffic, &view, crate::format::width());
             }
             Reading::NoDomain(sentences) => break page::nobody(&sentences, crate::format::width()),
-            Reading::First => meter.monitor.watch(options.interval),
+            Reading::First => meter.monitor.poll_for(options.interval),
         }
     };
     let mut out = std::io::stdout().lock();
@@ -125,7 +125,7 @@ fn stream(place: &place::Options, options: &Options) -> Result<(), Problem> {
                 return Ok(());
             }
         }
-        meter.monitor.watch(options.interval);
+        meter.monitor.poll_for(options.interval);
     }
 }
 

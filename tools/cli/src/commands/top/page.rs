@@ -6,7 +6,7 @@ use super::rows::{rows, Rows};
 use super::view::{Table, View};
 use crate::diagnosis::observe::SimTime;
 use crate::diagnosis::traffic::{bridges, Traffic};
-use crate::diagnosis::usual::is_usual;
+use crate::diagnosis::usual::is_builtin;
 use crate::format::{bytes, count, fit, folded, rate, width_of};
 use std::collections::HashMap;
 
@@ -19,7 +19,7 @@ pub fn nobody(sentences: &[String], width: usize) -> Vec<Line> {
 pub fn printout(traffic: &Traffic, view: &View, width: usize) -> Vec<Line> {
     let nobody_grows = HashMap::new();
     let mut lines = summary(traffic, width);
-    lines.extend(troubles(traffic, &nobody_grows, width, usize::MAX));
+    lines.extend(problems(traffic, &nobody_grows, width, usize::MAX));
     let Rows { heading, lines: rows, hidden } = rows(traffic, view, &nobody_grows, width);
     lines.extend(hidden_columns(&hidden, width));
     lines.push(Line::new("", Tone::Plain));
@@ -36,15 +36,15 @@ pub fn screen(
     (width, height): (usize, usize),
 ) -> Vec<Line> {
     let mut lines = summary(traffic, width);
-    lines.extend(troubles(traffic, growing, width, height / 4));
+    lines.extend(problems(traffic, growing, width, height / 4));
     let Rows { heading, lines: rows, hidden } = rows(traffic, view, growing, width);
     lines.extend(hidden_columns(&hidden, width));
     lines.push(Line::new("", Tone::Plain));
     lines.push(Line::new(heading, Tone::Heading));
     let room = height.saturating_sub(lines.len() + 1);
-    view.above = view.above.min(rows.len().saturating_sub(room));
+    view.scroll = view.scroll.min(rows.len().saturating_sub(room));
     let hidden = rows.len().saturating_sub(room);
-    lines.extend(rows.into_iter().skip(view.above).take(room).map(|(text, tone)| Line::new(text, tone)));
+    lines.extend(rows.into_iter().skip(view.scroll).take(room).map(|(text, tone)| Line::new(text, tone)));
     lines.truncate(height.saturating_sub(1));
     lines.resize(height.saturating_sub(1), Line::new("", Tone::Plain));
     lines.push(keys(view, hidden, width));
@@ -62,7 +62,7 @@ fn summary(traffic: &Traffic, width: usize) -> Vec<Line> {
         "domain {}: {}, {}, {} messages/s, {} of shared memory",
         traffic.domain,
         count(traffic.nodes, "node"),
-        count(traffic.topics.iter().filter(|topic| !is_usual(&topic.name)).count(), "topic"),
+        count(traffic.topics.iter().filter(|topic| !is_builtin(&topic.name)).count(), "topic"),
         rate(messages),
         bytes(traffic.memory)
     );
@@ -85,8 +85,8 @@ fn sim_time(time: SimTime) -> String {
     format!("simulated time {:.1} s{speed}", time.now as f64 / 1e9)
 }
 
-/// The lines above the table: at most `most` findings, drops of bridges, and warnings of growing memory.
-fn troubles(traffic: &Traffic, growing: &HashMap<u64, Growth>, width: usize, most: usize) -> Vec<Line> {
+/// The lines above the table: at most `max_lines` findings, drops of bridges, and warnings of growing memory.
+fn problems(traffic: &Traffic, growing: &HashMap<u64, Growth>, width: usize, max_lines: usize) -> Vec<Line> {
     let longest = (width / 2).max(10);
     let slow = traffic.findings.iter().map(|finding| (finding.summary().to_owned(), Tone::Bad));
     let grows = traffic.contexts.iter().filter_map(|process| {
@@ -98,7 +98,7 @@ fn troubles(traffic: &Traffic, growing: &HashMap<u64, Growth>, width: usize, mos
     let drops = traffic.bridges.iter().flat_map(bridges::drops).map(|text| (text, Tone::Watch));
     let all: Vec<(String, Tone)> = slow.chain(drops).chain(grows).collect();
     // If not all entries fit, the last line counts the entries that are left out.
-    let shown = if all.len() <= most { all.len() } else { most.saturating_sub(1) };
+    let shown = if all.len() <= max_lines { all.len() } else { max_lines.saturating_sub(1) };
     let more = all.len() - shown;
     let mut lines: Vec<Line> = Vec::new();
     for (text, tone) in all.into_iter().take(shown) {

@@ -5,7 +5,7 @@ use super::memory::Growth;
 use super::view::{Sort, Table, View};
 use crate::diagnosis::timing::Durations;
 use crate::diagnosis::traffic::{ContextTraffic, TopicTraffic, Traffic};
-use crate::diagnosis::usual::is_usual;
+use crate::diagnosis::usual::is_builtin;
 use crate::format::Side::{Left, Right};
 use crate::format::{bytes, fit, latency, natural_order, number, rate};
 use std::collections::HashMap;
@@ -71,8 +71,8 @@ fn topics(traffic: &Traffic, view: &View, width: usize) -> (crate::format::Table
             topic.senders.iter().filter_map(|sender| sender.jitter).max().map(latency).unwrap_or_default(),
         ];
         table.row(row);
-        let has_trouble = topic.troubles().next().is_some();
-        tones.push(if has_trouble {
+        let has_problem = topic.problems().next().is_some();
+        tones.push(if has_problem {
             Tone::Bad
         } else if topic.per_second() > 0.0 {
             Tone::Plain
@@ -105,7 +105,7 @@ fn is_shown(topic: &TopicTraffic, is_service: bool, view: &View) -> bool {
     let nodes =
         topic.senders.iter().map(|sender| &sender.node).chain(topic.receivers.iter().map(|reader| &reader.node));
     let names = std::iter::once(&topic.name).chain(nodes);
-    (view.all || !(is_quiet && (is_service || is_usual(&topic.name)))) && view.wants(names.map(String::as_str))
+    (view.all || !(is_quiet && (is_service || is_builtin(&topic.name)))) && view.wants(names.map(String::as_str))
 }
 
 /// The name of the node if there is only one, or else the number of nodes. The namespace of the topic is left out of
@@ -125,8 +125,8 @@ fn who<'a>(topic: &str, nodes: impl Iterator<Item = &'a String>, longest: usize)
 
 fn readers(topic: &TopicTraffic, longest: usize) -> String {
     let who = |longest| who(&topic.name, topic.receivers.iter().map(|reader| &reader.node), longest);
-    let Some(keyword) = topic.troubles().next().map(|finding| finding.cause.label()) else { return who(longest) };
-    match (topic.troubles().filter(|finding| finding.cause.label() == keyword).count(), topic.receivers.len()) {
+    let Some(keyword) = topic.problems().next().map(|finding| finding.cause.label()) else { return who(longest) };
+    match (topic.problems().filter(|finding| finding.cause.label() == keyword).count(), topic.receivers.len()) {
         (1, 1) => format!("{}, {keyword}", who(longest.saturating_sub(6).max(8))),
         (count, _) => format!("{}, {count} {keyword}", who(longest)),
     }
@@ -141,7 +141,7 @@ struct NodeActivity {
     /// The mean age at the take, for the subscription whose messages are oldest.
     age: Option<u64>,
     callbacks: Vec<Durations>,
-    has_trouble: bool,
+    has_problem: bool,
 }
 
 fn nodes(traffic: &Traffic, view: &View, growing: &HashMap<u64, Growth>) -> (crate::format::Table, Vec<Tone>) {
@@ -200,7 +200,7 @@ fn nodes(traffic: &Traffic, view: &View, growing: &HashMap<u64, Growth>) -> (cra
             load.map(|load| bounded(format!("{}%", number(load.unattributed)), load.is_exact)).unwrap_or_default(),
         ];
         table.row(row);
-        tones.push(if node.is_some_and(|node| node.has_trouble) {
+        tones.push(if node.is_some_and(|node| node.has_problem) {
             Tone::Bad
         } else if growth.is_some() {
             Tone::Watch
@@ -226,7 +226,7 @@ fn activity(traffic: &Traffic) -> HashMap<(u64, String), NodeActivity> {
             node.misses += reader.missed_per_second;
             node.age = node.age.max(reader.age);
             node.callbacks.extend(reader.callback.filter(|_| reader.sent_per_second > 0.0));
-            node.has_trouble |= reader.trouble.is_some();
+            node.has_problem |= reader.problem.is_some();
         }
     }
     nodes

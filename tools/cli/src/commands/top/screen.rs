@@ -18,7 +18,7 @@ use std::os::fd::AsFd;
 use std::time::Instant;
 
 /// Whether the terminal can move its cursor.
-pub fn is_able() -> bool {
+pub fn can_move_cursor() -> bool {
     std::env::var_os("TERM").is_some_and(|name| !name.is_empty() && name != "dumb")
 }
 
@@ -40,10 +40,10 @@ impl Screen {
         // screen.
         let print = std::panic::take_hook();
         std::panic::set_hook(Box::new(move |info| {
-            give_back();
+            restore();
             print(info);
         }));
-        take()?;
+        take_over()?;
         Ok(Screen)
     }
 
@@ -88,25 +88,25 @@ impl Screen {
 
     /// Restores the terminal and stops the process, as Ctrl-Z does. Takes the terminal over again after `fg`.
     pub fn suspend(&self) -> Result<()> {
-        give_back();
+        restore();
         raise(Signal::SIGTSTP)?;
-        take()
+        take_over()
     }
 }
 
 impl Drop for Screen {
     fn drop(&mut self) {
-        give_back();
+        restore();
     }
 }
 
-fn take() -> Result<()> {
+fn take_over() -> Result<()> {
     enable_raw_mode()?;
     execute!(stdout(), EnterAlternateScreen, Hide, DisableLineWrap)
 }
 
 /// Restores the terminal. Errors are ignored, because the terminal may be closed already.
-fn give_back() {
+fn restore() {
     // Write without the lock of the standard output: the thread that holds it may be waiting for the terminal.
     if let Ok(out) = stdout().as_fd().try_clone_to_owned() {
         let mut out = File::from(out);
@@ -121,7 +121,7 @@ fn end_on_signals() -> Result<()> {
     let mut signals = Signals::new([SIGHUP, SIGINT, SIGQUIT, SIGTERM])?;
     std::thread::Builder::new().name("signals".into()).spawn(move || {
         for signal in signals.forever() {
-            give_back();
+            restore();
             let _ = signal_hook::low_level::emulate_default_handler(signal);
         }
     })?;

@@ -53,7 +53,7 @@ pub struct View {
     pub is_typing: bool,
     pub all: bool,
     /// How many rows are scrolled out at the top.
-    pub above: usize,
+    pub scroll: usize,
 }
 
 /// What the program does after a key.
@@ -85,18 +85,18 @@ impl View {
             KeyCode::Char('q') => return Next::Quit,
             KeyCode::Tab | KeyCode::Char('n') => {
                 self.table = if self.table == Table::Topics { Table::Nodes } else { Table::Topics };
-                self.above = 0;
+                self.scroll = 0;
             }
             KeyCode::Char('s') => self.sort = self.sort.next(),
             KeyCode::Char('a') => self.all = !self.all,
             KeyCode::Char('/') => self.is_typing = true,
             KeyCode::Esc => self.filter.clear(),
-            KeyCode::Down | KeyCode::Char('j') => self.above += 1,
-            KeyCode::Up | KeyCode::Char('k') => self.above = self.above.saturating_sub(1),
-            KeyCode::PageDown | KeyCode::Char(' ') => self.above += PAGE,
-            KeyCode::PageUp => self.above = self.above.saturating_sub(PAGE),
-            KeyCode::Home => self.above = 0,
-            KeyCode::End => self.above = usize::MAX / 2,
+            KeyCode::Down | KeyCode::Char('j') => self.scroll += 1,
+            KeyCode::Up | KeyCode::Char('k') => self.scroll = self.scroll.saturating_sub(1),
+            KeyCode::PageDown | KeyCode::Char(' ') => self.scroll += PAGE,
+            KeyCode::PageUp => self.scroll = self.scroll.saturating_sub(PAGE),
+            KeyCode::Home => self.scroll = 0,
+            KeyCode::End => self.scroll = usize::MAX / 2,
             _ => {}
         }
         Next::Draw
@@ -115,7 +115,7 @@ impl View {
             }
             _ => return,
         }
-        self.above = 0;
+        self.scroll = 0;
     }
 
     /// Whether a row with these names is shown.

@@ -34,9 +34,9 @@ impl Copying {
         match end.detail.kind {
             Kind::Publisher if end.sent().total > 0 => Some(Copying::of_publisher(used, is_short(end))),
             Kind::Subscription if end.received().since_start.taken > 0 => {
-                let heard = || topic.senders.iter().copied().filter(|sender| obstacle(*sender, end).is_none());
-                let all_short = heard().next().is_some() && heard().all(is_short);
-                let lacks_memory = heard().filter_map(flags).any(HotQos::asks_for_copies);
+                let matched = || topic.senders.iter().copied().filter(|sender| obstacle(*sender, end).is_none());
+                let all_short = matched().next().is_some() && matched().all(is_short);
+                let lacks_memory = matched().filter_map(flags).any(HotQos::asks_for_copies);
                 Some(Copying::of_subscription(used, all_short, lacks_memory))
             }
             _ => None,

@@ -51,11 +51,11 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
         None => Answer::to(&question, &found),
     };
     let answer = answer.with_removed(removed::of_domain(&found, &host, place.domain()));
-    let answer = answer.with_notes(question.home.map(replay::notes).unwrap_or_default());
-    let answer = answer.with_notes(question.home.and_then(|home| replay::missing_clock(home, |_| true)));
-    let answer = answer.with_notes(question.home.and_then(replay::stopped_clock));
+    let answer = answer.with_notes(question.domain.map(replay::notes).unwrap_or_default());
+    let answer = answer.with_notes(question.domain.and_then(|domain| replay::missing_clock(domain, |_| true)));
+    let answer = answer.with_notes(question.domain.and_then(replay::stopped_clock));
     let topic = question.topic().filter(|_| node.is_none());
-    let tree = topic.as_ref().and_then(|topic| Tree::of(topic.home, topic.name));
+    let tree = topic.as_ref().and_then(|topic| Tree::of(topic.domain, topic.name));
     let paths = topic.as_ref().filter(|_| tree.is_none()).map(|topic| paths(&host, &topic.senders)).unwrap_or_default();
     let mut out = std::io::stdout().lock();
     if options.json {
@@ -74,11 +74,11 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
         let concerned = answer.first().map_or(&[][..], |first| &first.nodes);
         let mut readers = topic.iter().flat_map(|topic| stages::blocks(topic, concerned, width));
         let mut ways = paths.iter().map(|hops| path::lines(hops, width));
-        let mut page = Page { answer: &answer, width, proof: Vec::new(), details: Vec::new() };
-        page.proof.extend(tree.as_ref().map(|tree| tree::lines(tree, width)));
-        page.proof.extend(node.as_ref().map(|node| paragraph(&node.paragraph(), width)));
-        page.proof.extend(readers.next());
-        page.proof.extend(ways.next());
+        let mut page = Page { answer: &answer, width, evidence: Vec::new(), details: Vec::new() };
+        page.evidence.extend(tree.as_ref().map(|tree| tree::lines(tree, width)));
+        page.evidence.extend(node.as_ref().map(|node| paragraph(&node.paragraph(), width)));
+        page.evidence.extend(readers.next());
+        page.evidence.extend(ways.next());
         page.details.extend(readers.chain(ways));
         if node.is_none() {
             page.details.extend(sides::paragraphs(&question).iter().map(|sentences| paragraph(sentences, width)));

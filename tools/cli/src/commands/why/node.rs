@@ -6,7 +6,7 @@ use crate::diagnosis::answer::Question;
 use crate::diagnosis::cause::pair::is_match;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::observe::{full_name, Endpoint};
-use crate::diagnosis::usual::is_usual;
+use crate::diagnosis::usual::is_builtin;
 use crate::format::{distinct, latency, list, rate};
 use shoal_registry::Kind;
 use shoal_rmw::action_names::{self, SEND_GOAL};
@@ -21,11 +21,11 @@ pub struct NodeReport<'a> {
 impl<'a> NodeReport<'a> {
     /// `None` unless the question names a running node, and no topic or service has the same name.
     pub fn of(question: &Question<'a>) -> Option<NodeReport<'a>> {
-        let (home, name) = (question.home?, question.named_node()?);
-        let node = home.all(Kind::Node).find(|node| full_name(node.detail) == name)?;
+        let (domain, name) = (question.domain?, question.named_node()?);
+        let node = domain.all(Kind::Node).find(|node| full_name(node.detail) == name)?;
         let all =
-            [TopicKind::Topic, TopicKind::Service].into_iter().flat_map(|kind| Topic::all(question.host, home, kind));
-        let topics = all.filter(|topic| !is_usual(topic.name)).filter_map(|topic| topic.narrowed_to(&name)).collect();
+            [TopicKind::Topic, TopicKind::Service].into_iter().flat_map(|kind| Topic::all(question.host, domain, kind));
+        let topics = all.filter(|topic| !is_builtin(topic.name)).filter_map(|topic| topic.narrowed_to(&name)).collect();
         Some(NodeReport { name, node, topics })
     }
 
@@ -49,7 +49,7 @@ impl<'a> NodeReport<'a> {
 
 fn sentence<'a>(topic: &Topic<'a>, end: Endpoint<'a>) -> Option<String> {
     let nodes = |ends: &[Endpoint<'_>]| list(&distinct(ends.iter().map(|end| end.node())));
-    let mut whole = Topic::new(topic.host, topic.home, topic.name, topic.kind);
+    let mut whole = Topic::new(topic.host, topic.domain, topic.name, topic.kind);
     whole.senders.retain(|sender| is_match(sender.detail, end.detail));
     whole.readers.retain(|reader| is_match(end.detail, reader.detail));
     // The service that takes the goals represents its action.

@@ -18,7 +18,7 @@ pub struct Page<'a> {
     pub answer: &'a Answer,
     pub width: usize,
     /// The blocks that show how the verdict came about, the most important first.
-    pub proof: Vec<Lines>,
+    pub evidence: Vec<Lines>,
     /// The blocks that only the whole answer has.
     pub details: Vec<Lines>,
 }
@@ -30,7 +30,7 @@ impl Page<'_> {
             lines.extend(wrapped(&finding.what, "Also: ", self.width));
             lines.extend(fix(finding, self.width));
         }
-        for block in self.proof.iter().chain(&self.details) {
+        for block in self.evidence.iter().chain(&self.details) {
             lines.push(String::new());
             lines.extend_from_slice(block);
         }
@@ -54,7 +54,7 @@ impl Page<'_> {
             }
             lines.extend(also);
         }
-        for (index, block) in self.proof.iter().enumerate() {
+        for (index, block) in self.evidence.iter().enumerate() {
             let room = (MAX_LINES - 2).saturating_sub(lines.len());
             if block.len() <= room || index == 0 && room > 0 {
                 lines.push(String::new());

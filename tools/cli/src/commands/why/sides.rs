@@ -2,13 +2,13 @@
 
 use super::copying::Copying;
 use super::devices::DeviceBuffers;
-use super::stages::{self, SHOWN};
+use super::stages::{self, MAX_ENDPOINTS};
 use crate::diagnosis::answer::Question;
 use crate::diagnosis::cause::pair::obstacle;
 use crate::diagnosis::cause::process::described;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::observe::Endpoint;
-use crate::format::{bytes, count, distinct, history, latency, list, number, rate, span, whose};
+use crate::format::{bytes, count, distinct, history, latency, list, number, owner_name, rate, span};
 use crate::json;
 use serde_json::{json, Value};
 use shoal_registry::{Durability, Kind, LossCause, Qos, Reliability};
@@ -16,10 +16,11 @@ use shoal_registry::{Durability, Kind, LossCause, Qos, Reliability};
 /// A paragraph for each endpoint, and one about the domain. All sentences but the first of a paragraph are indented.
 pub fn paragraphs(question: &Question<'_>) -> Vec<Vec<String>> {
     let Some(topic) = question.topic() else { return Vec::new() };
-    let senders = topic.senders.iter().take(SHOWN).map(|end| sender(&topic, *end));
-    let readers = topic.readers.iter().take(SHOWN).map(|end| reader(&topic, *end));
+    let senders = topic.senders.iter().take(MAX_ENDPOINTS).map(|end| sender(&topic, *end));
+    let readers = topic.readers.iter().take(MAX_ENDPOINTS).map(|end| reader(&topic, *end));
     let mut all: Vec<Vec<String>> = senders.chain(readers).collect();
-    let more = [&topic.senders, &topic.readers].map(|ends| ends.len().saturating_sub(SHOWN)).iter().sum::<usize>();
+    let more =
+        [&topic.senders, &topic.readers].map(|ends| ends.len().saturating_sub(MAX_ENDPOINTS)).iter().sum::<usize>();
     if more > 0 {
         all.push(vec![format!("{more} more endpoints: shoal why {} NODE", question.name)]);
     }
@@ -30,8 +31,8 @@ pub fn paragraphs(question: &Question<'_>) -> Vec<Vec<String>> {
 fn sender(topic: &Topic<'_>, end: Endpoint<'_>) -> Vec<String> {
     let (node, sent, ty) = (end.node(), end.sent(), &end.detail.type_name);
     let newest = end.newest().map(|newest| {
-        let how_often = match end.rhythm().filter(|_| end.is_irregular()) {
-            Some(rhythm) => format!("{} Hz on average", rate(rhythm.mean_rate())),
+        let how_often = match end.send_pattern().filter(|_| end.is_irregular()) {
+            Some(pattern) => format!("{} Hz on average", rate(pattern.mean_rate())),
             None => format!("{} Hz now", rate(sent.per_second)),
         };
         format!(
@@ -69,17 +70,17 @@ fn reader<'a>(topic: &Topic<'a>, end: Endpoint<'a>) -> Vec<String> {
         TopicKind::Topic => format!("{node} subscribes to {} ({ty}).", topic.name),
     };
     let mut sentences = vec![first, qos_sentence("It asks for", end), process_sentence(end)];
-    let (unheard, heard): (Vec<Endpoint<'_>>, Vec<Endpoint<'_>>) =
+    let (unmatched, matched): (Vec<Endpoint<'_>>, Vec<Endpoint<'_>>) =
         topic.senders_for(end).partition(|sender| obstacle(*sender, end).is_some());
-    if !heard.is_empty() {
-        sentences.push(format!("It hears {}.", list(&distinct(heard.iter().map(|sender| sender.node())))));
+    if !matched.is_empty() {
+        sentences.push(format!("It hears {}.", list(&distinct(matched.iter().map(|sender| sender.node())))));
     }
     if end.detail.kind == Kind::Service && received.stats.dropped > 0 {
         let dropped = received.stats.dropped;
         sentences.push(format!("It dropped {dropped} of its responses unread, because shared memory was short."));
     }
-    let reasons = unheard.iter().filter_map(|sender| obstacle(*sender, end));
-    sentences.extend(reasons.take(SHOWN).map(|finding| format!("{}.", finding.what)));
+    let reasons = unmatched.iter().filter_map(|sender| obstacle(*sender, end));
+    sentences.extend(reasons.take(MAX_ENDPOINTS).map(|finding| format!("{}.", finding.what)));
     sentences.extend(copying(topic, end));
     sentences
 }
@@ -129,13 +130,13 @@ pub fn process_sentence(end: Endpoint<'_>) -> String {
 
 /// A sentence that names the domain, other domains with nodes, and users whose nodes are not visible.
 fn surroundings(question: &Question<'_>, topic: &Topic<'_>) -> String {
-    let home = topic.home;
-    let mut text = format!("All of this is in domain {} of {}", home.name, whose(home.owner));
-    let others = distinct(question.host.domains.iter().filter(|d| !std::ptr::eq(*d, home)).map(|d| d.name.clone()));
+    let domain = topic.domain;
+    let mut text = format!("All of this is in domain {} of {}", domain.name, owner_name(domain.owner));
+    let others = distinct(question.host.domains.iter().filter(|d| !std::ptr::eq(*d, domain)).map(|d| d.name.clone()));
     if !others.is_empty() {
         text += &format!("; there are also nodes in domain {}", list(&others));
     }
-    let hidden = distinct(question.host.hidden.iter().map(|neighbour| whose(neighbour.whose)));
+    let hidden = distinct(question.host.hidden.iter().map(|neighbour| owner_name(neighbour.whose)));
     if !hidden.is_empty() {
         text += &format!("; the nodes of {} cannot be seen from here", list(&hidden));
     }
@@ -146,8 +147,8 @@ fn surroundings(question: &Question<'_>, topic: &Topic<'_>) -> String {
 pub fn json<'a>(endpoints: impl Iterator<Item = (&'a Topic<'a>, Endpoint<'a>)>) -> Value {
     let mut names = None;
     let ends = endpoints.map(|(topic, end)| {
-        let names = names.get_or_insert_with(|| topic.home.snapshot.node_names());
-        let mut object = json::endpoint(end.detail, &topic.home.snapshot, names);
+        let names = names.get_or_insert_with(|| topic.domain.snapshot.node_names());
+        let mut object = json::endpoint(end.detail, &topic.domain.snapshot, names);
         object["pid"] = json!(end.pid());
         let process = end.process();
         object["stopped"] = json!(process.map(|process| process.is_stopped));
@@ -180,8 +181,8 @@ fn add_sent(object: &mut Value, end: Endpoint<'_>) {
 
 fn add_received<'a>(object: &mut Value, topic: &Topic<'a>, end: Endpoint<'a>) {
     let received = end.received();
-    let heard = topic.senders.iter().filter(|sender| obstacle(**sender, end).is_none());
-    object["hears"] = json!(distinct(heard.map(|sender| sender.node())));
+    let matched = topic.senders.iter().filter(|sender| obstacle(**sender, end).is_none());
+    object["hears"] = json!(distinct(matched.map(|sender| sender.node())));
     object["age_ns"] = json!(received.age);
     if end.detail.kind == Kind::Service {
         object["dropped"] = json!(received.stats.dropped);

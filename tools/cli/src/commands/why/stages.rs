@@ -11,7 +11,7 @@ use serde_json::{json, Value};
 use shoal_registry::Kind;
 
 /// How many endpoints of each side are described.
-pub const SHOWN: usize = 8;
+pub const MAX_ENDPOINTS: usize = 8;
 
 /// A block of lines for each reader of a topic, or for each client of a service. The `concerned` nodes come first, and
 /// then the other nodes of the robot. A client that has called comes before an idle one.
@@ -19,7 +19,7 @@ pub fn blocks<'a>(topic: &Topic<'a>, concerned: &[String], width: usize) -> Vec<
     let mut ends = if topic.kind == TopicKind::Service { topic.senders.clone() } else { topic.readers.clone() };
     ends.retain(|end| topic.kind == TopicKind::Service || topic.senders_for(*end).next().is_some());
     ends.sort_by_key(|end| (!concerned.contains(&end.node()), Role::of(*end), end.sent().total == 0));
-    ends.truncate(if topic.senders.is_empty() { 0 } else { SHOWN });
+    ends.truncate(if topic.senders.is_empty() { 0 } else { MAX_ENDPOINTS });
     let nodes = |ends: &[Endpoint<'_>]| list(&distinct(ends.iter().map(|end| end.started_node())));
     let block = |heading: String, rows: Vec<(&str, String)>| {
         let rows = rows.into_iter().flat_map(|(stage, text)| wrapped(&text, &format!("    {stage:<11}"), width));

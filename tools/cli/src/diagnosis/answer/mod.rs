@@ -10,8 +10,8 @@ pub use question::{Question, Subject};
 
 use super::cause::absent::other_shm;
 use super::cause::bridge::{obstacles, quotas};
-use super::cause::bridge_report::bridge_troubles;
-use super::cause::survey::{domain_findings, has_evidence, troubles};
+use super::cause::bridge_report::reported_problems;
+use super::cause::survey::{domain_findings, has_evidence, topic_findings};
 use super::cause::topic::{Topic, TopicKind};
 use super::cause::{action, apart, ended, lifecycle, network, process, rivals, upstream};
 use super::finding::{joined, remark, sort_by_verdict, Finding, Level, Verdict};
@@ -21,7 +21,7 @@ use super::observe::{Endpoint, Host};
 use super::role::Role;
 use super::space::full;
 use super::stages::LATE;
-use crate::format::{count, distinct, latency, list, rate, span, things};
+use crate::format::{count, distinct, latency, list, plural_noun, rate, span};
 use nothing::nothing;
 use serde_json::{json, Value};
 use shoal_rmw::tools::Place;
@@ -44,10 +44,10 @@ impl Answer {
         let other_parts = action::findings(&topic, question.node.as_deref());
         let is_broken = !findings.is_empty() || other_parts.iter().any(|part| action::breaks(&topic, part));
         let has_evidence = has_evidence(&topic) && !is_broken;
-        findings.extend(quotas(topic.home, topic.name));
-        findings.extend(troubles(&topic, true));
+        findings.extend(quotas(topic.domain, topic.name));
+        findings.extend(topic_findings(&topic, true));
         findings.extend(other_parts);
-        findings.extend(bridge_troubles(&topic));
+        findings.extend(reported_problems(&topic));
         if !has_evidence && findings.iter().all(|finding| finding.verdict < Verdict::CannotTell) {
             findings.push(unused(&topic));
         }
@@ -69,23 +69,23 @@ impl Answer {
 
     /// The answer for a node: whether something is wrong on one of `topics`, which are narrowed to that node.
     pub fn about(node: Endpoint<'_>, name: &str, topics: &[Topic<'_>], host: &Host, place: &Place) -> Answer {
-        let home = node.domain;
+        let domain = node.domain;
         let is_it = |other: &str| other == name;
         let mut findings: Vec<Finding> = full(&place.root, host).into_iter().collect();
         findings.extend(process::halted_node(node, name));
         let is_working = findings.is_empty() && topics.iter().any(has_evidence);
-        let mut own = joined(topics.iter().flat_map(|topic| troubles(topic, false)).collect());
+        let mut own = joined(topics.iter().flat_map(|topic| topic_findings(topic, false)).collect());
         // The node's callbacks may hold up the other nodes of its process.
         let is_neighbours = |topic: &Topic<'_>| {
             topic.readers.iter().any(|end| end.detail.ctx_id == node.detail.ctx_id && end.node() != name)
                 && !topics.iter().any(|own| own.name == topic.name && own.readers.iter().all(|end| is_it(&end.node())))
         };
         let is_blamed = |it: &Finding| matches!(it.cause, Cause::SlowReader | Cause::Late | Cause::Stuck);
-        let of_neighbours = domain_findings(host, home, is_neighbours).into_iter();
+        let of_neighbours = domain_findings(host, domain, is_neighbours).into_iter();
         own.extend(of_neighbours.filter(|finding| is_blamed(finding) && finding.nodes.iter().any(|it| is_it(it))));
-        own.extend(lifecycle::inactive(home, is_it).map(|inactive| inactive.means(Verdict::CannotTell)));
-        own.extend(ended::restarts(home, is_it));
-        own.extend(rivals::namesakes(home, is_it));
+        own.extend(lifecycle::inactive(domain, is_it).map(|inactive| inactive.means(Verdict::CannotTell)));
+        own.extend(ended::restarts(domain, is_it));
+        own.extend(rivals::duplicate_names(domain, is_it));
         let outputs = || {
             topics
                 .iter()
@@ -94,10 +94,10 @@ impl Answer {
         };
         let is_silent =
             outputs().next().is_some() && outputs().all(|topic| topic.senders.iter().all(|end| end.sent().total == 0));
-        let unpublished = outputs().filter(|_| is_silent).flat_map(|topic| troubles(topic, true));
+        let unpublished = outputs().filter(|_| is_silent).flat_map(|topic| topic_findings(topic, true));
         own.extend(joined(unpublished.filter(|finding| finding.cause == Cause::Silent).collect()));
         // A node that works need not use all its inputs.
-        let inputs = upstream::of_inputs(host, home, name).into_iter();
+        let inputs = upstream::of_inputs(host, domain, name).into_iter();
         own.extend(joined(inputs.filter(|it| it.level == Level::Wrong || is_silent || !is_working).collect()));
         own.extend(joined(outputs().filter(|topic| has_evidence(topic)).flat_map(remarks::of).collect()));
         for finding in own {
@@ -145,7 +145,7 @@ impl Answer {
     /// If a node is silent, adds what is wrong with its inputs.
     fn with_upstream(mut self, topic: &Topic<'_>) -> Answer {
         let Some(first) = self.first().filter(|first| first.cause.is_silence()) else { return self };
-        let causes = upstream::causes(topic.host, topic.home, first);
+        let causes = upstream::causes(topic.host, topic.domain, first);
         if let Some(failure) = causes.iter().find(|it| upstream::has_failed(it)) {
             self.text += &format!(". Upstream, {}", failure.what);
             if !failure.advice.is_empty() {
@@ -163,20 +163,20 @@ impl Answer {
     /// first: a bridge blocks the name, or nodes have another `/dev/shm` or are systemd services. Other answers only get
     /// the notes on bridges.
     fn with_possible_reasons(mut self, question: &Question<'_>, place: &Place) -> Answer {
-        let (host, domain) = (question.host, question.domain);
+        let (host, domain_id) = (question.host, question.domain_id);
         if self.findings.first().is_some_and(|finding| matches!(finding.cause, Cause::Ended | Cause::OnlyViewed)) {
             // A node may have been started in a shell without RMW_IMPLEMENTATION.
-            self = self.with_notes(apart::other_middleware(host, domain));
+            self = self.with_notes(apart::other_middleware(host, domain_id));
         }
-        let bridges = question.home.into_iter().flat_map(|home| obstacles(home, &question.name));
+        let bridges = question.domain.into_iter().flat_map(|domain| obstacles(domain, &question.name));
         let Some(at) = self.findings.iter().position(|finding| finding.cause.is_absence()) else {
             self.findings.extend(bridges);
             if self.first().is_some_and(|first| first.cause.may_be_remote()) {
-                self.findings.extend(network::troubles(host, domain));
+                self.findings.extend(network::problems(host, domain_id));
             }
             return self;
         };
-        let number = domain.parse().ok().filter(|number| host.other_shm.contains(number));
+        let number = domain_id.parse().ok().filter(|number| host.other_shm.contains(number));
         let verdict = self.findings[at].verdict;
         let elsewhere = number.map(other_shm).into_iter().chain(apart::services(place));
         let reasons = bridges.chain(elsewhere.map(|reason| reason.on(&question.name)));
@@ -188,16 +188,16 @@ impl Answer {
         // Most users without a bridge have no other computer, so that fact comes last.
         let is_plain = |finding: &Finding| finding.level == Level::Ok && finding.cause == Cause::NoBridge;
         let (no_bridge, network): (Vec<_>, Vec<_>) =
-            network::other_computers(host, domain).into_iter().partition(is_plain);
+            network::other_computers(host, domain_id).into_iter().partition(is_plain);
         self.findings.extend(network);
-        self.findings.extend(apart::hidden_users(host, domain));
-        self.findings.extend(apart::other_middleware(host, domain));
-        self.findings.extend(question.home.and_then(|home| ended::last_death(host, home, &question.name)));
-        match question.home.filter(|home| apart::has_nodes(home)) {
-            Some(home) => self.findings.extend(lifecycle::inactive(home, |_| true)),
+        self.findings.extend(apart::hidden_users(host, domain_id));
+        self.findings.extend(apart::other_middleware(host, domain_id));
+        self.findings.extend(question.domain.and_then(|domain| ended::last_death(host, domain, &question.name)));
+        match question.domain.filter(|domain| apart::has_nodes(domain)) {
+            Some(domain) => self.findings.extend(lifecycle::inactive(domain, |_| true)),
             None => {
-                self.findings.extend(apart::other_domains(host, domain));
-                self.findings.extend(apart::other_directory(place, host, domain));
+                self.findings.extend(apart::other_domains(host, domain_id));
+                self.findings.extend(apart::other_directory(place, host, domain_id));
             }
         }
         self.findings.extend(no_bridge);
@@ -228,7 +228,7 @@ impl Answer {
 
     pub fn json(&self, question: &Question<'_>, endpoints: Value) -> Value {
         json!({
-            "name": question.name, "node": question.node, "domain": question.domain,
+            "name": question.name, "node": question.node, "domain": question.domain_id,
             "verdict": self.verdict.word(),
             "answer": self.text, "advice": self.advice(),
             "findings": self.findings.iter().map(Finding::json).collect::<Vec<_>>(),
@@ -277,8 +277,8 @@ fn all_is_well(topic: &Topic<'_>) -> String {
     }
     // The rate of one second says little about irregular traffic.
     let is_irregular = topic.senders.iter().any(|sender| sender.is_irregular());
-    let rate_of = |sender: &Endpoint<'_>| match sender.rhythm() {
-        Some(rhythm) if sender.is_irregular() => rhythm.mean_rate(),
+    let rate_of = |sender: &Endpoint<'_>| match sender.send_pattern() {
+        Some(pattern) if sender.is_irregular() => pattern.mean_rate(),
         _ => sender.sent().per_second,
     };
     let all: f64 = topic.senders.iter().map(rate_of).sum();
@@ -288,9 +288,9 @@ fn all_is_well(topic: &Topic<'_>) -> String {
     let verb = if readers.len() == 1 { "gets" } else { "get" };
     let total: u64 = topic.senders.iter().map(|sender| sender.sent().total).sum();
     let amount = if is_irregular {
-        format!("{} {} per second on average, at irregular times", rate(all), things(ty))
+        format!("{} {} per second on average, at irregular times", rate(all), plural_noun(ty))
     } else if all > 0.0 {
-        format!("{} {} per second", rate(all), things(ty))
+        format!("{} {} per second", rate(all), plural_noun(ty))
     } else {
         format!("{} so far", count(total as usize, "message"))
     };

@@ -1,8 +1,8 @@
 //! Findings for a name that no endpoint has, or that the given node does not use.
 
 use super::question::{Question, Subject};
-use crate::diagnosis::cause::absent::{MissingPeer, SHARE};
-use crate::diagnosis::cause::alike::{closest, likeness};
+use crate::diagnosis::cause::absent::{MissingPeer, HOW_TO_SHARE_DOMAIN};
+use crate::diagnosis::cause::alike::{closest, similarity};
 use crate::diagnosis::cause::apart::{has_nodes, hidden_users};
 use crate::diagnosis::cause::ended::Ended;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
@@ -10,7 +10,7 @@ use crate::diagnosis::cause::version::unreadable;
 use crate::diagnosis::finding::{wrong, Finding, Verdict};
 use crate::diagnosis::kind::Cause;
 use crate::diagnosis::observe::{full_name, Domain, Endpoint};
-use crate::format::whose;
+use crate::format::owner_name;
 use shoal_registry::{Detail, Kind};
 
 /// Why no endpoint was found, and what the user may have meant.
@@ -28,26 +28,26 @@ pub fn nothing(question: &Question<'_>) -> Finding {
 }
 
 fn unreadable_domain(question: &Question<'_>) -> Option<Finding> {
-    let (name, e) = question.host.unreadable.iter().find(|(name, _)| name == question.domain)?;
+    let (name, e) = question.host.unreadable.iter().find(|(name, _)| name == question.domain_id)?;
     Some(unreadable(name, e, &question.host.processes))
 }
 
 /// A finding if some nodes use the name, but not the node in question.
 fn wrong_node(question: &Question<'_>) -> Option<Finding> {
-    let (home, node) = (question.home?, question.node.as_ref()?);
+    let (domain, node) = (question.domain?, question.node.as_ref()?);
     let (topic, name) = (question.whole_topic()?, &question.name);
     if !question.is_node_there(node) {
         if let Some(finding) = ended_node(question, node).or_else(|| node_elsewhere(question, node)) {
             return Some(finding);
         }
-        let advice = match similar_node(home, node) {
+        let advice = match similar_node(domain, node) {
             Some(other) => format!("do you mean {other}? shoal why {name} {other}"),
             None => "start it; `shoal ls` lists the nodes".to_owned(),
         };
-        return Some(wrong(format!("there is no node {node} in domain {}", home.name), advice).cause(Cause::NoNode));
+        return Some(wrong(format!("there is no node {node} in domain {}", domain.name), advice).cause(Cause::NoNode));
     }
-    let own = home.snapshot.live.iter().filter(|d| topic.kind.kinds().contains(&d.kind));
-    let own = own.filter(|d| Endpoint { domain: home, detail: d }.node() == *node).map(|d| d.name.as_str());
+    let own = domain.snapshot.live.iter().filter(|d| topic.kind.kinds().contains(&d.kind));
+    let own = own.filter(|d| Endpoint { domain, detail: d }.node() == *node).map(|d| d.name.as_str());
     let what = format!("{node} does not use {name}");
     let advice = format!("see what it uses: shoal why {node}");
     Some(match closest(name, own) {
@@ -57,19 +57,19 @@ fn wrong_node(question: &Question<'_>) -> Option<Finding> {
 }
 
 /// A node whose name resembles `node`, with or without its namespace.
-fn similar_node(home: &Domain, node: &str) -> Option<String> {
-    let nodes: Vec<String> = home.snapshot.nodes().map(full_name).collect();
+fn similar_node(domain: &Domain, node: &str) -> Option<String> {
+    let nodes: Vec<String> = domain.snapshot.nodes().map(full_name).collect();
     let last = |name: &str| name.rfind('/').map_or(String::new(), |at| name[at..].to_owned());
-    let is_like = |other: &&String| likeness(node, other).or_else(|| likeness(&last(node), &last(other))).is_some();
+    let is_like = |other: &&String| similarity(node, other).or_else(|| similarity(&last(node), &last(other))).is_some();
     nodes.iter().find(is_like).cloned()
 }
 
 /// A finding if a node that has used the name has ended.
 fn ended(question: &Question<'_>) -> Option<Finding> {
-    let (host, home, name) = (question.host, question.home?, question.name.as_str());
+    let (host, domain, name) = (question.host, question.domain?, question.name.as_str());
     let kinds = [Kind::Publisher, Kind::Service, Kind::Subscription, Kind::Client].into_iter();
     let found = kinds.flat_map(|missing| {
-        let peer = MissingPeer { host, home, name, ends: Vec::new(), missing };
+        let peer = MissingPeer { host, domain, name, ends: Vec::new(), missing };
         [true, false].into_iter().filter_map(move |died| peer.ended(died))
     });
     found.into_iter().next()
@@ -78,15 +78,16 @@ fn ended(question: &Question<'_>) -> Option<Finding> {
 /// A finding if a node with this name has ended. The namespace may be left out.
 fn ended_node(question: &Question<'_>, name: &str) -> Option<Finding> {
     let is_it = |detail: &Detail| detail.kind == Kind::Node && full_name(detail).ends_with(name);
-    Some(Ended::all(question.host, question.home?, is_it).first()?.finding("the node "))
+    Some(Ended::all(question.host, question.domain?, is_it).first()?.finding("the node "))
 }
 
 /// A finding if a node with this name runs in another domain of this user.
 fn node_elsewhere(question: &Question<'_>, name: &str) -> Option<Finding> {
-    let mut others = question.host.domains.iter().filter(|domain| domain.is_ours && domain.name != question.domain);
+    let mut others = question.host.domains.iter().filter(|domain| domain.is_ours && domain.name != question.domain_id);
     let there =
         others.find(|domain| !domain.is_private() && domain.snapshot.nodes().any(|it| full_name(it) == name))?;
-    let what = format!("the node {name} runs in domain {}, and this shell uses domain {}", there.name, question.domain);
+    let what =
+        format!("the node {name} runs in domain {}, and this shell uses domain {}", there.name, question.domain_id);
     let advice = format!("give both the same ROS_DOMAIN_ID, or ask there: shoal -d {} why {name}", there.name);
     Some(wrong(what, advice).cause(Cause::Domain))
 }
@@ -100,11 +101,11 @@ fn elsewhere(question: &Question<'_>) -> Option<Finding> {
             .any(|kind| Topic::new(question.host, domain, name, *kind).filled().is_some())
     };
     let there = question.host.domains.iter().find(is_used)?;
-    let (here, other) = (question.domain, there.number());
+    let (here, other) = (question.domain_id, there.number());
     let what = if there.is_ours {
         format!("nobody uses {name} in domain {here}, which this shell uses, but in domain {}", there.name)
     } else {
-        format!("nobody of this user uses {name}, but {} does, in domain {other}", whose(there.owner))
+        format!("nobody of this user uses {name}, but {} does, in domain {other}", owner_name(there.owner))
     };
     let advice = if there.is_ours {
         format!(
@@ -112,14 +113,14 @@ fn elsewhere(question: &Question<'_>) -> Option<Finding> {
             there.name
         )
     } else {
-        SHARE.to_owned()
+        HOW_TO_SHARE_DOMAIN.to_owned()
     };
     Some(wrong(what, advice).cause(if there.is_ours { Cause::Domain } else { Cause::User }))
 }
 
 fn misspelt(question: &Question<'_>) -> Option<Finding> {
-    let home = question.home?;
-    let candidates = || home.snapshot.live.iter().filter(|d| question.subject.includes(d.kind));
+    let domain = question.domain?;
+    let candidates = || domain.snapshot.live.iter().filter(|d| question.subject.includes(d.kind));
     let names = candidates().filter(|d| d.kind != Kind::Node).map(|d| d.name.as_str());
     let nodes: Vec<String> = candidates().filter(|d| d.kind == Kind::Node).map(full_name).collect();
     let (other, _) =
@@ -134,23 +135,23 @@ fn misspelt(question: &Question<'_>) -> Option<Finding> {
 
 /// A finding if another user has nodes with this domain ID, whose topics this process cannot read.
 fn hidden(question: &Question<'_>) -> Option<Finding> {
-    let found = hidden_users(question.host, question.domain).into_iter().next()?;
+    let found = hidden_users(question.host, question.domain_id).into_iter().next()?;
     let what = format!("no node that this user can read uses {}, but {}", question.name, found.what);
     Some(wrong(what, found.advice).cause(Cause::User))
 }
 
 fn nobody(question: &Question<'_>) -> Finding {
-    let (name, domain) = (&question.name, question.domain);
+    let (name, domain_id) = (&question.name, question.domain_id);
     if question.is_node_there(name) {
         return wrong(format!("{name} is a node, and no topic"), format!("see its topics: shoal why {name}"))
             .cause(Cause::Name);
     }
-    let what = if !question.home.is_some_and(has_nodes) {
-        format!("no node runs in domain {domain}")
+    let what = if !question.domain.is_some_and(has_nodes) {
+        format!("no node runs in domain {domain_id}")
     } else if question.subject == Subject::Node {
-        format!("there is no node {name} in domain {domain}")
+        format!("there is no node {name} in domain {domain_id}")
     } else {
-        format!("no node publishes, subscribes to or offers {name} in domain {domain}")
+        format!("no node publishes, subscribes to or offers {name} in domain {domain_id}")
     };
     wrong(what, "").cause(Cause::Nobody)
 }

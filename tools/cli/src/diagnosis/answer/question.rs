@@ -28,9 +28,9 @@ impl Subject {
 pub struct Question<'a> {
     pub host: &'a Host,
     /// The ID of the domain that this shell uses.
-    pub domain: &'a str,
+    pub domain_id: &'a str,
     /// The domain with that ID, if it exists.
-    pub home: Option<&'a Domain>,
+    pub domain: Option<&'a Domain>,
     /// The name with its leading slash.
     pub name: String,
     pub subject: Subject,
@@ -39,13 +39,14 @@ pub struct Question<'a> {
 }
 
 impl<'a> Question<'a> {
-    pub fn new(host: &'a Host, domain: &'a str, name: &str, node: Option<&str>) -> Question<'a> {
-        let home = host.own(domain).filter(|home| home.is_inhabited()).or_else(|| of_others(host, domain, name));
-        let home = home.or_else(|| host.own(domain));
-        let node = node.map(|node| home.and_then(|home| node_named(home, node)).unwrap_or_else(|| rooted(node)));
-        let name = home.map_or_else(|| rooted(name), |home| used_name(home, name));
+    pub fn new(host: &'a Host, domain_id: &'a str, name: &str, node: Option<&str>) -> Question<'a> {
+        let domain =
+            host.own(domain_id).filter(|domain| domain.is_in_use()).or_else(|| of_others(host, domain_id, name));
+        let domain = domain.or_else(|| host.own(domain_id));
+        let node = node.map(|node| domain.and_then(|domain| node_named(domain, node)).unwrap_or_else(|| rooted(node)));
+        let name = domain.map_or_else(|| rooted(name), |domain| used_name(domain, name));
         let subject = if node.is_some() { Subject::Topic } else { Subject::Any };
-        Question { host, domain, home, name, subject, node }
+        Question { host, domain_id, domain, name, subject, node }
     }
 
     /// The topic or service in question, narrowed to the node if the user has named one.
@@ -59,7 +60,7 @@ impl<'a> Question<'a> {
 
     /// The full name of the node that has the name in question, if no topic or service has that name.
     pub fn named_node(&self) -> Option<String> {
-        node_named(self.home?, &self.name).filter(|_| self.node.is_none() && self.whole_topic().is_none())
+        node_named(self.domain?, &self.name).filter(|_| self.node.is_none() && self.whole_topic().is_none())
     }
 
     /// The topic or service in question, with all its endpoints.
@@ -67,21 +68,21 @@ impl<'a> Question<'a> {
         if self.subject == Subject::Node {
             return None;
         }
-        let of = |kind| Topic::new(self.host, self.home?, &self.name, kind).filled();
+        let of = |kind| Topic::new(self.host, self.domain?, &self.name, kind).filled();
         of(TopicKind::Topic).or_else(|| of(TopicKind::Service))
     }
 
     /// Whether the node exists.
     pub fn is_node_there(&self, node: &str) -> bool {
-        self.home.is_some_and(|home| home.snapshot.nodes().any(|known| full_name(known) == node))
+        self.domain.is_some_and(|domain| domain.snapshot.nodes().any(|known| full_name(known) == node))
     }
 }
 
 /// A domain with this ID that belongs to another user. Root usually asks about the nodes of the robot's user.
-fn of_others<'a>(host: &'a Host, domain: &str, name: &str) -> Option<&'a Domain> {
-    let is_there = |home: &&Domain| home.name == domain && home.is_inhabited();
+fn of_others<'a>(host: &'a Host, domain_id: &str, name: &str) -> Option<&'a Domain> {
+    let is_there = |domain: &&Domain| domain.name == domain_id && domain.is_in_use();
     let there: Vec<&Domain> = host.domains.iter().filter(is_there).collect();
-    there.iter().find(|home| is_used(home, &used_name(home, name))).or(there.first()).copied()
+    there.iter().find(|domain| is_used(domain, &used_name(domain, name))).or(there.first()).copied()
 }
 
 fn rooted(name: &str) -> String {
@@ -90,25 +91,25 @@ fn rooted(name: &str) -> String {
 
 /// The name as endpoints have it. Users may leave out the leading slash, name an action instead of its goal
 /// service, and ask for `tf` where there is only `tf_static`.
-fn used_name(home: &Domain, name: &str) -> String {
+fn used_name(domain: &Domain, name: &str) -> String {
     let name = rooted(name);
     let is_tf = name.ends_with("/tf");
     let other = if is_tf { format!("{name}_static") } else { action_names::join(&name, SEND_GOAL) };
-    if !is_used(home, &name) && is_used(home, &other) {
+    if !is_used(domain, &name) && is_used(domain, &other) {
         other
     } else {
         name
     }
 }
 
-fn is_used(home: &Domain, name: &str) -> bool {
-    home.snapshot.live.iter().any(|d| d.kind != Kind::Node && d.name == name)
+fn is_used(domain: &Domain, name: &str) -> bool {
+    domain.snapshot.live.iter().any(|d| d.kind != Kind::Node && d.name == name)
 }
 
 /// The full name of the node that the user means. The namespace may be left out if only one node has the name.
-fn node_named(home: &Domain, name: &str) -> Option<String> {
+fn node_named(domain: &Domain, name: &str) -> Option<String> {
     let name = rooted(name);
-    let nodes: Vec<String> = home.snapshot.nodes().map(full_name).collect();
+    let nodes: Vec<String> = domain.snapshot.nodes().map(full_name).collect();
     let mut short = nodes.iter().filter(|node| node.ends_with(&name));
     match (nodes.contains(&name), short.next(), short.next()) {
         (true, ..) => Some(name),

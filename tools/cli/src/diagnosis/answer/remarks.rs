@@ -2,7 +2,7 @@
 //! Healthy robots have such numbers too, so only a user who asks for the name gets these findings.
 
 use crate::diagnosis::cause::busy::{blame, starvation};
-use crate::diagnosis::cause::clock::OFF_BY;
+use crate::diagnosis::cause::clock::MAX_CLOCK_OFFSET;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::finding::{note, remark, Finding, Verdict};
 use crate::diagnosis::kind::Cause;
@@ -57,7 +57,7 @@ fn fits_rate(sender: Endpoint<'_>, period: u64) -> bool {
 /// has to show it.
 fn overrun(sender: Endpoint<'_>) -> Option<Finding> {
     let is_computing = sender.cpu_percent().is_some_and(|percent| percent > 90.0);
-    let round = sender.timing()?.round_without_wait(sender.subject()).filter(|it| it.is_exact || is_computing)?;
+    let round = sender.timing()?.round_without_wait(sender.timeline_id()).filter(|it| it.is_exact || is_computing)?;
     if !fits_rate(sender, round.median) {
         return None;
     }
@@ -83,23 +83,24 @@ fn overrun(sender: Endpoint<'_>) -> Option<Finding> {
 /// A finding if other work of a publisher's thread makes its stream pause, or has lately done so.
 fn interrupted(sender: Endpoint<'_>) -> Option<Finding> {
     let timing = sender.timing().filter(|_| !sender.has_bursts())?;
-    let usual = timing.usual_gap(sender.subject())?;
+    let usual = timing.usual_gap(sender.timeline_id())?;
     let is_long = |length: u64| length >= LATE.max(2 * usual);
     let mut stream = format!("{} publishes {}", sender.node(), sender.detail.name);
     if fits_rate(sender, usual) {
         stream += &format!(" every {}", latency(usual));
     }
-    if let Some(work) = timing.holding_up(sender.subject()).filter(|work| is_long(work.longest)) {
+    if let Some(work) = timing.holding_up(sender.timeline_id()).filter(|work| is_long(work.longest)) {
         return about(sender, Cause::Late, remark(format!("{stream}, but pauses now{}", blame(sender, work).what)));
     }
-    let stall = timing.stall(sender.subject()).filter(|stall| is_long(stall.length))?;
+    let stall = timing.stall(sender.timeline_id()).filter(|stall| is_long(stall.length))?;
     let ago = Some(sender.domain.now().saturating_sub(stall.begin)).filter(|ago| *ago < RECENT)?;
     // A node may take long to start, before its stream begins.
     if sender.sent().total.saturating_mul(usual) < ago.saturating_sub(stall.length) + 3 * usual {
         return None;
     }
     let mut what = format!("{stream}, but {} ago its thread was held up for {}", span(ago), latency(stall.length));
-    if let Some(input) = stall.after_take.and_then(|subject| sender.domain.with_subject(sender.detail.ctx_id, subject))
+    if let Some(input) =
+        stall.after_take.and_then(|subject| sender.domain.with_timeline_id(sender.detail.ctx_id, subject))
     {
         what += &format!(", after {} had taken a message of {}", input.started_node(), input.detail.name);
     }
@@ -127,7 +128,7 @@ fn slow_node(hops: &[Hop<'_>]) -> Option<Finding> {
 
 fn old_stamps(sender: Endpoint<'_>) -> Option<Finding> {
     let age = Stamp::of(sender).filter(|_| sender.sent().per_second > 0.0)?.known_age()?;
-    let age = u64::try_from(age).ok().filter(|age| (LAG..=OFF_BY).contains(age))?;
+    let age = u64::try_from(age).ok().filter(|age| (LAG..=MAX_CLOCK_OFFSET).contains(age))?;
     let (node, name) = (sender.node(), &sender.detail.name);
     let what = format!("the data of {name} are {} old when {node} publishes them (header.stamp)", latency(age));
     about(sender, Cause::Stamp, remark(what))
@@ -159,7 +160,7 @@ fn shortened_history(topic: &Topic<'_>, reader: Endpoint<'_>) -> Option<Finding>
 fn several_streams(topic: &Topic<'_>) -> Option<Finding> {
     let is_stream = |end: &&Endpoint<'_>| {
         let is_shared = end.detail.type_name == TF_TYPE || end.detail.type_name.starts_with("diagnostic_msgs/");
-        let listens = topic.home.endpoints(Kind::Subscription, topic.name).any(|reader| reader.node() == end.node());
+        let listens = topic.domain.endpoints(Kind::Subscription, topic.name).any(|reader| reader.node() == end.node());
         end.sent().per_second > 1.0 && !is_shared && !listens
     };
     let nodes =

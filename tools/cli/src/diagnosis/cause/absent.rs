@@ -1,12 +1,12 @@
 //! Findings for a topic or service with endpoints on one side only: where the missing node may be.
 
-use super::alike::{are_siblings, closest, Likeness};
+use super::alike::{are_siblings, closest, Similarity};
 use super::ended::Ended;
 use super::Cause;
 use crate::diagnosis::finding::{guess, note, remark, Finding, Verdict};
 use crate::diagnosis::observe::{Domain, Endpoint, Host, STREAM_MESSAGES};
 use crate::diagnosis::role::Role;
-use crate::format::{distinct, list, whose};
+use crate::format::{distinct, list, owner_name};
 use shoal_registry::Kind;
 use shoal_rmw::tools::neighbours::other_shm::HOW_TO_SHARE;
 use std::collections::BTreeSet;
@@ -40,7 +40,7 @@ fn verb(kind: Kind, nodes: usize) -> &'static str {
 /// The endpoints on one side of a topic or service, and the kind of endpoint that is missing on the other side.
 pub struct MissingPeer<'a> {
     pub host: &'a Host,
-    pub home: &'a Domain,
+    pub domain: &'a Domain,
     pub name: &'a str,
     pub ends: Vec<Endpoint<'a>>,
     pub missing: Kind,
@@ -57,7 +57,7 @@ impl MissingPeer<'_> {
     /// A remark that the other side is missing. Healthy robots have many unused inputs and outputs.
     pub fn unexplained(&self) -> Finding {
         let mut what = self.fact();
-        let watchers = distinct(self.home.endpoints(self.missing, self.name).map(Endpoint::node));
+        let watchers = distinct(self.domain.endpoints(self.missing, self.name).map(Endpoint::node));
         if !watchers.is_empty() {
             what += &format!(". It is only watched, by {}", list(&watchers));
         }
@@ -116,20 +116,20 @@ impl MissingPeer<'_> {
     }
 
     fn last_ended(&self, died: bool) -> Option<Ended> {
-        let all = Ended::all(self.host, self.home, |end| end.kind == self.missing && end.name == self.name);
+        let all = Ended::all(self.host, self.domain, |end| end.kind == self.missing && end.name == self.name);
         all.into_iter().find(|ended| ended.died == died)
     }
 
     /// A finding that the missing node is in another domain, or belongs to another user.
     fn elsewhere(&self) -> Option<Finding> {
-        let others = self.host.domains.iter().filter(|domain| !std::ptr::eq(*domain, self.home));
+        let others = self.host.domains.iter().filter(|domain| !std::ptr::eq(*domain, self.domain));
         let ends = others.flat_map(|domain| domain.endpoints(self.missing, self.name));
         let found: Vec<Endpoint<'_>> = ends.filter(|end| Role::of(*end) != Role::Tool).collect();
-        let is_near = |end: &&Endpoint<'_>| end.domain.number() == self.home.number();
+        let is_near = |end: &&Endpoint<'_>| end.domain.number() == self.domain.number();
         let there = found.iter().find(is_near).or(found.first())?;
         let here = list(&self.nodes());
         let start = format!("{here} and the {} {} do not meet on {}:", noun(self.missing), there.node(), self.name);
-        let (home, other) = (self.home, there.domain);
+        let (domain, other) = (self.domain, there.domain);
         let alone = |node: &str| {
             let what = format!("{start} {node} was started with ROS_AUTOMATIC_DISCOVERY_RANGE=OFF");
             note(what, format!("unset ROS_AUTOMATIC_DISCOVERY_RANGE, and start {node} again"))
@@ -137,10 +137,10 @@ impl MissingPeer<'_> {
         };
         let finding = if other.is_private() {
             alone(&there.node())
-        } else if home.is_private() {
+        } else if domain.is_private() {
             alone(&here)
-        } else if home.number() != other.number() {
-            let (a, b) = (home.number(), other.number());
+        } else if domain.number() != other.number() {
+            let (a, b) = (domain.number(), other.number());
             let what = format!("{start} {here} is in domain {a}, and {} in domain {b}", there.node());
             let advice =
                 format!("if they belong to one robot, start {} again after: export ROS_DOMAIN_ID={a}", there.node());
@@ -148,11 +148,11 @@ impl MissingPeer<'_> {
         } else {
             let what = format!(
                 "{start} {here} belongs to {}, and {} to {}",
-                whose(home.owner),
+                owner_name(domain.owner),
                 there.node(),
-                whose(other.owner)
+                owner_name(other.owner)
             );
-            note(what, SHARE).cause(Cause::User)
+            note(what, HOW_TO_SHARE_DOMAIN).cause(Cause::User)
         };
         Some(finding.of([there.node()]))
     }
@@ -161,7 +161,7 @@ impl MissingPeer<'_> {
     fn candidates(&self) -> Vec<Endpoint<'_>> {
         let here = self.nodes();
         let types: BTreeSet<&str> = self.ends.iter().map(|end| end.detail.type_name.as_str()).collect();
-        let mut fitting = Vec::from_iter(self.home.all(self.missing));
+        let mut fitting = Vec::from_iter(self.domain.all(self.missing));
         fitting.retain(|end| types.contains(end.detail.type_name.as_str()) && is_of_robot(*end));
         fitting.retain(|end| !here.contains(&end.started_node()) && !are_siblings(self.name, &end.detail.name));
         fitting
@@ -169,12 +169,12 @@ impl MissingPeer<'_> {
 
     /// Whether a node or viewer is on the other side of a candidate.
     fn is_connected(&self, other: &str) -> bool {
-        self.home.endpoints(self.here(), other).any(|end| Role::of(end) != Role::Tool)
+        self.domain.endpoints(self.here(), other).any(|end| Role::of(end) != Role::Tool)
     }
 
     /// A guess that the missing endpoint has a nearly equal name. Unless the user has asked, both names have to be unused.
     fn misnamed(&self, is_asked: bool) -> Option<Finding> {
-        let is_viewed = self.home.endpoints(self.missing, self.name).any(|end| Role::of(end) == Role::Viewer);
+        let is_viewed = self.domain.endpoints(self.missing, self.name).any(|end| Role::of(end) == Role::Viewer);
         if !is_asked && (is_viewed || !self.ends.iter().any(|end| is_of_robot(*end))) {
             return None;
         }
@@ -183,9 +183,9 @@ impl MissingPeer<'_> {
         let (other, how) = closest(self.name, others.iter().map(|end| end.detail.name.as_str()))?;
         let there = distinct(others.iter().filter(|end| end.detail.name == other).map(|end| end.started_node()));
         let difference = match how {
-            Likeness::Case => "upper and lower case",
-            Likeness::Namespace => "its namespace",
-            Likeness::Letters => "its spelling",
+            Similarity::Case => "upper and lower case",
+            Similarity::Namespace => "its namespace",
+            Similarity::Letters => "its spelling",
         };
         let does = verb(self.missing, there.len());
         let similar = format!("{} {does} {other}, which differs only in {difference}", list(&there));
@@ -220,5 +220,5 @@ pub fn other_shm(domain: u64) -> Finding {
 }
 
 /// The advice on how nodes of two users can communicate.
-pub const SHARE: &str =
+pub const HOW_TO_SHARE_DOMAIN: &str =
     "start both as one user, or both with SHOAL_GROUP set to a group that both users are in (export SHOAL_GROUP=…)";

@@ -2,7 +2,7 @@
 //! are the findings for the other four.
 
 use super::calls;
-use super::survey::troubles;
+use super::survey::topic_findings;
 use super::topic::{Topic, TopicKind};
 use super::Cause;
 use crate::diagnosis::finding::{remark, wrong, Finding};
@@ -25,13 +25,13 @@ pub fn findings(goals: &Topic<'_>, node: Option<&str>) -> Vec<Finding> {
     let mut found = Vec::new();
     for (part, kind) in OTHER_PARTS {
         let name = action_names::join(action, part);
-        let whole = Topic::new(goals.host, goals.home, &name, kind);
+        let whole = Topic::new(goals.host, goals.domain, &name, kind);
         let narrowed = match node {
             Some(node) => whole.narrowed_to(node),
             None => Some(whole),
         };
         let Some(topic) = narrowed else { continue };
-        found.extend(troubles(&topic, false));
+        found.extend(topic_findings(&topic, false));
         found.extend(missing_part(goals, &topic));
         if part == GET_RESULT {
             found.extend(topic.senders.iter().filter_map(|client| lost_result(*client, &topic)));
@@ -51,7 +51,7 @@ fn lost_result(client: Endpoint<'_>, results: &Topic<'_>) -> Option<Finding> {
 /// A remark if the last goal was rejected or aborted, or is open and shows no progress.
 fn last_goal(service: &Topic<'_>, action: &str) -> Option<Finding> {
     let server = *service.readers.first()?;
-    let publisher = |part| service.home.endpoints(Kind::Publisher, &action_names::join(action, part)).next();
+    let publisher = |part| service.domain.endpoints(Kind::Publisher, &action_names::join(action, part)).next();
     let responses = service.senders.iter().map(|client| server.responses(*client));
     let is_rejected = responses.max_by_key(|it| it.newest)?.start.is_some_and(|[is_accepted, ..]| is_accepted == 0);
     let (node, states) = (server.node(), goals(publisher(STATUS)?));
@@ -60,7 +60,7 @@ fn last_goal(service: &Topic<'_>, action: &str) -> Option<Finding> {
     } else if states.contains(&GoalState::Open) {
         let (open, feedback) = (publisher(STATUS)?.silence()?, publisher(FEEDBACK)?);
         let silence = feedback.silence().map_or(open, |silence| silence.min(open));
-        if !is_stuck(silence, feedback.rhythm().map_or(0, |rhythm| rhythm.longest_gap)) {
+        if !is_stuck(silence, feedback.send_pattern().map_or(0, |pattern| pattern.longest_gap)) {
             return None;
         }
         let what = format!(

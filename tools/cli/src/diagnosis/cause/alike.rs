@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 /// How two names resemble each other. The strongest sign of a mistake comes first.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Likeness {
+pub enum Similarity {
     /// Only upper and lower case differ.
     Case,
     /// One name is the other name inside a namespace.
@@ -14,23 +14,25 @@ pub enum Likeness {
 }
 
 /// How `a` and `b` resemble each other. `None` if they do not, or are the same.
-pub fn likeness(a: &str, b: &str) -> Option<Likeness> {
+pub fn similarity(a: &str, b: &str) -> Option<Similarity> {
     let (small_a, small_b) = (a.to_lowercase(), b.to_lowercase());
     if a == b {
         None
     } else if small_a == small_b {
-        Some(Likeness::Case)
+        Some(Similarity::Case)
     } else if small_a.ends_with(&small_b) || small_b.ends_with(&small_a) {
         // Names begin with a slash, so `ends_with` compares whole parts of the names.
-        Some(Likeness::Namespace)
+        Some(Similarity::Namespace)
     } else {
-        are_misspelt(&small_a, &small_b).then_some(Likeness::Letters)
+        are_misspelt(&small_a, &small_b).then_some(Similarity::Letters)
     }
 }
 
 /// The name among `names` that resembles `name` most.
-pub fn closest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<(&'a str, Likeness)> {
-    names.filter_map(|other| Some((other, likeness(name, other)?))).min_by_key(|(other, likeness)| (*likeness, *other))
+pub fn closest<'a>(name: &str, names: impl Iterator<Item = &'a str>) -> Option<(&'a str, Similarity)> {
+    names
+        .filter_map(|other| Some((other, similarity(name, other)?)))
+        .min_by_key(|(other, similarity)| (*similarity, *other))
 }
 
 /// Whether one or two letters differ. Names with different digits, such as `/camera1` and `/camera2`, are not typos.
@@ -58,25 +60,25 @@ mod tests {
     #[test]
     fn mixed_up_names_are_alike_and_others_are_not() {
         for (a, b, how) in [
-            ("/scan", "/Scan", Some(Likeness::Case)),
-            ("/scan", "/robot/scan", Some(Likeness::Namespace)),
-            ("/robot/Scan", "/scan", Some(Likeness::Namespace)),
-            ("/chater", "/chatter", Some(Likeness::Letters)),
-            ("/cmd_vel", "/cmd_vle", Some(Likeness::Letters)),
+            ("/scan", "/Scan", Some(Similarity::Case)),
+            ("/scan", "/robot/scan", Some(Similarity::Namespace)),
+            ("/robot/Scan", "/scan", Some(Similarity::Namespace)),
+            ("/chater", "/chatter", Some(Similarity::Letters)),
+            ("/cmd_vel", "/cmd_vle", Some(Similarity::Letters)),
             ("/scan", "/scan", None),
             ("/scan", "/laserscan", None),
             ("/scan", "/map", None),
             ("/camera1", "/camera2", None),
             ("/tf", "/tx", None),
         ] {
-            assert_eq!(likeness(a, b), how, "{a} {b}");
+            assert_eq!(similarity(a, b), how, "{a} {b}");
         }
     }
 
     #[test]
     fn the_most_telling_likeness_counts() {
         let names = ["/scans", "/robot/scan", "/SCAN"];
-        assert_eq!(closest("/scan", names.into_iter()), Some(("/SCAN", Likeness::Case)));
+        assert_eq!(closest("/scan", names.into_iter()), Some(("/SCAN", Similarity::Case)));
         assert_eq!(closest("/map", names.into_iter()), None);
     }
 }

@@ -1,12 +1,12 @@
 //! Findings about nodes that run on this computer, and that the nodes of this shell do not see.
 
-use super::absent::{other_shm, SHARE};
+use super::absent::{other_shm, HOW_TO_SHARE_DOMAIN};
 use super::process::described;
 use super::Cause;
 use crate::diagnosis::finding::{note, Finding};
 use crate::diagnosis::observe::{Domain, Host};
 use crate::diagnosis::role::Role;
-use crate::format::{count, distinct, list, whose};
+use crate::format::{count, distinct, list, owner_name};
 use shoal_rmw::machine::SERVICES_ROOT;
 use shoal_rmw::tools::neighbours::{self, neighbours, service_domains, NodeOwner, HOW_TO_JOIN_SERVICES};
 use shoal_rmw::tools::Place;
@@ -96,11 +96,12 @@ pub fn hidden_users(host: &Host, domain: &str) -> Vec<Finding> {
 
 /// A finding that another user or group has nodes with this domain ID.
 fn other_user(owner: NodeOwner, domain: u64) -> Finding {
-    let what = format!("nodes of {} run in domain {domain}, and nodes from this shell do not see them", whose(owner));
+    let what =
+        format!("nodes of {} run in domain {domain}, and nodes from this shell do not see them", owner_name(owner));
     let inspect = match owner {
         NodeOwner::Group(gid) => format!("as a member of the group: export SHOAL_GROUP={gid}"),
-        _ if nix::unistd::geteuid().is_root() => return note(what, SHARE).cause(Cause::User),
-        _ => format!("to inspect them: sudo shoal -d {domain} ls. To let nodes meet, {SHARE}"),
+        _ if nix::unistd::geteuid().is_root() => return note(what, HOW_TO_SHARE_DOMAIN).cause(Cause::User),
+        _ => format!("to inspect them: sudo shoal -d {domain} ls. To let nodes meet, {HOW_TO_SHARE_DOMAIN}"),
     };
     note(what, inspect).cause(Cause::User)
 }

@@ -103,11 +103,11 @@ mod tests {
             {"peer": "r2", "reason": "message", "count": 1, "topics": {"/map": 500}},
         ]);
         let status = parsed(json!({"name": "r1", "rejections": rejections}));
-        let said = |name| Vec::from_iter(by_quota(&status, name).into_iter().map(|finding| finding.what));
+        let text = |name| Vec::from_iter(by_quota(&status, name).into_iter().map(|finding| finding.what));
         let expected =
             "messages of /map with up to 500B have exceeded the quota 'message' between the bridge r1 and r2";
-        assert_eq!(said("/map"), [expected]);
-        assert!(said("/scan").is_empty());
+        assert_eq!(text("/map"), [expected]);
+        assert!(text("/scan").is_empty());
     }
 
     #[test]
@@ -118,14 +118,14 @@ mod tests {
             {"name": "node:/arm", "denied_by": "node:/arm"},
         ]);
         let status = parsed(json!({"name": "r1", "refused": refused}));
-        let said = |name, node: &str| by_rule(&status, name, &[node.into()]).map(|it| it.what);
+        let text = |name, node: &str| by_rule(&status, name, &[node.into()]).map(|it| it.what);
         assert_eq!(
-            said("/scan", "/a").as_deref(),
+            text("/scan", "/a").as_deref(),
             Some("the bridge r1 keeps topic:/scan from crossing, by --deny /s*")
         );
-        assert!(said("/dock/_action/status", "/a").is_some_and(|said| said.contains("no --allow names it")));
-        assert!(said("/joints", "/arm").is_some_and(|said| said.contains("--deny node:/arm")));
-        assert_eq!(said("/joints", "/a"), None);
+        assert!(text("/dock/_action/status", "/a").is_some_and(|text| text.contains("no --allow names it")));
+        assert!(text("/joints", "/arm").is_some_and(|text| text.contains("--deny node:/arm")));
+        assert_eq!(text("/joints", "/a"), None);
     }
 
     #[test]
@@ -149,7 +149,7 @@ mod tests {
     #[test]
     fn the_namespace_is_named_unless_the_name_is_exempt() {
         let status = parsed(json!({"name": "r1", "namespace": "/r1", "not_namespaced": ["/clock"]}));
-        assert!(by_namespace(&status, "/scan").is_some_and(|said| said.what.ends_with("know /scan as /r1/scan")));
+        assert!(by_namespace(&status, "/scan").is_some_and(|text| text.what.ends_with("know /scan as /r1/scan")));
         assert!(by_namespace(&status, "/clock").is_none() && by_namespace(&Status::default(), "/scan").is_none());
     }
 }

@@ -7,17 +7,17 @@ use shoal_bridge_core::status::Status;
 use shoal_registry::LossCause;
 
 /// A bridge reports a loss for minutes. So it means "Partly" if messages have arrived, also after the sender has stopped.
-pub fn bridge_troubles(topic: &Topic<'_>) -> Vec<Finding> {
+pub fn reported_problems(topic: &Topic<'_>) -> Vec<Finding> {
     let has_taken = || topic.pairings().iter().any(|pairing| pairing.stages().total.taken > 0);
     let soften = |finding: Finding| {
         let verdict = if has_taken() { finding.verdict.min(Verdict::Partly) } else { finding.verdict };
         finding.means(verdict)
     };
-    let of_bridge = |status: &Status| trouble(status, topic.name).map(soften).or_else(|| drops(status, topic));
-    topic.home.bridges().iter().filter_map(of_bridge).collect()
+    let of_bridge = |status: &Status| reported_problem(status, topic.name).map(soften).or_else(|| drops(status, topic));
+    topic.domain.bridges().iter().filter_map(of_bridge).collect()
 }
 
-fn trouble(status: &Status, name: &str) -> Option<Finding> {
+fn reported_problem(status: &Status, name: &str) -> Option<Finding> {
     let (kind, text) = (status.kind(), status.troubles().get(name)?.replace(char::is_control, "?"));
     let what = format!("the {kind} bridge reports for {name}: {text}{}", measurements(status, name));
     let advice =
@@ -54,10 +54,13 @@ mod tests {
     fn the_trouble_of_this_topic_is_named() {
         let status = json!({"dds": {"troubles": {"/scan": "its type has a key\n"}}});
         let status: Status = serde_json::from_value(status).expect("a status");
-        let said = |name| trouble(&status, name).map(|finding| finding.what);
-        assert_eq!(said("/scan").as_deref(), Some("the DDS bridge reports for /scan: its type has a key?"));
-        assert_eq!(said("/map"), None);
+        let text = |name| reported_problem(&status, name).map(|finding| finding.what);
+        assert_eq!(text("/scan").as_deref(), Some("the DDS bridge reports for /scan: its type has a key?"));
+        assert_eq!(text("/map"), None);
         let zenoh: Status = serde_json::from_value(json!({"troubles": {"/scan": "lost"}})).expect("a status");
-        assert_eq!(trouble(&zenoh, "/scan").expect("a finding").what, "the Zenoh bridge reports for /scan: lost");
+        assert_eq!(
+            reported_problem(&zenoh, "/scan").expect("a finding").what,
+            "the Zenoh bridge reports for /scan: lost"
+        );
     }
 }

@@ -2,12 +2,12 @@
 
 use super::process::how_to_inspect;
 use crate::diagnosis::observe::Endpoint;
-use crate::diagnosis::timing::{Occupation, Work};
-use crate::diagnosis::usual::is_usual;
+use crate::diagnosis::timing::{DominantWork, Work};
+use crate::diagnosis::usual::is_builtin;
 use crate::format::latency;
 use shoal_registry::Kind;
 
-const SEPARATE: &str = "another executor, or a multi-threaded executor and another callback group";
+const OTHER_THREAD: &str = "another executor, or a multi-threaded executor and another callback group";
 
 pub struct Blame {
     /// To be appended to the text of a finding, whose last sentence it ends.
@@ -19,7 +19,7 @@ pub struct Blame {
 
 /// The blame for a thread of `victim` that mostly waits for a CPU. Its callbacks then only seem to be slow.
 pub fn starvation(victim: Endpoint<'_>) -> Option<Blame> {
-    let ran = latency(victim.timing()?.starved_run_time(victim.subject())?);
+    let ran = latency(victim.timing()?.starved_run_time(victim.timeline_id())?);
     let measured = latency(victim.domain.now() - victim.domain.began());
     Some(Blame {
         what: format!(". Its thread waits for a CPU, and has run for only {ran} of {measured}"),
@@ -34,20 +34,20 @@ pub fn starvation(victim: Endpoint<'_>) -> Option<Blame> {
 fn holder(victim: Endpoint<'_>) -> Option<Endpoint<'_>> {
     let timing = victim.timing()?;
     let senders = victim.domain.all(Kind::Client).chain(victim.domain.all(Kind::Publisher));
-    let mut own = senders.filter(|end| end.detail.ctx_id == victim.detail.ctx_id && !is_usual(&end.detail.name));
-    own.find(|end| timing.sender_holds_up(end.subject(), victim.subject()))
+    let mut own = senders.filter(|end| end.detail.ctx_id == victim.detail.ctx_id && !is_builtin(&end.detail.name));
+    own.find(|end| timing.sender_holds_up(end.timeline_id(), victim.timeline_id()))
 }
 
 /// The blame for the work that holds up the thread of `victim`.
-pub fn blame(victim: Endpoint<'_>, occupation: Occupation) -> Blame {
+pub fn blame(victim: Endpoint<'_>, dominant_work: DominantWork) -> Blame {
     if let Some(blame) = starvation(victim) {
         return blame;
     }
-    let culprit = match occupation.work {
-        Work::Callback(subject) => victim.domain.with_subject(victim.detail.ctx_id, subject),
+    let culprit = match dominant_work.work {
+        Work::Callback(subject) => victim.domain.with_timeline_id(victim.detail.ctx_id, subject),
         Work::Other => None,
     };
-    let holder = holder(victim).filter(|_| occupation.is_running && culprit.is_none());
+    let holder = holder(victim).filter(|_| dominant_work.is_running && culprit.is_none());
     let (work, mut advice) = match culprit {
         Some(client) if client.detail.kind == Kind::Client => {
             let code =
@@ -59,26 +59,26 @@ pub fn blame(victim: Endpoint<'_>, occupation: Occupation) -> Blame {
         }
         Some(other) => {
             let callback = format!("the callback of {} for {}", other.started_node(), other.detail.name);
-            (callback.clone(), format!("make {callback} faster, or give it {SEPARATE}"))
+            (callback.clone(), format!("make {callback} faster, or give it {OTHER_THREAD}"))
         }
         None => {
             let code = match holder {
                 Some(end) => format!("the code of {} that has sent on {}", end.started_node(), end.detail.name),
                 None => "a timer, an intra-process callback or other code that takes no message".to_owned(),
             };
-            (code, format!("make that code faster, spin more often, or give it {SEPARATE}"))
+            (code, format!("make that code faster, spin more often, or give it {OTHER_THREAD}"))
         }
     };
     let usual = culprit.and_then(Endpoint::callback).map(|durations| durations.median);
-    let hangs = occupation.is_running && usual.is_none_or(|usual| occupation.longest / 2 > usual);
-    let time = latency(usual.filter(|_| !hangs).unwrap_or(occupation.longest));
-    let mut what = match (hangs, occupation.is_exact) {
+    let hangs = dominant_work.is_running && usual.is_none_or(|usual| dominant_work.longest / 2 > usual);
+    let time = latency(usual.filter(|_| !hangs).unwrap_or(dominant_work.longest));
+    let mut what = match (hangs, dominant_work.is_exact) {
         (true, true) => format!(". Its thread has been in {work} for {time}"),
         (true, false) => format!(". Its thread has entered {work} {time} ago, and may still be there"),
         (false, true) => format!(". Its thread spends {time} at a time in {work}"),
         (false, false) => format!(". Its thread spends up to {time} at a time in {work}, or sleeps after that"),
     };
-    if !occupation.is_exact {
+    if !dominant_work.is_exact {
         advice = format!(
             "if the node sleeps between calls of spin_some, spin more often or use spin_all. If intra-process callbacks \
              share the thread, check those. Otherwise {advice}"
@@ -86,7 +86,7 @@ pub fn blame(victim: Endpoint<'_>, occupation: Occupation) -> Blame {
     }
     if hangs {
         advice = format!(
-            "let that code return. If it waits for a response or a message, give it {SEPARATE}.{}",
+            "let that code return. If it waits for a response or a message, give it {OTHER_THREAD}.{}",
             how_to_inspect(victim)
         );
     }

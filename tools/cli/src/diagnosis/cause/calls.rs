@@ -1,7 +1,7 @@
 //! Explains the state of a client that matches its service.
 
 use super::busy::{blame, starvation};
-use super::process::{halted, how_to_inspect, ASK_THERE};
+use super::process::{halted, how_to_inspect, REMOTE_ADVICE};
 use super::Cause;
 use crate::diagnosis::finding::{note, remark, Finding, Level};
 use crate::diagnosis::observe::Endpoint;
@@ -19,15 +19,15 @@ pub fn finding(client: Endpoint<'_>, services: &[Endpoint<'_>], call: &Call) -> 
     let state = call.state();
     let waits = |what: String, cause| {
         if client.is_remote() {
-            return note(what, ASK_THERE).cause(cause);
+            return note(what, REMOTE_ADVICE).cause(cause);
         }
         if let Some(blame) = starvation(client) {
             return note(what + &blame.what, blame.advice).cause(cause);
         }
-        let what = what + &call.occupation.map(|work| blame(client, work).what).unwrap_or_default();
+        let what = what + &call.dominant_work.map(|work| blame(client, work).what).unwrap_or_default();
         let finding = note(what, format!("let {node} spin. {BLOCKED_EXECUTOR}{}", how_to_inspect(client)));
         // A client that has given up need not spin, but one whose thread is held up would.
-        let is_fault = call.occupation.is_some_and(|it| it.is_exact) && state != CallState::Late;
+        let is_fault = call.dominant_work.is_some_and(|it| it.is_exact) && state != CallState::Late;
         finding.level(if is_fault { Level::Wrong } else { Level::Note }).cause(cause)
     };
     let finding = match state {
@@ -57,7 +57,8 @@ pub fn finding(client: Endpoint<'_>, services: &[Endpoint<'_>], call: &Call) -> 
                 span(call.unanswered_for?)
             );
             let advice = format!("unless the service takes this long, its callback hangs. {BLOCKED_EXECUTOR}");
-            let advice = if services[0].is_remote() { ASK_THERE.into() } else { advice + &how_to_inspect(services[0]) };
+            let advice =
+                if services[0].is_remote() { REMOTE_ADVICE.into() } else { advice + &how_to_inspect(services[0]) };
             note(what, advice).cause(Cause::Unanswered).of(servers)
         }
         CallState::Stuck => {

@@ -8,7 +8,7 @@ use crate::format::{latency, span};
 use shoal_registry::Kind;
 
 /// A time that is off by more ns than this is not explained by latency.
-pub const OFF_BY: u64 = 2_000_000_000;
+pub const MAX_CLOCK_OFFSET: u64 = 2_000_000_000;
 
 /// What is wrong with a stamp.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -33,7 +33,7 @@ impl BadStamp {
         let readers = sender.domain.endpoints(Kind::Subscription, &sender.detail.name);
         let mut nodes = readers.filter(|end| has_clock && Role::of(*end) != Role::Tool && end.has_client_library());
         let other = nodes.find(|end| end.uses_sim_time() != (stamp.clock == Clock::Simulated));
-        let is_off = stamp.age.unsigned_abs() > OFF_BY;
+        let is_off = stamp.age.unsigned_abs() > MAX_CLOCK_OFFSET;
         if stamp.is_zero && is_off {
             Some(BadStamp::Zero)
         } else if let Some(reader) = other {
@@ -76,16 +76,16 @@ impl BadStamp {
 }
 
 /// A finding if a publisher that still sends has a wrong time.
-pub fn trouble(sender: Endpoint<'_>) -> Option<Finding> {
+pub fn finding(sender: Endpoint<'_>) -> Option<Finding> {
     let (newest, silence) = (sender.newest()?, sender.silence()?);
     if !still_sends(silence, newest.gap) {
         return None;
     }
     let (node, name) = (sender.node(), &sender.detail.name);
     let behind = newest.sent_by_our_clock().saturating_sub(newest.source_timestamp);
-    let finding = if behind.unsigned_abs() > OFF_BY {
+    let finding = if behind.unsigned_abs() > MAX_CLOCK_OFFSET {
         // This computer's clock may have been set since an older message.
-        if silence > OFF_BY {
+        if silence > MAX_CLOCK_OFFSET {
             return None;
         }
         let by = difference(behind);
@@ -113,12 +113,13 @@ pub fn trouble(sender: Endpoint<'_>) -> Option<Finding> {
 pub fn is_unusable_for(sender: Endpoint<'_>, reader: Endpoint<'_>) -> bool {
     let Some(stamp) = Stamp::of(sender) else { return false };
     let has_clock = sender.domain.endpoints(Kind::Publisher, CLOCK).next().is_some();
-    stamp.age.unsigned_abs() > OFF_BY || has_clock && reader.uses_sim_time() != (stamp.clock == Clock::Simulated)
+    stamp.age.unsigned_abs() > MAX_CLOCK_OFFSET
+        || has_clock && reader.uses_sim_time() != (stamp.clock == Clock::Simulated)
 }
 
 /// Whether a publisher that is silent for so many ns may be between two messages. `gap` is its last interval.
 fn still_sends(silence: u64, gap: Option<u64>) -> bool {
-    silence <= OFF_BY.saturating_add(gap.unwrap_or(0))
+    silence <= MAX_CLOCK_OFFSET.saturating_add(gap.unwrap_or(0))
 }
 
 fn difference(behind: i64) -> String {

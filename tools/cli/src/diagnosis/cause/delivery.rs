@@ -2,13 +2,13 @@
 
 use super::busy::{blame, starvation};
 use super::pair::override_for;
-use super::process::{halted, how_to_inspect, ASK_THERE};
+use super::process::{halted, how_to_inspect, REMOTE_ADVICE};
 use super::replay::held_by_run;
 use super::{losses, Cause};
 use crate::diagnosis::finding::{note, remark, wrong, Finding, Level, Verdict};
 use crate::diagnosis::observe::{Endpoint, TF_TYPE};
 use crate::diagnosis::stages::{Halt, Pairing, ReaderState, Stages, LATE};
-use crate::format::{count, latency, rate, span, things};
+use crate::format::{count, latency, plural_noun, rate, span};
 use shoal_registry::{Durability, History, Kind};
 use shoal_rmw::tools::QosOverride;
 
@@ -34,7 +34,7 @@ pub fn finding(pairing: &Pairing<'_>, stages: &Stages) -> Option<Finding> {
         ReaderState::Losing if stages.lacks_memory => short_of_memory(pairing),
         ReaderState::Losing => losses::of(pairing.reader)?.level(Level::Wrong),
         ReaderState::Slow | ReaderState::TakesNewest if pairing.reader.is_remote() => {
-            note(format!("messages of {name} wait for the remote node {node}"), ASK_THERE).cause(Cause::Late)
+            note(format!("messages of {name} wait for the remote node {node}"), REMOTE_ADVICE).cause(Cause::Late)
         }
         ReaderState::Slow => slow(pairing, stages),
         ReaderState::TakesNewest => {
@@ -58,7 +58,7 @@ pub fn finding(pairing: &Pairing<'_>, stages: &Stages) -> Option<Finding> {
         }
         ReaderState::Unconfirmed => {
             let what = format!("{node} is remote, and does not confirm best-effort messages of {name}");
-            note(what, ASK_THERE).cause(Cause::Unconfirmed)
+            note(what, REMOTE_ADVICE).cause(Cause::Unconfirmed)
         }
         ReaderState::NothingYet if stages.published.iter().all(|sender| sender.total == 0) => return None,
         ReaderState::NothingYet => {
@@ -74,7 +74,7 @@ fn with_blame(mut finding: Finding, pairing: &Pairing<'_>, stages: &Stages) -> F
     let reader = pairing.reader;
     let mut advice = "check the load of the computer, and how often the node spins".to_owned();
     finding.nodes = vec![pairing.reader.node()];
-    if let Some(blame) = stages.occupation.map(|it| blame(reader, it)).or_else(|| starvation(reader)) {
+    if let Some(blame) = stages.dominant_work.map(|it| blame(reader, it)).or_else(|| starvation(reader)) {
         finding.what += &blame.what;
         if let Some(other) = blame.node.filter(|node| *node != pairing.reader.node()) {
             finding.brief = finding.brief.map(|brief| format!("{brief}; {other} holds up its thread"));
@@ -91,13 +91,13 @@ fn with_blame(mut finding: Finding, pairing: &Pairing<'_>, stages: &Stages) -> F
 /// `/detector takes 6 of 15 images/s from /image`, or the totals while no message comes.
 fn share(pairing: &Pairing<'_>, stages: &Stages) -> String {
     let (node, detail) = (pairing.reader.node(), pairing.reader.detail);
-    let (name, things) = (&detail.name, things(&detail.type_name));
+    let (name, noun) = (&detail.name, plural_noun(&detail.type_name));
     let (taken, sent) = (pairing.taken_per_second(), pairing.sent_per_second());
     let skips_now = stages.recent.skipped > 0 || stages.waited.is_some() && stages.recent.taken == 0;
     if stages.total.skipped > 0 && (!skips_now || taken >= sent) {
-        return format!("{node} has missed {} of {} {things} of {name}", stages.total.skipped, stages.total.all());
+        return format!("{node} has missed {} of {} {noun} of {name}", stages.total.skipped, stages.total.all());
     }
-    format!("{node} takes {} of {} {things}/s from {name}", rate(taken), rate(sent))
+    format!("{node} takes {} of {} {noun}/s from {name}", rate(taken), rate(sent))
 }
 
 fn slow(pairing: &Pairing<'_>, stages: &Stages) -> Finding {
@@ -130,15 +130,15 @@ fn stuck(pairing: &Pairing<'_>, stages: &Stages) -> Finding {
     if reader.is_remote() {
         let what =
             format!("messages of {name} wait for the remote node {node}, which has got none during the measurement");
-        return wrong(what, ASK_THERE).cause(Cause::Stuck);
+        return wrong(what, REMOTE_ADVICE).cause(Cause::Stuck);
     }
     let what = format!("{node} has taken nothing from {name} for {waited}, although messages wait");
     if let Some(finding) = held_by_run(reader, &what) {
         return finding;
     }
-    let finding = if stages.is_starved || stages.occupation.is_some_and(|occupation| occupation.is_exact) {
+    let finding = if stages.is_starved || stages.dominant_work.is_some_and(|dominant_work| dominant_work.is_exact) {
         with_blame(wrong(what, ""), pairing, stages)
-    } else if stages.occupation.is_some() {
+    } else if stages.dominant_work.is_some() {
         with_blame(note(what, "unless it reads them only on demand"), pairing, stages)
     } else if reader.timing().is_some_and(|timing| timing.has_executor()) {
         let advice = "unless it reads them only on demand: add the node and its callback group to an executor that \

@@ -9,13 +9,13 @@ use shoal_registry::Kind;
 pub const ROSOUT: &str = "/rosout";
 
 /// More log messages per second than this count as a flood.
-const FLOOD: f64 = 100.0;
+const FLOOD_RATE: f64 = 100.0;
 
 /// The nodes that flood `/rosout`, the worst first.
 pub fn floods(domain: &Domain) -> Vec<Finding> {
     let of = |end: Endpoint<'_>| (end.node(), end.sent().per_second);
     let mut rates: Vec<(String, f64)> = domain.endpoints(Kind::Publisher, ROSOUT).map(of).collect();
-    rates.retain(|(_, per_second)| *per_second > FLOOD);
+    rates.retain(|(_, per_second)| *per_second > FLOOD_RATE);
     rates.sort_by(|(_, a), (_, b)| b.total_cmp(a));
     rates.into_iter().map(|(node, per_second)| flood(&node, per_second)).collect()
 }

@@ -6,15 +6,15 @@ use crate::diagnosis::observe::Endpoint;
 use crate::format::count;
 use shoal_registry::{Kind, LossCause};
 
-const SOONER: &str = "take them sooner";
-const LARGER: &str = "make /dev/shm larger (docker run --shm-size=1g), or take them sooner";
+const TAKE_SOONER: &str = "take them sooner";
+const ENLARGE_SHM: &str = "make /dev/shm larger (docker run --shm-size=1g), or take them sooner";
 
 /// The place of a loss, and its remedy.
 fn place(cause: LossCause) -> (&'static str, &'static str) {
     match cause {
-        LossCause::Overflow | LossCause::Depth | LossCause::LeftOut => ("in its full queue", SOONER),
+        LossCause::Overflow | LossCause::Depth | LossCause::LeftOut => ("in its full queue", TAKE_SOONER),
         LossCause::Bounds => ("at the bounds of SHOAL_CONFIG", "take them sooner, or raise those bounds"),
-        LossCause::Shortage | LossCause::Dropped => ("in shared memory, which was short", LARGER),
+        LossCause::Shortage | LossCause::Dropped => ("in shared memory, which was short", ENLARGE_SHM),
         LossCause::Damaged => ("in a file of their sender that is damaged or removed", "restart the sender"),
         LossCause::Journal => ("in their journal", "take them sooner, or raise the journal's size and age"),
         LossCause::Keys => ("at a publisher with too many keys", "use fewer keys"),
@@ -22,7 +22,7 @@ fn place(cause: LossCause) -> (&'static str, &'static str) {
         LossCause::OnTheWay | LossCause::Interruption => {
             ("on their way through a bridge", "see `shoal bridge --status`, also on the sender's computer")
         }
-        LossCause::Ended => ("with senders that had ended", LARGER),
+        LossCause::Ended => ("with senders that had ended", ENLARGE_SHM),
         LossCause::Unfiltered => ("before its filter saw them", "give its process more CPU time"),
     }
 }

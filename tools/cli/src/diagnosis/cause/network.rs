@@ -12,15 +12,15 @@ use shoal_rmw::tools::neighbours::localhost::{self, DDS_NODE, ZENOH_NODE};
 const NO_BRIDGE: &str = "no bridge runs, so no other computer is connected (for one on DDS: shoal bridge --dds)";
 
 /// A finding for each bridge of a domain, or one that there is none.
-pub fn other_computers(host: &Host, domain: &str) -> Vec<Finding> {
-    let home = host.shown(domain);
-    let mut bridges = home.map(Domain::bridges).unwrap_or_default();
+pub fn other_computers(host: &Host, domain_id: &str) -> Vec<Finding> {
+    let domain = host.shown(domain_id);
+    let mut bridges = domain.map(Domain::bridges).unwrap_or_default();
     if !bridges.is_empty() {
         bridges.retain(|status| status.dds.as_ref().is_none_or(|dds| !dds.standby));
-        return bridges.iter().map(|status| peers(domain, status)).collect();
+        return bridges.iter().map(|status| peers(domain_id, status)).collect();
     }
-    let fact = format!("no bridge runs in domain {domain}, so other computers are not connected");
-    let finding = match setting(host, home) {
+    let fact = format!("no bridge runs in domain {domain_id}, so other computers are not connected");
+    let finding = match setting(host, domain) {
         Some(setting) => note(format!("{setting} is set, but {fact}"), HOW_TO_CONNECT),
         None => ok(NO_BRIDGE).brief(NO_BRIDGE.into()),
     };
@@ -28,8 +28,8 @@ pub fn other_computers(host: &Host, domain: &str) -> Vec<Finding> {
 }
 
 /// Those of [`other_computers`] that may need attention.
-pub fn troubles(host: &Host, domain: &str) -> Vec<Finding> {
-    other_computers(host, domain).into_iter().filter(|finding| finding.level < Level::Ok).collect()
+pub fn problems(host: &Host, domain_id: &str) -> Vec<Finding> {
+    other_computers(host, domain_id).into_iter().filter(|finding| finding.level < Level::Ok).collect()
 }
 
 /// A note on the nodes that are limited to localhost, if a bridge passes their messages on.
@@ -42,8 +42,8 @@ pub fn limited_nodes(domain: &Domain) -> Option<Finding> {
 }
 
 /// Which peers a bridge has, and what it knows to keep others out.
-fn peers(domain: &str, status: &Status) -> Finding {
-    let bridge = format!("the {} bridge of domain {domain}", status.kind());
+fn peers(domain_id: &str, status: &Status) -> Finding {
+    let bridge = format!("the {} bridge of domain {domain_id}", status.kind());
     if let Some(silence) = status.silence() {
         let what = format!("{bridge} has reported nothing for {silence:.0} s");
         return note(what, format!("check whether its process {} is stopped", status.worker_pid)).cause(Cause::Link);
@@ -77,8 +77,8 @@ fn peers(domain: &str, status: &Status) -> Finding {
 }
 
 /// A variable with which this shell or a node of the domain asks another middleware for the network.
-fn setting(host: &Host, home: Option<&Domain>) -> Option<&'static str> {
-    let mut members = host.processes.iter().filter(|process| home.is_some_and(|home| home.snapshot.has(process)));
+fn setting(host: &Host, domain: Option<&Domain>) -> Option<&'static str> {
+    let mut members = host.processes.iter().filter(|process| domain.is_some_and(|domain| domain.snapshot.has(process)));
     ignored::network_settings(ignored::value).next().or_else(|| {
         members.find_map(|process| {
             let variables = process.variables()?;

@@ -6,7 +6,7 @@ use crate::diagnosis::observe::{Endpoint, Process};
 use crate::diagnosis::stages::{halt, Halt};
 
 /// The advice if a remote node, its link or a bridge may be the cause.
-pub const ASK_THERE: &str = "see `shoal bridge --status` for the link, and check the node on its computer";
+pub const REMOTE_ADVICE: &str = "see `shoal bridge --status` for the link, and check the node on its computer";
 
 /// The PID and name of a process: `4711 (python3)`.
 pub fn described(process: &Process) -> String {

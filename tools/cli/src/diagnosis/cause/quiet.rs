@@ -1,7 +1,7 @@
 //! Explains the state of a publisher that sends nothing: never, or not any more.
 
 use super::busy::blame;
-use super::process::{halted, how_to_inspect, ASK_THERE};
+use super::process::{halted, how_to_inspect, REMOTE_ADVICE};
 use super::topic::Topic;
 use super::{lifecycle, replay, Cause};
 use crate::diagnosis::finding::{remark, wrong, Finding};
@@ -20,15 +20,15 @@ pub fn finding(topic: &Topic<'_>, sender: Endpoint<'_>, published: &Published) -
         state => state,
     };
     let is_unseen =
-        topic.home.snapshot.has_only_own_readers(sender.detail) && !lifecycle::is_inactive(topic.home, &node);
+        topic.domain.snapshot.has_only_own_readers(sender.detail) && !lifecycle::is_inactive(topic.domain, &node);
     let nothing = if is_unseen { "sent nothing through the middleware" } else { "published nothing" };
     let silence = || {
-        let rhythm = sender.rhythm()?;
-        let before = match rhythm.recent_rate() {
+        let pattern = sender.send_pattern()?;
+        let before = match pattern.recent_rate() {
             Some(per_second) => format!("{} messages per second", rate(per_second)),
             None => format!("{} messages", sender.sent().total),
         };
-        Some(format!("{node} has {nothing} on {name} for {}, after {before}", span(rhythm.silence)))
+        Some(format!("{node} has {nothing} on {name} for {}, after {before}", span(pattern.silence)))
     };
     let finding = match (state, published.held_up_by) {
         (SenderState::Sends, _) => return None,
@@ -43,7 +43,7 @@ pub fn finding(topic: &Topic<'_>, sender: Endpoint<'_>, published: &Published) -
             wrong(silence()? + &blame.what, blame.advice).cause(Cause::Overdue)
         }
         (SenderState::Overdue, None) if sender.is_remote() => {
-            wrong(silence()? + ", and misses its deadline" + circumstance(topic, sender), ASK_THERE)
+            wrong(silence()? + ", and misses its deadline" + circumstance(topic, sender), REMOTE_ADVICE)
                 .cause(Cause::Overdue)
         }
         (SenderState::Overdue, None) => {
@@ -54,14 +54,14 @@ pub fn finding(topic: &Topic<'_>, sender: Endpoint<'_>, published: &Published) -
     let mut finding = finding.means(state.verdict()).on(name).of([node.clone()]);
     finding.is_unseen = is_unseen;
     if state == SenderState::NeverSent {
-        return replay::missing_clock(topic.home, |other| other == node).or(Some(finding));
+        return replay::missing_clock(topic.domain, |other| other == node).or(Some(finding));
     }
     Some(finding)
 }
 
 /// Whether the publisher sees no subscription outside of its own process. Lazy drivers then send nothing.
 fn is_alone(topic: &Topic<'_>, sender: Endpoint<'_>) -> bool {
-    let mut readers = topic.home.endpoints(Kind::Subscription, topic.name);
+    let mut readers = topic.domain.endpoints(Kind::Subscription, topic.name);
     readers.all(|reader| reader.detail.ctx_id == sender.detail.ctx_id || reader.detail.is_passive())
 }
 
@@ -69,9 +69,9 @@ fn is_alone(topic: &Topic<'_>, sender: Endpoint<'_>) -> bool {
 fn circumstance(topic: &Topic<'_>, sender: Endpoint<'_>) -> &'static str {
     if sender.is_remote() {
         ". It is remote, and only the messages that the bridge has brought are counted"
-    } else if lifecycle::is_inactive(topic.home, &sender.node()) {
+    } else if lifecycle::is_inactive(topic.domain, &sender.node()) {
         ". It is a lifecycle node that is not active"
-    } else if topic.home.snapshot.has_only_own_readers(sender.detail) {
+    } else if topic.domain.snapshot.has_only_own_readers(sender.detail) {
         ". All its subscriptions are in its own process. If the nodes use rclcpp's intra-process communication, its \
          messages show only while another process subscribes, such as `ros2 topic hz`"
     } else {

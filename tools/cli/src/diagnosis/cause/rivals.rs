@@ -9,7 +9,7 @@ use shoal_registry::Kind;
 use std::collections::BTreeMap;
 
 /// A finding for each name that `is_wanted` accepts, and that nodes of several processes have.
-pub fn namesakes(domain: &Domain, is_wanted: impl Fn(&str) -> bool) -> Vec<Finding> {
+pub fn duplicate_names(domain: &Domain, is_wanted: impl Fn(&str) -> bool) -> Vec<Finding> {
     let mut processes: BTreeMap<String, BTreeMap<u64, String>> = BTreeMap::new();
     for node in domain.all(Kind::Node).filter(|node| !node.is_remote()) {
         let name = full_name(node.detail);

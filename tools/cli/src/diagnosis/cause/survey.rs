@@ -10,11 +10,11 @@ use crate::format::distinct;
 
 /// The findings for a topic, the most serious first. `is_asked`: the user has asked for this name, so states
 /// that are normal in a healthy robot are included.
-pub fn troubles(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
+pub fn topic_findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
     let mut found: Vec<Finding> =
         topic.pairings().iter().flat_map(|pairing| topic.reader_findings(pairing, is_asked)).collect();
     if topic.name == CLOCK {
-        found.extend(replay::missing_clock(topic.home, |node| topic.readers.iter().any(|end| end.node() == node)));
+        found.extend(replay::missing_clock(topic.domain, |node| topic.readers.iter().any(|end| end.node() == node)));
     }
     let absence = topic.absence(is_asked);
     if is_asked || !topic.is_background() {
@@ -27,24 +27,24 @@ pub fn troubles(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
         }
     }
     found.extend(absence);
-    found.extend(topic.senders.iter().filter_map(|sender| clock::trouble(*sender)));
+    found.extend(topic.senders.iter().filter_map(|sender| clock::finding(*sender)));
     if !found.iter().any(|finding| finding.cause == Cause::Lost) {
         found.extend(topic.endpoints().filter_map(losses::of));
     }
     if is_asked {
         let nodes = distinct(topic.endpoints().filter(|end| topic.role(*end) == Role::Node).map(Endpoint::node));
         let is_user = |node: &str| nodes.binary_search_by(|known| known.as_str().cmp(node)).is_ok();
-        found.extend(rivals::namesakes(topic.home, is_user));
-        found.extend(ended::restarts(topic.home, is_user));
+        found.extend(rivals::duplicate_names(topic.domain, is_user));
+        found.extend(ended::restarts(topic.domain, is_user));
         found.extend(replay::idle_player(&topic.senders));
         if topic.senders.is_empty() {
             found.extend(topic.readers_in(Role::Node).into_iter().filter_map(delivery::stopped));
         }
     }
-    found.extend(tf::troubles(topic, is_asked));
+    found.extend(tf::findings(topic, is_asked));
     found.extend(rivals::of_topic(topic));
     if topic.name == logging::ROSOUT {
-        found.extend(logging::floods(topic.home));
+        found.extend(logging::floods(topic.domain));
     }
     sort_by_verdict(&mut found);
     joined(found)
@@ -67,7 +67,7 @@ fn sender_findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
             (calls::finding(sender, &readers, &call), call.state().verdict() >= Verdict::Partly)
         } else {
             let published = Published::of(sender);
-            let was_steady = sender.rhythm().is_some_and(|rhythm| rhythm.has_always_streamed());
+            let was_steady = sender.send_pattern().is_some_and(|pattern| pattern.has_always_streamed());
             let is_notable = published.state() == SenderState::Quiet && was_steady;
             (quiet::finding(topic, sender, &published), is_notable || published.state().verdict() == Verdict::No)
         };
@@ -94,7 +94,7 @@ pub fn has_evidence(topic: &Topic<'_>) -> bool {
 /// `graph` all report these.
 pub fn domain_findings(host: &Host, domain: &Domain, is_wanted: impl Fn(&Topic<'_>) -> bool) -> Vec<Finding> {
     let all = [TopicKind::Topic, TopicKind::Service].into_iter().flat_map(|kind| Topic::all(host, domain, kind));
-    let mut found: Vec<Finding> = all.filter(is_wanted).flat_map(|topic| troubles(&topic, false)).collect();
+    let mut found: Vec<Finding> = all.filter(is_wanted).flat_map(|topic| topic_findings(&topic, false)).collect();
     found.sort_by_key(Finding::rank);
     joined(found)
 }

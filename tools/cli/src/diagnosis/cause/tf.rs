@@ -18,18 +18,18 @@ const FALLEN_RATE: f64 = 0.8;
 
 /// The findings for a topic `tf`, together with the `tf_static` of its namespace. Of sensor data, only the frame is
 /// checked.
-pub fn troubles(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
+pub fn findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
     if is_asked && topic.senders.iter().any(|sender| is_sensor(*sender)) {
         return Vec::from_iter(of_sensor_data(topic));
     }
     let has_listener = topic.readers.iter().any(|reader| topic.role(*reader) != Role::Tool);
     let is_wanted = is_asked || has_listener && !topic.name.ends_with("_static");
-    let Some(tree) = is_wanted.then(|| Tree::of(topic.home, topic.name)).flatten() else { return Vec::new() };
+    let Some(tree) = is_wanted.then(|| Tree::of(topic.domain, topic.name)).flatten() else { return Vec::new() };
     let mut found: Vec<Finding> = tree.conflicts().iter().map(|edges| several_sources(edges)).collect();
     if tree.unseen.is_empty() && !tree.edges.is_empty() {
-        found.extend(several_roots(&tree, topic.home));
+        found.extend(several_roots(&tree, topic.domain));
     }
-    found.extend(sensors(topic.home, &tree.namespace).find_map(|sensor| unusable_frame(&tree, sensor)));
+    found.extend(sensors(topic.domain, &tree.namespace).find_map(|sensor| unusable_frame(&tree, sensor)));
     found.extend(tree.rejected.iter().map(rejected));
     found.extend(circle(&tree));
     found.extend(tree.edges.iter().filter_map(bad_stamp));
@@ -40,13 +40,13 @@ pub fn troubles(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
     let mut found: Vec<_> = found.into_iter().map(|finding| finding.means(Verdict::YesBut).on(topic.name)).collect();
     if is_asked {
         let fixed = format!("{}tf_static", tree.namespace);
-        let fixed = Topic::new(topic.host, topic.home, &fixed, TopicKind::Topic);
+        let fixed = Topic::new(topic.host, topic.domain, &fixed, TopicKind::Topic);
         let of_listeners = fixed.pairings().into_iter().flat_map(|pairing| fixed.reader_findings(&pairing, false));
         found.extend(of_listeners.filter(|_| fixed.name != topic.name));
         found.extend(silent_publishers(&tree).map(|finding| finding.on(topic.name)));
         found.extend(unread_transforms(topic));
         // A lookup also fails if the message has a wrong time.
-        found.extend(sensors(topic.home, &tree.namespace).filter_map(clock::trouble));
+        found.extend(sensors(topic.domain, &tree.namespace).filter_map(clock::finding));
     }
     found
 }
@@ -66,7 +66,7 @@ pub fn of_spatial_data(topic: &Topic<'_>) -> Option<Finding> {
     for tree in trees_around(topic) {
         let Some(reader) = topic.readers.iter().find(|reader| listens_to(&tree, **reader)) else { continue };
         let unusable = |sender: &Endpoint<'_>| {
-            let bad_stamp = || clock::trouble(*sender).filter(|_| clock::is_unusable_for(*sender, *reader));
+            let bad_stamp = || clock::finding(*sender).filter(|_| clock::is_unusable_for(*sender, *reader));
             unusable_frame(&tree, *sender).or_else(bad_stamp)
         };
         if let Some(mut finding) = topic.senders.iter().find_map(unusable) {
@@ -79,17 +79,17 @@ pub fn of_spatial_data(topic: &Topic<'_>) -> Option<Finding> {
 
 /// The findings for the transforms that `is_wanted` accepts by parent and child, and whose stamps are far in the past.
 pub fn outdated(topic: &Topic<'_>, is_wanted: impl Fn(&str, &str) -> bool) -> Vec<Finding> {
-    let mut edges = Tree::of(topic.home, topic.name).map(|tree| tree.edges).unwrap_or_default();
+    let mut edges = Tree::of(topic.domain, topic.name).map(|tree| tree.edges).unwrap_or_default();
     edges.retain(|edge| is_wanted(&edge.parent, &edge.child) && edge.is_current());
-    edges.retain(|edge| edge.stamp.is_some_and(|stamp| stamp.age > clock::OFF_BY as i64));
+    edges.retain(|edge| edge.stamp.is_some_and(|stamp| stamp.age > clock::MAX_CLOCK_OFFSET as i64));
     edges.iter().filter_map(bad_stamp).map(|finding| finding.on(topic.name)).collect()
 }
 
 /// The trees that have a listener, in the namespaces of a topic.
 fn trees_around<'a>(topic: &Topic<'a>) -> Vec<Tree<'a>> {
-    let listeners = topic.home.all(Kind::Subscription).filter(|end| end.detail.name.ends_with("/tf"));
+    let listeners = topic.domain.all(Kind::Subscription).filter(|end| end.detail.name.ends_with("/tf"));
     let names = distinct(listeners.map(|end| end.detail.name.clone()));
-    let trees = names.iter().filter_map(|name| Tree::of(topic.home, name));
+    let trees = names.iter().filter_map(|name| Tree::of(topic.domain, name));
     trees.filter(|tree| topic.name.starts_with(&tree.namespace)).collect()
 }
 
@@ -102,7 +102,7 @@ fn listens_to(tree: &Tree<'_>, end: Endpoint<'_>) -> bool {
 
 /// A remark on the frames that exist, for a node that listens to tf and publishes nothing.
 pub fn frames_for(topic: &Topic<'_>, node: &str) -> Option<Finding> {
-    let tree = Tree::of(topic.home, topic.name).filter(|_| !topic.name.ends_with("_static"))?;
+    let tree = Tree::of(topic.domain, topic.name).filter(|_| !topic.name.ends_with("_static"))?;
     let frames = Vec::from_iter(tree.frames().into_iter().map(str::to_owned));
     let what = match &tree.roots()[..] {
         [] => format!("{node} listens to tf, which has no frames"),
@@ -150,7 +150,7 @@ fn stopped(edge: &Edge<'_>) -> Option<Finding> {
 /// A remark on a publisher whose rate has fallen. A publisher keeps only its newest messages, so the lower rate may be
 /// the only sign of a transform that has stopped.
 fn fallen_rate(publisher: Endpoint<'_>) -> Option<Finding> {
-    let (now, mean) = (publisher.sent().per_second, publisher.rhythm()?.mean_rate());
+    let (now, mean) = (publisher.sent().per_second, publisher.send_pattern()?.mean_rate());
     if now == 0.0 || now > FALLEN_RATE * mean || publisher.is_irregular() {
         return None;
     }
@@ -173,9 +173,9 @@ fn silent_publishers(tree: &Tree<'_>) -> Option<Finding> {
 
 /// A remark on transforms that go to a topic without a listener, as in another namespace.
 fn unread_transforms(topic: &Topic<'_>) -> Option<Finding> {
-    let is_read = |name| topic.home.endpoints(Kind::Subscription, name).next().is_some();
+    let is_read = |name| topic.domain.endpoints(Kind::Subscription, name).next().is_some();
     let mut others =
-        topic.home.all(Kind::Publisher).filter(|end| end.detail.type_name == TF_TYPE && end.sent().total > 0);
+        topic.domain.all(Kind::Publisher).filter(|end| end.detail.type_name == TF_TYPE && end.sent().total > 0);
     let other = others.find(|end| !end.detail.name.starts_with(topic.name) && !is_read(&end.detail.name))?;
     let (node, name) = (other.node(), &other.detail.name);
     let what = format!("{node} publishes transforms on {name}, which no node reads");

@@ -8,7 +8,7 @@ use crate::diagnosis::observe::{Domain, Endpoint, Host};
 use crate::diagnosis::role::Role;
 use crate::diagnosis::stages::{Pairing, ReaderState, LATE};
 use crate::diagnosis::timing::Work;
-use crate::diagnosis::usual::is_usual;
+use crate::diagnosis::usual::is_builtin;
 use crate::format::{distinct, list};
 use shoal_registry::Kind;
 use shoal_rmw::action_names::{is_of_action, is_part, SEND_GOAL};
@@ -35,7 +35,7 @@ impl TopicKind {
 /// The endpoints of one name in one domain.
 pub struct Topic<'a> {
     pub host: &'a Host,
-    pub home: &'a Domain,
+    pub domain: &'a Domain,
     pub name: &'a str,
     pub kind: TopicKind,
     pub senders: Vec<Endpoint<'a>>,
@@ -45,9 +45,9 @@ pub struct Topic<'a> {
 }
 
 impl<'a> Topic<'a> {
-    pub fn new(host: &'a Host, home: &'a Domain, name: &'a str, kind: TopicKind) -> Topic<'a> {
-        let [senders, readers] = kind.kinds().map(|kind| without_placeholders(home.endpoints(kind, name).collect()));
-        Topic { host, home, name, kind, senders, readers, is_about_readers: false }
+    pub fn new(host: &'a Host, domain: &'a Domain, name: &'a str, kind: TopicKind) -> Topic<'a> {
+        let [senders, readers] = kind.kinds().map(|kind| without_placeholders(domain.endpoints(kind, name).collect()));
+        Topic { host, domain, name, kind, senders, readers, is_about_readers: false }
     }
 
     /// The topic or service of an endpoint.
@@ -57,10 +57,10 @@ impl<'a> Topic<'a> {
     }
 
     /// All topics or all services of a domain, sorted by name.
-    pub fn all(host: &'a Host, home: &'a Domain, kind: TopicKind) -> impl Iterator<Item = Topic<'a>> {
-        let endpoints = kind.kinds().into_iter().flat_map(|kind| home.all(kind));
+    pub fn all(host: &'a Host, domain: &'a Domain, kind: TopicKind) -> impl Iterator<Item = Topic<'a>> {
+        let endpoints = kind.kinds().into_iter().flat_map(|kind| domain.all(kind));
         let names: BTreeSet<&str> = endpoints.map(|end| end.detail.name.as_str()).collect();
-        names.into_iter().map(move |name| Topic::new(host, home, name, kind))
+        names.into_iter().map(move |name| Topic::new(host, domain, name, kind))
     }
 
     pub fn endpoints(&self) -> impl Iterator<Item = Endpoint<'a>> + '_ {
@@ -83,7 +83,7 @@ impl<'a> Topic<'a> {
     /// Whether findings are reported only to a user who asks for this name. That applies to the names that every node
     /// has. Of an action's three services and two topics, the service that takes the goals shows most problems of all.
     pub fn is_background(&self) -> bool {
-        is_usual(self.name) || is_of_action(self.name) && !is_part(self.name, SEND_GOAL)
+        is_builtin(self.name) || is_of_action(self.name) && !is_part(self.name, SEND_GOAL)
     }
 
     /// The role of one of the readers.
@@ -144,7 +144,7 @@ impl<'a> Topic<'a> {
     }
 
     fn missing(&self, missing: Kind, ends: Vec<Endpoint<'a>>) -> MissingPeer<'a> {
-        MissingPeer { host: self.host, home: self.home, name: self.name, ends, missing }
+        MissingPeer { host: self.host, domain: self.domain, name: self.name, ends, missing }
     }
 
     /// A remark if only viewers read the topic.
@@ -180,7 +180,7 @@ impl<'a> Topic<'a> {
     /// Why one reader does not get every message.
     pub fn reader_findings(&self, pairing: &Pairing<'a>, is_asked: bool) -> Vec<Finding> {
         // A tf2 listener never spins the other subscriptions of its node.
-        if is_usual(self.name) && (!is_asked || pairing.reader.is_tf_listener()) {
+        if is_builtin(self.name) && (!is_asked || pairing.reader.is_tf_listener()) {
             return Vec::new();
         }
         let mut found: Vec<_> =
@@ -192,12 +192,15 @@ impl<'a> Topic<'a> {
         let is_notable = match stages.state() {
             // An action's client reads status and feedback only during a goal, and its server may run that in a callback.
             ReaderState::Stuck if self.is_background() => {
-                self.kind == TopicKind::Service && (stages.occupation.is_none() || !self.name.ends_with("/get_result"))
+                self.kind == TopicKind::Service
+                    && (stages.dominant_work.is_none() || !self.name.ends_with("/get_result"))
             }
             ReaderState::Slow if self.is_background() => self.name.ends_with("/feedback"),
             _ if self.is_background() => false,
             ReaderState::Late | ReaderState::TakesNewest => {
-                stages.occupation.is_some_and(|it| it.is_exact && it.work != Work::Callback(pairing.reader.subject()))
+                stages
+                    .dominant_work
+                    .is_some_and(|it| it.is_exact && it.work != Work::Callback(pairing.reader.timeline_id()))
                     && stages.age.max(stages.waited) >= Some(LATE)
             }
             state => state.verdict() >= Verdict::Partly,

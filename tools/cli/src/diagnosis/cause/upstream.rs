@@ -1,12 +1,12 @@
 //! Follows the inputs of a silent node, and those of the silent nodes before it.
 
-use super::survey::troubles;
+use super::survey::topic_findings;
 use super::topic::Topic;
 use super::{tf, Cause};
 use crate::diagnosis::finding::{joined, remark, Finding, Level, Verdict};
 use crate::diagnosis::observe::{Domain, Host};
 use crate::diagnosis::role::Role;
-use crate::diagnosis::usual::is_usual;
+use crate::diagnosis::usual::is_builtin;
 use crate::format::list;
 use shoal_registry::Kind;
 use std::collections::BTreeSet;
@@ -17,13 +17,13 @@ pub fn has_failed(input: &Finding) -> bool {
 }
 
 /// The findings on the inputs of the nodes that a finding calls silent, and on the inputs of their silent sources.
-pub fn causes(host: &Host, home: &Domain, silence: &Finding) -> Vec<Finding> {
+pub fn causes(host: &Host, domain: &Domain, silence: &Finding) -> Vec<Finding> {
     let mut found = Vec::new();
     let mut visited = BTreeSet::new();
     let mut silent = silence.nodes.clone();
     while let Some(node) = silent.pop() {
         if Role::of_name(&node) == Role::Node && visited.insert(node.clone()) {
-            let inputs = of_inputs(host, home, &node);
+            let inputs = of_inputs(host, domain, &node);
             silent.extend(inputs.iter().filter(|it| it.cause.is_silence()).flat_map(|it| it.nodes.clone()));
             found.extend(inputs);
         }
@@ -35,13 +35,13 @@ pub fn causes(host: &Host, home: &Domain, silence: &Finding) -> Vec<Finding> {
 }
 
 /// Why the subscriptions and clients of a node get nothing, or nothing that it can use.
-pub fn of_inputs(host: &Host, home: &Domain, node: &str) -> Vec<Finding> {
-    let ends = home.all(Kind::Subscription).chain(home.all(Kind::Client));
-    let inputs = ends.filter(|end| !is_usual(&end.detail.name) && end.started_node() == node);
+pub fn of_inputs(host: &Host, domain: &Domain, node: &str) -> Vec<Finding> {
+    let ends = domain.all(Kind::Subscription).chain(domain.all(Kind::Client));
+    let inputs = ends.filter(|end| !is_builtin(&end.detail.name) && end.started_node() == node);
     let mut found = Vec::new();
     let mut unused = Vec::new();
     for topic in inputs.filter_map(|end| Topic::of(host, end).narrowed_to(&end.node())) {
-        for finding in troubles(&topic, !topic.is_background()) {
+        for finding in topic_findings(&topic, !topic.is_background()) {
             let is_uncalled = finding.cause == Cause::Silent && finding.nodes == [node];
             let is_obstacle = matches!(finding.verdict, Verdict::No | Verdict::CannotTell) && !is_uncalled;
             if finding.cause.is_absence() {

@@ -1,6 +1,6 @@
 //! The message counters of one domain at one moment, and the rates between two such moments.
 
-use super::rhythm::Rhythm;
+use super::rhythm::SendPattern;
 use super::snapshot::Snapshot;
 use crate::machine::process::Process;
 use shoal_client::peek::Peek;
@@ -154,9 +154,9 @@ impl Counters {
         times[..later].last().copied().filter(|_| is_whole)
     }
 
-    pub fn rhythm(&self, sender: SlotId) -> Option<Rhythm> {
+    pub fn send_pattern(&self, sender: SlotId) -> Option<SendPattern> {
         let counters = self.senders.get(&sender)?;
-        Rhythm::of(&counters.recent, counters.since, self.at)
+        SendPattern::of(&counters.recent, counters.since, self.at)
     }
 
     pub fn sent(&self, before: &Counters, sender: SlotId) -> Sent {
@@ -166,7 +166,8 @@ impl Counters {
         let (count, seconds) = (now.total.saturating_sub(old.total), self.seconds_since(before));
         // A topic with a period longer than the measurement has one message or none, so its last interval counts.
         // A single interval is no period: every node publishes two parameter events when it starts.
-        let is_steady = count <= 1 && now.total > 2 && self.rhythm(sender).is_some_and(|rhythm| rhythm.is_steady());
+        let is_steady =
+            count <= 1 && now.total > 2 && self.send_pattern(sender).is_some_and(|pattern| pattern.is_steady());
         let slow = now.newest.as_ref().and_then(Newest::pace).filter(|pace| is_steady && pace * seconds < 2.0);
         let exact = || exact_rate((&old.recent, before.at), (&now.recent, self.at));
         Sent {

@@ -2,7 +2,7 @@
 
 use super::counters::{ContextActivity, Counters, Received, Sent};
 use super::domains::OpenDomain;
-use super::rhythm::Rhythm;
+use super::rhythm::SendPattern;
 use super::snapshot::{full_name, owner, Snapshot};
 use super::threads::Threads;
 use super::transforms::{SeenTransforms, Transforms};
@@ -29,13 +29,13 @@ pub const CLOCK: &str = "/clock";
 pub const TF_LISTENER: &str = "/transform_listener_impl_";
 
 /// rclcpp needs fewer ns than this to drop a message without a callback.
-const DROPPING: u64 = 200_000;
+const MAX_DROP_TIME: u64 = 200_000;
 
 /// Fewer messages than this in one measurement give no reliable rate, unless they are evenly spaced.
 const FEW_MESSAGES: f64 = 10.0;
 
 /// What one measurement of a domain leaves for the next, and what is collected in between.
-pub(super) struct Watch {
+pub(super) struct Collector {
     counters: Rc<Counters>,
     observer: Rc<Observer>,
     peek: Rc<Peek>,
@@ -43,7 +43,7 @@ pub(super) struct Watch {
     transforms: Transforms,
 }
 
-impl Watch {
+impl Collector {
     /// Reads what the nodes keep only for a short time.
     pub(super) fn poll(&mut self) {
         self.threads.poll();
@@ -90,8 +90,8 @@ impl Domain {
         open: OpenDomain,
         mut snapshot: Snapshot,
         all: &[Process],
-        watch: Option<Watch>,
-    ) -> (Domain, Watch) {
+        collector: Option<Collector>,
+    ) -> (Domain, Collector) {
         let OpenDomain { name, owner, is_ours, observer } = open;
         let alive =
             snapshot.contexts.iter().map(|context| &context.view).filter(|view| view.life == ContextLife::Alive);
@@ -104,8 +104,8 @@ impl Domain {
         let peek = Rc::new(Peek::new(observer.dir()));
         let observer = Rc::new(observer);
         let now = Rc::new(Counters::read(&observer, &peek, &snapshot, &processes));
-        let (before, mut threads, mut transforms) = match watch {
-            Some(watch) => (watch.counters, watch.threads, watch.transforms),
+        let (before, mut threads, mut transforms) = match collector {
+            Some(collector) => (collector.counters, collector.threads, collector.transforms),
             None => (now.clone(), Threads::default(), Transforms::default()),
         };
         threads.open(observer.dir(), &snapshot);
@@ -114,10 +114,10 @@ impl Domain {
         transforms.open(&snapshot);
         transforms.poll(&observer, &peek);
         let seen = transforms.seen();
-        let watch =
-            Watch { counters: now.clone(), observer: observer.clone(), peek: peek.clone(), threads, transforms };
+        let collector =
+            Collector { counters: now.clone(), observer: observer.clone(), peek: peek.clone(), threads, transforms };
         let (departed, node_names) = (observer.departed(), snapshot.node_names());
-        snapshot.note_bridges(departed.iter().map(|left| &left.detail));
+        snapshot.record_bridges(departed.iter().map(|left| &left.detail));
         let views: Vec<_> = snapshot.contexts.iter().map(|context| context.view.clone()).collect();
         let run = observer.lock_step(&views);
         let domain = Domain {
@@ -138,7 +138,7 @@ impl Domain {
             before,
             now,
         };
-        (domain, watch)
+        (domain, collector)
     }
 
     /// When the previous measurement was made, in ns of CLOCK_MONOTONIC.
@@ -157,7 +157,7 @@ impl Domain {
     }
 
     /// The endpoint of a context that a timeline names.
-    pub fn with_subject(&self, context: u64, subject: u16) -> Option<Endpoint<'_>> {
+    pub fn with_timeline_id(&self, context: u64, subject: u16) -> Option<Endpoint<'_>> {
         let detail =
             self.snapshot.live.iter().find(|it| it.slot.index == u32::from(subject) && it.ctx_id == context)?;
         Some(Endpoint { domain: self, detail })
@@ -233,7 +233,7 @@ impl Domain {
     }
 
     /// Whether a running process is a member of the domain.
-    pub fn is_inhabited(&self) -> bool {
+    pub fn is_in_use(&self) -> bool {
         self.snapshot.contexts.iter().any(|context| context.view.life == ContextLife::Alive)
     }
 
@@ -316,7 +316,7 @@ impl<'a> Endpoint<'a> {
     }
 
     /// The number by which a timeline names the endpoint.
-    pub fn subject(self) -> u16 {
+    pub fn timeline_id(self) -> u16 {
         self.detail.slot.index as u16
     }
 
@@ -336,8 +336,8 @@ impl<'a> Endpoint<'a> {
     /// How long the callback of this subscription, service or client takes.
     pub fn callback(self) -> Option<Durations> {
         // An earlier endpoint of the process may have had the same slot.
-        let time = self.timing()?.callback(self.subject()).filter(|_| self.received().since_start.taken > 0)?;
-        (time.median > DROPPING || !self.may_be_bypassed()).then_some(time)
+        let time = self.timing()?.callback(self.timeline_id()).filter(|_| self.received().since_start.taken > 0)?;
+        (time.median > MAX_DROP_TIME || !self.may_be_bypassed()).then_some(time)
     }
 
     /// The threads that run the callbacks of this reader or node, the busiest first. All threads of a process work for
@@ -345,7 +345,7 @@ impl<'a> Endpoint<'a> {
     pub fn loads(self) -> Vec<Load> {
         let Some(timing) = self.timing() else { return Vec::new() };
         if self.detail.kind != Kind::Node {
-            return timing.loads(|work| work == Work::Callback(self.subject()));
+            return timing.loads(|work| work == Work::Callback(self.timeline_id()));
         }
         let of_context = || self.domain.snapshot.live.iter().filter(|it| it.ctx_id == self.detail.ctx_id);
         let is_alone = of_context().filter(|it| it.kind == Kind::Node).count() == 1;
@@ -410,25 +410,25 @@ impl<'a> Endpoint<'a> {
     /// for bursts, because the ring may hold only the short gaps of the last burst.
     pub fn jitter(self) -> Option<u64> {
         let is_stream = self.sent().per_second > 0.0 && !self.has_bursts();
-        let logged = self.timing().map(|timing| timing.send_times(self.subject())).unwrap_or_default();
+        let logged = self.timing().map(|timing| timing.send_times(self.timeline_id())).unwrap_or_default();
         self.domain.now.jitter(&self.domain.before, self.detail.slot, &logged).filter(|_| is_stream)
     }
 
     /// How this publisher or client has spaced its messages. `None` before its second message.
-    pub fn rhythm(self) -> Option<Rhythm> {
-        self.domain.now.rhythm(self.detail.slot)
+    pub fn send_pattern(self) -> Option<SendPattern> {
+        self.domain.now.send_pattern(self.detail.slot)
     }
 
     /// Whether this publisher or client sends in bursts.
     pub fn has_bursts(self) -> bool {
-        self.rhythm().is_some_and(|rhythm| rhythm.has_bursts(self.sent().per_second))
+        self.send_pattern().is_some_and(|pattern| pattern.has_bursts(self.sent().per_second))
     }
 
     /// Whether one measurement says little about the rate of this publisher, because it sends rarely and unevenly, or
     /// in bursts.
     pub fn is_irregular(self) -> bool {
         let is_rare = self.sent().per_second * self.domain.seconds() < FEW_MESSAGES;
-        self.has_bursts() || is_rare && self.rhythm().is_some_and(|rhythm| !rhythm.is_steady())
+        self.has_bursts() || is_rare && self.send_pattern().is_some_and(|pattern| !pattern.is_steady())
     }
 
     /// When this publisher or client sent its first message after `time`, if that is known.

@@ -1,6 +1,6 @@
 //! Measures all domains of this computer, once or repeatedly. A rate needs two measurements.
 
-use super::domain::{Domain, Watch};
+use super::domain::{Collector, Domain};
 use super::domains::Domains;
 use super::snapshot::Snapshot;
 use super::transforms::SeenTransforms;
@@ -37,7 +37,7 @@ impl Host {
         if first.domains.is_empty() || interval.is_zero() {
             return first;
         }
-        monitor.watch(interval);
+        monitor.poll_for(interval);
         monitor.measure()
     }
 
@@ -53,8 +53,8 @@ impl Host {
     /// The domain with this name that a user wants to see: the own one, or else that of another user if only that has
     /// nodes.
     pub fn shown(&self, name: &str) -> Option<&Domain> {
-        let inhabited = self.domains.iter().filter(|domain| domain.name == name && domain.is_inhabited());
-        inhabited.min_by_key(|domain| !domain.is_ours).or_else(|| self.own(name))
+        let in_use = self.domains.iter().filter(|domain| domain.name == name && domain.is_in_use());
+        in_use.min_by_key(|domain| !domain.is_ours).or_else(|| self.own(name))
     }
 
     /// The domain of this user or group with this name, if it exists.
@@ -67,7 +67,7 @@ impl Host {
 pub struct Monitor {
     place: Place,
     /// By the registry file of each domain.
-    watches: HashMap<FileId, Watch>,
+    collectors: HashMap<FileId, Collector>,
     processes: Vec<Process>,
     /// The contexts that existed when `processes` was read. `None` before the first measurement.
     contexts: Option<BTreeSet<u64>>,
@@ -75,7 +75,7 @@ pub struct Monitor {
 
 impl Monitor {
     pub fn new(place: &Place) -> Monitor {
-        Monitor { place: place.clone(), watches: HashMap::new(), processes: Vec::new(), contexts: None }
+        Monitor { place: place.clone(), collectors: HashMap::new(), processes: Vec::new(), contexts: None }
     }
 
     /// Opens all domains again each time, because nodes may have removed a domain and created a new one.
@@ -83,12 +83,12 @@ impl Monitor {
         let Domains { readable, unreadable, hidden } = Domains::find(&self.place);
         let snapshots: Vec<_> = readable.iter().map(|open| Snapshot::take(&open.observer, &open.name)).collect();
         self.update_processes(&snapshots);
-        let mut previous = std::mem::take(&mut self.watches);
+        let mut previous = std::mem::take(&mut self.collectors);
         let mut domains = Vec::new();
         for (open, snapshot) in readable.into_iter().zip(snapshots) {
             let registry = snapshot.registry;
-            let (domain, watch) = Domain::measure(open, snapshot, &self.processes, previous.remove(&registry));
-            self.watches.insert(registry, watch);
+            let (domain, collector) = Domain::measure(open, snapshot, &self.processes, previous.remove(&registry));
+            self.collectors.insert(registry, collector);
             domains.push(domain);
         }
         let other_shm = other_shm::domains(&self.place.root);
@@ -97,16 +97,16 @@ impl Monitor {
 
     /// Collects what the nodes keep only for a short time. Call this often between two measurements.
     pub fn poll(&mut self) {
-        self.watches.values_mut().for_each(Watch::poll);
+        self.collectors.values_mut().for_each(Collector::poll);
     }
 
     /// The transforms of a domain, between two measurements. Empty if the last measurement did not have the domain.
     pub fn transforms(&mut self, snapshot: &Snapshot) -> HashMap<SlotId, SeenTransforms> {
-        self.watches.get_mut(&snapshot.registry).map(|watch| watch.transforms(snapshot)).unwrap_or_default()
+        self.collectors.get_mut(&snapshot.registry).map(|collector| collector.transforms(snapshot)).unwrap_or_default()
     }
 
     /// Polls for this long.
-    pub fn watch(&mut self, time: Duration) {
+    pub fn poll_for(&mut self, time: Duration) {
         let start = Instant::now();
         while let Some(rest) = time.checked_sub(start.elapsed()) {
             std::thread::sleep(rest.min(POLL_PERIOD));

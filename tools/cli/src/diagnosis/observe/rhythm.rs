@@ -20,7 +20,7 @@ pub fn is_overdue(silence: u64, period: u64) -> bool {
 
 /// All times are in ns.
 #[derive(Clone, Copy, Debug)]
-pub struct Rhythm {
+pub struct SendPattern {
     /// The median of the recent gaps between two messages.
     usual_gap: u64,
     pub longest_gap: u64,
@@ -32,14 +32,14 @@ pub struct Rhythm {
     lifetime: u64,
 }
 
-impl Rhythm {
+impl SendPattern {
     /// `None` for fewer than two messages. The publisher was created at `since`.
-    pub fn of(sent: &SendTimes, since: u64, now: u64) -> Option<Rhythm> {
+    pub fn of(sent: &SendTimes, since: u64, now: u64) -> Option<SendPattern> {
         let recent = &sent.times[..sent.times.len().min(RECENT)];
         let mut gaps: Vec<u64> = recent.windows(2).map(|pair| pair[0].saturating_sub(pair[1])).collect();
         gaps.sort_unstable();
         let longest_gap = *gaps.last()?;
-        Some(Rhythm {
+        Some(SendPattern {
             usual_gap: gaps[gaps.len() / 2],
             longest_gap,
             mean_gap: recent[0].saturating_sub(recent[gaps.len()]) / gaps.len() as u64,
@@ -109,29 +109,29 @@ mod tests {
     use super::*;
 
     /// A publisher that was created at 0 and keeps `kept` messages. All times are in µs.
-    fn rhythm(times: impl IntoIterator<Item = u64>, kept: usize, now: u64) -> Rhythm {
+    fn pattern(times: impl IntoIterator<Item = u64>, kept: usize, now: u64) -> SendPattern {
         let mut times: Vec<u64> = times.into_iter().map(|time| time * 1000).collect();
         let newest = times.len() as u64;
         times.reverse();
         times.truncate(kept);
-        Rhythm::of(&SendTimes { newest, times }, 0, now * 1000).expect("two messages")
+        SendPattern::of(&SendTimes { newest, times }, 0, now * 1000).expect("two messages")
     }
 
     const SECOND: u64 = 1_000_000;
 
     #[test]
     fn a_stream_has_stopped_after_five_of_its_periods() {
-        let slow = |now| rhythm((1..=20).map(|n| n * 10 * SECOND), 4, now * SECOND).has_stopped();
+        let slow = |now| pattern((1..=20).map(|n| n * 10 * SECOND), 4, now * SECOND).has_stopped();
         assert_eq!([slow(209), slow(249), slow(251)], [false, false, true]);
-        let fast = |now| rhythm((1..=50_000).map(|n| n * 100), 4, now * SECOND).has_stopped();
+        let fast = |now| pattern((1..=50_000).map(|n| n * 100), 4, now * SECOND).has_stopped();
         assert_eq!([fast(6), fast(8)], [false, true]);
     }
 
     #[test]
     fn single_messages_and_bursts_are_no_stream() {
-        let events = rhythm([1, 2, 3, 40].map(|n| n * SECOND), 16, 3600 * SECOND);
-        let at_start = rhythm((0..500).map(|n| 1000 + n * 50), 16, 3600 * SECOND);
-        let bursts = rhythm((0..100_000).map(|n| n / 100 * 10 * SECOND + n % 100 * 50), 4, 9999 * SECOND);
+        let events = pattern([1, 2, 3, 40].map(|n| n * SECOND), 16, 3600 * SECOND);
+        let at_start = pattern((0..500).map(|n| 1000 + n * 50), 16, 3600 * SECOND);
+        let bursts = pattern((0..100_000).map(|n| n / 100 * 10 * SECOND + n % 100 * 50), 4, 9999 * SECOND);
         assert_eq!([events, at_start, bursts].map(|it| it.has_stopped()), [false; 3]);
         assert_eq!([events, at_start, bursts].map(|it| it.has_bursts(0.0)), [false, true, true]);
         assert_eq!(bursts.mean_rate().round(), 10.0);
@@ -141,14 +141,14 @@ mod tests {
     #[test]
     fn a_stop_command_right_after_a_stream_does_not_raise_its_rate() {
         let stream = || (1..=200).map(|n| n * SECOND / 20);
-        let rate = |kept| rhythm(stream().chain([10 * SECOND + 100]), kept, 20 * SECOND).recent_rate();
+        let rate = |kept| pattern(stream().chain([10 * SECOND + 100]), kept, 20 * SECOND).recent_rate();
         assert_eq!([rate(4), rate(8), rate(32)], [None, Some(20.0), Some(20.0)]);
-        assert_eq!(rhythm(stream(), 4, 20 * SECOND).recent_rate(), Some(20.0));
+        assert_eq!(pattern(stream(), 4, 20 * SECOND).recent_rate(), Some(20.0));
     }
 
     #[test]
     fn a_stream_on_demand_differs_from_that_of_a_driver() {
-        let stream = |start| rhythm((0..100).map(move |n| start + n * SECOND / 20), 16, start + 60 * SECOND);
+        let stream = |start| pattern((0..100).map(move |n| start + n * SECOND / 20), 16, start + 60 * SECOND);
         let (driver, joystick) = (stream(SECOND), stream(100 * SECOND));
         assert!(driver.has_stopped() && joystick.has_stopped() && driver.is_steady());
         assert_eq!([driver.has_always_streamed(), joystick.has_always_streamed()], [true, false]);

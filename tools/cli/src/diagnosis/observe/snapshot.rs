@@ -104,12 +104,12 @@ impl Snapshot {
             generation,
             memory,
         };
-        snapshot.note_bridges(slots.iter());
+        snapshot.record_bridges(slots.iter());
         snapshot
     }
 
     /// Records the contexts of the bridges' own nodes among these.
-    pub(super) fn note_bridges<'a>(&mut self, details: impl Iterator<Item = &'a Detail>) {
+    pub(super) fn record_bridges<'a>(&mut self, details: impl Iterator<Item = &'a Detail>) {
         let nodes = details.filter(|d| d.kind == Kind::Node && [DDS_NODE, ZENOH_NODE].contains(&&*d.name));
         self.bridges.extend(nodes.map(|node| (node.ctx_id, node.name.clone())));
     }

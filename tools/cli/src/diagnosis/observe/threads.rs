@@ -1,7 +1,7 @@
 //! Collects the events of the threads of a domain. A thread keeps only its newest events, so they are read often.
 
 use super::snapshot::Snapshot;
-use crate::diagnosis::timing::{Life, Starvation, ThreadLog};
+use crate::diagnosis::timing::{Starvation, ThreadLog, ThreadState};
 use crate::machine::process::{CpuTimes, Process};
 use shoal_registry::ContextLife;
 use shoal_shm::segment::DomainDir;
@@ -21,7 +21,7 @@ pub struct Threads {
 
 #[derive(Default)]
 struct ContextThreads {
-    follower: Follower,
+    timeline: Follower,
     /// By the numbers of their lanes.
     threads: BTreeMap<usize, Events>,
 }
@@ -42,7 +42,7 @@ impl Threads {
         let mut known = std::mem::take(&mut self.contexts);
         for context in snapshot.contexts.iter().filter(|context| context.view.life == ContextLife::Alive) {
             let mut threads = known.remove(&context.view.id).unwrap_or_default();
-            threads.follower.open(dir, context.view.id);
+            threads.timeline.open(dir, context.view.id);
             self.contexts.insert(context.view.id, threads);
         }
     }
@@ -50,7 +50,7 @@ impl Threads {
     /// Reads the new events.
     pub fn poll(&mut self) {
         for context in self.contexts.values_mut() {
-            for new in context.follower.read() {
+            for new in context.timeline.read() {
                 let events = context.threads.entry(new.lane).or_default();
                 events.thread = new.thread;
                 events.stall = new.stall;
@@ -74,15 +74,15 @@ impl Threads {
         self.poll();
         let logs_of = |(id, context): (&u64, &mut ContextThreads)| {
             let log = |events: &mut Events| {
-                let life = match processes.get(id) {
-                    Some(process) => process.thread(events.thread).map_or(Life::Ended, Life::Runs),
-                    None => Life::Unknown,
+                let state = match processes.get(id) {
+                    Some(process) => process.thread(events.thread).map_or(ThreadState::Ended, ThreadState::Runs),
+                    None => ThreadState::Unknown,
                 };
-                let starvation = match (processes.get(id), life) {
-                    (Some(process), Life::Runs(thread)) => events.starvation(process, thread),
+                let starvation = match (processes.get(id), state) {
+                    (Some(process), ThreadState::Runs(thread)) => events.starvation(process, thread),
                     _ => None,
                 };
-                let log = ThreadLog { life, runs: events.runs.clone(), stall: events.stall, starvation };
+                let log = ThreadLog { state, runs: events.runs.clone(), stall: events.stall, starvation };
                 events.keep_newest(KEPT_EVENTS);
                 log
             };

@@ -3,7 +3,7 @@
 
 use super::{is_stuck, Halt, LATE, STALE};
 use crate::diagnosis::finding::Verdict;
-use crate::diagnosis::timing::{Durations, Occupation};
+use crate::diagnosis::timing::{DominantWork, Durations};
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Call {
@@ -26,7 +26,7 @@ pub struct Call {
     pub last_age: u64,
     pub mean_age: u64,
     /// The work that explains most of the time for which responses wait.
-    pub occupation: Option<Occupation>,
+    pub dominant_work: Option<DominantWork>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -72,7 +72,7 @@ impl Call {
             CallState::AlwaysLate
         } else if self.answered == 0 || self.received == Some(0) || is_first_response_unread {
             CallState::Pending
-        } else if self.last_age.max(self.response_waited.unwrap_or(0)) >= LATE && self.occupation.is_some() {
+        } else if self.last_age.max(self.response_waited.unwrap_or(0)) >= LATE && self.dominant_work.is_some() {
             CallState::Late
         } else {
             CallState::Completes

@@ -2,7 +2,7 @@
 
 use super::{Call, Counts, Halt, Published, Stages, LATE};
 use crate::diagnosis::observe::{Endpoint, Received};
-use crate::diagnosis::timing::{Occupation, Work};
+use crate::diagnosis::timing::{DominantWork, Work};
 use shoal_client::peek::Lag;
 use shoal_registry::{Durability, History, Kind, Qos, Reliability};
 use shoal_rmw::action_names::{is_part, GET_RESULT};
@@ -20,15 +20,16 @@ pub fn halt(end: Endpoint<'_>) -> Option<Halt> {
 
 /// The work of a reader's threads that explains at least half of a wait of `delay` ns, which began at `from`. The
 /// timeline may not reach back that far, so work that has taken half of the measurement counts too.
-fn occupation(reader: Endpoint<'_>, from: u64, delay: u64) -> Option<Occupation> {
+fn dominant_work(reader: Endpoint<'_>, from: u64, delay: u64) -> Option<DominantWork> {
     let (timing, began) = (reader.timing()?, reader.domain.began());
-    let fills = |from, time: u64| timing.occupation(reader.subject(), from).filter(|work| work.total >= time / 2);
+    let fills =
+        |from, time: u64| timing.dominant_work(reader.timeline_id(), from).filter(|work| work.total >= time / 2);
     fills(from.min(began), delay).or_else(|| fills(began, reader.domain.now() - began))
 }
 
 /// The long work that has followed the take at `time`.
-fn stall(reader: Endpoint<'_>, time: u64) -> Option<Occupation> {
-    reader.timing()?.occupation(reader.subject(), time).filter(|work| time > 0 && work.longest >= LATE)
+fn stall(reader: Endpoint<'_>, time: u64) -> Option<DominantWork> {
+    reader.timing()?.dominant_work(reader.timeline_id(), time).filter(|work| time > 0 && work.longest >= LATE)
 }
 
 fn is_sensor_data(type_name: &str) -> bool {
@@ -38,18 +39,19 @@ fn is_sensor_data(type_name: &str) -> bool {
 impl Published {
     pub fn of(sender: Endpoint<'_>) -> Published {
         let sent = sender.sent();
-        let rhythm = sender.rhythm().filter(|_| sender.detail.kind == Kind::Publisher);
+        let pattern = sender.send_pattern().filter(|_| sender.detail.kind == Kind::Publisher);
         let deadline = Some(sender.detail.qos.deadline).filter(|deadline| *deadline != Qos::INFINITE);
         let is_sensor = is_sensor_data(&sender.detail.type_name);
         let held_up_by = || {
-            let work = sender.timing()?.holding_up(sender.subject())?;
-            rhythm?.was_on_time(work.longest).then_some(work)
+            let work = sender.timing()?.holding_up(sender.timeline_id())?;
+            pattern?.was_on_time(work.longest).then_some(work)
         };
         Published {
             halt: halt(sender),
             total: sent.total,
-            has_paused: rhythm.is_some_and(|rhythm| rhythm.has_stopped() || is_sensor && rhythm.has_stopped_early()),
-            misses_deadline: rhythm.zip(deadline).is_some_and(|(it, limit)| it.is_silent_beyond(limit.unsigned_abs())),
+            has_paused: pattern
+                .is_some_and(|pattern| pattern.has_stopped() || is_sensor && pattern.has_stopped_early()),
+            misses_deadline: pattern.zip(deadline).is_some_and(|(it, limit)| it.is_silent_beyond(limit.unsigned_abs())),
             held_up_by: held_up_by(),
             is_sensor,
         }
@@ -76,9 +78,9 @@ impl<'a> Pairing<'a> {
             _ => received.stats.newest_taken,
         };
         let skips = received.stats.skips;
-        let occupation = age.max(waited).and_then(|delay| occupation(reader, from, delay.max(LATE)));
+        let dominant_work = age.max(waited).and_then(|delay| dominant_work(reader, from, delay.max(LATE)));
         // Between two stalls, the cause is the work during the last one.
-        let occupation = occupation.or_else(|| stall(reader, skips.last));
+        let dominant_work = dominant_work.or_else(|| stall(reader, skips.last));
         let (lost, missed) = (received.stats.lost.unwrap_or(0), received.since_start.missed.into());
         Stages {
             published: self.senders.iter().copied().map(Published::of).collect(),
@@ -89,12 +91,12 @@ impl<'a> Pairing<'a> {
             waited,
             age,
             handled: reader.callback(),
-            longest_work: reader.timing().map_or(0, |timing| timing.longest_work(reader.subject())),
+            longest_work: reader.timing().map_or(0, |timing| timing.longest_work(reader.timeline_id())),
             since_skip: reader.domain.now().saturating_sub(skips.last),
             skip_period: skips.longest_gap,
             // A thread for which no message waits may be idle where its executor does not show it.
-            occupation: occupation.filter(|occupation| occupation.is_exact || waited.is_some()),
-            is_starved: reader.timing().is_some_and(|timing| timing.starved_run_time(reader.subject()).is_some()),
+            dominant_work: dominant_work.filter(|dominant_work| dominant_work.is_exact || waited.is_some()),
+            is_starved: reader.timing().is_some_and(|timing| timing.starved_run_time(reader.timeline_id()).is_some()),
             wants_only_newest: reader.detail.kind == Kind::Subscription
                 && qos.history == History::KeepLast
                 && qos.depth == 1,
@@ -130,8 +132,8 @@ impl<'a> Pairing<'a> {
     pub fn with_expired_message(&self) -> Option<Endpoint<'a>> {
         let (reader, received) = (self.reader, self.reader.received());
         // One expired message of a quiet topic says nothing about the next one.
-        let is_deaf = received.taken == 0 && (received.since_start.taken == 0 || self.sent_per_second() > 0.0);
-        if !is_deaf || received.stats.rejected > 0 || reader.is_remote() || self.lag() != Some(Lag::None) {
+        let takes_nothing = received.taken == 0 && (received.since_start.taken == 0 || self.sent_per_second() > 0.0);
+        if !takes_nothing || received.stats.rejected > 0 || reader.is_remote() || self.lag() != Some(Lag::None) {
             return None;
         }
         self.senders.iter().copied().find(|sender| {
@@ -190,13 +192,13 @@ impl Call {
         let waiting = oldest_unread.or(last_response).filter(|_| received.has_backlog);
         let response_waited = waiting.map(|time| now.saturating_sub(time));
         let last_age = received.stats.last_age;
-        let occupation = match response_waited {
-            Some(waited) => occupation(client, now - waited, waited),
-            None => occupation(client, received.stats.newest_taken, last_age),
+        let dominant_work = match response_waited {
+            Some(waited) => dominant_work(client, now - waited, waited),
+            None => dominant_work(client, received.stats.newest_taken, last_age),
         };
-        let is_in_call = client.timing().is_some_and(|timing| timing.is_in_sending_work(client.subject()));
+        let is_in_call = client.timing().is_some_and(|timing| timing.is_in_sending_work(client.timeline_id()));
         // After a call that has timed out, a program may leave its executor for good.
-        let explains = |it: &Occupation| is_in_call || it.is_exact && !(it.is_running && it.work == Work::Other);
+        let explains = |it: &DominantWork| is_in_call || it.is_exact && !(it.is_running && it.work == Work::Other);
         Call {
             halt: halt(client),
             sent: client.sent().total,
@@ -209,7 +211,7 @@ impl Call {
             response_waited,
             last_age,
             mean_age: received.stats.ages.mean_since(Default::default(), 0).unwrap_or(0),
-            occupation: occupation.filter(explains),
+            dominant_work: dominant_work.filter(explains),
         }
     }
 }

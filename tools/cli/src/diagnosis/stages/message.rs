@@ -1,8 +1,8 @@
 //! The stages of messages, from their publishers to one reader. A service is a reader of requests. All times are in ns.
 
-use super::{is_stuck, LATE, MISSED, STALE};
+use super::{is_stuck, LATE, MAX_MISSED_SHARE, STALE};
 use crate::diagnosis::finding::Verdict;
-use crate::diagnosis::timing::{Durations, Occupation, Work};
+use crate::diagnosis::timing::{DominantWork, Durations, Work};
 
 /// Why an endpoint can do nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,7 +24,7 @@ pub struct Published {
     pub has_paused: bool,
     pub misses_deadline: bool,
     /// The work from which its thread has not come back since the next message was due.
-    pub held_up_by: Option<Occupation>,
+    pub held_up_by: Option<DominantWork>,
     /// Its messages are sensor data.
     pub is_sensor: bool,
 }
@@ -89,7 +89,7 @@ impl Counts {
     }
 
     fn is_many(&self, part: u64) -> bool {
-        part as f64 > MISSED * self.all() as f64
+        part as f64 > MAX_MISSED_SHARE * self.all() as f64
     }
 }
 
@@ -115,7 +115,7 @@ pub struct Stages {
     pub since_skip: u64,
     pub skip_period: u64,
     /// The work that explains most of the time for which messages wait.
-    pub occupation: Option<Occupation>,
+    pub dominant_work: Option<DominantWork>,
     /// Its thread mostly waits for a CPU.
     pub is_starved: bool,
     /// Its depth is 1.
@@ -173,7 +173,7 @@ impl Stages {
         let has_skipped = self.total.is_many(self.total.skipped);
         let stall_period = if has_skipped { self.skip_period } else { 0 };
         if self.recent.taken == 0 && self.waited.is_some_and(|it| is_stuck(it, self.longest_work.max(stall_period))) {
-            let is_in_callback = self.occupation.is_some_and(|it| it.is_exact && it.work != Work::Other);
+            let is_in_callback = self.dominant_work.is_some_and(|it| it.is_exact && it.work != Work::Other);
             let may_rest = (self.wants_only_newest || self.is_remote) && self.total.taken > 0 && !is_in_callback;
             return if may_rest { ReaderState::Resting } else { ReaderState::Stuck };
         }
@@ -192,7 +192,7 @@ impl Stages {
     }
 
     fn state_without_backlog(&self, has_skipped: bool) -> ReaderState {
-        let is_explained = self.is_starved || self.occupation.is_some_and(|occupation| occupation.is_exact);
+        let is_explained = self.is_starved || self.dominant_work.is_some_and(|dominant_work| dominant_work.is_exact);
         if self.has_expired {
             ReaderState::Expired
         } else if self.total.taken == 0 && self.total.rejected > 0 {

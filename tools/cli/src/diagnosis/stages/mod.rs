@@ -18,11 +18,11 @@ pub const LAG: u64 = 200_000_000;
 /// A message that has waited for this many ns is out of date.
 pub const STALE: u64 = 1_000_000_000;
 /// Nothing that has waited for fewer ns counts as stuck.
-const STUCK: u64 = 2_000_000_000;
+const MIN_STUCK_TIME: u64 = 2_000_000_000;
 /// A reader may miss this share of the messages, as on a busy computer.
-const MISSED: f64 = 0.05;
+const MAX_MISSED_SHARE: f64 = 0.05;
 
 /// Whether a wait or pause is too long to be explained by the longest one that has ended.
 pub fn is_stuck(waited: u64, longest_before: u64) -> bool {
-    waited > STUCK.max(longest_before.saturating_mul(3))
+    waited > MIN_STUCK_TIME.max(longest_before.saturating_mul(3))
 }

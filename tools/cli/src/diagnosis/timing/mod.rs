@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 /// What `/proc` shows of a thread.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Life {
+pub enum ThreadState {
     /// The thread has this ID.
     Runs(u32),
     Ended,
@@ -24,7 +24,7 @@ pub enum Life {
 /// The events of one thread.
 #[derive(Clone, Debug, Default)]
 pub struct ThreadLog {
-    pub life: Life,
+    pub state: ThreadState,
     /// Events are missing between two runs.
     pub runs: Vec<Vec<Event>>,
     pub stall: Option<Stall>,
@@ -52,9 +52,9 @@ impl ThreadLog {
     }
 
     /// Whether both threads belong to one multi-threaded executor.
-    fn is_mate_of(&self, other: &ThreadLog) -> bool {
+    fn shares_executor_with(&self, other: &ThreadLog) -> bool {
         let last_set = |log: &ThreadLog| {
-            let wait = log.waits().last().filter(|wait| wait.subject != 0 && matches!(log.life, Life::Runs(_)));
+            let wait = log.waits().last().filter(|wait| wait.subject != 0 && matches!(log.state, ThreadState::Runs(_)));
             wait.map(|wait| wait.subject)
         };
         let share_now = last_set(self).is_some() && last_set(self) == last_set(other);
@@ -84,7 +84,7 @@ pub struct Durations {
 
 /// The work that has taken most of the time of a reader's threads.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Occupation {
+pub struct DominantWork {
     pub work: Work,
     /// The time that the work has taken, in ns.
     pub total: u64,
@@ -177,23 +177,23 @@ pub struct Timing {
 impl Timing {
     pub fn new(logs: &[ThreadLog], from: u64, now: u64) -> Timing {
         let thread = |(index, log): (usize, &ThreadLog)| {
-            let mate = (0..logs.len()).find(|other| *other != index && log.is_mate_of(&logs[*other]));
-            let waiting = if mate.is_some() {
+            let peer = (0..logs.len()).find(|other| *other != index && log.shares_executor_with(&logs[*other]));
+            let waiting = if peer.is_some() {
                 Waiting::InTurns
             } else if log.waits().next().is_some() {
                 Waiting::Alone
             } else {
                 Waiting::Elsewhere
             };
-            let executor = mate.map_or(index, |mate| mate.min(index));
+            let executor = peer.map_or(index, |peer| peer.min(index));
             let sends = log.runs.iter().flatten().filter(|event| event.step == Step::Send).copied().collect();
-            let id = if let Life::Runs(id) = log.life { Some(id) } else { None };
+            let id = if let ThreadState::Runs(id) = log.state { Some(id) } else { None };
             let last_wait = log.waits().filter(|wait| wait.step == Step::Wait).last().map_or(0, |wait| wait.time);
             let mut last_run = log.runs.last().into_iter().flatten().map(|event| event.time);
             let complete_since = last_run.find(|time| *time > 0).unwrap_or(now);
             let mut thread = Thread {
                 id,
-                has_ended: log.life == Life::Ended,
+                has_ended: log.state == ThreadState::Ended,
                 last_wait,
                 waiting,
                 executor,
@@ -206,7 +206,7 @@ impl Timing {
             };
             for (number, run) in log.runs.iter().enumerate() {
                 // Of a thread that has ended, the last work has no end.
-                let end = (number + 1 == log.runs.len() && log.life != Life::Ended).then_some(now);
+                let end = (number + 1 == log.runs.len() && log.state != ThreadState::Ended).then_some(now);
                 let mut times = run.iter().map(|event| event.time).filter(|time| *time > 0);
                 let first = times.next().unwrap_or(now);
                 let last = end.or(times.next_back()).unwrap_or(first);
@@ -214,7 +214,7 @@ impl Timing {
                 thread.spans.extend(spans(run, waiting, end));
             }
             if let Some(span) = thread.spans.last_mut().filter(|span| span.is_open) {
-                span.is_exact &= log.life != Life::Unknown;
+                span.is_exact &= log.state != ThreadState::Unknown;
             }
             // A callback that mostly sleeps or waits for a device is slow with any CPU.
             let worked: u64 = thread.work().map(|span| span.length_after(from)).sum();
@@ -262,25 +262,25 @@ impl Timing {
     }
 
     /// The work that has taken most of the time of a reader's threads since `from`.
-    pub fn occupation(&self, slot: u16, from: u64) -> Option<Occupation> {
+    pub fn dominant_work(&self, slot: u16, from: u64) -> Option<DominantWork> {
         let mut by_work: BTreeMap<(Work, bool), Vec<&Span>> = BTreeMap::new();
         let concurrent = self.concurrent_with(slot);
         for thread in self.threads_of(slot) {
             // What else a thread with another executor does is no reason.
-            let is_telling = |span: &&Span| span.is_exact || span.work != Work::Other || thread.serves(slot);
+            let is_relevant = |span: &&Span| span.is_exact || span.work != Work::Other || thread.serves(slot);
             for span in
-                thread.work().filter(|span| span.end > from && !concurrent.contains(&span.work)).filter(is_telling)
+                thread.work().filter(|span| span.end > from && !concurrent.contains(&span.work)).filter(is_relevant)
             {
                 by_work.entry((span.work, span.is_exact)).or_default().push(span);
             }
         }
-        let occupations = by_work.into_iter().filter_map(|((work, is_exact), spans)| {
+        let candidates = by_work.into_iter().filter_map(|((work, is_exact), spans)| {
             let longest = spans.iter().max_by_key(|span| span.length())?;
             let total = spans.iter().map(|span| span.length_after(from)).sum();
-            Some(Occupation { work, total, longest: longest.length(), is_running: longest.is_open, is_exact })
+            Some(DominantWork { work, total, longest: longest.length(), is_running: longest.is_open, is_exact })
         });
         // An upper bound has to be much larger than a measured time to be the better explanation.
-        occupations.max_by_key(|it| if it.is_exact { it.total } else { it.total / 2 })
+        candidates.max_by_key(|it| if it.is_exact { it.total } else { it.total / 2 })
     }
 
     /// The callbacks during which a reader's own callback has begun. They are in another callback group.
@@ -358,12 +358,12 @@ impl Timing {
 
     /// The work from which the thread that has last sent with this endpoint has not come back, unless that work has
     /// sent a stream by itself.
-    pub fn holding_up(&self, slot: u16) -> Option<Occupation> {
+    pub fn holding_up(&self, slot: u16) -> Option<DominantWork> {
         let thread = self.thread_of_sender(slot)?;
         let span = thread.spans.last().filter(|span| span.is_open && span.is_exact)?;
         let length = span.length();
         let sends = span.sends.iter().filter(|send| send.subject == slot).count();
-        (sends <= 1).then_some(Occupation {
+        (sends <= 1).then_some(DominantWork {
             work: span.work,
             total: length,
             longest: length,
@@ -418,15 +418,16 @@ mod tests {
 
     /// The threads with these events, measured from 0 to 100.
     fn timing(threads: &[&str]) -> Timing {
-        let log = |text: &&str| ThreadLog { life: Life::Runs(1), runs: vec![events(text)], ..ThreadLog::default() };
+        let log =
+            |text: &&str| ThreadLog { state: ThreadState::Runs(1), runs: vec![events(text)], ..ThreadLog::default() };
         Timing::new(&Vec::from_iter(threads.iter().map(log)), 0, 100)
     }
 
     #[test]
     fn the_slow_callback_of_a_shared_thread_is_blamed_and_that_of_another_thread_is_not() {
         let timing = timing(&["wait@1 take1@2 take2@3 find take1@40 take2@41 wait@80", "wait@1 take3@2 wait@99"]);
-        let occupation = timing.occupation(1, 0).expect("a cause");
-        assert_eq!((occupation.work, occupation.total, occupation.longest), (Work::Callback(2), 76, 39));
+        let dominant_work = timing.dominant_work(1, 0).expect("a cause");
+        assert_eq!((dominant_work.work, dominant_work.total, dominant_work.longest), (Work::Callback(2), 76, 39));
         assert_eq!(timing.callback(1), Some(Durations { median: 1, longest: 1, is_exact: true }));
         assert_eq!(
             Vec::from_iter(timing.loads(|work| work == Work::Callback(1)).iter().map(|load| load.busy.round())),
@@ -438,25 +439,27 @@ mod tests {
     fn threads_that_take_turns_in_a_wait_set_are_one_executor() {
         let first = "wait5@1 take1@2 trigger7@3 wait5@30 take1@71 trigger7@72";
         let pool = timing(&[first, "wait5@2 take2@10 trigger7@70 wait5@71"]);
-        assert_eq!(pool.occupation(1, 0).map(|it| it.work), Some(Work::Callback(2)));
+        assert_eq!(pool.dominant_work(1, 0).map(|it| it.work), Some(Work::Callback(2)));
         assert_eq!(pool.callback(1).map(|it| it.longest), Some(1));
         let quiet = timing(&["wait5@1 take1@2 trigger7@9", "wait5@2"]);
         assert_eq!(quiet.callback(1), Some(Durations { median: 7, longest: 7, is_exact: true }));
-        assert_eq!(quiet.occupation(1, 10), None, "the first thread is idle");
+        assert_eq!(quiet.dominant_work(1, 10), None, "the first thread is idle");
     }
 
     #[test]
     fn a_callback_that_has_run_beside_the_reader_does_not_hold_that_up() {
         let own = "wait5@1 take1@5 trigger7@6 wait5@7 take2@20 trigger7@50 wait5@95";
         let pool = timing(&[own, "wait5@2 take3@3 trigger7@90 wait5@91"]);
-        assert_eq!(pool.occupation(1, 0).map(|it| it.work), Some(Work::Callback(2)));
+        assert_eq!(pool.dominant_work(1, 0).map(|it| it.work), Some(Work::Callback(2)));
     }
 
     #[test]
     fn the_send_times_of_all_threads_reach_back_to_the_last_missing_event() {
         let runs = vec![events("send9@1 send9@2"), events("wait@10 send9@12 send8@13 send9@30")];
-        let other = ThreadLog { life: Life::Runs(2), runs: vec![events("send9@5 send9@20")], ..ThreadLog::default() };
-        let timing = Timing::new(&[ThreadLog { life: Life::Runs(1), runs, ..ThreadLog::default() }, other], 0, 100);
+        let other =
+            ThreadLog { state: ThreadState::Runs(2), runs: vec![events("send9@5 send9@20")], ..ThreadLog::default() };
+        let timing =
+            Timing::new(&[ThreadLog { state: ThreadState::Runs(1), runs, ..ThreadLog::default() }, other], 0, 100);
         assert_eq!(timing.send_times(9), [30, 20, 12]);
     }
 
@@ -465,7 +468,7 @@ mod tests {
         for (end, runnable, expected) in [(99, 30, None), (99, 80, Some(3)), (35, 30, Some(3))] {
             let runs = vec![events(&format!("wait@1 take1@2 wait@{end}"))];
             let starvation = Some(Starvation { ran: 3, runnable });
-            let log = ThreadLog { life: Life::Runs(1), runs, starvation, ..ThreadLog::default() };
+            let log = ThreadLog { state: ThreadState::Runs(1), runs, starvation, ..ThreadLog::default() };
             assert_eq!(Timing::new(&[log], 0, 100).starved_run_time(1), expected);
         }
     }
@@ -473,7 +476,7 @@ mod tests {
     #[test]
     fn the_sleep_of_a_polling_loop_is_never_exact() {
         let polling = timing(&["poll@0 poll@1 take1@2 take2@3 poll@10 take1@11 poll@20 take1@21"]);
-        assert_eq!(polling.occupation(1, 21).map(|it| it.is_exact), Some(false));
+        assert_eq!(polling.dominant_work(1, 21).map(|it| it.is_exact), Some(false));
     }
 
     #[test]
@@ -503,12 +506,12 @@ mod tests {
 
     #[test]
     fn a_thread_that_has_ended_does_not_hang_and_one_of_another_container_may() {
-        let is_exact = |life, text| {
-            let log = ThreadLog { life, runs: vec![events(text)], ..ThreadLog::default() };
-            Timing::new(&[log], 0, 100).occupation(1, 10).map(|it| it.is_exact)
+        let is_exact = |state, text| {
+            let log = ThreadLog { state, runs: vec![events(text)], ..ThreadLog::default() };
+            Timing::new(&[log], 0, 100).dominant_work(1, 10).map(|it| it.is_exact)
         };
-        assert_eq!(is_exact(Life::Ended, "wait@1 take1@2 send9@3"), None);
-        assert_eq!(is_exact(Life::Unknown, "wait@1 take1@2 send9@3"), Some(false));
-        assert_eq!(is_exact(Life::Unknown, "wait@1 take1@2 wait@3 take1@4"), Some(true));
+        assert_eq!(is_exact(ThreadState::Ended, "wait@1 take1@2 send9@3"), None);
+        assert_eq!(is_exact(ThreadState::Unknown, "wait@1 take1@2 send9@3"), Some(false));
+        assert_eq!(is_exact(ThreadState::Unknown, "wait@1 take1@2 wait@3 take1@4"), Some(true));
     }
 }

@@ -50,9 +50,9 @@ mod tests {
         let link = Neighbour { address: "tcp/a:1".into(), round_trip_seconds: Some(0.0123), ..Neighbour::default() };
         let status = Status { links: vec![link], topics: vec![topic(0), topic(25)], ..Status::default() };
         assert_eq!(summary(&status), "bridge: 600B/s out, 0B/s in, tcp/a:1 (12.3 ms)");
-        let said =
+        let text =
             format!("/t loses {} messages/s on its way out through the bridge; {} cross", rate(25.0), rate(20.0));
-        assert_eq!(drops(&status).collect::<Vec<_>>(), [said]);
+        assert_eq!(drops(&status).collect::<Vec<_>>(), [text]);
         assert_eq!(summary(&Status::default()), "bridge: not connected");
         let dds =
             Status { dds: Some(DdsStatus { domain: 4, participants: 2, ..DdsStatus::default() }), ..Status::default() };

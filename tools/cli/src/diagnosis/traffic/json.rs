@@ -39,7 +39,7 @@ fn receiver(r: &ReceiverTraffic) -> Value {
     json!({
         "node": r.node, "context": format!("{:016x}", r.context), "sent_per_second": r.sent_per_second,
         "taken_per_second": r.taken_per_second, "missed_per_second": r.missed_per_second, "lag": lag(r.lag),
-        "age_ns": r.age, "callback": r.callback.map(durations), "trouble": r.trouble.as_ref().map(Finding::summary),
+        "age_ns": r.age, "callback": r.callback.map(durations), "trouble": r.problem.as_ref().map(Finding::summary),
     })
 }
 

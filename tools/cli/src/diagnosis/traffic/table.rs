@@ -78,7 +78,7 @@ pub struct ReceiverTraffic {
     /// The largest lag behind a matching publisher. `None` for a service, and without a matching publisher.
     pub lag: Option<Lag>,
     /// Why this receiver does not get every message.
-    pub trouble: Option<Finding>,
+    pub problem: Option<Finding>,
 }
 
 /// A context and its process.
@@ -174,8 +174,8 @@ impl TopicTraffic {
     }
 
     /// Why receivers do not get every message: one finding for each such receiver.
-    pub fn troubles(&self) -> impl Iterator<Item = &Finding> {
-        self.receivers.iter().filter_map(|receiver| receiver.trouble.as_ref())
+    pub fn problems(&self) -> impl Iterator<Item = &Finding> {
+        self.receivers.iter().filter_map(|receiver| receiver.problem.as_ref())
     }
 }
 
@@ -215,7 +215,7 @@ fn receiver<'a>(topic: &Topic<'a>, end: Endpoint<'a>) -> ReceiverTraffic {
         age: received.age.filter(|_| received.taken > 0 || sent_per_second > 0.0 && !received.has_backlog),
         callback: end.callback(),
         lag: pairing.lag().filter(|_| topic.kind == TopicKind::Topic),
-        trouble: topic.reader_findings(&pairing, false).into_iter().find(|finding| finding.level == Level::Wrong),
+        problem: topic.reader_findings(&pairing, false).into_iter().find(|finding| finding.level == Level::Wrong),
     }
 }
 

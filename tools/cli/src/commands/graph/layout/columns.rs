@@ -6,7 +6,7 @@ use super::sketch::{Arrow, Side, Sketch, HEIGHT};
 pub const GAP: f64 = 14.0;
 
 /// The typical width of a column in pixels, including the gap to the next column.
-const COLUMN: f64 = 230.0;
+const COLUMN_WIDTH: f64 = 230.0;
 
 /// The desired ratio of width to height of a drawing.
 pub const RATIO: f64 = 1.7;
@@ -67,7 +67,7 @@ impl Columns {
         let parts = parts(sketch);
         let total: f64 = heights.iter().map(|height| height + GAP).sum();
         let deepest = self.column.iter().max().map_or(1, |last| last + 1);
-        let count = deepest.max((RATIO * total / COLUMN).sqrt().round() as usize);
+        let count = deepest.max((RATIO * total / COLUMN_WIDTH).sqrt().round() as usize);
         let mut filled = vec![0.0; count];
         for part in parts {
             let first = part.iter().map(|&i| self.column[i]).min().unwrap_or(0);
@@ -90,7 +90,7 @@ impl Columns {
 
 /// The number of columns that gives a drawing of this many shapes the desired proportions.
 pub fn fitting(shapes: usize) -> usize {
-    ((RATIO * shapes as f64 * (HEIGHT + GAP) / COLUMN).sqrt().round() as usize).max(6)
+    ((RATIO * shapes as f64 * (HEIGHT + GAP) / COLUMN_WIDTH).sqrt().round() as usize).max(6)
 }
 
 /// Whether an arrow closes a cycle at a sensor or an actuator, as odometry does.

@@ -5,7 +5,7 @@ use super::sketch::{Sketch, Style};
 use std::collections::HashMap;
 
 /// The height of a cell in which arrows pass.
-const THIN: f64 = 2.0;
+const ARROW_CELL_HEIGHT: f64 = 2.0;
 
 /// A shape, or a place where arrows pass a column.
 pub struct Cell {
@@ -60,7 +60,9 @@ impl Grid {
                 let next = if column == columns.column[right] {
                     right
                 } else {
-                    *shared.entry((hub, hub == left, back, column)).or_insert_with(|| grid.cell(column, THIN, false))
+                    *shared
+                        .entry((hub, hub == left, back, column))
+                        .or_insert_with(|| grid.cell(column, ARROW_CELL_HEIGHT, false))
                 };
                 route.push(*known.entry((at, next, back)).or_insert_with(|| grid.link(at, next)));
                 at = next;

@@ -8,7 +8,7 @@ const SWEEPS: usize = 24;
 impl Grid {
     /// Sorts the cells of each column by the positions of their neighbours, from left to right and back. The order with
     /// the fewest crossings is kept.
-    pub fn untangle(&mut self) {
+    pub fn minimize_crossings(&mut self) {
         self.begin();
         let mut best = (self.crossings(), self.columns.clone());
         for sweep in 0..SWEEPS {

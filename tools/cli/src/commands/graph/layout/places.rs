@@ -5,9 +5,9 @@ use super::grid::{Grid, Link};
 use super::sketch::{Shape, Sketch, Style, HEIGHT, PITCH};
 
 /// The gap between two columns in pixels, in which arrows turn.
-const TURN: f64 = 40.0;
+const COLUMN_GAP: f64 = 40.0;
 /// The extra room next to a label in pixels, for a margin and for the tip of the arrow.
-const BESIDE: f64 = 14.0;
+const LABEL_MARGIN: f64 = 14.0;
 /// The height of a text without a box.
 const TEXT_HEIGHT: f64 = 8.0;
 /// A drawing is folded if it is wider than this many pixels, which fit a screen with their margins.
@@ -94,8 +94,8 @@ impl Sketch {
 
     fn layout_in(&self, columns: &Columns) -> Layout {
         let mut grid = Grid::of(self, columns, &self.heights(columns));
-        grid.untangle();
-        grid.settle(self);
+        grid.minimize_crossings();
+        grid.assign_rows(self);
         let strips = self.strips(&grid, columns);
         let places: Vec<Rect> = (0..self.shapes.len()).map(|i| self.place(i, &grid, &strips)).collect();
         let routes = grid.routes.iter().enumerate();
@@ -131,13 +131,13 @@ impl Sketch {
                 Style::Spread => &mut strips[columns.column[left]].after,
                 Style::Joined | Style::Close => &mut strips[columns.column[right]].before,
             };
-            *room = room.max(arrow.label + BESIDE);
+            *room = room.max(arrow.label + LABEL_MARGIN);
         }
         let mut x = 0.0;
         for (i, strip) in strips.iter_mut().enumerate() {
             strip.x = x + strip.before;
             let turning = grid.columns[i].iter().filter(|&&cell| !grid.cells[cell].right.is_empty()).count();
-            x = strip.x + strip.width + strip.after + TURN + (2.0 * turning as f64).min(TURN);
+            x = strip.x + strip.width + strip.after + COLUMN_GAP + (2.0 * turning as f64).min(COLUMN_GAP);
         }
         strips
     }

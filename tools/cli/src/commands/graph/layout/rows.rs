@@ -8,23 +8,23 @@ use std::ops::Range;
 /// How often all cells are moved closer to their neighbours.
 const SWEEPS: usize = 30;
 /// In this many last sweeps, each cell moves closer to its neighbours on both sides, and not on one side only.
-const SETTLING: usize = 4;
+const FINAL_SWEEPS: usize = 4;
 
 /// How often unconnected parts are moved together. A part may be able to move only after another part has moved.
-const GATHERING: usize = 4;
+const GATHER_PASSES: usize = 4;
 
 /// The vertical gap between a passing arrow and the next cell, in pixels.
 const THIN_GAP: f64 = 9.0;
 
 /// The weight of a link between two cells of passing arrows. It keeps long arrows straight, even if the shapes at their
 /// ends then get worse positions.
-const STRAIGHT: f64 = 4.0;
+const LONG_ARROW_WEIGHT: f64 = 4.0;
 
 /// Straight links may make a drawing this many pixels high, which fit a screen below the heading.
 const MAX_HEIGHT: f64 = 860.0;
 
 impl Grid {
-    pub fn settle(&mut self, sketch: &Sketch) {
+    pub fn assign_rows(&mut self, sketch: &Sketch) {
         self.spread(sketch);
         let fullest = (0..self.columns.len()).map(|column| self.distances(column).iter().sum()).fold(0.0, f64::max);
         let spare = (MAX_HEIGHT - fullest).max(0.0) / 2.0;
@@ -39,7 +39,7 @@ impl Grid {
         }
         for sweep in 0..SWEEPS {
             let is_forwards = sweep % 2 == 0;
-            let is_last = sweep + SETTLING >= SWEEPS;
+            let is_last = sweep + FINAL_SWEEPS >= SWEEPS;
             for i in 0..self.columns.len() {
                 let column = if is_forwards { i } else { self.columns.len() - 1 - i };
                 self.align(column, &room, is_forwards || is_last, !is_forwards || is_last);
@@ -113,7 +113,7 @@ impl Grid {
             parts[part].push(cell);
         }
         parts.sort_by_key(|part| std::cmp::Reverse(part.len()));
-        for _ in 0..GATHERING {
+        for _ in 0..GATHER_PASSES {
             for part in parts.iter().skip(1) {
                 let shift = self.middle(&parts[0]) - self.middle(part);
                 let room = part.iter().map(|&cell| self.room(cell, shift > 0.0, &part_of, &distances));
@@ -174,7 +174,7 @@ impl Grid {
         let (mut sum, mut weight) = (0.0, 0.0);
         for (other, offset) in left.chain(right) {
             let other = &self.cells[other];
-            let counts = if cell.is_shape || other.is_shape { 1.0 } else { STRAIGHT };
+            let counts = if cell.is_shape || other.is_shape { 1.0 } else { LONG_ARROW_WEIGHT };
             sum += counts * (other.y + offset);
             weight += counts;
         }
