@@ -46,7 +46,7 @@ BUILT_ELSEWHERE: dict[tuple[str, str], list[tuple[str, str]]] = {
 #: The code of the tools that keep running. They pass many warnings on as values, so each sentence there is a message.
 TOOLS = [
     "tools/bridges", "tools/bags/src/record", "tools/bags/src/play", "tools/client/src/lock_step",
-    "tools/cli/src/commands/record/line.rs", "tools/cli/src/commands/play/line.rs",
+    "tools/cli/src/commands/record/output.rs", "tools/cli/src/commands/play/output.rs",
 ]
 
 #: The files of the tools whose sentences are no warnings: errors, responses, the status, and code for Fast DDS.

@@ -1,13 +1,16 @@
-//! Completes the description of the command line: examples for `--help`, and the names that Tab offers.
+//! The help for the command line: examples for `--help`, the names that Tab offers, and the manual pages.
 
+use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::observe::Snapshot;
-use crate::diagnosis::usual::is_builtin;
 use crate::format::distinct;
 use crate::place;
+use crate::problem::Problem;
 use clap::{Command, FromArgMatches};
+use clap_complete::env::{Bash, EnvCompleter, Fish, Zsh};
 use clap_complete::{ArgValueCandidates, CompletionCandidate};
 use shoal_registry::Kind;
 use shoal_rmw::action_names::action_of;
+use std::path::PathBuf;
 
 /// The variable with which a shell asks `shoal` for completions.
 pub const COMPLETE: &str = "SHOAL_COMPLETE";
@@ -91,6 +94,45 @@ fn running(cli: Command, kinds: &[Kind]) -> Option<Vec<CompletionCandidate>> {
     let is_plain = |name: &String| name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_' || c == '/');
     let candidate = |name: String| CompletionCandidate::new(&name).hide(is_builtin(&name) || name.contains("/_"));
     Some(distinct(names.filter(is_plain)).into_iter().map(candidate).collect())
+}
+
+/// Where each shell looks for completions, below `share`, and the end of its script. zsh runs its file at the first Tab.
+const COMPLETIONS: [(&dyn EnvCompleter, &str, &str, &str); 3] = [
+    (&Bash, "bash-completion/completions", "shoal", ""),
+    (&Zsh, "zsh/site-functions", "_shoal", "_clap_dynamic_completer_shoal \"$@\"\n"),
+    (&Fish, "fish/vendor_completions.d", "shoal.fish", ""),
+];
+
+#[derive(clap::Args)]
+pub struct PagesOptions {
+    /// The folder `share` of the installation
+    share: PathBuf,
+}
+
+/// `shoal write-pages`: writes the manual pages and the shell completions. Packages install them.
+pub fn write_pages(command: Command, options: &PagesOptions) -> Result<(), Problem> {
+    clap_mangen::generate_to(public(command), made(options.share.join("man/man1"))?)?;
+    // The scripts ask `shoal` itself, which knows what runs.
+    for (shell, folder, name, end) in COMPLETIONS {
+        let mut script = Vec::new();
+        shell.write_registration(COMPLETE, "shoal", "shoal", "shoal", &mut script)?;
+        script.extend(end.bytes());
+        std::fs::write(made(options.share.join(folder))?.join(name), script)?;
+    }
+    Ok(())
+}
+
+/// The command without what `--help` hides: this one.
+fn public(command: Command) -> Command {
+    let shown = command.get_subcommands().filter(|one| !one.is_hide_set()).cloned().collect::<Vec<_>>();
+    let about = command.get_about().cloned().unwrap_or_default();
+    let bare = Command::new("shoal").version(env!("CARGO_PKG_VERSION")).about(about);
+    bare.args(command.get_arguments()).subcommand_required(true).subcommands(shown)
+}
+
+fn made(folder: PathBuf) -> Result<PathBuf, Problem> {
+    std::fs::create_dir_all(&folder)?;
+    Ok(folder)
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! The JSON of `shoal ls`. `shoal why` uses the same keys for endpoints.
 
+use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::observe::{full_name, owner, Snapshot};
-use crate::diagnosis::usual::is_builtin;
 use crate::format::{self, life};
 use serde_json::{json, Value};
 use shoal_registry::{layout_version, Detail, Kind, Qos, SlotId};

@@ -18,18 +18,17 @@ mod mistakes;
 mod parent;
 mod place;
 mod problem;
-mod ros2_bag;
+mod ros2_compat;
 mod seconds;
 mod selection;
 mod status_line;
 mod unused_options;
 mod waiting;
-mod warnings;
 
 use clap::{CommandFactory, FromArgMatches, Parser, Subcommand};
 use clap_complete::CompleteEnv;
 use commands::{
-    bridge, clean, diff, doctor, echo, graph, info, ls, pages, play, record, repair, sim, tail, top, validate, why,
+    bridge, clean, diff, doctor, echo, graph, info, ls, play, record, repair, sim, tail, top, validate, why,
 };
 use problem::Problem;
 use std::io::Write;
@@ -84,7 +83,7 @@ enum Command {
     Bridge(bridge::Options),
     /// Write the manual pages and shell completions
     #[command(hide = true)]
-    WritePages(pages::Options),
+    WritePages(help::PagesOptions),
 }
 
 /// For `record` and `play`: explains after a while why the topics or nodes that the command waits for are missing. A
@@ -103,7 +102,7 @@ fn main() -> std::process::ExitCode {
             frames::finish(Err(error.to_string().trim_start_matches("error: ").to_owned()));
             std::process::exit(2);
         }
-        ros2_bag::explain_dash_d(None);
+        ros2_compat::explain_dash_d(None);
         let arguments: Vec<_> = std::env::args_os().skip(1).map(|one| one.to_string_lossy().into_owned()).collect();
         if let Some(hint) = mistakes::hint(&Cli::command(), &error, &arguments) {
             let text = error.to_string();
@@ -113,7 +112,7 @@ fn main() -> std::process::ExitCode {
         }
         error.exit()
     });
-    warnings::show();
+    status_line::show_warnings();
     unused_options::warn(&matches);
     let _explanation = explain_later(&cli, &matches);
     let result = match &cli.command {
@@ -136,7 +135,7 @@ fn main() -> std::process::ExitCode {
             Err(problem) => Err(problem),
         },
         Command::Bridge(options) => bridge::run(&cli.place, options),
-        Command::WritePages(options) => pages::run(Cli::command(), options),
+        Command::WritePages(options) => help::write_pages(Cli::command(), options),
     };
     if frames::has_client() {
         frames::finish(result.as_ref().map_err(Problem::to_string).copied());

@@ -1,6 +1,6 @@
 //! The options that select a domain.
 
-use crate::diagnosis::cause::{apart, network};
+use crate::diagnosis::cause::{isolation, network};
 use crate::diagnosis::observe::{Host, Snapshot};
 use crate::diagnosis::role::Role;
 use crate::format::{folded, width};
@@ -78,11 +78,11 @@ impl Options {
     pub fn explain_empty_domain(&self, nobody: String) -> Result<Vec<String>, Problem> {
         let place = self.place()?;
         let host = Host::measure(&place, Duration::ZERO);
-        let found = apart::of_empty_domain(&place, &host, self.domain());
+        let found = isolation::of_empty_domain(&place, &host, self.domain());
         if found.is_empty() {
-            return Ok([vec![nobody], apart::sentences(&network::problems(&host, self.domain()))].concat());
+            return Ok([vec![nobody], isolation::sentences(&network::problems(&host, self.domain()))].concat());
         }
-        Ok(apart::sentences(&found))
+        Ok(isolation::sentences(&found))
     }
 
     /// A sentence for each set of nodes that the user may miss in this domain.
@@ -90,11 +90,11 @@ impl Options {
         let place = self.place()?;
         let snapshot = self.observe().ok().map(|observer| Snapshot::take(&observer, self.domain()));
         let found = if snapshot.iter().flat_map(Snapshot::nodes).all(|node| Role::of_name(&node.name) == Role::Tool) {
-            apart::of_empty_domain(&place, &Host::measure(&place, Duration::ZERO), self.domain())
+            isolation::of_empty_domain(&place, &Host::measure(&place, Duration::ZERO), self.domain())
         } else {
-            apart::all(&place, self.domain())
+            isolation::all(&place, self.domain())
         };
-        Ok(apart::sentences(&found))
+        Ok(isolation::sentences(&found))
     }
 
     /// Prints [`isolated_nodes`](Self::isolated_nodes) to the standard error, which leaves JSON and pictures as they are.

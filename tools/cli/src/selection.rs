@@ -1,9 +1,9 @@
 //! The options with which `ls` and `graph` show only a part of the robot.
 
 use crate::diagnosis::answer::Question;
-use crate::diagnosis::cause::alike::closest;
-use crate::diagnosis::cause::apart;
-use crate::diagnosis::kind::Cause;
+use crate::diagnosis::cause::isolation;
+use crate::diagnosis::cause::similar_names::closest;
+use crate::diagnosis::finding::Cause;
 use crate::diagnosis::observe::{full_name, Host, Snapshot};
 use crate::problem::Problem;
 use crate::{mistakes, waiting};
@@ -99,7 +99,7 @@ fn with_peers<'a>(snapshot: &'a Snapshot, mut own: Vec<&'a Detail>) -> Vec<&'a D
         Kind::Client => Some(Kind::Service),
         Kind::Node => None,
     };
-    let custom = own.iter().filter(|it| !crate::diagnosis::usual::is_builtin(&it.name));
+    let custom = own.iter().filter(|it| !crate::diagnosis::names::is_builtin(&it.name));
     let wanted: Vec<_> = custom.filter_map(|it| Some((opposite(it.kind)?, it.name.clone()))).collect();
     own.extend(
         snapshot.live.iter().filter(|it| wanted.iter().any(|(kind, name)| it.kind == *kind && it.name == *name)),
@@ -117,7 +117,7 @@ fn not_found(snapshot: &Snapshot, place: &Place, what: &str, name: &str) -> Prob
             let host = Host::measure(place, Duration::ZERO);
             let mut reasons = waiting::reasons(&Question::new(&host, &snapshot.domain, name, None), place);
             reasons.retain(|reason| reason.cause != Cause::Nobody);
-            [vec!["`shoal ls` lists all names".to_owned()], apart::sentences(&reasons)].concat().join("\n")
+            [vec!["`shoal ls` lists all names".to_owned()], isolation::sentences(&reasons)].concat().join("\n")
         }
     };
     Problem::Usage(format!("there is no {what} {name} in domain {}; {advice}", snapshot.domain))

@@ -1,6 +1,6 @@
-//! Prints to the standard error: ordinary lines and, in a terminal, a status line that is overwritten.
+//! Prints to the standard error: ordinary lines, warnings and, in a terminal, a status line that is overwritten.
 
-use crate::format::{fit, width};
+use crate::format::{fit, plain_lines, width};
 use crate::frames;
 use nix::sys::signal::Signal;
 use nix::unistd::{getpgrp, tcgetpgrp};
@@ -27,6 +27,30 @@ impl StatusLine {
         if self.in_terminal && tcgetpgrp(stderr()) == Ok(getpgrp()) {
             let _ = write!(stderr(), "\r\x1b[K{}", fit(text, width() - 1));
         }
+    }
+}
+
+/// Prints the warnings of the middleware, which a ROS node would log: for example, that the domain's files were removed.
+struct Warnings;
+
+impl log::Log for Warnings {
+    fn enabled(&self, metadata: &log::Metadata<'_>) -> bool {
+        metadata.target().starts_with("shoal")
+    }
+
+    fn log(&self, record: &log::Record<'_>) {
+        if self.enabled(record.metadata()) {
+            StatusLine::new().print(&format!("warning: {}", plain_lines(&record.args().to_string())));
+        }
+    }
+
+    fn flush(&self) {}
+}
+
+/// From now on the warnings go to stderr.
+pub fn show_warnings() {
+    if log::set_logger(&Warnings).is_ok() {
+        log::set_max_level(log::LevelFilter::Warn);
     }
 }
 

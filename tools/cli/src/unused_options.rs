@@ -1,6 +1,6 @@
 //! Warns of options that the parser accepts, but that the command does not use.
 
-use crate::ros2_bag::no_effect;
+use crate::ros2_compat::no_effect;
 use clap::parser::ValueSource;
 use clap::ArgMatches;
 

@@ -1,9 +1,8 @@
 //! Explains why a command gets nothing, with the diagnosis of `shoal why`.
 
 use crate::diagnosis::answer::{Answer, Question, Subject};
-use crate::diagnosis::cause::apart;
-use crate::diagnosis::finding::{Finding, Verdict};
-use crate::diagnosis::kind::Cause;
+use crate::diagnosis::cause::isolation;
+use crate::diagnosis::finding::{Cause, Finding, Verdict};
 use crate::diagnosis::observe::{full_name, Host, Snapshot};
 use crate::diagnosis::role::Role;
 use crate::format::plain;
@@ -73,7 +72,7 @@ impl Awaited {
     /// Prints to the standard error why something is missing now, or nothing if all is there.
     pub fn explain(&self, place: &Place, domain: &str) {
         let mut sentences = Vec::new();
-        for sentence in apart::sentences(&self.findings(place, domain)) {
+        for sentence in isolation::sentences(&self.findings(place, domain)) {
             if !sentences.contains(&sentence) {
                 StatusLine::new().print(&plain(&sentence));
                 sentences.push(sentence);
@@ -120,7 +119,7 @@ fn missing_names(place: &Place, domain: &str, subject: Subject, names: &[String]
         if snapshot.nodes().any(|node| is_other_node(node) && Role::of_name(&node.name) != Role::Tool) {
             return Vec::new();
         }
-        return apart::of_empty_domain(place, &Host::measure(place, Duration::ZERO), domain);
+        return isolation::of_empty_domain(place, &Host::measure(place, Duration::ZERO), domain);
     }
     let provides = |detail: &Detail, name: &str| match detail.kind {
         Kind::Node => full_name(detail) == name,

@@ -14,21 +14,19 @@
 
 pub mod counts;
 mod deaths;
-mod duration;
 mod first_messages;
 mod lock_step;
 pub mod peek;
 mod relayed_queue;
 mod signals;
-mod size;
 mod tap;
+mod units;
 
 pub use deaths::Deaths;
-pub use duration::parse_seconds;
 pub use first_messages::{FirstMessages, FoundPublisher};
 pub use lock_step::driver::{EndedNode, LockStep, StepOptions};
 pub use lock_step::error::StepError;
 pub use relayed_queue::RelayedQueue;
 pub use signals::ending_signals;
-pub use size::parse_size;
 pub use tap::{Tap, TapOptions};
+pub use units::{parse_seconds, parse_size};

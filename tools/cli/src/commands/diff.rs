@@ -3,7 +3,7 @@
 use crate::format::{count, plain, plain_json, Shortening};
 use crate::frames::warn;
 use crate::problem::Problem;
-use crate::ros2_bag::option_warnings;
+use crate::ros2_compat::option_warnings;
 use serde_json::{json, Value};
 use shoal_bags::{diff, Deviation, DiffOptions, DiffReport, Difference, FieldPattern, Remap, Tolerance, TopicReport};
 use std::io::{ErrorKind, Write};

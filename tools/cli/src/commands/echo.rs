@@ -3,16 +3,15 @@
 //! The command joins the domain as a hidden node. Its subscription is compatible with every QoS profile, reads latched
 //! messages, and never makes a publisher wait.
 
-use crate::diagnosis::cause::alike::closest;
+use crate::diagnosis::cause::similar_names::closest;
 use crate::format::{count, plain};
 use crate::problem::Problem;
-use crate::ros2_bag::{no_effect, CompatArgs, CompatOption, CompatTable};
+use crate::ros2_compat::{no_effect, CompatArgs, CompatOption, CompatTable};
 use crate::seconds::seconds;
 use crate::waiting::{Awaited, DelayedExplanation};
 use crate::{contents, place};
 use shoal_bags::{full_topic, DecodeError, Decoder};
-use shoal_client::ending_signals;
-use shoal_client::{FirstMessages, FoundPublisher, Tap, TapOptions};
+use shoal_client::{ending_signals, FirstMessages, FoundPublisher, Tap, TapOptions};
 use shoal_rmw::action_names::{self, FEEDBACK};
 use shoal_rmw::tools::{kept, Start};
 use shoal_rmw::{

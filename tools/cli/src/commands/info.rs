@@ -2,7 +2,7 @@
 
 use crate::format::{bytes, count, number, plain, plain_json, Side, Table};
 use crate::problem::Problem;
-use crate::ros2_bag::StorageId;
+use crate::ros2_compat::StorageId;
 use jiff::tz::TimeZone;
 use jiff::Timestamp;
 use serde_json::{json, Value};

@@ -4,8 +4,8 @@
 
 use crate::diagnosis::cause::pair::is_match;
 use crate::diagnosis::copies::{self, Copied};
+use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::observe::{full_name, owner, Snapshot};
-use crate::diagnosis::usual::is_builtin;
 use crate::format::{self, bytes, count, fit, life, Side, Table};
 use crate::problem::Problem;
 use crate::{json, place, selection};

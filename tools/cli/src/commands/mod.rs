@@ -8,7 +8,6 @@ pub mod echo;
 pub mod graph;
 pub mod info;
 pub mod ls;
-pub mod pages;
 pub mod play;
 pub mod record;
 pub mod repair;

@@ -2,7 +2,7 @@
 
 use crate::format::{bytes, count, plain, plain_json};
 use crate::problem::Problem;
-use crate::ros2_bag::no_effect;
+use crate::ros2_compat::no_effect;
 use crate::seconds::seconds;
 use crate::{contents, frames, parent};
 use base64::prelude::{Engine, BASE64_STANDARD};

@@ -1,13 +1,11 @@
 //! Finds large messages that subscriptions copy, although zero-copy is possible.
 
 use crate::diagnosis::cause::pair::is_match;
-use crate::diagnosis::finding::{note, Finding, Level};
-use crate::diagnosis::kind::Cause;
+use crate::diagnosis::finding::{note, Cause, Finding, Level};
 use crate::diagnosis::observe::{Domain, Endpoint, Snapshot};
 use crate::format::{count, rate};
 use serde_json::{json, Value};
-use shoal_client::peek::Newest;
-use shoal_client::peek::Peek;
+use shoal_client::peek::{Newest, Peek};
 use shoal_registry::{ArrayUse, Detail, Kind, Observer};
 use shoal_shm::ring;
 

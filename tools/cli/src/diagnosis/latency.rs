@@ -1,9 +1,9 @@
 //! The paths of a topic's data through the nodes before it, with the time at each hop.
 
 use super::cause::topic::Topic;
+use super::names::is_builtin;
 use super::observe::{Endpoint, Host, CLOCK, TF_TYPE};
 use super::timing::Response;
-use super::usual::is_builtin;
 use shoal_registry::Kind;
 use std::cmp::Reverse;
 use std::collections::HashMap;

@@ -1,7 +1,6 @@
 //! Checks the file system that holds the messages: whether it is full, and which nodes fill it.
 
-use crate::diagnosis::finding::{note, ok, wrong, Finding};
-use crate::diagnosis::kind::Cause;
+use crate::diagnosis::finding::{note, ok, wrong, Cause, Finding};
 use crate::diagnosis::observe::{full_name, Domain, Host};
 use crate::format::{bytes, distinct, list};
 use std::path::Path;

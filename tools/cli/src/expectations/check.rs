@@ -2,8 +2,7 @@
 
 use super::file::{Expectations, Limits};
 use super::meter::{Meter, Reading, TopicReading, WINDOW};
-use crate::diagnosis::finding::{wrong, Finding};
-use crate::diagnosis::kind::Cause;
+use crate::diagnosis::finding::{wrong, Cause, Finding};
 use crate::format::{latency, rate};
 use crate::place;
 use crate::problem::Problem;

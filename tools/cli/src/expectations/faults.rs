@@ -3,12 +3,11 @@
 use super::check::{Part, Violations};
 use super::file::{Expectations, Limits};
 use super::meter::Reading;
-use super::transforms;
+use super::stream::transform_name;
 use crate::diagnosis::cause::survey::topic_findings;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
-use crate::diagnosis::cause::{lifecycle, process, tf};
-use crate::diagnosis::finding::{Finding, Level};
-use crate::diagnosis::kind::Cause;
+use crate::diagnosis::cause::{node_state, tf};
+use crate::diagnosis::finding::{Cause, Finding, Level};
 use crate::diagnosis::observe::{Endpoint, Host};
 use crate::diagnosis::role::is_watcher;
 use crate::diagnosis::timing::Work;
@@ -36,11 +35,11 @@ pub fn faults(expectations: &Expectations, host: &Host, reading: &Reading) -> Vi
 
 fn of_node(node: Endpoint<'_>, name: &str) -> Option<Finding> {
     let inactive = || {
-        let mut finding = lifecycle::inactive(node.domain, |other| other == name)?.level(Level::Wrong);
+        let mut finding = node_state::inactive(node.domain, |other| other == name)?.level(Level::Wrong);
         finding.advice = format!("activate it. If {name} may be inactive, remove it from the file");
         Some(finding)
     };
-    process::halted_node(node, name).or_else(inactive)
+    node_state::halted_node(node, name).or_else(inactive)
 }
 
 /// A fault belongs to its topic if that is expected, and otherwise to the first expected node that it is about.
@@ -79,8 +78,7 @@ fn add_faults_of_topic(expectations: &Expectations, mut topic: Topic<'_>, found:
 fn unusable_by_tf(topic: &Topic<'_>, limits: &Limits) -> Vec<Finding> {
     let mut found = Vec::new();
     if !limits.transforms.is_empty() {
-        found =
-            tf::outdated(topic, |parent, child| limits.transforms.contains_key(&transforms::name_of(parent, child)));
+        found = tf::outdated(topic, |parent, child| limits.transforms.contains_key(&transform_name(parent, child)));
     }
     if let Some(mut finding) = limits.max_age.and_then(|_| tf::of_spatial_data(topic)) {
         finding.advice += &format!(". If no node transforms {}, remove its max-age from the file", topic.name);

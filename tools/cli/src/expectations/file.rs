@@ -12,7 +12,7 @@
 //! "map -> odom" = 0.5  # the longest gap
 //! ```
 
-use super::transforms;
+use super::stream::parse_transform_name;
 use crate::problem::Problem;
 use crate::seconds::seconds;
 use serde::de::value::StrDeserializer;
@@ -40,7 +40,7 @@ pub struct Limits {
     pub max_gap: Option<Duration>,
     #[serde(default, alias = "max_age", deserialize_with = "duration")]
     pub max_age: Option<Duration>,
-    /// The longest gap of each transform, by its [name](transforms::name).
+    /// The longest gap of each transform, by its [name](parse_transform_name).
     #[serde(default, deserialize_with = "transform_gaps")]
     pub transforms: BTreeMap<String, Duration>,
 }
@@ -109,7 +109,7 @@ fn transform_gaps<'de, D: Deserializer<'de>>(from: D) -> Result<BTreeMap<String,
     };
     let mut gaps = BTreeMap::new();
     for (key, value) in table {
-        let name = transforms::name(&key).map_err(D::Error::custom)?;
+        let name = parse_transform_name(&key).map_err(D::Error::custom)?;
         let gap = time(value).map_err(|problem| D::Error::custom(format!("{name}: {problem}")))?;
         if gaps.insert(name.clone(), gap).is_some() {
             return Err(D::Error::custom(format!("the transform {name} is listed twice; keep one")));

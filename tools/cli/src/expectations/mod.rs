@@ -16,4 +16,3 @@ pub mod file;
 pub mod meter;
 pub mod reports;
 mod stream;
-mod transforms;

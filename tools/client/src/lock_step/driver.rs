@@ -12,10 +12,9 @@ use shoal_shm::turn::{Turn, TurnEnd, CHECK_PERIOD};
 use super::error::{Result, StepError};
 use super::losses::{Loss, Losses};
 use super::members::Member;
-use super::round::Round;
 use super::startup::Startup;
 use super::turn::{run_turn, StepTimer, MAX_GAP};
-use super::warnings::Warnings;
+use super::warnings::{Round, Warnings};
 
 /// The sleep between two attempts while no context takes its messages.
 const RETRY_DELAY: Duration = Duration::from_millis(1);

@@ -8,7 +8,6 @@ pub(crate) mod driver;
 pub(crate) mod error;
 mod losses;
 mod members;
-mod round;
 mod startup;
 mod turn;
 mod warnings;

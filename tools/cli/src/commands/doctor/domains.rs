@@ -1,14 +1,14 @@
-//! Checks the domains that this process can see: whether they can be read, and what goes wrong between their nodes.
+//! Checks the domains that this process can see: whether they can be read, what goes wrong between their nodes, and
+//! what connects them with other computers.
 
 use crate::commands::clean::names;
 use crate::diagnosis::cause::absent::{other_shm, HOW_TO_SHARE_DOMAIN};
 use crate::diagnosis::cause::survey::domain_findings;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::cause::version::{older, releases, unreadable};
-use crate::diagnosis::cause::{apart, ended, lifecycle, removed, replay, rivals};
+use crate::diagnosis::cause::{duplicates, ended, isolation, network, node_state, removed, replay};
 use crate::diagnosis::copies;
-use crate::diagnosis::finding::{note, ok, remark, wrong, Finding, Level};
-use crate::diagnosis::kind::Cause;
+use crate::diagnosis::finding::{note, ok, remark, wrong, Cause, Finding, Level};
 use crate::diagnosis::observe::{Domain, Host};
 use crate::diagnosis::role::Role;
 use crate::format::{count, distinct, list, owner_name};
@@ -25,7 +25,7 @@ pub fn examine(place: &Place, host: &Host, selected: &str) -> Vec<Finding> {
         host.domains.iter().filter(|domain| domain.is_in_use()).flat_map(|domain| of_running_domain(host, domain)),
     );
     findings.extend(other_users(place));
-    findings.extend(apart::services(place));
+    findings.extend(isolation::services(place));
     findings.extend(host.other_shm.iter().copied().map(other_shm));
     let is_used = host.domains.iter().any(|domain| domain.is_ours && domain.is_in_use());
     if !is_used && !is_cut_off && host.unreadable.is_empty() {
@@ -74,8 +74,8 @@ fn of_running_domain(host: &Host, domain: &Domain) -> Vec<Finding> {
     });
     findings.extend(dead);
     findings.extend(ended::restarts(domain, |_| true));
-    findings.extend(rivals::duplicate_names(domain, |_| true));
-    findings.extend(lifecycle::inactive(domain, |_| true));
+    findings.extend(duplicates::duplicate_names(domain, |_| true));
+    findings.extend(node_state::inactive(domain, |_| true));
     findings.extend(replay::notes(domain));
     findings.extend(replay::stopped_clock(domain));
     findings.extend(Topic::all(host, domain, TopicKind::Topic).filter_map(|topic| never_published(&topic)));
@@ -120,4 +120,24 @@ fn leftovers(domain: &Domain) -> Option<Finding> {
             domain.name
         ))
     })
+}
+
+/// Reports what connects a domain with nodes on other middlewares and computers, or should. `selected` is the domain of
+/// this shell, which is examined also if it has no nodes.
+pub fn examine_connections(place: &Place, host: &Host, selected: &str) -> Vec<Finding> {
+    let mut findings = Vec::new();
+    for domain in
+        host.domains.iter().filter(|domain| domain.is_ours && isolation::has_nodes(domain) && !domain.is_private())
+    {
+        findings.extend(isolation::other_middleware(host, &domain.name));
+        findings.extend(network::other_computers(host, &domain.name));
+        findings.extend(network::limited_nodes(domain));
+    }
+    if !host.shown(selected).is_some_and(isolation::has_nodes) {
+        findings.extend(isolation::other_middleware(host, selected));
+        findings.extend(isolation::other_domains(host, selected));
+        findings.extend(isolation::other_directory(place, host, selected));
+        findings.extend(network::problems(host, selected));
+    }
+    findings
 }

@@ -1,8 +1,7 @@
 //! `shoal doctor --expect`: checks a robot against the user's expectations, once or continuously.
 
 use super::report;
-use crate::diagnosis::finding::{ok, Finding};
-use crate::diagnosis::kind::Cause;
+use crate::diagnosis::finding::{ok, Cause, Finding};
 use crate::diagnosis::observe;
 use crate::expectations::check::{self, Subject, Violations};
 use crate::expectations::faults::faults;

@@ -1,15 +1,13 @@
 //! `shoal doctor`: finds problems, and reports how to fix them.
 
-mod dds;
+mod config;
 mod domains;
 mod expect;
-mod journals;
 mod machine;
-mod overrides;
 mod plugin;
 mod report;
 
-use crate::diagnosis::cause::apart::has_nodes;
+use crate::diagnosis::cause::isolation::has_nodes;
 use crate::diagnosis::finding::Finding;
 use crate::diagnosis::observe::{Host, WINDOW};
 use crate::diagnosis::space::full;
@@ -69,12 +67,12 @@ fn examine(place: &place::Options) -> Result<Vec<Finding>, Problem> {
     let shell = Shell::from_environment();
     findings.extend(plugin::examine(&shell, is_used));
     findings.extend(plugin::daemon(&host, &shell, place.domain()));
-    findings.extend(dds::examine(&found, &host, place.domain()));
+    findings.extend(domains::examine_connections(&found, &host, place.domain()));
     findings.extend(machine::examine(&found.root));
-    findings.extend(journals::examine(configured_journals()));
+    findings.extend(config::examine_journals(configured_journals()));
     if let Some(domain) = host.own(place.domain()).filter(|domain| has_nodes(domain)) {
         // The check of the journals has reported an invalid file.
-        findings.extend(overrides::examine(domain, &configured_qos().unwrap_or_default()));
+        findings.extend(config::examine_overrides(domain, &configured_qos().unwrap_or_default()));
     }
     findings.sort_by_key(Finding::rank);
     Ok(findings)

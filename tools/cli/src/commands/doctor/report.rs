@@ -1,7 +1,6 @@
 //! Prints the findings of `doctor`, and derives its exit status.
 
-use crate::diagnosis::finding::{Finding, Level};
-use crate::diagnosis::kind::Cause;
+use crate::diagnosis::finding::{Cause, Finding, Level};
 use crate::format::{count, distinct, indented_json, list, width, wrapped};
 use crate::problem::Problem;
 use std::io::Write;

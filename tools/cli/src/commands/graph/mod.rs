@@ -12,18 +12,15 @@ mod layout;
 mod pack;
 mod picture;
 mod sheets;
-mod sides;
 mod svg;
 #[cfg(test)]
 mod tests;
 
+use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::observe::{Domain, Host};
 use crate::diagnosis::traffic::{json, Traffic};
-use crate::diagnosis::usual::is_builtin;
-use crate::place;
 use crate::problem::Problem;
-use crate::seconds;
-use crate::selection;
+use crate::{place, seconds, selection};
 use picture::Picture;
 use serde_json::{json, Value};
 use shoal_registry::{Kind, ObserveError};

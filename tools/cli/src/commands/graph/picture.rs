@@ -1,9 +1,8 @@
 //! The vertices and arrows of a drawing.
 
 use super::layout::Side;
-use super::sides::side_of;
+use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::traffic::{ReceiverTraffic, SenderTraffic, TopicTraffic, Traffic};
-use crate::diagnosis::usual::is_builtin;
 use crate::format::{bytes, latency, natural_order, rate};
 use shoal_client::peek::Lag;
 use shoal_rmw::action_names::action_of;
@@ -139,4 +138,29 @@ fn read(topic: &TopicTraffic, reader: &ReceiverTraffic) -> Edge {
         (false, _) => problem.cause.label(),
     };
     Edge { label, tooltip: problem.summary().to_owned(), per_second, has_problem: true }
+}
+
+/// Guesses whether a node is a sensor or an actuator. The arrows cannot show that, because a robot is a loop.
+///
+/// A sensor sends scans, images or point clouds, and reads none. An actuator reads commands, and sends none. A simulator
+/// does both, and counts as a sensor.
+fn side_of(node: &str, topics: &[TopicTraffic]) -> Side {
+    let sent = || topics.iter().filter(|topic| topic.senders.iter().any(|sender| sender.node == node));
+    let read = || topics.iter().filter(|topic| topic.receivers.iter().any(|reader| reader.node == node));
+    if sent().any(is_sensor_data) && !read().any(is_sensor_data) {
+        Side::Left
+    } else if read().any(is_command) && !sent().any(is_command) {
+        Side::Right
+    } else {
+        Side::Middle
+    }
+}
+
+fn is_sensor_data(topic: &TopicTraffic) -> bool {
+    matches!(topic.type_name.rsplit('/').next(), Some("LaserScan" | "Image" | "CompressedImage" | "PointCloud2"))
+}
+
+fn is_command(topic: &TopicTraffic) -> bool {
+    topic.name.split(['/', '_']).any(|word| matches!(word, "cmd" | "command" | "commands"))
+        || topic.name.ends_with("/joint_trajectory")
 }

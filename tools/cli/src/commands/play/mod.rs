@@ -1,32 +1,34 @@
-//! `shoal play`: publishes the messages of a bag again.
+//! `shoal play`: runs the player of `shoal-bags`, and passes on the signals and keys that control it.
 //!
-//! - `number`, `options`: the command line
-//! - `line`: the output during playback
-//! - `keys`, `signals`: how the user stops, pauses or steps the player
+//! Start at [`run`]. `options` is the command line, and `output` prints the events and the summary.
 
-mod keys;
-mod line;
-mod number;
 mod options;
-mod signals;
+mod output;
 
 pub use options::Options;
 
 use crate::format::plain_json;
 use crate::problem::Problem;
-use crate::{place, ros2_bag};
-use keys::Keyboard;
-use line::Reporter;
-use shoal_bags::{PlayEnd, PlayEvent, PlayReport, Player, Undelivered};
-use std::io::Write;
+use crate::{place, ros2_compat};
+use nix::sys::signal::{SigSet, Signal};
+use nix::sys::termios::{tcgetattr, tcsetattr, LocalFlags, SetArg, Termios};
+use nix::unistd::{getpgrp, read, tcgetpgrp};
+use output::Reporter;
+use shoal_bags::{PlayControl, PlayEnd, PlayEvent, PlayReport, Player, Undelivered};
+use shoal_client::ending_signals;
+use signal_hook::consts::{SIGCONT, SIGUSR2};
+use signal_hook::iterator::Signals;
+use std::io::{stdin, IsTerminal, Write};
+use std::sync::{Mutex, PoisonError};
+use std::time::Duration;
 
 pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
-    ros2_bag::explain_dash_d(Some(place.domain()));
+    ros2_compat::explain_dash_d(Some(place.domain()));
     let mut player = Player::new(options.resolve(place.joinable()?)?)?;
     let keyboard = if options.disable_keyboard_controls { None } else { Keyboard::open(&player.control()) };
-    signals::forward_signals(player.control())?;
+    forward_signals(player.control())?;
     let reporter = Reporter::new(options.is_quiet());
-    let mut warnings = ros2_bag::option_warnings();
+    let mut warnings = ros2_compat::option_warnings();
     let report = player.run(&mut |event| {
         reporter.on_event(&event);
         if let PlayEvent::Note(text) = event {
@@ -41,7 +43,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     }
     if options.json {
         // A closed pipe must not turn a loss into success.
-        let _ = writeln!(std::io::stdout(), "{}", plain_json(&line::summary(&report, &warnings)));
+        let _ = writeln!(std::io::stdout(), "{}", plain_json(&output::summary(&report, &warnings)));
     }
     outcome
 }
@@ -57,5 +59,111 @@ fn outcome_of(report: &PlayReport) -> Result<(), Problem> {
         Err(Problem::NothingPlayed)
     } else {
         Ok(())
+    }
+}
+
+/// Starts a thread that turns signals into requests to the player.
+fn forward_signals(control: PlayControl) -> std::io::Result<()> {
+    let mut signals = Signals::new(ending_signals().into_iter().chain([SIGCONT, SIGUSR2]))?;
+    std::thread::Builder::new().name("signals".into()).spawn(move || {
+        for signal in signals.forever() {
+            match signal {
+                // The shell may have changed the terminal's settings while the player was stopped.
+                SIGCONT => reapply_settings(),
+                SIGUSR2 => control.toggle_pause(),
+                _ => control.stop(),
+            }
+        }
+    })?;
+    Ok(())
+}
+
+/// One key press changes the rate by this factor.
+const RATE_STEP: f64 = 1.1;
+
+/// A player in the background checks this often whether it is in the foreground again.
+const POLL_PERIOD: Duration = Duration::from_millis(500);
+
+/// The settings of the terminal while the program listens.
+static LISTENING: Mutex<Option<Termios>> = Mutex::new(None);
+
+/// The keyboard controls of `ros2 bag play`. The terminal is set to deliver each key at once, without echo; Ctrl-C,
+/// Ctrl-Z and output work as usual. Dropping this restores the terminal's settings.
+struct Keyboard {
+    before: Termios,
+}
+
+impl Keyboard {
+    /// Starts a thread that reads keys. `None`: the input is not a terminal, or the player runs in the background.
+    fn open(control: &PlayControl) -> Option<Keyboard> {
+        if !stdin().is_terminal() || !is_in_foreground() {
+            return None;
+        }
+        let before = tcgetattr(stdin()).ok()?;
+        let mut listening = before.clone();
+        listening.local_flags.remove(LocalFlags::ICANON | LocalFlags::ECHO);
+        *LISTENING.lock().unwrap_or_else(PoisonError::into_inner) = Some(listening);
+        let keyboard = Keyboard { before };
+        reapply_settings();
+        let control = control.clone();
+        std::thread::Builder::new().name("keys".into()).spawn(move || listen(&control)).ok()?;
+        Some(keyboard)
+    }
+}
+
+impl Drop for Keyboard {
+    fn drop(&mut self) {
+        *LISTENING.lock().unwrap_or_else(PoisonError::into_inner) = None;
+        if is_in_foreground() {
+            let _ = tcsetattr(stdin(), SetArg::TCSANOW, &self.before);
+        }
+    }
+}
+
+/// Sets the terminal up again after the program was stopped.
+fn reapply_settings() {
+    let listening = LISTENING.lock().unwrap_or_else(PoisonError::into_inner);
+    if let Some(listening) = listening.as_ref().filter(|_| is_in_foreground()) {
+        let _ = tcsetattr(stdin(), SetArg::TCSANOW, listening);
+    }
+}
+
+/// Whether the program runs in the foreground of its terminal.
+fn is_in_foreground() -> bool {
+    tcgetpgrp(stdin()).is_ok_and(|group| group == getpgrp())
+}
+
+fn listen(control: &PlayControl) {
+    // Reading the terminal from the background would stop the program. With the signal blocked, reading fails.
+    let _ = SigSet::from(Signal::SIGTTIN).thread_block();
+    let mut keys = [0; 64];
+    loop {
+        match read(stdin(), &mut keys) {
+            // The terminal is gone.
+            Ok(0) => return,
+            Ok(count) => handle_keys(&keys[..count], control),
+            Err(_) if stdin().is_terminal() => std::thread::sleep(POLL_PERIOD),
+            Err(_) => return,
+        }
+    }
+}
+
+/// A terminal sends an arrow as three bytes.
+fn handle_keys(mut keys: &[u8], control: &PlayControl) {
+    while let [first, rest @ ..] = keys {
+        keys = rest;
+        match (first, rest) {
+            (b' ', _) => control.toggle_pause(),
+            (0x1b, [b'[' | b'O', arrow, rest @ ..]) => {
+                keys = rest;
+                match arrow {
+                    b'A' => control.change_rate(RATE_STEP),
+                    b'B' => control.change_rate(1.0 / RATE_STEP),
+                    b'C' => control.step(),
+                    _ => {}
+                }
+            }
+            _ => {}
+        }
     }
 }

@@ -1,12 +1,12 @@
 //! The command line of `shoal play`. It takes every option of `ros2 bag play`, if only to refuse it.
 
-use super::number;
 use crate::problem::Problem;
-use crate::ros2_bag::{no_effect, CompatArgs, CompatOption, CompatTable, LogLevel, StorageId};
+use crate::ros2_compat::{no_effect, CompatArgs, CompatOption, CompatTable, LogLevel, StorageId};
 use crate::seconds::{self, from_zero};
 use clap::ValueEnum;
 use shoal_bags::{full_topic, ClockOptions, Names, PlayOptions, Remap, Selection, Wanted};
 use shoal_client::StepOptions;
+use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -62,7 +62,7 @@ pub struct Options {
     #[arg(long, value_name = "FILE")]
     qos_profile_overrides_path: Option<PathBuf>,
     /// The playback rate: 2 is twice as fast as recorded
-    #[arg(long, short, default_value = "1", value_parser = number::rate)]
+    #[arg(long, short, default_value = "1", value_parser = rate)]
     rate: f64,
     /// Restart after the end of the bag
     #[arg(long = "loop", short = 'l')]
@@ -75,7 +75,7 @@ pub struct Options {
     playback_duration: Option<Duration>,
     /// Play up to this time, in seconds since 1970; -1: all. With --playback-duration, the later end counts
     #[arg(long, value_name = "SECONDS", allow_negative_numbers = true, conflicts_with = "playback_until_nsec")]
-    #[arg(value_parser = number::moment)]
+    #[arg(value_parser = moment)]
     playback_until_sec: Option<i64>,
     /// Like --playback-until-sec, in nanoseconds
     #[arg(long, value_name = "NANOSECONDS", allow_negative_numbers = true)]
@@ -86,7 +86,7 @@ pub struct Options {
     /// Publish the time of the bag on /clock, at HZ Hz (40 without a number), for nodes with use_sim_time. The clock
     /// ends with the last message that is played. With --lock-step, or an end such as --playback-duration, it runs on
     /// to that end or to the end of the bag
-    #[arg(long, value_name = "HZ", num_args = 0..=1, default_missing_value = DEFAULT_CLOCK_RATE, value_parser = number::frequency)]
+    #[arg(long, value_name = "HZ", num_args = 0..=1, default_missing_value = DEFAULT_CLOCK_RATE, value_parser = frequency)]
     clock: Option<f64>,
     /// Before each message of these topics, publish its log time on /clock
     #[arg(long, value_name = "TOPIC", num_args = 1.., conflicts_with = "clock")]
@@ -113,10 +113,10 @@ pub struct Options {
     #[arg(long, short = 'p')]
     start_paused: bool,
     /// How many messages to read ahead, at most 128 MB
-    #[arg(long, value_name = "MESSAGES", default_value = "1000", value_parser = number::count)]
+    #[arg(long, value_name = "MESSAGES", default_value = "1000", value_parser = message_count)]
     read_ahead_queue_size: usize,
     /// At the end, wait this many milliseconds for reliable subscriptions to take everything; 0: no limit
-    #[arg(long, value_name = "MILLISECONDS", value_parser = number::milliseconds)]
+    #[arg(long, value_name = "MILLISECONDS", value_parser = milliseconds)]
     wait_for_all_acked: Option<Duration>,
     /// Do not listen to keys
     #[arg(long)]
@@ -253,5 +253,67 @@ impl Options {
             excluded: names(&self.exclude_topics, &self.exclude_services, &self.exclude_actions),
             ..Wanted::default()
         })?)
+    }
+}
+
+/// Parses a playback rate, such as `0.5` or `2x`.
+fn rate(text: &str) -> Result<f64, String> {
+    let bare = text.strip_suffix('x').unwrap_or(text);
+    within(bare, 0.001..=1000.0, "rate; give how many times as fast, such as 0.5 or 2")
+}
+
+/// Parses a frequency in Hz.
+fn frequency(text: &str) -> Result<f64, String> {
+    within(text, 0.001..=10_000.0, "frequency; give a number of Hz, such as 40, and name the bag before --clock")
+}
+
+/// How many messages to read ahead.
+fn message_count(text: &str) -> Result<usize, String> {
+    within(text, 1.0..=1e9, "number of messages; give one such as 1000").map(|number| number as usize)
+}
+
+/// Parses seconds since 1970 into nanoseconds. An `f64` has too few digits for the times that `shoal info` prints.
+fn moment(text: &str) -> Result<i64, String> {
+    let seconds = text.parse::<f64>().ok().filter(|seconds| !seconds.is_nan());
+    let seconds = seconds.ok_or_else(|| format!("'{text}' is not a time; give seconds since 1970, or -1 for all"))?;
+    let (whole, fraction) = text.split_once('.').unwrap_or((text, ""));
+    let exact = format!("{whole}{fraction:0<9.9}").parse().ok().filter(|_| !text.contains(['e', 'E']));
+    Ok(exact.unwrap_or((seconds * 1e9) as i64))
+}
+
+fn milliseconds(text: &str) -> Result<Duration, String> {
+    let number = within(text, 0.0..=1e10, "time; give milliseconds, such as 5000, or 0 for no limit");
+    number.map(|number| Duration::from_secs_f64(number / 1000.0))
+}
+
+fn within(text: &str, range: RangeInclusive<f64>, what: &str) -> Result<f64, String> {
+    let number: f64 = text.parse().map_err(|_| format!("'{text}' is not a {what}"))?;
+    if range.contains(&number) {
+        Ok(number)
+    } else {
+        Err(format!("{number} is not between {} and {}", range.start(), range.end()))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn numbers_are_read_as_people_write_them() {
+        assert_eq!([rate("0.5"), rate("2x"), frequency("40")], [Ok(0.5), Ok(2.0), Ok(40.0)]);
+        assert_eq!((message_count("10"), milliseconds("1500")), (Ok(10), Ok(Duration::from_millis(1500))));
+        let moments = ["1700000000.123456789", "1700000000.1", "1.7e9", "-1"].map(|text| moment(text).expect("a time"));
+        assert_eq!(
+            moments,
+            [1_700_000_000_123_456_789, 1_700_000_000_100_000_000, 17 * 10_i64.pow(17), -1_000_000_000]
+        );
+        assert!(moment("nan").is_err());
+        for wrong in ["", "fast", "1/2"] {
+            assert!(rate(wrong).is_err_and(|text| text.contains("such as 0.5")), "{wrong}");
+        }
+        for wrong in ["0", "-1", "nan", "inf"] {
+            assert!(rate(wrong).is_err_and(|text| text.contains("between 0.001 and 1000")), "{wrong}");
+        }
     }
 }

@@ -1,15 +1,15 @@
 //! The command line of `shoal record`. It takes every option of `ros2 bag record`, if only to refuse it.
 
-use super::black_box::{self, BlackBox};
-use super::choice::Choice;
-use super::size::{self, bytes};
-use super::storage::Storage;
 use crate::frames;
 use crate::problem::Problem;
-use crate::ros2_bag::{no_effect, CompatArgs, CompatOption, CompatTable, LogLevel};
+use crate::ros2_compat::{no_effect, CompatArgs, CompatOption, CompatTable, LogLevel, StorageId};
 use crate::seconds::{self, seconds};
-use shoal_bags::{RecordOptions, Snapshots};
+use clap::ArgMatches;
+use shoal_bags::{
+    full_topic, BlackBoxOptions, Compression, Names, RecordOptions, Selection, Snapshots, Wanted, MIN_BLACK_BOX_SIZE,
+};
 use std::collections::BTreeMap;
+use std::num::NonZeroUsize;
 use std::path::PathBuf;
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ pub struct Options {
     output: Option<PathBuf>,
     /// Begin another file once one has this size, such as 2G, and twice the size of its repeated latched messages. A
     /// file may exceed that by the messages of a flush; 0: no limit
-    #[arg(long, short = 'b', visible_alias = "max-bag-size", value_name = "SIZE", value_parser = size::limit)]
+    #[arg(long, short = 'b', visible_alias = "max-bag-size", value_name = "SIZE", value_parser = size_limit)]
     max_size: Option<u64>,
     /// Begin another file this many seconds after a file's first new message; 0: no limit
     #[arg(long, visible_alias = "max-bag-duration", value_name = "SECONDS", value_parser = seconds::limit)]
@@ -60,7 +60,7 @@ pub struct Options {
     #[arg(long, conflicts_with = "snapshot")]
     snapshot_mode: bool,
     /// Memory for --snapshot-mode (default: 100M); 0: no limit
-    #[arg(long, value_name = "SIZE", value_parser = size::limit)]
+    #[arg(long, value_name = "SIZE", value_parser = size_limit)]
     max_cache_size: Option<u64>,
     /// Seconds that --snapshot-mode keeps; 0: no limit
     #[arg(long, value_name = "SECONDS", value_parser = seconds::limit)]
@@ -179,14 +179,14 @@ impl Options {
         let black_box = self.black_box.options();
         let selection = self.choice.selection(black_box.is_some(), matches)?;
         let defaults = RecordOptions::new(domain, self.folder(black_box.is_some()), selection);
-        let default_interval = if black_box.is_some() { black_box::FLUSH_INTERVAL } else { defaults.flush_interval };
+        let default_interval = if black_box.is_some() { BLACK_BOX_FLUSH_INTERVAL } else { defaults.flush_interval };
         if self.buffer.is_some() && self.lock_step {
             no_effect("--buffer", "with --lock-step, publishers keep all messages of a step");
         }
         // A recorder that a program controls offers no services by default, so it cannot take calls meant for the
         // user's recorder.
-        let default_services = if black_box.is_some() { black_box::NODE_NAME } else { "rosbag2_recorder" };
-        let default_node = if black_box.is_some() { black_box::NODE_NAME } else { &defaults.node_name };
+        let default_services = if black_box.is_some() { BLACK_BOX_NODE } else { "rosbag2_recorder" };
+        let default_node = if black_box.is_some() { BLACK_BOX_NODE } else { &defaults.node_name };
         let services = self.node_name.clone().or_else(|| (!self.commands).then(|| default_services.into()));
         let node_name = self.node_name.clone().unwrap_or_else(|| default_node.into());
         Ok(RecordOptions {
@@ -216,7 +216,7 @@ impl Options {
     fn folder(&self, is_black_box: bool) -> PathBuf {
         match &self.output {
             Some(folder) => folder.clone(),
-            None if is_black_box => black_box::FOLDER.into(),
+            None if is_black_box => BLACK_BOX_FOLDER.into(),
             None => jiff::Zoned::now().strftime("rosbag2_%Y_%m_%d-%H_%M_%S").to_string().into(),
         }
     }
@@ -257,6 +257,254 @@ impl Options {
     }
 }
 
+#[derive(clap::Args)]
+#[command(next_help_heading = "What to record")]
+struct Choice {
+    /// Topics to record, such as /scan
+    #[arg(value_name = "TOPICS")]
+    names: Vec<String>,
+    /// Record these topics
+    #[arg(long, value_name = "TOPIC", num_args = 1..)]
+    topics: Vec<String>,
+    /// Record the events of these services. Their nodes must have introspection turned on
+    #[arg(long, value_name = "SERVICE", num_args = 1..)]
+    services: Vec<String>,
+    /// Record the feedback, status and events of these actions
+    #[arg(long, value_name = "ACTION", num_args = 1..)]
+    actions: Vec<String>,
+    /// Record the topics of these types
+    #[arg(long, value_name = "TYPE", num_args = 1..)]
+    topic_types: Vec<String>,
+    /// Record all topics, except hidden ones, and the events of all services
+    #[arg(long, short)]
+    all: bool,
+    /// For the Python package: as --all, unless another argument chooses what to record
+    #[arg(long, hide = true)]
+    all_by_default: bool,
+    /// Record all topics, except hidden ones
+    #[arg(long)]
+    all_topics: bool,
+    /// Record the events of all services
+    #[arg(long)]
+    all_services: bool,
+    /// Record the feedback, status and events of all actions
+    #[arg(long)]
+    all_actions: bool,
+    /// With --all, --all-topics or --topic-types: also topics with a part that begins with _
+    #[arg(long)]
+    include_hidden_topics: bool,
+    /// Record topics whose name matches this regular expression, also hidden ones
+    #[arg(long, short = 'e', value_name = "REGEX")]
+    regex: Option<String>,
+    /// Leave out topics whose name matches this regular expression, unless they are named
+    #[arg(long, short = 'x', value_name = "REGEX")]
+    exclude: Option<String>,
+    /// Leave out topics whose name matches this regular expression, even if they are named
+    #[arg(long, value_name = "REGEX")]
+    exclude_regex: Option<String>,
+    /// Leave out these topics
+    #[arg(long, value_name = "TOPIC", num_args = 1..)]
+    exclude_topics: Vec<String>,
+    /// Leave out the events of these services
+    #[arg(long, value_name = "SERVICE", num_args = 1..)]
+    exclude_services: Vec<String>,
+    /// Leave out the topics of these actions
+    #[arg(long, value_name = "ACTION", num_args = 1..)]
+    exclude_actions: Vec<String>,
+    /// Leave out the topics of these types
+    #[arg(long, value_name = "TYPE", num_args = 1..)]
+    exclude_topic_types: Vec<String>,
+    /// Record a topic only once it has a subscription
+    #[arg(long)]
+    ignore_leaf_topics: bool,
+    /// Record only the topics that have a publisher at the start
+    #[arg(long)]
+    no_discovery: bool,
+}
+
+impl Choice {
+    /// With `defaults_to_all`, a command line that chooses nothing chooses all topics, services and actions.
+    fn selection(&self, defaults_to_all: bool, matches: &ArgMatches) -> Result<Selection, Problem> {
+        let lists = [&self.names, &self.topics, &self.services, &self.actions, &self.topic_types];
+        let has_any = lists.iter().any(|list| !list.is_empty()) || self.regex.is_some();
+        let has_all = self.all || self.all_topics || self.all_services || self.all_actions;
+        let is_everything = defaults_to_all && !has_any && !has_all;
+        let all = is_everything || self.all || self.all_by_default && !has_any && !has_all;
+        let all_topics = all || self.all_topics;
+        if self.include_hidden_topics && !all_topics && self.topic_types.is_empty() {
+            no_effect("--include-hidden-topics", "hidden topics that are named or match -e are recorded anyway");
+        }
+        let set = |names: &[String]| names.iter().cloned().collect();
+        let mut wanted = Wanted {
+            named: Names {
+                topics: set(&self.topics),
+                services: set(&self.services),
+                actions: set(&self.actions),
+                types: set(&self.topic_types),
+            },
+            all_topics,
+            all_services: all || self.all_services,
+            all_actions: is_everything || self.all_actions,
+            hidden: self.include_hidden_topics,
+            matching: self.regex.clone(),
+            except: self.exclude.clone(),
+            never: self.exclude_regex.clone(),
+            excluded: Names {
+                topics: set(&self.exclude_topics),
+                services: set(&self.exclude_services),
+                actions: set(&self.exclude_actions),
+                types: set(&self.exclude_topic_types),
+            },
+        };
+        self.check_names(&wanted, matches)?;
+        wanted.named.topics.extend(self.names.iter().cloned());
+        Ok(Selection::of(wanted)?)
+    }
+
+    /// In `--all --exclude /a /b`, the name `/b` is a topic to record, although the user means to leave it out.
+    fn check_names(&self, others: &Wanted, matches: &ArgMatches) -> Result<(), Problem> {
+        let Some(matches) = matches.subcommand_matches("record") else { return Ok(()) };
+        for (name, index) in self.names.iter().zip(matches.indices_of("names").into_iter().flatten()) {
+            let follows = |id: &&str| matches.index_of(id) == Some(index - 1);
+            let option = ["exclude", "exclude_regex"].into_iter().find(follows);
+            let Some(excluded) = option.and_then(|id| matches.get_one::<String>(id)) else { continue };
+            if Selection::of(others.clone()).is_ok_and(|others| others.has(&full_topic(name), "")) {
+                return Err(Problem::Usage(format!(
+                    "{name} is named as a topic to record, because an exclusion takes only one pattern ('{excluded}'). \
+                     To leave it out, write --exclude-topics {name}; to record it, write --topics {name}"
+                )));
+            }
+        }
+        Ok(())
+    }
+}
+
+#[derive(clap::Args)]
+#[command(next_help_heading = "Format")]
+struct Storage {
+    /// How to compress the messages (default: none)
+    #[arg(long, value_enum, conflicts_with_all = ["compression_mode", "storage_preset_profile"])]
+    compression: Option<Method>,
+    /// As in `ros2 bag`. Both file and message compress the chunks of the MCAP files with zstd
+    #[arg(long, value_enum, value_name = "MODE", ignore_case = true)]
+    compression_mode: Option<Mode>,
+    /// As in `ros2 bag`
+    #[arg(long, value_name = "FORMAT", value_parser = ["zstd"], requires = "compression_mode")]
+    compression_format: Option<String>,
+    /// As in `ros2 bag`. Both zstd_fast and zstd_small are --compression zstd
+    #[arg(long, value_name = "PRESET", value_parser = ["none", "fastwrite", "zstd_fast", "zstd_small"])]
+    storage_preset_profile: Option<String>,
+    /// As in `ros2 bag`. Only mcap is written
+    #[arg(long, short, value_enum)]
+    storage: Option<StorageId>,
+    /// As in `ros2 bag`. Only cdr is written
+    #[arg(long, short = 'f', value_name = "FORMAT")]
+    serialization_format: Option<String>,
+}
+
+#[derive(Clone, Copy, clap::ValueEnum)]
+enum Method {
+    None,
+    Lz4,
+    Zstd,
+}
+
+#[derive(Clone, Copy, PartialEq, clap::ValueEnum)]
+enum Mode {
+    None,
+    File,
+    Message,
+}
+
+impl Storage {
+    /// Fails for a format that is not written.
+    fn compression(&self) -> Result<Compression, Problem> {
+        if self.storage == Some(StorageId::Sqlite3) {
+            let why = "SQLite bags are only read; record MCAP, and convert it with `ros2 bag convert` if you need to";
+            return Err(Problem::Unsupported { option: "--storage sqlite3".into(), why });
+        }
+        if let Some(format) = self.serialization_format.as_ref().filter(|format| !matches!(format.as_str(), "" | "cdr"))
+        {
+            let why = "messages are stored as they were sent, in cdr; leave the option out";
+            return Err(Problem::Unsupported { option: format!("--serialization-format {format}"), why });
+        }
+        let (has_mode, preset) =
+            (self.compression_mode.is_some_and(|mode| mode != Mode::None), self.storage_preset_profile.as_deref());
+        if preset == Some("fastwrite") {
+            no_effect("--storage-preset-profile fastwrite", "files always have an index and checksums");
+        }
+        if self.compression_format.is_some() && !has_mode {
+            no_effect("--compression-format", "--compression-mode is none");
+        }
+        Ok(match self.compression {
+            Some(Method::Lz4) => Compression::Lz4,
+            Some(Method::Zstd) => Compression::Zstd,
+            _ if has_mode || preset.is_some_and(|preset| preset.starts_with("zstd")) => Compression::Zstd,
+            _ => Compression::None,
+        })
+    }
+}
+
+/// The defaults of a black box. It has its own name, so that it does not answer the calls for another recorder.
+const BLACK_BOX_FLUSH_INTERVAL: Duration = Duration::from_millis(40);
+const BLACK_BOX_FOLDER: &str = "black_box";
+const BLACK_BOX_NODE: &str = "shoal_black_box";
+
+#[derive(clap::Args)]
+#[command(next_help_heading = "Black box")]
+struct BlackBox {
+    /// Keep the last SECONDS of all topics in DIR/current, readable even after SIGKILL. Save them on SIGUSR1, when a node
+    /// dies, and at the next start (default DIR: black_box)
+    #[arg(
+        long,
+        value_name = "SECONDS",
+        value_parser = seconds,
+        conflicts_with_all = ["snapshot", "snapshot_mode", "max_size", "max_duration", "max_bag_files"]
+    )]
+    black_box: Option<Duration>,
+    /// The size limit of the black box, and of each saved bag
+    #[arg(long, value_name = "SIZE", default_value = "1G", value_parser = size_of_black_box, requires = "black_box")]
+    black_box_size: u64,
+    /// How many saved bags are kept for each of crashes, dead nodes and triggers
+    #[arg(long, value_name = "COUNT", default_value = "3", requires = "black_box")]
+    black_box_keep: NonZeroUsize,
+    /// Keep `current` in this folder of a tmpfs, and write only saved bags to the disk. It still survives SIGKILL, but
+    /// not a power cut
+    #[arg(long, value_name = "FOLDER", requires = "black_box")]
+    black_box_memory: Option<PathBuf>,
+}
+
+impl BlackBox {
+    fn options(&self) -> Option<BlackBoxOptions> {
+        let span = self.black_box?;
+        let memory = self.black_box_memory.clone();
+        Some(BlackBoxOptions { span, bytes: self.black_box_size, saved: self.black_box_keep.get(), memory })
+    }
+}
+
+fn size_of_black_box(text: &str) -> Result<u64, String> {
+    let size = bytes(text)?;
+    if size < MIN_BLACK_BOX_SIZE {
+        return Err(format!("'{text}' is too small for a black box; give at least 1M"));
+    }
+    Ok(size)
+}
+
+/// A number of bytes, such as 500M or 2G.
+fn bytes(text: &str) -> Result<u64, String> {
+    let size = shoal_client::parse_size(text).filter(|size| *size <= u64::MAX as f64).map(|size| size as u64);
+    size.ok_or_else(|| format!("'{text}' is no size; give a number of bytes, or one such as 500M or 2G"))
+}
+
+/// A limit as `ros2 bag` takes it: 0 stands for none.
+fn size_limit(text: &str) -> Result<u64, String> {
+    if text == "0" {
+        Ok(0)
+    } else {
+        bytes(text)
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -269,5 +517,14 @@ mod tests {
         let of_record = matches.subcommand_matches("record").expect("the subcommand");
         let options = Options::from_arg_matches(of_record).expect("valid options");
         assert!(options.resolve(0, &matches).is_ok_and(|wanted| wanted.flush_interval.as_millis() <= 50));
+    }
+
+    #[test]
+    fn sizes_are_read_as_people_write_them() {
+        let sizes = ["1", "500M", "2g", "1.5KiB", "64MB", "1T"].map(|text| bytes(text).ok());
+        assert_eq!(sizes, [1, 500 << 20, 2 << 30, 1536, 64 << 20, 1 << 40].map(Some));
+        for wrong in ["", "M", "-1", "0", "1X", "nan", "1e30", "five"] {
+            assert!(bytes(wrong).is_err_and(|text| text.contains("500M")), "{wrong}");
+        }
     }
 }

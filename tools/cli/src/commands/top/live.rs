@@ -1,10 +1,8 @@
 //! The main loop of `top` in a terminal: measures, draws and handles keys until the user quits.
 
-use super::line::{Line, Tone};
-use super::memory::MemoryHistory;
-use super::meter::{Meter, Reading};
+use super::meter::{MemoryHistory, Meter, Reading};
 use super::page;
-use super::screen::{Input, Screen};
+use super::screen::{Input, Line, Screen, Tone};
 use super::view::{Next, View};
 use crate::diagnosis::observe::POLL_PERIOD;
 use crate::place;

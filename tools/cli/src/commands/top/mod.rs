@@ -11,9 +11,7 @@
 //! - `screen`: takes over the terminal, and restores it
 //! - `live`: the main loop in a terminal
 
-mod line;
 mod live;
-mod memory;
 mod meter;
 mod page;
 mod rows;

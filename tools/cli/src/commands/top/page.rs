@@ -1,12 +1,12 @@
 //! The lines of one screen or printout.
 
-use super::line::{Line, Tone};
-use super::memory::Growth;
+use super::meter::Growth;
 use super::rows::{rows, Rows};
+use super::screen::{Line, Tone};
 use super::view::{Table, View};
+use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::observe::SimTime;
 use crate::diagnosis::traffic::{bridges, Traffic};
-use crate::diagnosis::usual::is_builtin;
 use crate::format::{bytes, count, fit, folded, rate, width_of};
 use std::collections::HashMap;
 

@@ -1,11 +1,11 @@
 //! The two tables: topics and nodes.
 
-use super::line::Tone;
-use super::memory::Growth;
+use super::meter::Growth;
+use super::screen::Tone;
 use super::view::{Sort, Table, View};
+use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::timing::Durations;
 use crate::diagnosis::traffic::{ContextTraffic, TopicTraffic, Traffic};
-use crate::diagnosis::usual::is_builtin;
 use crate::format::Side::{Left, Right};
 use crate::format::{bytes, fit, latency, natural_order, number, rate};
 use std::collections::HashMap;

@@ -6,19 +6,19 @@
 
 mod copying;
 mod devices;
+mod endpoints;
 mod node;
 mod page;
 mod path;
-mod sides;
 mod stages;
 mod tree;
 
 use crate::diagnosis::answer::{Answer, Question};
 use crate::diagnosis::cause::{removed, replay};
 use crate::diagnosis::finding::Verdict;
-use crate::diagnosis::frames::Tree;
 use crate::diagnosis::latency::paths;
 use crate::diagnosis::observe::{Host, WINDOW};
+use crate::diagnosis::tf_tree::Tree;
 use crate::diagnosis::traffic;
 use crate::format::{width, wrapped};
 use crate::place;
@@ -60,8 +60,8 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let mut out = std::io::stdout().lock();
     if options.json {
         let endpoints = match &node {
-            Some(node) => sides::json(node.endpoints()),
-            None => sides::json(topic.iter().flat_map(|topic| topic.endpoints().map(move |end| (topic, end)))),
+            Some(node) => endpoints::json(node.endpoints()),
+            None => endpoints::json(topic.iter().flat_map(|topic| topic.endpoints().map(move |end| (topic, end)))),
         };
         let mut object = answer.json(&question, endpoints);
         object["path"] = path::json(paths.first().map_or(&[], Vec::as_slice));
@@ -81,7 +81,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
         page.evidence.extend(ways.next());
         page.details.extend(readers.chain(ways));
         if node.is_none() {
-            page.details.extend(sides::paragraphs(&question).iter().map(|sentences| paragraph(sentences, width)));
+            page.details.extend(endpoints::paragraphs(&question).iter().map(|sentences| paragraph(sentences, width)));
         }
         let lines = if options.verbose { page.whole() } else { page.short() };
         writeln!(out, "{}", lines.join("\n"))?;

@@ -1,12 +1,12 @@
 //! Describes a node, when the user asks `shoal why` for the name of a node instead of a topic.
 
-use super::sides::process_sentence;
+use super::endpoints::process_sentence;
 use super::stages::{callback_time, thread_load};
 use crate::diagnosis::answer::Question;
 use crate::diagnosis::cause::pair::is_match;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
+use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::observe::{full_name, Endpoint};
-use crate::diagnosis::usual::is_builtin;
 use crate::format::{distinct, latency, list, rate};
 use shoal_registry::Kind;
 use shoal_rmw::action_names::{self, SEND_GOAL};

@@ -1,6 +1,6 @@
 //! The frames of tf, as an indented tree and as JSON.
 
-use crate::diagnosis::frames::{Edge, Rejected, Tree};
+use crate::diagnosis::tf_tree::{Edge, Rejected, Tree};
 use crate::format::{distinct, list, plain, rate, span, wrapped};
 use serde_json::{json, Value};
 use std::collections::BTreeSet;

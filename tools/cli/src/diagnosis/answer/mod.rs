@@ -2,27 +2,24 @@
 //!
 //! `question` resolves the name, `nothing` explains a name that no endpoint has, and `remarks` qualifies a "Yes".
 
-mod nothing;
 mod question;
 mod remarks;
+mod unknown_name;
 
 pub use question::{Question, Subject};
 
 use super::cause::absent::other_shm;
-use super::cause::bridge::{obstacles, quotas};
-use super::cause::bridge_report::reported_problems;
+use super::cause::bridge::{obstacles, quotas, reported_problems};
 use super::cause::survey::{domain_findings, has_evidence, topic_findings};
 use super::cause::topic::{Topic, TopicKind};
-use super::cause::{action, apart, ended, lifecycle, network, process, rivals, upstream};
-use super::finding::{joined, remark, sort_by_verdict, Finding, Level, Verdict};
-use super::kind::Cause;
+use super::cause::{action, duplicates, ended, isolation, network, node_state, upstream};
+use super::finding::{joined, remark, sort_by_verdict, Cause, Finding, Level, Verdict};
 use super::latency::paths;
 use super::observe::{Endpoint, Host};
 use super::role::Role;
 use super::space::full;
 use super::stages::LATE;
 use crate::format::{count, distinct, latency, list, plural_noun, rate, span};
-use nothing::nothing;
 use serde_json::{json, Value};
 use shoal_rmw::tools::Place;
 
@@ -38,7 +35,7 @@ impl Answer {
     pub fn to(question: &Question<'_>, place: &Place) -> Answer {
         let mut findings: Vec<Finding> = full(&place.root, question.host).into_iter().collect();
         let Some(topic) = question.topic() else {
-            findings.insert(0, nothing(question));
+            findings.insert(0, unknown_name::finding(question));
             return Answer::of(findings, false).with_possible_reasons(question, place);
         };
         let other_parts = action::findings(&topic, question.node.as_deref());
@@ -72,7 +69,7 @@ impl Answer {
         let domain = node.domain;
         let is_it = |other: &str| other == name;
         let mut findings: Vec<Finding> = full(&place.root, host).into_iter().collect();
-        findings.extend(process::halted_node(node, name));
+        findings.extend(node_state::halted_node(node, name));
         let is_working = findings.is_empty() && topics.iter().any(has_evidence);
         let mut own = joined(topics.iter().flat_map(|topic| topic_findings(topic, false)).collect());
         // The node's callbacks may hold up the other nodes of its process.
@@ -83,9 +80,9 @@ impl Answer {
         let is_blamed = |it: &Finding| matches!(it.cause, Cause::SlowReader | Cause::Late | Cause::Stuck);
         let of_neighbours = domain_findings(host, domain, is_neighbours).into_iter();
         own.extend(of_neighbours.filter(|finding| is_blamed(finding) && finding.nodes.iter().any(|it| is_it(it))));
-        own.extend(lifecycle::inactive(domain, is_it).map(|inactive| inactive.means(Verdict::CannotTell)));
+        own.extend(node_state::inactive(domain, is_it).map(|inactive| inactive.means(Verdict::CannotTell)));
         own.extend(ended::restarts(domain, is_it));
-        own.extend(rivals::duplicate_names(domain, is_it));
+        own.extend(duplicates::duplicate_names(domain, is_it));
         let outputs = || {
             topics
                 .iter()
@@ -166,7 +163,7 @@ impl Answer {
         let (host, domain_id) = (question.host, question.domain_id);
         if self.findings.first().is_some_and(|finding| matches!(finding.cause, Cause::Ended | Cause::OnlyViewed)) {
             // A node may have been started in a shell without RMW_IMPLEMENTATION.
-            self = self.with_notes(apart::other_middleware(host, domain_id));
+            self = self.with_notes(isolation::other_middleware(host, domain_id));
         }
         let bridges = question.domain.into_iter().flat_map(|domain| obstacles(domain, &question.name));
         let Some(at) = self.findings.iter().position(|finding| finding.cause.is_absence()) else {
@@ -178,7 +175,7 @@ impl Answer {
         };
         let number = domain_id.parse().ok().filter(|number| host.other_shm.contains(number));
         let verdict = self.findings[at].verdict;
-        let elsewhere = number.map(other_shm).into_iter().chain(apart::services(place));
+        let elsewhere = number.map(other_shm).into_iter().chain(isolation::services(place));
         let reasons = bridges.chain(elsewhere.map(|reason| reason.on(&question.name)));
         let level = self.findings[at].level.min(Level::Note);
         self.findings.splice(at..at, reasons.map(|reason| reason.level(level).means(verdict)));
@@ -190,14 +187,14 @@ impl Answer {
         let (no_bridge, network): (Vec<_>, Vec<_>) =
             network::other_computers(host, domain_id).into_iter().partition(is_plain);
         self.findings.extend(network);
-        self.findings.extend(apart::hidden_users(host, domain_id));
-        self.findings.extend(apart::other_middleware(host, domain_id));
+        self.findings.extend(isolation::hidden_users(host, domain_id));
+        self.findings.extend(isolation::other_middleware(host, domain_id));
         self.findings.extend(question.domain.and_then(|domain| ended::last_death(host, domain, &question.name)));
-        match question.domain.filter(|domain| apart::has_nodes(domain)) {
-            Some(domain) => self.findings.extend(lifecycle::inactive(domain, |_| true)),
+        match question.domain.filter(|domain| isolation::has_nodes(domain)) {
+            Some(domain) => self.findings.extend(node_state::inactive(domain, |_| true)),
             None => {
-                self.findings.extend(apart::other_domains(host, domain_id));
-                self.findings.extend(apart::other_directory(place, host, domain_id));
+                self.findings.extend(isolation::other_domains(host, domain_id));
+                self.findings.extend(isolation::other_directory(place, host, domain_id));
             }
         }
         self.findings.extend(no_bridge);

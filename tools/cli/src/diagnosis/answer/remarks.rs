@@ -4,8 +4,7 @@
 use crate::diagnosis::cause::busy::{blame, starvation};
 use crate::diagnosis::cause::clock::MAX_CLOCK_OFFSET;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
-use crate::diagnosis::finding::{note, remark, Finding, Verdict};
-use crate::diagnosis::kind::Cause;
+use crate::diagnosis::finding::{note, remark, Cause, Finding, Verdict};
 use crate::diagnosis::latency::{paths, Hop};
 use crate::diagnosis::observe::{Endpoint, Stamp, TF_LISTENER, TF_TYPE};
 use crate::diagnosis::stages::{LAG, LATE, STALE};

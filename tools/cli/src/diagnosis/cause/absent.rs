@@ -1,7 +1,7 @@
 //! Findings for a topic or service with endpoints on one side only: where the missing node may be.
 
-use super::alike::{are_siblings, closest, Similarity};
 use super::ended::Ended;
+use super::similar_names::{are_siblings, closest, Similarity};
 use super::Cause;
 use crate::diagnosis::finding::{guess, note, remark, Finding, Verdict};
 use crate::diagnosis::observe::{Domain, Endpoint, Host, STREAM_MESSAGES};

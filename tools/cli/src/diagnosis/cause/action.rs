@@ -1,12 +1,11 @@
 //! An action has five parts, which match one by one. The service that takes the goals represents the action, and these
 //! are the findings for the other four.
 
-use super::calls;
 use super::survey::topic_findings;
 use super::topic::{Topic, TopicKind};
-use super::Cause;
+use super::{calls, Cause};
 use crate::diagnosis::finding::{remark, wrong, Finding};
-use crate::diagnosis::observe::{goals, Endpoint, GoalState};
+use crate::diagnosis::observe::Endpoint;
 use crate::diagnosis::stages::{is_stuck, Call, CallState};
 use crate::format::{distinct, list, span};
 use shoal_registry::Kind;
@@ -97,4 +96,31 @@ pub fn breaks(goals: &Topic<'_>, finding: &Finding) -> bool {
     let is_named = |client: &Endpoint<'_>| finding.nodes.contains(&client.node());
     matches!(finding.cause, Cause::NoServer | Cause::Stuck | Cause::TooEarly)
         || finding.cause.is_mismatch() && goals.senders.iter().all(is_named)
+}
+
+/// An `action_msgs/GoalStatus` has an ID of 16 bytes, a stamp of 8, and then its status.
+const ENTRY_BYTES: usize = 28;
+const STATUS_AT: usize = 24;
+const MAX_GOALS: usize = 4096;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum GoalState {
+    Open,
+    Succeeded,
+    Canceled,
+    Aborted,
+}
+
+/// The goals that the server of this status publisher knows, the oldest first.
+fn goals(status: Endpoint<'_>) -> Vec<GoalState> {
+    let is_status = status.detail.type_name == "action_msgs/msg/GoalStatusArray";
+    let body = status.newest_body(MAX_GOALS * ENTRY_BYTES).filter(|_| is_status).unwrap_or_default();
+    let state = |entry: &[u8]| match entry.get(STATUS_AT)? {
+        1..=3 => Some(GoalState::Open),
+        4 => Some(GoalState::Succeeded),
+        5 => Some(GoalState::Canceled),
+        6 => Some(GoalState::Aborted),
+        _ => None,
+    };
+    body.get(4..).unwrap_or_default().chunks(ENTRY_BYTES).filter_map(state).collect()
 }

@@ -1,9 +1,9 @@
 //! Says which work holds up a thread, and what to do about that.
 
-use super::process::how_to_inspect;
+use super::node_state::how_to_inspect;
+use crate::diagnosis::names::is_builtin;
 use crate::diagnosis::observe::Endpoint;
 use crate::diagnosis::timing::{DominantWork, Work};
-use crate::diagnosis::usual::is_builtin;
 use crate::format::latency;
 use shoal_registry::Kind;
 

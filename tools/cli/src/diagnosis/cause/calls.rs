@@ -1,7 +1,7 @@
 //! Explains the state of a client that matches its service.
 
 use super::busy::{blame, starvation};
-use super::process::{halted, how_to_inspect, REMOTE_ADVICE};
+use super::node_state::{halted, how_to_inspect, REMOTE_ADVICE};
 use super::Cause;
 use crate::diagnosis::finding::{note, remark, Finding, Level};
 use crate::diagnosis::observe::Endpoint;

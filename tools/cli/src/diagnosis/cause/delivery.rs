@@ -1,15 +1,15 @@
-//! Explains the state of a reader that matches its senders.
+//! Explains the state of a reader that matches its senders, and where an endpoint has lost messages.
 
 use super::busy::{blame, starvation};
+use super::node_state::{halted, how_to_inspect, REMOTE_ADVICE};
 use super::pair::override_for;
-use super::process::{halted, how_to_inspect, REMOTE_ADVICE};
 use super::replay::held_by_run;
-use super::{losses, Cause};
+use super::Cause;
 use crate::diagnosis::finding::{note, remark, wrong, Finding, Level, Verdict};
 use crate::diagnosis::observe::{Endpoint, TF_TYPE};
 use crate::diagnosis::stages::{Halt, Pairing, ReaderState, Stages, LATE};
 use crate::format::{count, latency, plural_noun, rate, span};
-use shoal_registry::{Durability, History, Kind};
+use shoal_registry::{Durability, History, Kind, LossCause};
 use shoal_rmw::tools::QosOverride;
 
 /// The finding for a reader without any sender, if its process is stopped.
@@ -32,7 +32,7 @@ pub fn finding(pairing: &Pairing<'_>, stages: &Stages) -> Option<Finding> {
         ReaderState::Stuck => stuck(pairing, stages),
         ReaderState::Resting => stuck(pairing, stages).level(Level::Note),
         ReaderState::Losing if stages.lacks_memory => short_of_memory(pairing),
-        ReaderState::Losing => losses::of(pairing.reader)?.level(Level::Wrong),
+        ReaderState::Losing => losses(pairing.reader)?.level(Level::Wrong),
         ReaderState::Slow | ReaderState::TakesNewest if pairing.reader.is_remote() => {
             note(format!("messages of {name} wait for the remote node {node}"), REMOTE_ADVICE).cause(Cause::Late)
         }
@@ -195,4 +195,48 @@ fn came_too_late(pairing: &Pairing<'_>) -> Option<Finding> {
     let latched = QosOverride { durability: Some(Durability::TransientLocal), ..QosOverride::default() };
     let config = override_for(pairing.reader, latched);
     Some(note(what, advice).cause(Cause::TooEarly).fixed_by(config))
+}
+
+const TAKE_SOONER: &str = "take them sooner";
+const ENLARGE_SHM: &str = "make /dev/shm larger (docker run --shm-size=1g), or take them sooner";
+
+/// The place of a loss, and its remedy.
+fn place_of_loss(cause: LossCause) -> (&'static str, &'static str) {
+    match cause {
+        LossCause::Overflow | LossCause::Depth | LossCause::LeftOut => ("in its full queue", TAKE_SOONER),
+        LossCause::Bounds => ("at the bounds of SHOAL_CONFIG", "take them sooner, or raise those bounds"),
+        LossCause::Shortage | LossCause::Dropped => ("in shared memory, which was short", ENLARGE_SHM),
+        LossCause::Damaged => ("in a file of their sender that is damaged or removed", "restart the sender"),
+        LossCause::Journal => ("in their journal", "take them sooner, or raise the journal's size and age"),
+        LossCause::Keys => ("at a publisher with too many keys", "use fewer keys"),
+        LossCause::Undecodable => ("when it deserialized them", "build both sides with one definition of the type"),
+        LossCause::OnTheWay | LossCause::Interruption => {
+            ("on their way through a bridge", "see `shoal bridge --status`, also on the sender's computer")
+        }
+        LossCause::Ended => ("with senders that had ended", ENLARGE_SHM),
+        LossCause::Unfiltered => ("before its filter saw them", "give its process more CPU time"),
+    }
+}
+
+/// A finding if an endpoint has ever lost messages that its QoS would have kept.
+pub fn losses(end: Endpoint<'_>) -> Option<Finding> {
+    let stats = end.received().stats;
+    let thing = match end.detail.kind {
+        Kind::Service => "request",
+        Kind::Client => "response",
+        _ => "message",
+    };
+    let lost = count(stats.lost.filter(|lost| *lost > 0)? as usize, thing);
+    let is_bound = |cause: LossCause| cause.may_overcount() || cause == LossCause::Bounds && stats.rejected > 0;
+    let bound = if stats.loss_causes.iter().any(is_bound) { "at most " } else { "" };
+    let (node, name) = (end.node(), &end.detail.name);
+    let mut what = format!("{node} has lost {bound}{lost} of {name} that its QoS would have kept");
+    let (places, mut remedies): (Vec<_>, Vec<_>) = stats.loss_causes.iter().map(place_of_loss).unzip();
+    if places.is_empty() {
+        remedies.push("the node's log has the cause");
+    } else {
+        what += &format!(", {}", places.join(" and "));
+    }
+    remedies.dedup();
+    Some(note(what, remedies.join("; ")).cause(Cause::Lost).on(name).of([node]))
 }

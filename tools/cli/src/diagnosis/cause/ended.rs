@@ -1,12 +1,11 @@
 //! Nodes that have ended, and endpoints that their nodes have closed.
 
-use super::process::REMOTE_ADVICE;
+use super::node_state::REMOTE_ADVICE;
 use super::Cause;
 use crate::diagnosis::finding::{guess, note, remark, wrong, Finding, Level};
-use crate::diagnosis::generated_name::is_new_name_of;
+use crate::diagnosis::names::{is_builtin, is_new_name_of};
 use crate::diagnosis::observe::{full_name, Domain, Endpoint, Host, TF_LISTENER};
 use crate::diagnosis::role::Role;
-use crate::diagnosis::usual::is_builtin;
 use crate::format::{count, distinct, span};
 use shoal_bridge_core::member::ZENOH_NODE;
 use shoal_registry::{Detail, Kind};

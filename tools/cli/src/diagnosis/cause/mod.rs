@@ -27,29 +27,26 @@
 
 pub mod absent;
 pub mod action;
-pub mod alike;
-pub mod apart;
 pub mod bridge;
-pub mod bridge_report;
 pub mod busy;
 pub mod calls;
 pub mod clock;
 pub mod delivery;
+pub mod duplicates;
 pub mod ended;
-pub mod lifecycle;
+pub mod isolation;
 pub mod logging;
-pub mod losses;
 pub mod network;
+pub mod node_state;
 pub mod pair;
-pub mod process;
 pub mod quiet;
 pub mod removed;
 pub mod replay;
-pub mod rivals;
+pub mod similar_names;
 pub mod survey;
 pub mod tf;
 pub mod topic;
 pub mod upstream;
 pub mod version;
 
-use super::kind::Cause;
+use super::finding::Cause;

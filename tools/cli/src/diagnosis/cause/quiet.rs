@@ -1,9 +1,9 @@
 //! Explains the state of a publisher that sends nothing: never, or not any more.
 
 use super::busy::blame;
-use super::process::{halted, how_to_inspect, REMOTE_ADVICE};
+use super::node_state::{halted, how_to_inspect, REMOTE_ADVICE};
 use super::topic::Topic;
-use super::{lifecycle, replay, Cause};
+use super::{node_state, replay, Cause};
 use crate::diagnosis::finding::{remark, wrong, Finding};
 use crate::diagnosis::observe::Endpoint;
 use crate::diagnosis::stages::{Published, SenderState};
@@ -20,7 +20,7 @@ pub fn finding(topic: &Topic<'_>, sender: Endpoint<'_>, published: &Published) -
         state => state,
     };
     let is_unseen =
-        topic.domain.snapshot.has_only_own_readers(sender.detail) && !lifecycle::is_inactive(topic.domain, &node);
+        topic.domain.snapshot.has_only_own_readers(sender.detail) && !node_state::is_inactive(topic.domain, &node);
     let nothing = if is_unseen { "sent nothing through the middleware" } else { "published nothing" };
     let silence = || {
         let pattern = sender.send_pattern()?;
@@ -69,7 +69,7 @@ fn is_alone(topic: &Topic<'_>, sender: Endpoint<'_>) -> bool {
 fn circumstance(topic: &Topic<'_>, sender: Endpoint<'_>) -> &'static str {
     if sender.is_remote() {
         ". It is remote, and only the messages that the bridge has brought are counted"
-    } else if lifecycle::is_inactive(topic.domain, &sender.node()) {
+    } else if node_state::is_inactive(topic.domain, &sender.node()) {
         ". It is a lifecycle node that is not active"
     } else if topic.domain.snapshot.has_only_own_readers(sender.detail) {
         ". All its subscriptions are in its own process. If the nodes use rclcpp's intra-process communication, its \

@@ -1,6 +1,6 @@
 //! Findings for players, lock-step runs and simulated time, which make healthy nodes look stuck or silent.
 
-use super::process::{described, how_to_continue};
+use super::node_state::{described, how_to_continue};
 use super::Cause;
 use crate::diagnosis::finding::{note, wrong, Finding, Verdict};
 use crate::diagnosis::observe::{Domain, Endpoint, SimTime, CLOCK};

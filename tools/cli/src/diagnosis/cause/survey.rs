@@ -1,7 +1,7 @@
 //! Collects the findings of all causes, for one topic or service and for a whole domain.
 
 use super::topic::{Topic, TopicKind};
-use super::{calls, clock, delivery, ended, logging, losses, quiet, replay, rivals, tf, Cause};
+use super::{calls, clock, delivery, duplicates, ended, logging, quiet, replay, tf, Cause};
 use crate::diagnosis::finding::{joined, sort_by_verdict, Finding, Verdict};
 use crate::diagnosis::observe::{Domain, Endpoint, Host, CLOCK};
 use crate::diagnosis::role::Role;
@@ -29,12 +29,12 @@ pub fn topic_findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
     found.extend(absence);
     found.extend(topic.senders.iter().filter_map(|sender| clock::finding(*sender)));
     if !found.iter().any(|finding| finding.cause == Cause::Lost) {
-        found.extend(topic.endpoints().filter_map(losses::of));
+        found.extend(topic.endpoints().filter_map(delivery::losses));
     }
     if is_asked {
         let nodes = distinct(topic.endpoints().filter(|end| topic.role(*end) == Role::Node).map(Endpoint::node));
         let is_user = |node: &str| nodes.binary_search_by(|known| known.as_str().cmp(node)).is_ok();
-        found.extend(rivals::duplicate_names(topic.domain, is_user));
+        found.extend(duplicates::duplicate_names(topic.domain, is_user));
         found.extend(ended::restarts(topic.domain, is_user));
         found.extend(replay::idle_player(&topic.senders));
         if topic.senders.is_empty() {
@@ -42,7 +42,7 @@ pub fn topic_findings(topic: &Topic<'_>, is_asked: bool) -> Vec<Finding> {
         }
     }
     found.extend(tf::findings(topic, is_asked));
-    found.extend(rivals::of_topic(topic));
+    found.extend(duplicates::of_topic(topic));
     if topic.name == logging::ROSOUT {
         found.extend(logging::floods(topic.domain));
     }

@@ -4,9 +4,9 @@ use super::clock::{self, BadStamp};
 use super::topic::{Topic, TopicKind};
 use super::Cause;
 use crate::diagnosis::finding::{note, remark, wrong, Finding, Level, Verdict};
-use crate::diagnosis::frames::{Edge, Rejected, Tree};
 use crate::diagnosis::observe::{frame_id, Domain, Endpoint, TF_TYPE};
 use crate::diagnosis::role::Role;
+use crate::diagnosis::tf_tree::{Edge, Rejected, Tree};
 use crate::format::{distinct, list, rate, span};
 use shoal_registry::Kind;
 

@@ -1,6 +1,6 @@
 //! The message counters of one domain at one moment, and the rates between two such moments.
 
-use super::rhythm::SendPattern;
+use super::send_pattern::SendPattern;
 use super::snapshot::Snapshot;
 use crate::machine::process::Process;
 use shoal_client::peek::Peek;

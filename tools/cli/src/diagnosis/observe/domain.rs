@@ -2,17 +2,16 @@
 
 use super::counters::{ContextActivity, Counters, Received, Sent};
 use super::domains::OpenDomain;
-use super::rhythm::SendPattern;
+use super::send_pattern::SendPattern;
 use super::snapshot::{full_name, owner, Snapshot};
 use super::threads::Threads;
 use super::transforms::{SeenTransforms, Transforms};
-use crate::diagnosis::generated_name::is_generated;
+use crate::diagnosis::names::is_generated;
 use crate::diagnosis::timing::{Durations, Load, Timing, Work};
 use crate::machine::process::Process;
 use shoal_bags::PlayerState;
 use shoal_bridge_core::status::Status;
-use shoal_client::peek::Newest;
-use shoal_client::peek::{Lag, Peek, Responses};
+use shoal_client::peek::{Lag, Newest, Peek, Responses};
 use shoal_registry::{Capability, ContextLife, Departed, Detail, Kind, Observer, RunView, SlotId};
 use shoal_rmw::tools::neighbours::NodeOwner;
 use shoal_rmw::tools::{read_note, remote_identity};

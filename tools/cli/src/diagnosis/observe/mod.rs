@@ -12,12 +12,11 @@
 //! - `monitor`: measures all domains, once or repeatedly
 
 mod counters;
+mod decode;
 mod domain;
 mod domains;
-mod frames;
-mod goals;
 mod monitor;
-mod rhythm;
+mod send_pattern;
 mod snapshot;
 mod threads;
 mod time;
@@ -25,12 +24,11 @@ mod transforms;
 
 pub use crate::machine::process::{is_ros2_daemon, Process};
 pub use counters::Received;
+pub use decode::{Pose, Transform, TF_TYPE};
 pub use domain::{Domain, Endpoint, CLOCK, TF_LISTENER};
 pub use domains::domain_names;
-pub use frames::{Pose, Transform, TF_TYPE};
-pub use goals::{goals, GoalState};
 pub use monitor::{Host, Monitor, POLL_PERIOD, WINDOW};
-pub use rhythm::{is_overdue, STREAM_MESSAGES};
+pub use send_pattern::{is_overdue, STREAM_MESSAGES};
 pub use snapshot::{full_name, owner, Snapshot};
 pub use time::{frame_id, stamp_age, Clock, SimTime, Stamp};
 pub use transforms::SeenTransforms;

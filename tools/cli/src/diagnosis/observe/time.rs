@@ -1,7 +1,7 @@
 //! Simulated time, and the time stamps in the headers of messages.
 
+use super::decode::parse_frame_id;
 use super::domain::{Domain, Endpoint, CLOCK};
-use super::frames::parse_frame_id;
 use shoal_client::peek::Newest;
 use shoal_registry::Kind;
 

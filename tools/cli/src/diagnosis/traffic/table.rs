@@ -3,10 +3,9 @@
 use crate::diagnosis::cause::replay;
 use crate::diagnosis::cause::survey::domain_findings;
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
-use crate::diagnosis::finding::{Finding, Level};
-use crate::diagnosis::frames::Tree;
-use crate::diagnosis::kind::Cause;
+use crate::diagnosis::finding::{Cause, Finding, Level};
 use crate::diagnosis::observe::{full_name, Domain, Endpoint, Host, SimTime, Stamp};
+use crate::diagnosis::tf_tree::Tree;
 use crate::diagnosis::timing::{Durations, Load};
 use crate::selection::Selected;
 use shoal_bridge_core::status::Status;

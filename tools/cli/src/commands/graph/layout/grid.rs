@@ -1,7 +1,7 @@
 //! Cells of shapes and of passing arrows, and the links between the cells of neighbouring columns.
 
 use super::columns::Columns;
-use super::sketch::{Sketch, Style};
+use super::{Sketch, Style};
 use std::collections::HashMap;
 
 /// The height of a cell in which arrows pass.

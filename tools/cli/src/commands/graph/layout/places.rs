@@ -2,7 +2,7 @@
 
 use super::columns::{Columns, RATIO};
 use super::grid::{Grid, Link};
-use super::sketch::{Shape, Sketch, Style, HEIGHT, PITCH};
+use super::{Shape, Sketch, Style, HEIGHT, PITCH};
 
 /// The gap between two columns in pixels, in which arrows turn.
 const COLUMN_GAP: f64 = 40.0;

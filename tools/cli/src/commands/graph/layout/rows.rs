@@ -2,7 +2,7 @@
 
 use super::columns::GAP;
 use super::grid::{Cell, Grid};
-use super::sketch::{Sketch, Style, PITCH};
+use super::{Sketch, Style, PITCH};
 use std::ops::Range;
 
 /// How often all cells are moved closer to their neighbours.

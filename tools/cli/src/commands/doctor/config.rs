@@ -1,18 +1,53 @@
-//! Checks the folders in which journaled topics are kept.
+//! Checks what this shell's `SHOAL_CONFIG` asks for: QoS overrides, and the folders in which journaled topics are kept.
 
-use crate::diagnosis::finding::{note, ok, wrong, Finding};
-use crate::diagnosis::kind::Cause;
-use crate::format::{bytes, list};
+use crate::diagnosis::cause::pair::obeys_overrides;
+use crate::diagnosis::finding::{note, ok, wrong, Cause, Finding};
+use crate::diagnosis::observe::{Domain, Endpoint};
+use crate::format::{bytes, count, distinct, list};
 use nix::unistd::AccessFlags;
+use shoal_registry::Kind;
+use shoal_rmw::tools::QosOverride;
 use shoal_rmw::JournalOptions;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
+
+/// Checks that the QoS overrides have taken effect.
+pub fn examine_overrides(domain: &Domain, overrides: &[QosOverride]) -> Vec<Finding> {
+    let selects =
+        |table: &QosOverride, end: Endpoint<'_>| table.selects(end.detail.kind, &end.node(), &end.detail.name);
+    let differs = |end: &&Endpoint<'_>| {
+        let mut wanted = end.detail.qos;
+        overrides.iter().filter(|table| selects(table, **end)).for_each(|table| table.apply(&mut wanted));
+        let actual = &end.detail.qos;
+        (wanted.reliability, wanted.durability, wanted.depth) != (actual.reliability, actual.durability, actual.depth)
+    };
+    let finding = |number: usize, table: &QosOverride| {
+        let name = format!("the QoS override {number} (for {}) in SHOAL_CONFIG", table.topic);
+        let ends =
+            [Kind::Publisher, Kind::Subscription].into_iter().flat_map(|kind| domain.endpoints(kind, &table.topic));
+        let ends = Vec::from_iter(ends.filter(|end| selects(table, *end) && obeys_overrides(*end)));
+        let without = distinct(ends.iter().filter(differs).map(|end| end.node()));
+        if ends.is_empty() {
+            note(format!("{name} selects no endpoint that runs"), "if it should, correct its topic, side or node")
+        } else if without.is_empty() {
+            ok(format!("{name} is in effect at {}", count(ends.len(), "endpoint")))
+        } else {
+            note(format!("{name} is not in effect in {}", list(&without)), "restart them with SHOAL_CONFIG set")
+                .of(without)
+        }
+    };
+    overrides
+        .iter()
+        .zip(1..)
+        .map(|(table, number)| finding(number, table).cause(Cause::Config).on(&table.topic))
+        .collect()
+}
 
 /// With less free space than this, journals without a bound may soon fail.
 const LOW_SPACE_BYTES: u64 = 1 << 30;
 
 /// `given` has the journaled topics from the file that `SHOAL_CONFIG` names, or the error from reading that file.
-pub fn examine(given: shoal_rmw::Result<Vec<(String, JournalOptions)>>) -> Vec<Finding> {
+pub fn examine_journals(given: shoal_rmw::Result<Vec<(String, JournalOptions)>>) -> Vec<Finding> {
     let journals = match given {
         Ok(journals) => journals,
         Err(error) => return vec![wrong(format!("no node starts in this shell: {error}"), "").cause(Cause::Config)],
@@ -68,13 +103,13 @@ mod tests {
         };
         std::fs::create_dir_all(folder.join("0")).expect("a folder can be made");
         std::fs::write(folder.join("0/file"), [0; 3000]).expect("it can be written");
-        let found = examine(Ok(given(&folder)));
-        let below_a_file = examine(Ok(given(&folder.join("0/file/journal"))));
+        let found = examine_journals(Ok(given(&folder)));
+        let below_a_file = examine_journals(Ok(given(&folder.join("0/file/journal"))));
         assert_eq!((found.len(), found[0].level), (1, Level::Ok));
         assert!(found[0].what.contains("/log") && found[0].what.contains("has 2.9K"), "{}", found[0].what);
         assert_eq!(below_a_file[0].level, Level::Wrong, "{}", below_a_file[0].what);
-        let found = examine(Err(shoal_rmw::Error::Other("line 7".into())));
+        let found = examine_journals(Err(shoal_rmw::Error::Other("line 7".into())));
         assert!(found[0].level == Level::Wrong && found[0].what.contains("line 7"));
-        assert!(examine(Ok(Vec::new())).is_empty());
+        assert!(examine_journals(Ok(Vec::new())).is_empty());
     }
 }

@@ -2,19 +2,18 @@
 
 use super::question::{Question, Subject};
 use crate::diagnosis::cause::absent::{MissingPeer, HOW_TO_SHARE_DOMAIN};
-use crate::diagnosis::cause::alike::{closest, similarity};
-use crate::diagnosis::cause::apart::{has_nodes, hidden_users};
 use crate::diagnosis::cause::ended::Ended;
+use crate::diagnosis::cause::isolation::{has_nodes, hidden_users};
+use crate::diagnosis::cause::similar_names::{closest, similarity};
 use crate::diagnosis::cause::topic::{Topic, TopicKind};
 use crate::diagnosis::cause::version::unreadable;
-use crate::diagnosis::finding::{wrong, Finding, Verdict};
-use crate::diagnosis::kind::Cause;
+use crate::diagnosis::finding::{wrong, Cause, Finding, Verdict};
 use crate::diagnosis::observe::{full_name, Domain, Endpoint};
 use crate::format::owner_name;
 use shoal_registry::{Detail, Kind};
 
 /// Why no endpoint was found, and what the user may have meant.
-pub fn nothing(question: &Question<'_>) -> Finding {
+pub fn finding(question: &Question<'_>) -> Finding {
     let mut found = unreadable_domain(question);
     if question.subject != Subject::Node {
         found = found.or_else(|| wrong_node(question)).or_else(|| ended(question)).or_else(|| elsewhere(question));

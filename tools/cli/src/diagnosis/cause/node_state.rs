@@ -1,9 +1,12 @@
-//! How findings name a process, and the findings that a process is stopped, shut down or cut off.
+//! Findings for a node that can do nothing: it is stopped, shut down or cut off, or it is a lifecycle node that is not
+//! active. Their advice names the node's process.
 
 use super::Cause;
-use crate::diagnosis::finding::{wrong, Finding};
-use crate::diagnosis::observe::{Endpoint, Process};
+use crate::diagnosis::finding::{remark, wrong, Finding};
+use crate::diagnosis::observe::{full_name, Domain, Endpoint, Process};
 use crate::diagnosis::stages::{halt, Halt};
+use crate::format::list;
+use shoal_registry::Kind;
 
 /// The advice if a remote node, its link or a bridge may be the cause.
 pub const REMOTE_ADVICE: &str = "see `shoal bridge --status` for the link, and check the node on its computer";
@@ -50,4 +53,37 @@ pub fn halted(end: Endpoint<'_>, halt: Halt, what: &str) -> Option<Finding> {
             wrong(what, advice).cause(Cause::Link)
         }
     })
+}
+
+/// A lifecycle node publishes an event at the start and at the end of each transition. Its first transition configures it.
+const EVENTS_UNTIL_CONFIGURED: u64 = 2;
+
+const MAX_EVENT_BYTES: usize = 1024;
+
+/// Whether this is a lifecycle node of this computer that is not active, also if it is in a transition.
+pub fn is_inactive(domain: &Domain, node: &str) -> bool {
+    let mut publishers = domain.endpoints(Kind::Publisher, &format!("{node}/transition_event"));
+    publishers.any(|publisher| {
+        let is_idle = || publisher.newest_body(MAX_EVENT_BYTES).is_some_and(|event| !leads_to_active(&event));
+        !publisher.is_remote() && (publisher.sent().total <= EVENTS_UNTIL_CONFIGURED || is_idle())
+    })
+}
+
+/// The label of the goal state is the last field of `lifecycle_msgs/msg/TransitionEvent`.
+fn leads_to_active(event: &[u8]) -> bool {
+    let text = String::from_utf8_lossy(event);
+    text.trim_end_matches('\0').ends_with("\0active")
+}
+
+/// A remark on the lifecycle nodes that `is_wanted` accepts and that are not active. Their publishers and subscriptions
+/// may not exist yet.
+pub fn inactive(domain: &Domain, is_wanted: impl Fn(&str) -> bool) -> Option<Finding> {
+    let mut nodes = Vec::from_iter(domain.snapshot.nodes().map(full_name));
+    nodes.retain(|node| is_wanted(node) && is_inactive(domain, node));
+    let (noun, is) = match nodes.len() {
+        0 => return None,
+        1 => ("node", "is"),
+        _ => ("nodes", "are"),
+    };
+    Some(remark(format!("the lifecycle {noun} {} {is} not active", list(&nodes))).cause(Cause::Inactive).of(nodes))
 }

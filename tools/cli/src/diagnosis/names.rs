@@ -1,4 +1,19 @@
-//! Recognizes the node names that change with each start. A file that `shoal` writes must not depend on them.
+//! Recognizes two kinds of names. Listings hide the built-in topics and services, which every node has. And a file that
+//! `shoal` writes must not depend on generated node names, which change with each start.
+
+/// Whether every rclcpp or rclpy node has this topic or service.
+pub fn is_builtin(name: &str) -> bool {
+    const SERVICES: [&str; 7] = [
+        "/describe_parameters",
+        "/get_parameter_types",
+        "/get_parameters",
+        "/get_type_description",
+        "/list_parameters",
+        "/set_parameters",
+        "/set_parameters_atomically",
+    ];
+    matches!(name, "/rosout" | "/parameter_events") || SERVICES.iter().any(|service| name.ends_with(service))
+}
 
 /// Whether the next start changes the name of a node, because it ends in the process ID, in an address, or in a random
 /// number. tf2 gives an unnamed `static_transform_publisher` 16 random letters and digits.

@@ -1,7 +1,7 @@
 //! Findings about nodes that run on this computer, and that the nodes of this shell do not see.
 
 use super::absent::{other_shm, HOW_TO_SHARE_DOMAIN};
-use super::process::described;
+use super::node_state::described;
 use super::Cause;
 use crate::diagnosis::finding::{note, Finding};
 use crate::diagnosis::observe::{Domain, Host};
