@@ -112,7 +112,7 @@ pub struct PagesOptions {
 /// `shoal write-pages`: writes the manual pages and the shell completions. Packages install them.
 pub fn write_pages(command: Command, options: &PagesOptions) -> Result<(), Problem> {
     clap_mangen::generate_to(public(command), made(options.share.join("man/man1"))?)?;
-    // The scripts ask `shoal` itself, which knows what runs.
+    // The scripts call `shoal` itself, which knows the running nodes and topics.
     for (shell, folder, name, end) in COMPLETIONS {
         let mut script = Vec::new();
         shell.write_registration(COMPLETE, "shoal", "shoal", "shoal", &mut script)?;
@@ -122,7 +122,7 @@ pub fn write_pages(command: Command, options: &PagesOptions) -> Result<(), Probl
     Ok(())
 }
 
-/// The command without what `--help` hides: this one.
+/// The command without the subcommands that `--help` hides.
 fn public(command: Command) -> Command {
     let shown = command.get_subcommands().filter(|one| !one.is_hide_set()).cloned().collect::<Vec<_>>();
     let about = command.get_about().cloned().unwrap_or_default();

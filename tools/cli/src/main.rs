@@ -1,8 +1,12 @@
-//! `shoal` shows the nodes, topics and services of a domain, finds problems, removes what killed processes left, records
-//! and plays topics, and connects domains.
+//! `shoal` shows the nodes, topics and services of a domain, finds problems, removes what killed processes left,
+//! records and plays topics, and connects domains.
 //!
-//! Every command except `clean`, `echo`, `record`, `play`, `repair`, `bridge` and `doctor --watch` only reads: it joins no
-//! domain, takes no lock and writes nothing, so nodes are not affected.
+//! Start at the command's module in `commands`. The commands that inspect a domain get their facts and findings from
+//! `diagnosis`, and `doctor --expect` from `expectations`. `format` turns values into text. The other files are what
+//! several commands share, mostly options and their parsers.
+//!
+//! Every command except `clean`, `echo`, `record`, `play`, `repair`, `bridge` and `doctor --watch` only reads: it joins
+//! no domain, takes no lock and writes nothing, so nodes are not affected.
 #![forbid(unsafe_code)]
 
 mod commands;

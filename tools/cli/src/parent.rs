@@ -1,4 +1,4 @@
-//! Drops what `shoal` inherits from a program that has started it as its recorder or follower.
+//! Drops what `shoal` inherits from a program that has started it to record or to read a bag.
 //!
 //! This happens here and not before the `exec`, because the parent would have to `fork` for that. A real-time process
 //! would then take a page fault for each page that it writes next.

@@ -18,7 +18,7 @@ use std::time::Duration;
 /// How long a command waits before it explains. Nodes that were started together with the command need this time.
 const EXPLANATION_DELAY: Duration = Duration::from_secs(2);
 
-/// Enough to see whether simulated time stands still.
+/// A measurement of this length shows whether simulated time stands still.
 const CLOCK_WINDOW: Duration = Duration::from_millis(200);
 
 /// What a command waits for.
@@ -107,7 +107,7 @@ pub fn reasons(question: &Question<'_>, place: &Place) -> Vec<Finding> {
     }
 }
 
-/// Reads only the domain itself unless something is missing, because a recorder may run beside a thousand processes.
+/// Reads only the domain itself unless something is missing, because a recorder may run among a thousand processes.
 fn missing_names(place: &Place, domain: &str, subject: Subject, names: &[String]) -> Vec<Finding> {
     let Ok(observer) = Observer::open(&place.root, place.access, domain) else { return Vec::new() };
     let snapshot = Snapshot::take(&observer, domain);

@@ -3,7 +3,7 @@
 //! A process that calls `exit` reports its status itself: see [`Context::note_successful_exit`] and
 //! [`FailureReport`](shoal_rmw::FailureReport).
 //! A signal or `_exit` leaves no time for that. Such a process counts as failed if it had no shutdown, unless the
-//! kernel can tell how it has ended.
+//! kernel reports how it has ended.
 
 use std::collections::{BTreeMap, BTreeSet, HashSet};
 use std::os::unix::process::ExitStatusExt;
@@ -143,7 +143,8 @@ impl Deaths {
         dead
     }
 
-    /// Opens the processes of new members. Members go before leavers, because a process may leave many times.
+    /// Opens the processes of new members. Members have priority over departed contexts, because a process may leave
+    /// many times.
     fn open_processes(&mut self, registry: &Registry) {
         let mut count = self.known.values().filter(|member| member.process.is_some()).count();
         for member in self.known.values_mut().filter(|member| member.process.is_none()) {
@@ -179,7 +180,7 @@ impl Deaths {
         Process::kernel_reports_status() == Some(false)
     }
 
-    /// The first node that only its shutdown and its exit handler tell about, because the kernel cannot be asked.
+    /// The first node whose end only its shutdown and its exit handler report, because the kernel cannot be asked.
     pub fn first_unwatched(&self) -> Option<&str> {
         self.unwatched.as_deref()
     }

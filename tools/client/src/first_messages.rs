@@ -17,7 +17,7 @@ pub struct FirstMessages {
     node: Arc<Node>,
     /// The slot at which new publishers announce themselves.
     newcomers: SlotId,
-    /// The slots that say which topics are wanted.
+    /// The slots that announce which topics are wanted.
     requests: Vec<SlotId>,
     since: u64,
     /// How many calls of [`publishers`](Self::publishers) have found that publishers were dropped.

@@ -1,4 +1,4 @@
-//! A work queue whose items a bridge claims for consumers on another computer. A work queue gives each sample (*item*)
+//! A work queue whose items a bridge claims for consumers on another computer. A work queue gives each sample (item)
 //! of a publisher to the one consumer that claims it. The consumer acknowledges the item when it is done.
 
 use std::collections::BTreeMap;

@@ -251,8 +251,14 @@ impl Echo<'_> {
         let mut errors = Vec::new();
         for (ty, publishers) in self.publishers_by_type()? {
             if !self.inputs.contains_key(&ty) {
-                let input = self.input(&ty, queue_depth(&publishers), start).map_err(|error| errors.push(error));
-                self.inputs.insert(ty.clone(), input.ok());
+                let input = match self.input(&ty, queue_depth(&publishers), start) {
+                    Ok(input) => Some(input),
+                    Err(error) => {
+                        errors.push(error);
+                        None
+                    }
+                };
+                self.inputs.insert(ty.clone(), input);
             }
             if let Some(Some(input)) = self.inputs.get_mut(&ty) {
                 input.tap.cover(&publishers)?;

@@ -1,4 +1,4 @@
-//! `shoal ls`: lists the nodes, topics and services of a domain, and the processes behind them.
+//! `shoal ls`: lists the nodes, topics and services of a domain, and their processes.
 //!
 //! The robot's own names come first. The topics and services that every node has get one line, unless `--all` is given.
 

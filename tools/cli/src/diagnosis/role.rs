@@ -1,4 +1,4 @@
-//! Tells the robot's own nodes from the programs that only watch them. Watching must not change a diagnosis.
+//! Distinguishes the robot's own nodes from the programs that only watch them. Watching must not change a diagnosis.
 
 use super::observe::Endpoint;
 use shoal_registry::Kind;

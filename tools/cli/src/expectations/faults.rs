@@ -54,7 +54,7 @@ fn add_faults_of_topic(expectations: &Expectations, mut topic: Topic<'_>, found:
     let remote =
         Vec::from_iter(topic.senders.iter().filter(|end| end.is_remote() && !is_listed(end)).map(|end| end.node()));
     let mut faults = topic_findings(&topic, false);
-    // `doctor` cannot tell a slow callback from one that hangs, and what is unknown does not hold.
+    // `doctor` cannot distinguish a slow callback from one that hangs. In doubt, the expectation counts as violated.
     let may_hang = topic.senders.iter().any(is_listed) && topic.readers.iter().any(|server| is_in_callback(*server));
     faults.retain(|fault| is_present_fault(&topic, fault) || fault.cause == Cause::Unanswered && may_hang);
     faults.extend(limits.into_iter().flat_map(|limits| unusable_by_tf(&topic, limits)));
@@ -74,7 +74,7 @@ fn add_faults_of_topic(expectations: &Expectations, mut topic: Topic<'_>, found:
     }
 }
 
-/// `doctor` only notes these, because it cannot see what a node looks up. The file says what has to be current.
+/// `doctor` only notes these, because it cannot see what a node looks up. The file lists what has to be current.
 fn unusable_by_tf(topic: &Topic<'_>, limits: &Limits) -> Vec<Finding> {
     let mut found = Vec::new();
     if !limits.transforms.is_empty() {

@@ -16,7 +16,7 @@ use std::time::Duration;
 /// The least time over which a rate is measured.
 pub const WINDOW: Duration = Duration::from_nanos(MIN_SPAN);
 
-/// The node of `doctor`. Its own diagnostics meet no expectation.
+/// The node of `doctor`. What it publishes on `/diagnostics` does not count for an expectation.
 pub const OWN_NODE: &str = "shoal_doctor";
 
 #[derive(Default)]
@@ -194,7 +194,8 @@ impl View {
     }
 }
 
-/// Whether a node or endpoint is a part of the robot on this computer, and of no viewer or tool.
+/// Whether a node or endpoint is a part of the robot on this computer, and of no viewer or tool. Unlike
+/// `role::is_watcher`, this has only a snapshot, so it recognizes tools by their node names and not by their processes.
 fn is_local_part_of_robot(snapshot: &Snapshot, end: &Detail) -> bool {
     let is_watcher = |node: &Detail| Role::of_name(&node.name) != Role::Node;
     let Some(node) = snapshot.nodes().find(|node| node.slot == end.node.unwrap_or(end.slot)) else { return false };

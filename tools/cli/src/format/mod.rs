@@ -1,4 +1,5 @@
-//! Formats all output of `shoal` that people read.
+//! Formats all output of `shoal` that people read: numbers, names, tables and messages. Start at `escape`: text from
+//! nodes or files must pass through it before it is printed.
 
 mod escape;
 mod lines;

@@ -1,4 +1,5 @@
-//! All that `shoal` reads about the machine. It is found below [`root`], where a test supplies its own machine.
+//! All that `shoal` reads about the machine, mostly from `/proc`. It is found below [`root`], where a test supplies its
+//! own machine. Start at `process`; the other files serve only `doctor`.
 
 pub mod logind;
 pub mod memory;

@@ -1,5 +1,5 @@
 //! The player's side of a lock-step run, in which one thread of the domain works at a time. After each message the
-//! player gives turns to one context after the other, until nothing is unread. That is one *step*.
+//! player gives turns to one context after the other, until nothing is unread. That is one step.
 
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -172,7 +172,7 @@ impl LockStep {
             if !self.read_graph()? {
                 break;
             }
-            // The graph has changed. Threads that wait for the graph, such as a bag recorder's, are told only during a
+            // The graph has changed. Threads that wait for the graph, such as a bag recorder's, are notified only in a
             // turn. So give a turn to each context that takes part.
             for index in 0..self.members.len() {
                 if self.members[index].takes_part() {
@@ -359,7 +359,9 @@ impl LockStep {
         }
         for input in &mut member.inputs {
             input.was_left_unread = input.is_due(registry);
-            input.unread_for = if input.was_left_unread { input.unread_for } else { Duration::ZERO };
+            if !input.was_left_unread {
+                input.unread_for = Duration::ZERO;
+            }
         }
         Ok(())
     }

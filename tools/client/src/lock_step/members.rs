@@ -1,5 +1,4 @@
-//! The other contexts of a domain, as the player of a lock-step run sees them. After each message the player gives the
-//! contexts turns to handle their messages, one at a time, until nothing is unread. That is one *step*.
+//! The other contexts of a domain, as the player of a lock-step run sees them.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
@@ -99,7 +98,7 @@ impl Output {
         BUILTIN_TOPICS.contains(&self.name.as_str())
     }
 
-    /// Whether the publisher has published since the last call.
+    /// Reads the publisher's head. Returns true if the publisher has published since the last call.
     pub(super) fn update_head(&mut self, registry: &Registry) -> bool {
         let head = registry.graph().hot(self.slot.index).map_or(0, |hot| hot.head().load(Ordering::Relaxed));
         std::mem::replace(&mut self.head, head) != head && registry.graph().slot_state(self.slot).is_some()
@@ -113,7 +112,7 @@ pub(super) struct Member {
     pub(super) id: u64,
     /// The full names of its nodes, sorted.
     pub(super) nodes: Vec<String>,
-    /// The slot of one of its nodes, whose record tells how the context has ended.
+    /// The slot of one of its nodes, whose record shows how the context has ended.
     pub(super) node_slot: Option<SlotId>,
     /// The context is a network bridge, with nodes that stand for those of another computer.
     is_bridge: bool,
@@ -219,7 +218,7 @@ impl Member {
         inputs.filter(|input| input.is_awaited(registry)).map(|input| input.name.as_str()).collect()
     }
 
-    /// Whether the context runs freely: a bridge, a tool with hidden nodes, or a process that the user has named.
+    /// Whether the context stays out of the run: a bridge, a tool with hidden nodes, or a process of `leave_out`.
     fn runs_freely(&self, leave_out: &[String]) -> bool {
         let is_hidden = self.nodes.iter().all(|node| node.contains("/_"));
         self.is_bridge || self.is_passive || is_hidden || self.has_node_of(leave_out)

@@ -1,8 +1,8 @@
 //! The player's side of a lock-step run. `rmw/src/domain/lock_step` has the side of the nodes, and explains why a run
 //! is repeatable.
 //!
-//! Files, lowest first: `error`, `members` (the contexts as the player sees them), `startup` (the wait for them),
-//! `losses` (what they have not received), `round` (how long they wait for their turns), `warnings`, `turn`, `driver`.
+//! Start at `LockStep::settle` in `driver`, which runs one step. `members` has the other contexts as the player sees
+//! them, and `turn` lets one of them work.
 
 pub(crate) mod driver;
 pub(crate) mod error;

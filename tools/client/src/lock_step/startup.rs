@@ -1,9 +1,9 @@
 //! The wait for the nodes that the user has named, before the first step. All nodes run freely during it.
 //!
-//! Some nodes spin only once their clock has started. They cannot be told from a node whose constructor is still
+//! Some nodes spin only once their clock has started. They look like a node whose constructor is still
 //! running, because rclcpp waits for `/clock` in a thread of its own from the start. Such a node must not get the clock
 //! early: the phase of its timers would depend on whether it has created them by then. So the clock starts early only
-//! when the start-up has come to a halt.
+//! when the start-up has stalled.
 
 use std::time::{Duration, Instant};
 
@@ -45,7 +45,7 @@ impl Startup {
         self.missing.is_empty()
     }
 
-    /// A missing node that will not spin without `/clock`, as far as the player can tell.
+    /// A missing node that will not spin without `/clock`, as far as the player can see.
     pub(super) fn waiter_for_clock(&self, registry: &Registry, members: &[Member]) -> Option<String> {
         if self.changed.elapsed() < self.stall_timeout {
             return None;

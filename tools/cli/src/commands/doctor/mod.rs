@@ -1,4 +1,7 @@
 //! `shoal doctor`: finds problems, and reports how to fix them.
+//!
+//! Start at [`examine`], which runs the checks of the other files. `report` prints their findings. `expect` is the
+//! separate mode `--expect`.
 
 mod config;
 mod domains;

@@ -46,7 +46,7 @@ impl Shell {
 /// The findings for the plugin of this shell. `is_used`: some nodes of this user run on rmw_shoal.
 pub fn examine(shell: &Shell, is_used: bool) -> Vec<Finding> {
     let plugin = shell.library(NAME);
-    // A shell that does not find the plugin may not be sourced, which says nothing about other middlewares.
+    // A shell that does not find the plugin may not be sourced, and then its other middlewares cannot be checked.
     let can_judge = |rmw: &str| plugin.is_some() || (shell.distribution.is_some() && rmw.contains("shoal"));
     if let Some(rmw) = shell.rmw.as_deref().filter(|rmw| can_judge(rmw) && shell.library(rmw).is_none()) {
         return vec![missing(rmw)];

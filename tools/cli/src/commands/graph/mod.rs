@@ -1,11 +1,7 @@
 //! `shoal graph`: draws nodes, topics and services, with the traffic between them.
 //!
-//! - `picture`: the vertices and edges to draw
-//! - `sides`: which nodes are sensors and actuators
-//! - `sheets`: divides a large picture into readable parts
-//! - `layout`: the position of each shape and arrow in a sheet
-//! - `pack`: the positions of the sheets
-//! - `svg`, `dot`: the output formats
+//! Start at `picture`, which turns the traffic into vertices and arrows. `dot` prints those as they are. `svg` first
+//! divides them into `sheets`, computes the `layout` of each sheet, and arranges the sheets with `pack`.
 
 mod dot;
 mod layout;

@@ -1,8 +1,9 @@
 //! Divides a large picture into readable sheets: one for each namespace, and several for a long chain of nodes.
 //!
-//! A topic that nodes of several sheets use is drawn on each of those sheets. A *mention*, which is a text without a
-//! box, names the nodes that use the topic elsewhere. A topic that most nodes of a sheet use, such as /tf, is mentioned
-//! next to each node, because lines to all those nodes would hide the other lines.
+//! A topic that nodes of several sheets use is drawn on each of those sheets. As in a circuit diagram, an off-sheet
+//! reference names the nodes that use the topic elsewhere. A reference is a text without a box. A topic that most nodes
+//! of a sheet use, such as /tf, gets a reference next to each node, because lines to all those nodes would hide the
+//! other lines.
 
 use super::layout::{fitting, Arrow, Shape, Side, Sketch, Style};
 use super::picture::{Edge, Picture, Vertex};
@@ -13,13 +14,13 @@ use std::collections::{BTreeMap, HashMap};
 const MAX_SHEET_NODES: usize = 30;
 /// A namespace with fewer nodes than this gets no sheet of its own.
 const MIN_SHEET_NODES: usize = 3;
-/// A topic that more nodes of a sheet use than this is mentioned next to each node, without lines between them.
+/// A topic that more nodes of a sheet use than this gets a reference at each node, and no lines to them.
 const MANY_USERS: usize = 12;
 
 /// Names with more characters than this are shortened.
 const MAX_NAME_WIDTH: usize = 34;
-/// The widths of a character in pixels: of names, and of labels and mentions. Nearly all monospaced fonts have these
-/// widths.
+/// The widths of a character in pixels: of names, and of labels and references. Nearly all monospaced fonts have
+/// these widths.
 const NAME_CHAR_WIDTH: f64 = 7.25;
 const LABEL_CHAR_WIDTH: f64 = 6.05;
 
@@ -42,7 +43,7 @@ pub enum Item {
 pub struct SheetArrow<'a> {
     pub from: usize,
     pub to: usize,
-    /// The traffic along the arrow. `None` for the arrow between a topic and the mention of its other users.
+    /// The traffic along the arrow. `None` for the arrow between a topic and the reference to its other users.
     pub edge: Option<&'a Edge>,
 }
 

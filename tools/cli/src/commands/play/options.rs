@@ -231,8 +231,13 @@ impl Options {
 
     fn clock(&self) -> Option<ClockOptions> {
         let topics: Vec<_> = self.clock_topics.iter().map(|name| full_topic(name)).collect();
-        let before = (!topics.is_empty()).then_some(ClockOptions::Before(topics));
-        self.clock.map(ClockOptions::Rate).or(before).or(self.clock_topics_all.then_some(ClockOptions::BeforeAll))
+        if let Some(rate) = self.clock {
+            Some(ClockOptions::Rate(rate))
+        } else if !topics.is_empty() {
+            Some(ClockOptions::Before(topics))
+        } else {
+            self.clock_topics_all.then_some(ClockOptions::BeforeAll)
+        }
     }
 
     fn selection(&self) -> Result<Selection, Problem> {

@@ -428,8 +428,8 @@ impl Storage {
             let why = "messages are stored as they were sent, in cdr; leave the option out";
             return Err(Problem::Unsupported { option: format!("--serialization-format {format}"), why });
         }
-        let (has_mode, preset) =
-            (self.compression_mode.is_some_and(|mode| mode != Mode::None), self.storage_preset_profile.as_deref());
+        let has_mode = self.compression_mode.is_some_and(|mode| mode != Mode::None);
+        let preset = self.storage_preset_profile.as_deref();
         if preset == Some("fastwrite") {
             no_effect("--storage-preset-profile fastwrite", "files always have an index and checksums");
         }

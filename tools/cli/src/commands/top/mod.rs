@@ -1,15 +1,7 @@
 //! `shoal top`: shows the traffic of each topic and node, and the problems that `doctor` finds between the nodes.
 //!
-//! In a terminal, `top` refreshes until the user presses `q`. Otherwise it prints one table.
-//!
-//! - `view`: what the user wants to see, and the keys that change it
-//! - `line`: a line and its colour
-//! - `rows`: the two tables
-//! - `page`: the lines of one screen or printout
-//! - `meter`: measures the selected domain
-//! - `memory`: finds contexts whose memory keeps growing
-//! - `screen`: takes over the terminal, and restores it
-//! - `live`: the main loop in a terminal
+//! In a terminal, `top` refreshes until the user presses `q`. Otherwise it prints one table. Start at the main loop in
+//! `live`: it measures with `meter`, builds the lines with `page`, and draws them on the `screen`.
 
 mod live;
 mod meter;

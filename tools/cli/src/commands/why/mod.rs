@@ -1,8 +1,7 @@
 //! `shoal why`: reports whether the messages of a topic, service or node arrive, and if not, why and what to do.
 //!
-//! The verdict comes from `diagnosis::answer`. `stages` shows its numbers, `path` the time in the nodes upstream, and
-//! `tree` the frames of tf. `sides` describes each endpoint, `copying` and `devices` add whether the endpoint copies its
-//! messages, `node` describes a node, and `page` fits the text on a screen.
+//! The verdict comes from `diagnosis::answer`, so this folder only presents it. Start at [`run`]. Most other files
+//! format one block of the output, as text and as JSON, and `page` fits the blocks on a screen.
 
 mod copying;
 mod devices;

@@ -37,7 +37,7 @@ impl Page<'_> {
         lines
     }
 
-    /// The verdict with its cause, one fix, and as much of the proof as fits.
+    /// The verdict with its cause, one fix, and as much of the evidence as fits.
     pub fn short(&self) -> Lines {
         let mut lines = self.opening();
         let mut has_fix = !self.answer.advice().is_empty();

@@ -12,7 +12,7 @@ pub fn lines(tree: &Tree<'_>, width: usize) -> Vec<String> {
     let roots = tree.roots();
     let mut lines = Vec::new();
     let mut shown = BTreeSet::new();
-    // The frames of a circle have no root.
+    // The frames of a cycle have no root.
     for root in roots.iter().chain(tree.edges.iter().map(|edge| &edge.parent)) {
         if !shown.insert(root.as_str()) {
             continue;

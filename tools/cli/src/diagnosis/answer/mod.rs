@@ -1,6 +1,6 @@
 //! The verdict on one topic, service, action or node: whether its messages arrive, the reason, and the fix.
 //!
-//! `question` resolves the name, `nothing` explains a name that no endpoint has, and `remarks` qualifies a "Yes".
+//! A [`Question`] resolves the name that the user has given. Start at [`Answer::to`].
 
 mod question;
 mod remarks;
@@ -234,7 +234,7 @@ impl Answer {
     }
 }
 
-/// Adds a finding, unless one of its cause and name is there.
+/// Adds a finding, unless the list has one with the same cause and name.
 fn add(findings: &mut Vec<Finding>, new: Finding) {
     if !findings.iter().any(|known| known.cause == new.cause && (new.name.is_none() || known.name == new.name)) {
         findings.push(new);

@@ -78,7 +78,7 @@ impl<'a> Question<'a> {
     }
 }
 
-/// A domain with this ID that belongs to another user. Root usually asks about the nodes of the robot's user.
+/// A domain with this ID that belongs to another user. The user root usually asks about the nodes of the robot's user.
 fn of_others<'a>(host: &'a Host, domain_id: &str, name: &str) -> Option<&'a Domain> {
     let is_there = |domain: &&Domain| domain.name == domain_id && domain.is_in_use();
     let there: Vec<&Domain> = host.domains.iter().filter(is_there).collect();

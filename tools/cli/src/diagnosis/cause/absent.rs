@@ -79,8 +79,8 @@ impl MissingPeer<'_> {
         format!("{} {does} {}, but no node {} it", list(&nodes), self.name, verb(self.missing, 1))
     }
 
-    /// A remark on a node that has used the name beside others, and has died.
-    pub fn beside_others(&self) -> Option<Finding> {
+    /// A remark on a node that has used the name together with others, and has died.
+    pub fn one_of_several_died(&self) -> Option<Finding> {
         let start = format!("a {} of {} is gone: ", noun(self.missing), self.name);
         Some(self.last_ended(true)?.finding(&start).on(self.name).means(Verdict::YesBut))
     }

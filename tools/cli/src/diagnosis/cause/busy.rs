@@ -1,4 +1,4 @@
-//! Says which work holds up a thread, and what to do about that.
+//! Explains which work blocks a thread, and what to do about that.
 
 use super::node_state::how_to_inspect;
 use crate::diagnosis::names::is_builtin;
@@ -9,6 +9,7 @@ use shoal_registry::Kind;
 
 const OTHER_THREAD: &str = "another executor, or a multi-threaded executor and another callback group";
 
+/// The explanation of why a thread is blocked.
 pub struct Blame {
     /// To be appended to the text of a finding, whose last sentence it ends.
     pub what: String,

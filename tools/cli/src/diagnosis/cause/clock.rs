@@ -14,16 +14,16 @@ pub const MAX_CLOCK_OFFSET: u64 = 2_000_000_000;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum BadStamp {
     Zero,
-    /// By so many ns behind the clock.
+    /// The stamp is this many ns earlier than the clock.
     Off(i64),
-    /// The stamp of a transform is so many ns old when it is sent.
+    /// The stamp of a transform is this many ns old when it is sent.
     Lags(u64),
-    /// The stamp goes by this clock, and a node that gets it goes by the other one.
+    /// The stamp is from this clock, but this node receives it and uses the other clock.
     OtherClock(Clock, String),
 }
 
 impl BadStamp {
-    /// What is wrong with a stamp that `sender` has sent. Between rival clocks, no stamp is to blame.
+    /// What is wrong with a stamp that `sender` has sent. `None` if several nodes publish `/clock`.
     pub fn of(stamp: Stamp, sender: Endpoint<'_>) -> Option<BadStamp> {
         let clocks = || sender.domain.endpoints(Kind::Publisher, CLOCK);
         if clocks().filter(|clock| clock.sent().per_second > 1.0).count() > 1 {
@@ -117,7 +117,7 @@ pub fn is_unusable_for(sender: Endpoint<'_>, reader: Endpoint<'_>) -> bool {
         || has_clock && reader.uses_sim_time() != (stamp.clock == Clock::Simulated)
 }
 
-/// Whether a publisher that is silent for so many ns may be between two messages. `gap` is its last interval.
+/// Whether a publisher that is silent for this many ns may be between two messages. `gap` is its last interval.
 fn still_sends(silence: u64, gap: Option<u64>) -> bool {
     silence <= MAX_CLOCK_OFFSET.saturating_add(gap.unwrap_or(0))
 }

@@ -1,4 +1,4 @@
-//! Findings for messages that arrive from more sources than the user intends.
+//! Findings for duplicates: several nodes have one name, offer one service, or publish the simulated time.
 
 use super::topic::{Topic, TopicKind};
 use super::Cause;

@@ -1,4 +1,5 @@
-//! Findings about nodes that run on this computer, and that the nodes of this shell do not see.
+//! Findings for nodes that run on this computer, but are isolated from the nodes of this shell: by their user, domain,
+//! directory or middleware.
 
 use super::absent::{other_shm, HOW_TO_SHARE_DOMAIN};
 use super::node_state::described;

@@ -33,7 +33,7 @@ pub fn halted_node(node: Endpoint<'_>, name: &str) -> Option<Finding> {
     Some(halted(node, halt(node)?, &format!("{name} does nothing"))?.of([name.to_owned()]))
 }
 
-/// The finding for a node or endpoint that can do nothing. `what` says what it does not do.
+/// The finding for a node or endpoint that can do nothing. `what` describes what it does not do.
 pub fn halted(end: Endpoint<'_>, halt: Halt, what: &str) -> Option<Finding> {
     Some(match halt {
         Halt::Stopped => {

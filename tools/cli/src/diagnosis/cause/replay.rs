@@ -9,7 +9,7 @@ use crate::format::{distinct, list};
 use shoal_bags::PlayerState;
 use shoal_registry::Kind;
 
-/// The finding for a reader that has taken nothing, if a lock-step run is the reason. `what` says what was observed.
+/// The finding for a reader that has taken nothing, if a lock-step run is the reason. `what` is the observation.
 pub fn held_by_run(reader: Endpoint<'_>, what: &str) -> Option<Finding> {
     let domain = reader.domain;
     let run = domain.run.as_ref().filter(|run| run.members.contains(&reader.detail.ctx_id))?;

@@ -100,7 +100,7 @@ impl<'a> Topic<'a> {
         self.readers.iter().copied().filter(|reader| self.role(*reader) == role).collect()
     }
 
-    /// The senders whose messages to this reader would pass this computer.
+    /// The senders whose messages to this reader would pass through this computer.
     pub fn senders_for(&self, reader: Endpoint<'a>) -> impl Iterator<Item = Endpoint<'a>> + '_ {
         self.senders.iter().copied().filter(move |sender| !are_both_remote(*sender, reader))
     }
@@ -130,8 +130,8 @@ impl<'a> Topic<'a> {
             if !is_asked || self.kind == TopicKind::Service {
                 return None;
             }
-            let of_readers = if self.is_about_readers { None } else { missing.beside_others() };
-            return of_readers.or_else(|| self.missing(sender, nodes).beside_others());
+            let of_readers = if self.is_about_readers { None } else { missing.one_of_several_died() };
+            return of_readers.or_else(|| self.missing(sender, nodes).one_of_several_died());
         }
         if is_asked || self.kind == TopicKind::Service {
             return missing.explained(is_asked).or_else(|| self.only_viewed()).or(Some(missing.unexplained()));
@@ -220,7 +220,7 @@ impl<'a> Topic<'a> {
     }
 }
 
-/// Two remote endpoints reach each other past this computer, which cannot see what they exchange.
+/// Two remote endpoints communicate directly, so this computer cannot see what they exchange.
 fn are_both_remote(sender: Endpoint<'_>, reader: Endpoint<'_>) -> bool {
     sender.is_remote() && reader.is_remote()
 }

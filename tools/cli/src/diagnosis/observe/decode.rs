@@ -1,4 +1,4 @@
-//! The coordinate frames that tf messages and headers name.
+//! Decodes tf messages and headers. Their types need not be installed where `shoal` runs.
 
 /// The type of `/tf` and `/tf_static`.
 pub const TF_TYPE: &str = "tf2_msgs/msg/TFMessage";

@@ -324,8 +324,8 @@ impl<'a> Endpoint<'a> {
         self.domain.timing(self.detail.ctx_id).filter(|_| !self.is_remote())
     }
 
-    /// Whether this subscription has a publisher in its own process. rclcpp's intra-process communication then delivers
-    /// past the middleware, and drops what it takes from the middleware. No RMW can see whether that is turned on.
+    /// Whether this subscription has a publisher in its own process. rclcpp's intra-process communication then bypasses
+    /// the middleware, and drops what it takes from the middleware. No RMW can see whether that is turned on.
     pub fn may_be_bypassed(self) -> bool {
         let mut publishers = self.domain.endpoints(Kind::Publisher, &self.detail.name);
         let is_local = self.detail.kind == Kind::Subscription && !self.is_remote();

@@ -1,15 +1,7 @@
 //! Observes the robot from outside. All commands that inspect running nodes get their facts from this module.
 //!
-//! - `domains`: finds the domains on this computer
-//! - `snapshot`: the graph of one domain at one moment
-//! - `counters`: the message counters of one domain at one moment, and the rates between two moments
-//! - `rhythm`: how a publisher has spaced its messages
-//! - `threads`, `transforms`: collect the events of threads and the messages of tf between two measurements
-//! - `domain`: one domain with its endpoints and their rates
-//! - `time`: simulated time, and the stamps and frames in headers
-//! - `frames`: reads tf messages and headers
-//! - `goals`: the goals of an action
-//! - `monitor`: measures all domains, once or repeatedly
+//! Start at [`Host::measure`] in `monitor`. It returns a [`Domain`] for each domain, whose [`Endpoint`]s have the rates
+//! and times between two measurements. A [`Snapshot`] is only the graph, without traffic.
 
 mod counters;
 mod decode;

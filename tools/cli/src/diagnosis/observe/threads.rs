@@ -9,7 +9,7 @@ use shoal_shm::timeline::{Event, Follower, Stall, Step};
 use std::collections::{BTreeMap, HashMap};
 use std::time::Instant;
 
-/// So many events of a thread outlast a measurement, so that the next one knows how the thread works.
+/// This many events of a thread outlast a measurement, so that the next one knows how the thread works.
 const KEPT_EVENTS: usize = 256;
 /// A thread with more events in one measurement is only sampled.
 const MAX_EVENTS: usize = 1 << 15;

@@ -9,14 +9,14 @@ use shoal_rmw::Deadline;
 use shoal_shm::ring;
 use std::collections::{BTreeMap, HashMap};
 
-/// At most so many messages of a publisher are read at a time, and so many bytes of each.
+/// At most so many messages of a publisher are read at a time, and this many bytes of each.
 const MAX_MESSAGES: u64 = 256;
 const MAX_BYTES: usize = 1 << 20;
 /// Further frames of a publisher are left out.
 const MAX_FRAMES: usize = 10_000;
-/// A transform that was not sent for so many ns has paused.
+/// A transform that was not sent for this many ns has paused.
 const PAUSE: u64 = 2_000_000_000;
-/// A gap is kept for so many ns, unless a longer one follows.
+/// A gap is kept for this many ns, unless a longer one follows.
 const RECENT: u64 = 1_000_000_000;
 
 /// The newest transform that a publisher has sent between two frames.

@@ -1,7 +1,7 @@
 //! The stages of a message as numbers, and the verdict as a pure function of these. A message is published, matched,
 //! taken and handled. A call is sent, taken, answered and received.
 //!
-//! `message` and `call` have the numbers and their states, and `measure` fills in the numbers of an endpoint.
+//! Start at `states`, which has the numbers and the rules. `measure` fills in the numbers of an endpoint.
 
 mod measure;
 mod states;

@@ -6,7 +6,7 @@ use crate::diagnosis::timing::{DominantWork, Durations, Work};
 
 /// A wait of this many ns delays a robot noticeably.
 pub const LATE: u64 = 100_000_000;
-/// Data that are older than so many ns exceed the usual tolerances of tf.
+/// Data that are older than this many ns exceed the usual tolerances of tf.
 pub const LAG: u64 = 200_000_000;
 /// A message that has waited for this many ns is out of date.
 pub const STALE: u64 = 1_000_000_000;

@@ -266,7 +266,7 @@ impl Timing {
         let mut by_work: BTreeMap<(Work, bool), Vec<&Span>> = BTreeMap::new();
         let concurrent = self.concurrent_with(slot);
         for thread in self.threads_of(slot) {
-            // What else a thread with another executor does is no reason.
+            // Unattributed work of another thread explains the delay only if its duration is exact.
             let is_relevant = |span: &&Span| span.is_exact || span.work != Work::Other || thread.serves(slot);
             for span in
                 thread.work().filter(|span| span.end > from && !concurrent.contains(&span.work)).filter(is_relevant)

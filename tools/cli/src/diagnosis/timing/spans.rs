@@ -62,7 +62,7 @@ pub fn spans(events: &[Event], waiting: Waiting, now: Option<u64>) -> Vec<Span> 
     let mut has_other_work = false;
     let mut spans = Vec::new();
     let mut position = 0;
-    // A thread whose timers are always due cannot be told from a loop that sleeps between its polls.
+    // A thread whose timers are always due has the same events as a loop that sleeps between its polls.
     let count = |steps: &[Step]| events.iter().filter(|event| steps.contains(&event.step)).count();
     let mostly_polls = count(&[Step::Poll]) > 3 * count(&[Step::Wait, Step::Find]);
     for round in events.chunk_by(|_, next| !opens_round(next)) {
@@ -105,7 +105,7 @@ pub fn spans(events: &[Event], waiting: Waiting, now: Option<u64>) -> Vec<Span> 
     spans
 }
 
-/// Whether the steps end with the second of the two triggers that rclpy pulls around each callback.
+/// Whether the steps end with the second of the two guard condition triggers around a callback of rclpy.
 fn ends_with_callback(steps: &[Event]) -> bool {
     let Some(last) = steps.last().filter(|last| last.step == Step::Trigger) else { return false };
     steps.iter().filter(|event| event.step == Step::Trigger && event.subject == last.subject).count() % 2 == 0

@@ -1,8 +1,5 @@
-//! The traffic of a domain as plain data, which `top` and `graph` show.
-//!
-//! - `table`: the data, and how it is built from an observed domain
-//! - `json`: topics and services as JSON
-//! - `bridges`: the links of the bridges, and the messages that the bridges drop
+//! The traffic of a domain as plain data, which `top` and `graph` show. Start at [`Traffic::of`] in `table`; the other
+//! files format that data.
 
 pub mod bridges;
 pub mod json;

@@ -12,7 +12,7 @@ const COLUMN_WIDTH: f64 = 230.0;
 /// The desired ratio of width to height of a drawing.
 pub const RATIO: f64 = 1.7;
 
-/// The column of the first stage. A topic and its mention may be on its left.
+/// The column of the first stage. A topic and its reference may be on its left.
 const FIRST_STAGE: usize = 2;
 
 pub struct Columns {
