@@ -32,14 +32,13 @@ impl BadStamp {
         let has_clock = clocks().next().is_some();
         let readers = sender.domain.endpoints(Kind::Subscription, &sender.detail.name);
         let mut nodes = readers.filter(|end| has_clock && Role::of(*end) != Role::Tool && end.has_client_library());
-        let other = nodes.find(|end| end.uses_sim_time() != (stamp.clock == Clock::Simulated));
-        let is_off = stamp.age.unsigned_abs() > MAX_CLOCK_OFFSET;
-        if stamp.is_zero && is_off {
+        let other = nodes.find(|end| uses_other_clock(*end, stamp));
+        if stamp.is_zero && is_off(stamp) {
             Some(BadStamp::Zero)
         } else if let Some(reader) = other {
             Some(BadStamp::OtherClock(stamp.clock, reader.started_node()))
         } else {
-            is_off.then_some(BadStamp::Off(stamp.age))
+            is_off(stamp).then_some(BadStamp::Off(stamp.age))
         }
     }
 
@@ -113,8 +112,15 @@ pub fn finding(sender: Endpoint<'_>) -> Option<Finding> {
 pub fn is_unusable_for(sender: Endpoint<'_>, reader: Endpoint<'_>) -> bool {
     let Some(stamp) = Stamp::of(sender) else { return false };
     let has_clock = sender.domain.endpoints(Kind::Publisher, CLOCK).next().is_some();
+    is_off(stamp) || has_clock && uses_other_clock(reader, stamp)
+}
+
+fn is_off(stamp: Stamp) -> bool {
     stamp.age.unsigned_abs() > MAX_CLOCK_OFFSET
-        || has_clock && reader.uses_sim_time() != (stamp.clock == Clock::Simulated)
+}
+
+fn uses_other_clock(reader: Endpoint<'_>, stamp: Stamp) -> bool {
+    reader.uses_sim_time() != (stamp.clock == Clock::Simulated)
 }
 
 /// Whether a publisher that is silent for this many ns may be between two messages. `gap` is its last interval.
