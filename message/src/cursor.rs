@@ -1,4 +1,5 @@
-//! Checked reading of plain CDR (XCDR1) in both byte orders. The bytes and the type model may both be damaged.
+//! Plain CDR (XCDR1) for code without a type support: checked reading in both byte orders, and little-endian writing.
+//! For a reader, the bytes and the type model may both be damaged.
 //!
 //! The work for a message is bounded by its length and the size of the model: each element that is skipped takes at
 //! least one byte, and the nesting of types is limited.
@@ -142,6 +143,12 @@ impl<'a> CdrCursor<'a> {
         }
     }
 
+    /// The bits of one number, character or boolean, zero-extended.
+    #[inline]
+    pub fn bits(&mut self, scalar: Scalar) -> Option<u64> {
+        Some(self.order.bits(self.take(1, scalar.width())?))
+    }
+
     /// One number, character or boolean.
     #[inline]
     pub fn number(&mut self, scalar: Scalar) -> Option<Number> {
@@ -201,6 +208,37 @@ impl<'a> CdrCursor<'a> {
     }
 }
 
+/// Writes the body of a message in little-endian CDR.
+#[derive(Clone, Debug, Default)]
+pub struct CdrWriter {
+    body: Vec<u8>,
+}
+
+impl CdrWriter {
+    /// Appends the low bits of `bits` as one number, character or boolean.
+    pub fn bits(&mut self, scalar: Scalar, bits: u64) {
+        let width = scalar.width();
+        self.body.resize(self.body.len().next_multiple_of(width.min(MAX_ALIGNMENT)), 0);
+        self.body.extend(&u128::from(bits).to_le_bytes()[..width]);
+    }
+
+    /// Appends the length that precedes a sequence.
+    pub fn length(&mut self, length: usize) {
+        self.bits(Scalar::Uint32, length as u64);
+    }
+
+    /// Appends a string, with its length and its final NUL.
+    pub fn string(&mut self, text: &str) {
+        self.length(text.len() + 1);
+        self.body.extend(text.bytes().chain([0]));
+    }
+
+    /// The message without its encapsulation header.
+    pub fn into_body(self) -> Vec<u8> {
+        self.body
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -219,6 +257,15 @@ mod tests {
             assert_eq!(cursor.number(Scalar::Byte), None);
         }
         assert!(CdrCursor::of_message(&[0, 7, 0, 0]).is_none());
+    }
+
+    #[test]
+    fn the_writer_aligns_each_value() {
+        let mut writer = CdrWriter::default();
+        writer.bits(Scalar::Byte, 7);
+        writer.string("a");
+        writer.bits(Scalar::Int16, -2_i64 as u64);
+        assert_eq!(writer.into_body(), [7, 0, 0, 0, 2, 0, 0, 0, b'a', 0, 0xfe, 0xff]);
     }
 
     #[test]

@@ -31,7 +31,7 @@ pub mod msg;
 mod path;
 mod versions;
 
-pub use cursor::{ByteOrder, CdrCursor, Number, MAX_NESTING};
+pub use cursor::{ByteOrder, CdrCursor, CdrWriter, Number, MAX_NESTING};
 pub use field::{Container, Element, Field, FieldType, Scalar};
 pub use incoming::{Encapsulation, Incoming, CDR_LITTLE_ENDIAN};
 pub use key::{Key, KeyEncoding, KeyFields};

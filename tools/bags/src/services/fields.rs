@@ -3,7 +3,7 @@
 //! Newer versions of rosbag2 have added fields to its services. So the CDR layout follows the installed type, and
 //! response fields that shoal does not set are zero.
 
-use shoal_message::{CdrCursor, Container, Element, Scalar, TypeModel, CDR_LITTLE_ENDIAN, PLACEHOLDER};
+use shoal_message::{CdrCursor, CdrWriter, Container, Element, Scalar, TypeModel, CDR_LITTLE_ENDIAN, PLACEHOLDER};
 use std::collections::BTreeMap;
 
 /// The deepest nesting of types that is supported.
@@ -111,19 +111,16 @@ impl Layout {
 
     /// Encodes `fields` as a CDR message with its encapsulation header.
     pub(crate) fn write(&self, fields: &Fields) -> Vec<u8> {
-        let mut body = Vec::new();
+        let mut writer = CdrWriter::default();
         for (name, scalar) in &self.0 {
-            let (bits, text) = match (scalar, fields.0.get(name)) {
-                (None, Some(Value::Text(text))) => (text.len() as u64 + 1, format!("{text}\0")),
-                (None, _) => (1, "\0".into()),
-                (Some(Scalar::Float64), _) => (fields.float(name).to_bits(), String::new()),
-                _ => (fields.bits(name), String::new()),
-            };
-            let size = scalar.unwrap_or(Scalar::Uint32).width();
-            body.resize(body.len().next_multiple_of(size), 0);
-            body.extend(bits.to_le_bytes()[..size].iter().chain(text.as_bytes()));
+            match (scalar, fields.0.get(name)) {
+                (None, Some(Value::Text(text))) => writer.string(text),
+                (None, _) => writer.string(""),
+                (Some(Scalar::Float64), _) => writer.bits(Scalar::Float64, fields.float(name).to_bits()),
+                (Some(scalar), _) => writer.bits(*scalar, fields.bits(name)),
+            }
         }
-        [&CDR_LITTLE_ENDIAN[..], &body].concat()
+        [&CDR_LITTLE_ENDIAN[..], &writer.into_body()].concat()
     }
 }
 

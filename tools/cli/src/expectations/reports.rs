@@ -9,7 +9,7 @@ use crate::format::owner_name;
 use crate::place;
 use crate::problem::Problem;
 use shoal_message::msg::parse_definition;
-use shoal_message::CDR_LITTLE_ENDIAN;
+use shoal_message::{CdrCursor, CdrWriter, Scalar, CDR_LITTLE_ENDIAN};
 use shoal_rmw::{
     graph, wait, Client, Context, ContextOptions, Discovery, Encapsulation, Error, Kind, Node, Outgoing, Publisher,
     Qos, TypeInfo, Waitable,
@@ -68,12 +68,14 @@ impl DoctorNode {
         client.send(&Body(vec![0]))?;
         wait(context, &[Waitable::Client(&client)], &mut [false], Some(SAVE_TIMEOUT))?;
         let mut response = Vec::new();
-        match client.take_serialized(&mut response)? {
-            // `success` follows the header of CDR.
-            Some(_) if response.get(4) == Some(&1) => Ok(()),
-            Some(_) => Err(Error::Other(format!("{recorder} has refused the call; see its log"))),
-            None => Err(Error::Other(format!("{recorder} has not answered"))),
+        if client.take_serialized(&mut response)?.is_none() {
+            return Err(Error::Other(format!("{recorder} has not answered")));
         }
+        let success = CdrCursor::of_message(&response).and_then(|mut cursor| cursor.bits(Scalar::Bool));
+        if success != Some(1) {
+            return Err(Error::Other(format!("{recorder} has refused the call; see its log")));
+        }
+        Ok(())
     }
 }
 
@@ -92,43 +94,30 @@ impl Diagnostics {
         let nodes = expectations.nodes.iter().map(|name| ("node", name));
         let subjects = Vec::from_iter(nodes.chain(expectations.topics.keys().map(|name| ("topic", name))));
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-        let mut body = Body::default();
-        body.word(now.as_secs() as u32);
-        body.word(now.subsec_nanos());
-        body.text("");
-        body.word(subjects.len() as u32);
+        let mut body = CdrWriter::default();
+        body.bits(Scalar::Int32, now.as_secs());
+        body.bits(Scalar::Uint32, now.subsec_nanos().into());
+        body.string("");
+        body.length(subjects.len());
         for (kind, name) in subjects {
             let own =
                 violations.iter().filter(|((of, it, _), _)| it == name && (*of == Part::Node) == (kind == "node"));
             let texts = Vec::from_iter(own.map(|(_, finding)| finding.what.as_str()));
             let (level, message) =
                 if texts.is_empty() { (OK, "as expected".into()) } else { (ERROR, texts.join("; ")) };
-            body.0.push(level);
-            body.text(&format!("{OWN_NODE}: {kind} {name}"));
-            body.text(&message);
-            body.text("");
-            body.word(0);
+            body.bits(Scalar::Byte, level.into());
+            body.string(&format!("{OWN_NODE}: {kind} {name}"));
+            body.string(&message);
+            body.string("");
+            body.length(0);
         }
-        self.0.publish(&body)?;
+        self.0.publish(&Body(body.into_body()))?;
         Ok(())
     }
 }
 
 /// A message in little-endian CDR, without its header.
-#[derive(Default)]
 struct Body(Vec<u8>);
-
-impl Body {
-    fn word(&mut self, word: u32) {
-        self.0.resize(self.0.len().next_multiple_of(4), 0);
-        self.0.extend(word.to_le_bytes());
-    }
-
-    fn text(&mut self, text: &str) {
-        self.word(text.len() as u32 + 1);
-        self.0.extend(text.bytes().chain([0]));
-    }
-}
 
 impl Outgoing for Body {
     fn size(&self) -> shoal_rmw::Result<usize> {

@@ -5,9 +5,10 @@ use super::survey::topic_findings;
 use super::topic::{Topic, TopicKind};
 use super::{calls, Cause};
 use crate::diagnosis::finding::{remark, wrong, Finding};
-use crate::diagnosis::observe::Endpoint;
+use crate::diagnosis::observe::{read_time, Endpoint};
 use crate::diagnosis::stages::{is_stuck, Call, CallState};
 use crate::format::{distinct, list, span};
+use shoal_message::{ByteOrder, CdrCursor, Scalar};
 use shoal_registry::Kind;
 use shoal_rmw::action_names::{self, CANCEL_GOAL, FEEDBACK, GET_RESULT, SEND_GOAL, STATUS};
 
@@ -98,9 +99,9 @@ pub fn breaks(goals: &Topic<'_>, finding: &Finding) -> bool {
         || finding.cause.is_mismatch() && goals.senders.iter().all(is_named)
 }
 
-/// An `action_msgs/GoalStatus` has an ID of 16 bytes, a stamp of 8, and then its status.
+/// An `action_msgs/GoalStatus` has an ID, a stamp and a status.
 const ENTRY_BYTES: usize = 28;
-const STATUS_AT: usize = 24;
+const GOAL_ID_BYTES: usize = 16;
 const MAX_GOALS: usize = 4096;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -115,12 +116,21 @@ enum GoalState {
 fn goals(status: Endpoint<'_>) -> Vec<GoalState> {
     let is_status = status.detail.type_name == "action_msgs/msg/GoalStatusArray";
     let body = status.newest_body(MAX_GOALS * ENTRY_BYTES).filter(|_| is_status).unwrap_or_default();
-    let state = |entry: &[u8]| match entry.get(STATUS_AT)? {
+    let mut cursor = CdrCursor::new(&body, ByteOrder::Little);
+    // The body may be cut off, so the goals are read up to its end, whatever the length of the sequence is.
+    cursor.length();
+    let state = |status| match status {
         1..=3 => Some(GoalState::Open),
         4 => Some(GoalState::Succeeded),
         5 => Some(GoalState::Canceled),
         6 => Some(GoalState::Aborted),
         _ => None,
     };
-    body.get(4..).unwrap_or_default().chunks(ENTRY_BYTES).filter_map(state).collect()
+    std::iter::from_fn(|| read_goal_status(&mut cursor)).filter_map(state).collect()
+}
+
+fn read_goal_status(cursor: &mut CdrCursor<'_>) -> Option<u64> {
+    cursor.take(GOAL_ID_BYTES, 1)?;
+    read_time(cursor)?;
+    cursor.bits(Scalar::Int8)
 }

@@ -1,5 +1,7 @@
 //! Decodes tf messages and headers. Their types need not be installed where `shoal` runs.
 
+use shoal_message::{ByteOrder, CdrCursor, Scalar};
+
 /// The type of `/tf` and `/tf_static`.
 pub const TF_TYPE: &str = "tf2_msgs/msg/TFMessage";
 
@@ -55,19 +57,19 @@ fn rejection(parent: &str, child: &str, numbers: &[f64], squared_length: f64) ->
 
 /// The `frame_id` of a message that begins with a header, as it was sent.
 pub(super) fn parse_frame_id(body: &[u8]) -> Option<String> {
-    let mut cdr = Cdr { body, at: 0 };
-    cdr.stamp()?;
-    cdr.text()
+    let mut cursor = CdrCursor::new(body, ByteOrder::Little);
+    read_time(&mut cursor)?;
+    read_text(&mut cursor)
 }
 
 pub(super) fn parse_transforms(body: &[u8]) -> Option<Vec<Transform>> {
-    let mut cdr = Cdr { body, at: 0 };
+    let mut cursor = CdrCursor::new(body, ByteOrder::Little);
     let mut transforms = Vec::new();
-    for _ in 0..cdr.word()? {
-        let stamp = cdr.stamp()?;
-        let parent = cdr.frame()?;
-        let child = cdr.frame()?;
-        let numbers = (0..7).map(|_| cdr.number()).collect::<Option<Vec<f64>>>()?;
+    for _ in 0..cursor.length()? {
+        let stamp = read_time(&mut cursor)?;
+        let parent = read_frame(&mut cursor)?;
+        let child = read_frame(&mut cursor)?;
+        let numbers = (0..7).map(|_| cursor.bits(Scalar::Float64).map(f64::from_bits)).collect::<Option<Vec<f64>>>()?;
         let squared_length: f64 = numbers[3..].iter().map(|part| part * part).sum();
         let rejection = rejection(&parent, &child, &numbers, squared_length);
         let is_normalized = (squared_length - 1.0).abs() < QUATERNION_TOLERANCE;
@@ -77,43 +79,20 @@ pub(super) fn parse_transforms(body: &[u8]) -> Option<Vec<Transform>> {
     Some(transforms)
 }
 
-/// Reads little-endian CDR. The types need not be installed where `shoal` runs.
-struct Cdr<'a> {
-    body: &'a [u8],
-    at: usize,
+/// Reads a `builtin_interfaces/Time`, in ns.
+pub fn read_time(cursor: &mut CdrCursor<'_>) -> Option<i64> {
+    let seconds = cursor.bits(Scalar::Int32)? as i32;
+    Some(i64::from(seconds) * 1_000_000_000 + cursor.bits(Scalar::Uint32)? as i64)
 }
 
-impl Cdr<'_> {
-    fn take(&mut self, length: usize, alignment: usize) -> Option<&[u8]> {
-        let start = self.at.next_multiple_of(alignment);
-        self.at = start.checked_add(length)?;
-        self.body.get(start..self.at)
-    }
+fn read_text(cursor: &mut CdrCursor<'_>) -> Option<String> {
+    Some(String::from_utf8_lossy(cursor.string()?).trim_end_matches('\0').escape_debug().to_string())
+}
 
-    fn word(&mut self) -> Option<u32> {
-        Some(u32::from_le_bytes(self.take(4, 4)?.try_into().ok()?))
-    }
-
-    fn number(&mut self) -> Option<f64> {
-        Some(f64::from_le_bytes(self.take(8, 8)?.try_into().ok()?))
-    }
-
-    fn stamp(&mut self) -> Option<i64> {
-        let seconds = i64::from(self.word()? as i32);
-        Some(seconds * 1_000_000_000 + i64::from(self.word()?))
-    }
-
-    fn text(&mut self) -> Option<String> {
-        let length = self.word()? as usize;
-        let text = String::from_utf8_lossy(self.take(length, 1)?);
-        Some(text.trim_end_matches('\0').escape_debug().to_string())
-    }
-
-    /// In a transform, tf2 ignores a leading slash.
-    fn frame(&mut self) -> Option<String> {
-        let text = self.text()?;
-        Some(text.strip_prefix('/').unwrap_or(&text).to_owned())
-    }
+/// In a transform, tf2 ignores a leading slash.
+fn read_frame(cursor: &mut CdrCursor<'_>) -> Option<String> {
+    let text = read_text(cursor)?;
+    Some(text.strip_prefix('/').unwrap_or(&text).to_owned())
 }
 
 #[cfg(test)]

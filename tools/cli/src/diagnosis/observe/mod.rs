@@ -16,7 +16,7 @@ mod transforms;
 
 pub use crate::machine::process::{is_ros2_daemon, Process};
 pub use counters::Received;
-pub use decode::{Pose, Transform, TF_TYPE};
+pub use decode::{read_time, Pose, Transform, TF_TYPE};
 pub use domain::{Domain, Endpoint, CLOCK, TF_LISTENER};
 pub use domains::domain_names;
 pub use monitor::{Host, Monitor, POLL_PERIOD, WINDOW};

@@ -1,8 +1,9 @@
 //! Simulated time, and the time stamps in the headers of messages.
 
-use super::decode::parse_frame_id;
+use super::decode::{parse_frame_id, read_time};
 use super::domain::{Domain, Endpoint, CLOCK};
 use shoal_client::peek::Newest;
+use shoal_message::{ByteOrder, CdrCursor};
 use shoal_registry::Kind;
 
 /// The newest message of `/clock`.
@@ -91,8 +92,7 @@ fn with_body(newest: Option<Newest>, previous: Option<Newest>) -> Option<Newest>
 
 /// The time with which a message begins: seconds and nanoseconds of 32 bits each.
 fn time_in(message: &Newest) -> Option<i64> {
-    let word = u64::from_le_bytes(message.start?);
-    Some(i64::from(word as u32 as i32) * 1_000_000_000 + ((word >> 32) as i64))
+    read_time(&mut CdrCursor::new(&message.start?, ByteOrder::Little))
 }
 
 /// Whether the first field of this type is a `std_msgs/Header`.
