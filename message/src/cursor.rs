@@ -6,8 +6,8 @@
 
 use std::borrow::Cow;
 
+use crate::cdr::incoming::Encapsulation;
 use crate::field::{Container, Element, Field, Scalar};
-use crate::incoming::Encapsulation;
 use crate::model::TypeModel;
 
 /// The deepest nesting of messages that is read. A damaged definition may contain itself.

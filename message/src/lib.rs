@@ -24,16 +24,15 @@ pub mod devices;
 mod field;
 pub mod filter;
 pub mod idl;
-mod incoming;
 mod key;
 mod model;
 pub mod msg;
 mod path;
 mod versions;
 
+pub use cdr::incoming::{Encapsulation, Incoming, CDR_LITTLE_ENDIAN};
 pub use cursor::{ByteOrder, CdrCursor, CdrWriter, Number, MAX_NESTING};
 pub use field::{Container, Element, Field, FieldType, Scalar};
-pub use incoming::{Encapsulation, Incoming, CDR_LITTLE_ENDIAN};
 pub use key::{Key, KeyEncoding, KeyFields};
 pub use model::{TypeModel, PLACEHOLDER};
 pub use path::{FieldPath, PathStep, Segment};

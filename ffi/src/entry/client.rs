@@ -5,8 +5,7 @@ use std::sync::atomic::{AtomicI64, Ordering};
 
 use shoal_rmw::{Client, Error, Gid};
 
-use super::endpoints;
-use super::gid::to_gid;
+use super::endpoints::{self, to_gid};
 use super::service::to_info;
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::distribution::gid_in;

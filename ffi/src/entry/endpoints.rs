@@ -1,14 +1,24 @@
-//! Helpers for the functions that create publishers, subscriptions, services and clients.
+//! rmw/rmw.h: what publishers, subscriptions, services and clients have in common: options, types and GIDs.
 
 use std::sync::Arc;
 
-use shoal_rmw::{Error, KeyFields, Kind, Node, Qos, TypeInfo};
+use shoal_rmw::{Error, Gid, KeyFields, Kind, Node, Qos, TypeInfo};
 
-use super::refusals::refuse;
-use crate::boundary::{Failure, In};
-use crate::handle::NodeData;
+use super::unsupported::refuse;
+use crate::boundary::{exports, Failure, In, InOut};
+use crate::distribution::stored_gid;
+use crate::handle::{check_ours, NodeData, IDENTIFIER};
 use crate::typesupport::{MessageType, ServiceType};
 use crate::{log, sys};
+
+exports! {
+    /// Whether two GIDs are equal.
+    fn rmw_compare_gids_equal(
+        gid1: *const sys::rmw_gid_t,
+        gid2: *const sys::rmw_gid_t,
+        result: *mut bool,
+    ) -> sys::rmw_ret_t = compare_gids;
+}
 
 /// Fails if the options of the function `name` require a unique network flow, which shared memory does not have. Warns
 /// if they only wish for one, or have a `payload`: settings for one certain middleware.
@@ -74,4 +84,19 @@ pub fn described_keys(node: &Node, message: &MessageType) -> shoal_rmw::Result<O
     let Some(keys) = message.key_fields() else { return Ok(None) };
     node.context().describe_keys(&keys)?;
     Ok(Some(keys))
+}
+
+/// Converts a GID to its C struct.
+pub(super) fn to_gid(gid: Gid) -> sys::rmw_gid_t {
+    sys::rmw_gid_t { implementation_identifier: IDENTIFIER.as_ptr(), data: stored_gid(gid) }
+}
+
+fn compare_gids(gid1: In<sys::rmw_gid_t>, gid2: In<sys::rmw_gid_t>, result: InOut<bool>) -> Result<(), Failure> {
+    let (one, other) = (gid1.get()?, gid2.get()?);
+    result.pointer()?;
+    for (gid, name) in [(one, gid1.name()), (other, gid2.name())] {
+        // SAFETY: the identifier comes from a struct of the RMW API.
+        unsafe { check_ours(gid.implementation_identifier, name) }?;
+    }
+    result.write(one.data == other.data)
 }

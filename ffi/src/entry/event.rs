@@ -12,7 +12,7 @@ use shoal_rmw::{Event, EventKind, PolicyKind, Publisher, Status, Subscription, T
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::distribution::IS_HUMBLE;
 use crate::entry::callbacks::callback_of;
-use crate::entry::refusals::refuse;
+use crate::entry::unsupported::refuse;
 use crate::handle::{check_ours, PublisherData, SubscriptionData, IDENTIFIER};
 use crate::sys;
 

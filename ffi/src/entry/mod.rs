@@ -5,23 +5,21 @@ mod client;
 mod endpoints;
 mod event;
 mod features;
-mod filters;
-mod gid;
 mod graph;
-mod guard_condition;
+#[cfg(ros_has = "rmw_get_clients_info_by_service")]
+mod graph_services;
 mod init;
 mod init_options;
 mod loans;
 mod node;
 mod publish;
 mod publisher;
-pub mod refusals;
 mod serialization;
 mod service;
 mod shoal;
 mod subscription;
 mod take;
-mod unsupported;
+pub mod unsupported;
 mod wait;
 mod wait_arrays;
 
@@ -31,17 +29,12 @@ pub fn exports() -> Vec<&'static crate::boundary::hooks::Export> {
     let groups = [
         callbacks::EXPORTS,
         client::EXPORTS,
+        endpoints::EXPORTS,
         event::EXPORTS,
         features::EXPORTS,
-        filters::EXPORTS,
-        gid::EXPORTS,
-        graph::by_node::EXPORTS,
-        graph::counts::EXPORTS,
-        graph::endpoints::EXPORTS,
-        graph::names::EXPORTS,
+        graph::EXPORTS,
         #[cfg(ros_has = "rmw_get_clients_info_by_service")]
-        graph::services::EXPORTS,
-        guard_condition::EXPORTS,
+        graph_services::EXPORTS,
         init::EXPORTS,
         init_options::EXPORTS,
         loans::EXPORTS,
@@ -55,18 +48,13 @@ pub fn exports() -> Vec<&'static crate::boundary::hooks::Export> {
         shoal::counters::EXPORTS,
         shoal::credit::EXPORTS,
         shoal::in_place::EXPORTS,
-        shoal::interrupt::EXPORTS,
-        shoal::journal::EXPORTS,
         shoal::progress::EXPORTS,
-        shoal::python::EXPORTS,
         shoal::streams::EXPORTS,
         shoal::wait::EXPORTS,
         shoal::work::EXPORTS,
         subscription::EXPORTS,
         take::EXPORTS,
-        unsupported::allocations::EXPORTS,
-        unsupported::dynamic::EXPORTS,
-        unsupported::flows::EXPORTS,
+        unsupported::EXPORTS,
         wait::EXPORTS,
     ];
     groups.into_iter().flatten().collect()

@@ -4,8 +4,7 @@ use std::ffi::c_char;
 
 use shoal_rmw::{Gid, Kind, Outcome, Publisher, Qos};
 
-use super::endpoints;
-use super::gid::to_gid;
+use super::endpoints::{self, to_gid};
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::distribution::gid_in;
 use crate::handle::{NodeData, PublisherData};

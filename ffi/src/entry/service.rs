@@ -7,8 +7,9 @@ use shoal_rmw::{Service, ServiceInfo};
 use super::endpoints;
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::distribution::{client_of, request_id};
-use crate::handle::{Grace, ServiceData};
+use crate::handle::ServiceData;
 use crate::message::{Target, Typed};
+use crate::programs::rclcpp::Grace;
 use crate::trace::{self, Traced};
 use crate::{names, qos, sys};
 

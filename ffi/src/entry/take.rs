@@ -4,7 +4,7 @@ use std::ffi::c_void;
 
 use shoal_rmw::{ArrayUse, Holder, Incoming, MessageInfo};
 
-use super::gid::to_gid;
+use super::endpoints::to_gid;
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::handle::SubscriptionData;
 use crate::message::{Bytes, Target};

@@ -1,4 +1,4 @@
-//! rmw/rmw.h: wait sets.
+//! rmw/rmw.h: wait sets, and the guard conditions that wake them.
 
 use std::cell::RefCell;
 use std::time::Duration;
@@ -7,15 +7,23 @@ use shoal_rmw::{InterruptMode, Outcome, WaitCache};
 
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::entry::wait_arrays::Arrays;
-use crate::handle::WaitSetData;
+use crate::handle::{GuardConditionData, Owner, WaitSetData};
 use crate::sys;
 
 exports! {
+    /// Creates a guard condition.
+    fn rmw_create_guard_condition(context: *mut sys::rmw_context_t) -> *mut sys::rmw_guard_condition_t = create_guard;
+    /// Destroys a guard condition.
+    fn rmw_destroy_guard_condition(guard_condition: *mut sys::rmw_guard_condition_t) -> sys::rmw_ret_t = destroy_guard;
+    /// Wakes the threads that wait for a guard condition. Async-signal-safe: it takes no lock, allocates nothing, and
+    /// makes no system call but futex. Calling it is safe even when the guard condition and its context no longer
+    /// exist.
+    fn rmw_trigger_guard_condition(guard_condition: *const sys::rmw_guard_condition_t) -> sys::rmw_ret_t = trigger_guard;
     /// Creates a wait set, which can wait for any number of conditions.
     fn rmw_create_wait_set(context: *mut sys::rmw_context_t, max_conditions: usize) -> *mut sys::rmw_wait_set_t
-        = create;
+        = create_wait_set;
     /// Frees a wait set.
-    fn rmw_destroy_wait_set(wait_set: *mut sys::rmw_wait_set_t) -> sys::rmw_ret_t = destroy;
+    fn rmw_destroy_wait_set(wait_set: *mut sys::rmw_wait_set_t) -> sys::rmw_ret_t = destroy_wait_set;
     /// Waits until at least one entry of the arrays is ready, and sets all entries that are not ready to NULL.
     fn rmw_wait(
         subscriptions: *mut sys::rmw_subscriptions_t,
@@ -28,13 +36,35 @@ exports! {
     ) -> sys::rmw_ret_t = wait;
 }
 
-fn create(context: InOut<sys::rmw_context_t>, _max_conditions: usize) -> Result<*mut sys::rmw_wait_set_t, Failure> {
+fn create_guard(context: InOut<sys::rmw_context_t>) -> Result<*mut sys::rmw_guard_condition_t, Failure> {
+    // Creating a guard condition also works after a shutdown, as `rmw_create_wait_set` does.
+    Ok(GuardConditionData::create(&context.shared().initialized()?.context()?, context.pointer()?))
+}
+
+fn destroy_guard(guard: InOut<sys::rmw_guard_condition_t>) -> Result<(), Failure> {
+    let owned = match guard.handle()?.owner {
+        None => return GuardConditionData::destroy(guard),
+        Some(Owner::Node) => "the graph guard condition of a node; destroy the node",
+        Some(Owner::Stream) => "the credit of a stream; destroy the stream",
+    };
+    Err(Failure::invalid(format!("guard_condition is {owned} instead")))
+}
+
+fn trigger_guard(guard: In<sys::rmw_guard_condition_t>) -> Result<(), Failure> {
+    guard.handle()?.trigger.pull();
+    Ok(())
+}
+
+fn create_wait_set(
+    context: InOut<sys::rmw_context_t>,
+    _max_conditions: usize,
+) -> Result<*mut sys::rmw_wait_set_t, Failure> {
     // This also works after a shutdown, until the context has ended, because a signal handler may shut the context down
     // just before a thread waits.
     Ok(WaitSetData::expose(&context.shared().initialized()?.context()?))
 }
 
-fn destroy(wait_set: InOut<sys::rmw_wait_set_t>) -> Result<(), Failure> {
+fn destroy_wait_set(wait_set: InOut<sys::rmw_wait_set_t>) -> Result<(), Failure> {
     drop(wait_set.reclaim().map_err(Failure::as_the_suite_asks)?);
     Ok(())
 }

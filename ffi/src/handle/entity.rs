@@ -18,7 +18,7 @@ use shoal_rmw::{
     Subscription,
 };
 
-use super::grace::Grace;
+use crate::programs::rclcpp::Grace;
 
 /// An entity that a context can own.
 pub trait Endable: Any + Send + Sync {

@@ -4,31 +4,18 @@
 //! with the Rust value. Every call compares the struct's identifier before it uses any other field.
 
 mod c_struct;
-mod captures;
-mod client;
 mod context;
+mod endpoints;
 mod entity;
-mod grace;
+mod extensions;
 mod guard_condition;
-mod interrupt;
-mod late_loans;
 mod node;
-mod publisher;
-mod service;
-mod stream;
-mod subscription;
 mod wait_set;
 
 pub use c_struct::{check_ours, Handle, IDENTIFIER};
-pub use captures::{FollowerData, RecorderData};
-pub use client::ClientData;
 pub use context::ContextData;
-pub use grace::Grace;
+pub use endpoints::{ClientData, PublisherData, ServiceData, SubscriptionData};
+pub use extensions::{FollowerData, InterruptData, RecorderData, StreamData};
 pub use guard_condition::{GuardConditionData, Owner};
-pub use interrupt::InterruptData;
 pub use node::NodeData;
-pub use publisher::PublisherData;
-pub use service::ServiceData;
-pub use stream::StreamData;
-pub use subscription::SubscriptionData;
 pub use wait_set::WaitSetData;

@@ -5,12 +5,12 @@
 
 use shoal_rmw::{Durability, Liveliness, Qos, Reliability};
 
-use super::duration;
+use super::{to_rmw_time, INFINITE};
 use crate::sys;
 
 /// Whether a deadline or lease duration is "best available", which ROS encodes as one nanosecond less than infinite.
 pub(super) fn is_best_available(time: sys::rmw_time_t) -> bool {
-    (time.sec, time.nsec) == (duration::INFINITE.sec, duration::INFINITE.nsec - 1)
+    (time.sec, time.nsec) == (INFINITE.sec, INFINITE.nsec - 1)
 }
 
 /// Whether any policy of the QoS profile is "best available".
@@ -55,10 +55,10 @@ impl Best {
             };
         }
         if is_best_available(profile.deadline) {
-            profile.deadline = duration::to_rmw(self.deadline);
+            profile.deadline = to_rmw_time(self.deadline);
         }
         if is_best_available(profile.liveliness_lease_duration) {
-            profile.liveliness_lease_duration = duration::to_rmw(self.lease);
+            profile.liveliness_lease_duration = to_rmw_time(self.lease);
         }
     }
 }

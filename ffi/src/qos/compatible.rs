@@ -4,7 +4,7 @@
 use std::fmt::Write as _;
 
 use super::best_available::is_best_available;
-use super::duration;
+use super::nanoseconds;
 use crate::distribution::MANUAL_BY_NODE;
 use crate::sys;
 
@@ -108,7 +108,7 @@ fn compare_levels(verdict: &mut Verdict, words: &Phrases, offered: Level, reques
 }
 
 fn compare_durations(verdict: &mut Verdict, policy: &str, offered: sys::rmw_time_t, requested: sys::rmw_time_t) {
-    let (offer, request) = (duration::nanoseconds(offered), duration::nanoseconds(requested));
+    let (offer, request) = (nanoseconds(offered), nanoseconds(requested));
     if offer <= request || is_best_available(offered) || is_best_available(requested) {
         return;
     }
@@ -154,7 +154,7 @@ fn liveliness(profile: &sys::rmw_qos_profile_t) -> Level {
 mod tests {
     use shoal_rmw::{qos_compatible, Durability, Liveliness, Qos, Reliability};
 
-    use super::super::{tests::system_default, to_profile};
+    use super::super::{tests::system_default, to_profile, INFINITE};
     use super::*;
 
     #[test]
@@ -195,7 +195,7 @@ mod tests {
 
     #[test]
     fn best_available_durations_are_compatible_with_any() {
-        let best = sys::rmw_time_t { nsec: duration::INFINITE.nsec - 1, ..duration::INFINITE };
+        let best = sys::rmw_time_t { nsec: INFINITE.nsec - 1, ..INFINITE };
         let plain = to_profile(&Qos::default());
         let adapting = sys::rmw_qos_profile_t { deadline: best, liveliness_lease_duration: best, ..plain };
         let strict = to_profile(&Qos { deadline: 5, lease: 5, ..Qos::default() });

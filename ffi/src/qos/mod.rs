@@ -2,7 +2,6 @@
 
 mod best_available;
 mod compatible;
-mod duration;
 
 use shoal_rmw::{Durability, History, Liveliness, Qos, Reliability};
 
@@ -19,6 +18,11 @@ const DEFAULT_DEPTH: u32 = 10;
 /// The depth that users see in a KEEP_ALL QoS profile. It has no effect.
 const KEEP_ALL_SHOWN: u32 = 4095;
 
+const SECOND: u64 = 1_000_000_000;
+
+/// RMW_DURATION_INFINITE: `i64::MAX` nanoseconds.
+const INFINITE: sys::rmw_time_t = sys::rmw_time_t { sec: 9_223_372_036, nsec: 854_775_807 };
+
 /// Replaces each system default of a QoS profile by its value: KEEP_LAST 10, reliable, volatile, automatic liveliness,
 /// and no durations. Policies that are "best available" must have been replaced before.
 pub fn resolve(profile: &sys::rmw_qos_profile_t) -> Result<Qos, Failure> {
@@ -30,9 +34,9 @@ pub fn resolve(profile: &sys::rmw_qos_profile_t) -> Result<Qos, Failure> {
         is_lenient: false,
         durability: durability(profile.durability)?,
         liveliness: liveliness(profile.liveliness)?,
-        deadline: duration::nanoseconds(profile.deadline),
-        lifespan: duration::nanoseconds(profile.lifespan),
-        lease: duration::nanoseconds(profile.liveliness_lease_duration),
+        deadline: nanoseconds(profile.deadline),
+        lifespan: nanoseconds(profile.lifespan),
+        lease: nanoseconds(profile.liveliness_lease_duration),
     })
 }
 
@@ -54,15 +58,33 @@ pub fn to_profile(qos: &Qos) -> sys::rmw_qos_profile_t {
             Durability::Volatile => sys::RMW_QOS_POLICY_DURABILITY_VOLATILE,
             Durability::TransientLocal => sys::RMW_QOS_POLICY_DURABILITY_TRANSIENT_LOCAL,
         },
-        deadline: duration::to_rmw(qos.deadline),
-        lifespan: duration::to_rmw(qos.lifespan),
+        deadline: to_rmw_time(qos.deadline),
+        lifespan: to_rmw_time(qos.lifespan),
         liveliness: match qos.liveliness {
             Liveliness::Automatic => sys::RMW_QOS_POLICY_LIVELINESS_AUTOMATIC,
             Liveliness::ManualByNode => MANUAL_BY_NODE,
             Liveliness::ManualByTopic => sys::RMW_QOS_POLICY_LIVELINESS_MANUAL_BY_TOPIC,
         },
-        liveliness_lease_duration: duration::to_rmw(qos.lease),
+        liveliness_lease_duration: to_rmw_time(qos.lease),
         avoid_ros_namespace_conventions: false,
+    }
+}
+
+/// Converts a duration to nanoseconds. Zero (unspecified), infinite and durations that do not fit become
+/// [`Qos::INFINITE`].
+fn nanoseconds(time: sys::rmw_time_t) -> i64 {
+    let total = time.sec.checked_mul(SECOND).and_then(|s| s.checked_add(time.nsec));
+    match total.and_then(|t| i64::try_from(t).ok()) {
+        None | Some(0) => Qos::INFINITE,
+        Some(ns) => ns,
+    }
+}
+
+/// Nanoseconds as an `rmw_time_t`.
+fn to_rmw_time(ns: i64) -> sys::rmw_time_t {
+    match u64::try_from(ns) {
+        Ok(ns) if ns != i64::MAX as u64 => sys::rmw_time_t { sec: ns / SECOND, nsec: ns % SECOND },
+        _ => INFINITE,
     }
 }
 
@@ -164,5 +186,22 @@ mod tests {
         ] {
             assert!(resolve(&bad).is_err());
         }
+    }
+
+    #[test]
+    fn none_and_endless_are_the_same_and_nothing_overflows() {
+        for endless in [
+            sys::rmw_time_t { sec: 0, nsec: 0 },
+            INFINITE,
+            sys::rmw_time_t { sec: u64::MAX, nsec: u64::MAX },
+            sys::rmw_time_t { sec: 0, nsec: u64::MAX },
+        ] {
+            assert_eq!(nanoseconds(endless), Qos::INFINITE);
+        }
+        assert_eq!(nanoseconds(sys::rmw_time_t { sec: 1, nsec: 2_500_000_000 }), 3_500_000_000);
+        let back = to_rmw_time(3_500_000_000);
+        assert_eq!((back.sec, back.nsec), (3, 500_000_000));
+        let infinite = to_rmw_time(Qos::INFINITE);
+        assert_eq!((infinite.sec, infinite.nsec), (INFINITE.sec, INFINITE.nsec));
     }
 }

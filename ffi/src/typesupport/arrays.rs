@@ -6,8 +6,7 @@ use std::ffi::{c_char, CString};
 use shoal_message::cdr::{Heap, Placed, Words};
 use shoal_message::{FieldPath, Segment};
 
-use super::fields::{find, is_fixed, list, name_of};
-use super::introspection::{nested, scalar, sequence, words, Binding, Member, Members};
+use super::introspection::{find, is_fixed, list, name_of, nested, scalar, sequence, words, Binding, Member, Members};
 use super::types::MessageType;
 
 /// A sequence of numbers in a message. Its *container* is the C or C++ object that points to the elements.

@@ -3,14 +3,13 @@
 //! The introspection structures of C and C++ have the same memory layout, which `bridge.cc` checks when it is compiled.
 //! So the same code reads both. Only the containers are accessed differently, which a [`Binding`] describes.
 
-use std::ffi::CStr;
+use std::ffi::{c_char, c_void, CStr};
 use std::sync::Arc;
 
 use shoal_message::cdr::{
-    BoolVectorFunctions, Extent, Field, Heap, Kind, Layout, Resize, SequenceAccess, StringAccess, Words,
+    BoolVectorFunctions, CompileError, Extent, Field, Heap, Kind, Layout, Resize, SequenceAccess, StringAccess, Words,
 };
-
-use super::error::TypeSupportError;
+use thiserror::Error;
 
 use crate::sys::{
     self, rosidl_typesupport_introspection_c__ROS_TYPE_BOOLEAN as BOOLEAN,
@@ -38,8 +37,7 @@ pub(super) type Member = sys::rosidl_typesupport_introspection_c__MessageMember;
 pub(super) type Members = sys::rosidl_typesupport_introspection_c__MessageMembers;
 
 /// The type of the functions that initialize a message in zeroed memory.
-pub(super) type InitFunction =
-    unsafe extern "C" fn(*mut std::ffi::c_void, sys::rosidl_runtime_c__message_initialization);
+pub(super) type InitFunction = unsafe extern "C" fn(*mut c_void, sys::rosidl_runtime_c__message_initialization);
 
 /// The introspection of a type.
 #[derive(Debug)]
@@ -136,6 +134,35 @@ pub(super) fn scalar(member: &Member) -> Option<Scalar> {
     })
 }
 
+pub(super) fn list(members: &Members) -> &[Member] {
+    if members.members_.is_null() {
+        &[]
+    } else {
+        // SAFETY: the introspection has `member_count_` members at this address.
+        unsafe { std::slice::from_raw_parts(members.members_, members.member_count_ as usize) }
+    }
+}
+
+pub(super) fn name_of(member: &Member) -> String {
+    // SAFETY: a name is a string constant of the library.
+    unsafe { from_pointer(member.name_) }
+}
+
+pub(super) fn names(members: &Members) -> String {
+    list(members).iter().map(name_of).collect::<Vec<_>>().join(", ")
+}
+
+pub(super) fn find<'a>(members: &'a Members, owner: &str, name: &str) -> Result<&'a Member, String> {
+    // SAFETY: a name is NULL, or a string constant of the library.
+    let is_it = |own: *const c_char| !own.is_null() && unsafe { CStr::from_ptr(own) }.to_bytes() == name.as_bytes();
+    let found = list(members).iter().find(|member| is_it(member.name_));
+    found.ok_or_else(|| format!("{owner} has no field '{name}'; it has: {}", names(members)))
+}
+
+pub(super) fn is_fixed(member: &Member) -> bool {
+    member.array_size_ > 0 && !member.is_upper_bound_
+}
+
 /// Whether a string field is a `wstring`.
 pub(super) fn is_wide(member: &Member) -> bool {
     u32::from(member.type_id_) == WSTRING
@@ -171,9 +198,9 @@ pub(super) struct Binding {
     /// Access to a sequence, given its member and resize function; `None` when a function is missing.
     pub sequence: fn(&Member, Resize) -> Option<SequenceAccess>,
     /// Calls a member's resize function.
-    pub call_resize: unsafe fn(*const (), *mut std::ffi::c_void, usize) -> bool,
+    pub call_resize: unsafe fn(*const (), *mut c_void, usize) -> bool,
     /// Calls a type's init function on zeroed memory; false when it fails.
-    pub call_init: unsafe fn(InitFunction, *mut std::ffi::c_void) -> bool,
+    pub call_init: unsafe fn(InitFunction, *mut c_void) -> bool,
     /// The memory layout of a sequence's container; `None` if the container cannot point to shared memory.
     pub words: fn(&Member) -> Option<Words>,
     /// Where the memory of sequences comes from.
@@ -186,7 +213,7 @@ pub(super) struct Binding {
 ///
 /// # Safety
 /// Each argument is NULL or a string that ends with NUL.
-pub(super) unsafe fn type_name(namespace: *const std::ffi::c_char, name: *const std::ffi::c_char) -> String {
+pub(super) unsafe fn type_name(namespace: *const c_char, name: *const c_char) -> String {
     // SAFETY: the caller guarantees what `# Safety` of this function requires.
     let (namespace, name) = unsafe { (from_pointer(namespace), from_pointer(name)) };
     format!("{}/{name}", namespace.replace("__", "/").replace("::", "/"))
@@ -291,6 +318,46 @@ pub(super) fn sequence(binding: &Binding, member: &Member) -> Option<SequenceAcc
 pub(super) fn words(binding: &Binding, member: &Member) -> Option<Words> {
     scalar(member)?.format()?;
     (binding.words)(member)
+}
+
+/// A type support that cannot be used.
+#[derive(Debug, Error)]
+pub enum TypeSupportError {
+    /// The handle is NULL.
+    #[error("the type support handle is NULL")]
+    NullHandle,
+    /// The handle does not lead to introspection of either language.
+    #[error(
+        "type support '{got}' offers neither rosidl_typesupport_introspection_c nor rosidl_typesupport_introspection_cpp; \
+         build and install the introspection type support of the interface package ({details})"
+    )]
+    NoIntrospection {
+        /// Identifier of the handle that was given.
+        got: String,
+        /// The error texts of the attempts to find an introspection type support.
+        details: String,
+    },
+    /// The introspection lacks something that every type has.
+    #[error("type support of {message} is broken: {what}; rebuild the interface package")]
+    Broken {
+        /// The name of the type, as far as it is known.
+        message: String,
+        /// What the introspection lacks.
+        what: String,
+    },
+    /// A field has a type whose CDR form differs between machines.
+    #[error("type {message}: field '{field}' is a {kind}, which cannot be serialized; use float64")]
+    Unsupported {
+        /// The name of the type.
+        message: String,
+        /// The name of the field.
+        field: String,
+        /// The field's unsupported type.
+        kind: &'static str,
+    },
+    /// No serialization plan can be compiled for the layout of the type.
+    #[error(transparent)]
+    Compile(#[from] CompileError),
 }
 
 pub(super) fn broken(message: &str, what: String) -> TypeSupportError {

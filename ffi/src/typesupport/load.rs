@@ -15,9 +15,8 @@ use shoal_message::cdr::Plan;
 use shoal_message::{TypeHash, TypeModel};
 use shoal_rmw::ForkSafe;
 
-use super::error::TypeSupportError;
 use super::heap;
-use super::introspection::{broken, layout, type_name, Binding, Introspection, Members};
+use super::introspection::{broken, layout, type_name, Binding, Introspection, Members, TypeSupportError};
 use super::lookup::find_introspection;
 use super::model;
 use super::types::{MessageType, ServiceType};

@@ -2,8 +2,7 @@
 
 use std::ffi::{c_char, CStr};
 
-use super::error::TypeSupportError;
-use super::introspection::Binding;
+use super::introspection::{Binding, TypeSupportError};
 use super::{c, cpp};
 use crate::sys;
 use crate::text::from_pointer;

@@ -3,8 +3,7 @@
 
 use shoal_message::{Container, Element, Field, KeyFields, Scalar, TypeModel};
 
-use super::fields::{is_fixed, list, name_of};
-use super::introspection::{nested, type_name, Member, Members};
+use super::introspection::{is_fixed, list, name_of, nested, type_name, Member, Members};
 use super::types::{MessageType, ServiceType};
 use crate::distribution::is_key;
 use crate::sys;

@@ -7,8 +7,7 @@ use std::sync::Arc;
 use shoal_message::cdr::{Layout, Plan};
 use shoal_message::TypeHash;
 
-use super::error::TypeSupportError;
-use super::introspection::{layout, Introspection};
+use super::introspection::{layout, Introspection, TypeSupportError};
 use crate::sys;
 
 /// A message type that can be encoded and decoded.

@@ -5,7 +5,7 @@ use std::ffi::c_void;
 use std::ptr::null_mut;
 
 use crate::common::{self, set_bool_type, string_type, take_error, World};
-use rmw_shoal::entry::refusals::{always, partly};
+use rmw_shoal::entry::unsupported::{always, partly};
 use rmw_shoal::sys;
 
 #[test]

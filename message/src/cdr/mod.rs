@@ -11,14 +11,13 @@
 //! refuse them too.
 
 mod access;
-mod body;
-mod buffers;
 mod bulk;
 mod compile;
 mod decode;
 mod encode;
 mod error;
 mod in_place;
+pub(crate) mod incoming;
 mod layout;
 mod place;
 mod program;
@@ -122,6 +121,21 @@ impl Plan {
     /// and the bytes themselves. `None` for any other last field.
     pub fn byte_tail(&self) -> Option<usize> {
         self.native.byte_tail()
+    }
+
+    /// Whether messages of this type can have buffers: sequences of bytes that may be in the memory of a device.
+    pub fn has_buffers(&self) -> bool {
+        self.native.has_buffers
+    }
+
+    /// Calls `visit` for each buffer in the order of the fields, with its address and with how many bytes it has on a
+    /// device.
+    ///
+    /// # Safety
+    /// As for [`Plan::size`].
+    pub unsafe fn for_each_buffer(&self, msg: *const u8, visit: &mut dyn FnMut(*const u8, usize)) {
+        // SAFETY: the caller promises that `msg` is a valid message of the plan's type.
+        unsafe { self.native.for_each_buffer(msg, visit) }
     }
 
     fn field(&self, id: FieldId) -> String {

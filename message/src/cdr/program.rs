@@ -186,4 +186,35 @@ impl Program {
     pub fn as_repeated_run(&self, size_of: usize) -> Option<Run> {
         self.as_run(size_of).filter(|run| run.len % run.align == 0)
     }
+
+    /// # Safety
+    /// `msg` is a valid structure of the program's type. No thread writes to it during the call.
+    pub unsafe fn for_each_buffer(&self, msg: *const u8, visit: &mut dyn FnMut(*const u8, usize)) {
+        for op in &self.ops {
+            // SAFETY: `Plan::compile` checked that every operation is inside the structure at `msg`, and that the field
+            // there is of the kind the operation is for. A sequence with an address has the elements that it claims.
+            unsafe {
+                let ((first, count), stride, body) = match op {
+                    Op::Sequence {
+                        mem, sequence: Sequence { access: access @ SequenceAccess::Buffer(_), .. }, ..
+                    } => {
+                        let (data, len) = access.elements(msg.add(*mem));
+                        visit(msg.add(*mem), if data.is_null() { len } else { 0 });
+                        continue;
+                    }
+                    Op::Sequence { mem, sequence, .. } => {
+                        let Element::Program { stride, body } = &sequence.element else { continue };
+                        (sequence.access.elements(msg.add(*mem)), stride, body)
+                    }
+                    Op::Repeat { mem, count, stride, body } => ((msg.add(*mem), *count), stride, body),
+                    _ => continue,
+                };
+                if !first.is_null() && body.has_buffers {
+                    for index in 0..count {
+                        body.for_each_buffer(first.add(index * stride), visit);
+                    }
+                }
+            }
+        }
+    }
 }

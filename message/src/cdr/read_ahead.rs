@@ -7,9 +7,9 @@ use shoal_shm::ring::Payload;
 use super::bulk;
 use super::decode::{walk, Decoder};
 use super::error::DecodeError;
+use super::incoming::Incoming;
 use super::place::{Keep, LongArray};
 use super::Plan;
-use crate::incoming::Incoming;
 
 /// The first array of numbers with at least so many bytes is read ahead. A shorter copy ends before a reader is awake.
 pub const MIN_ARRAY_BYTES: usize = 256 << 10;

@@ -6,8 +6,7 @@ use super::error::{Fault, FilterError};
 use super::evaluate::{Condition, Term, Test};
 use super::parser::parse_literal;
 use super::pattern::Pattern;
-use super::schema::Schema;
-use super::value::{Type, Value};
+use super::value::{Schema, Type, Value};
 use crate::path::FieldPath;
 
 /// How many parameters an expression may have.

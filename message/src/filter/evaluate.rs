@@ -4,8 +4,7 @@ use std::cmp::Ordering;
 
 use super::ast::Comparison;
 use super::pattern::Pattern;
-use super::schema::Fields;
-use super::value::Value;
+use super::value::{Fields, Value};
 
 #[derive(Debug)]
 pub(super) enum Condition<F> {

@@ -31,7 +31,6 @@ mod lexer;
 mod parser;
 mod pattern;
 mod portable;
-mod schema;
 #[cfg(test)]
 mod tests;
 mod value;
@@ -40,12 +39,11 @@ use std::fmt::Debug;
 
 pub use error::{Fault, FilterError};
 pub use portable::{Element, Member, Portable, SerializedFilter};
-pub use schema::{Fields, Schema, Unresolved};
-pub use value::{Type, Value};
+pub use value::{Fields, Schema, Type, Unresolved, Value};
 
 use evaluate::Condition;
 
-use crate::incoming::Incoming;
+use crate::cdr::incoming::Incoming;
 
 /// A compiled filter.
 #[derive(Debug)]

@@ -11,8 +11,7 @@ use std::cell::Cell;
 use serde::{Deserialize, Serialize};
 
 use super::evaluate::Condition;
-use super::schema::{Fields, Schema, Unresolved};
-use super::value::{Type, Value};
+use super::value::{Fields, Schema, Type, Unresolved, Value};
 use super::{compile, parser};
 use crate::cursor::CdrCursor;
 use crate::field::{self, Container, Field, Scalar};

@@ -1,10 +1,38 @@
-//! The values of fields and constants, and how they compare.
+//! How a filter sees a message: the types of its fields, their values, and how values compare.
 
 use std::borrow::Cow;
 use std::cmp::Ordering;
 use std::fmt;
 
 use crate::cursor;
+use crate::path::FieldPath;
+
+/// The fields of a message type, for compiling.
+pub trait Schema {
+    /// A field that was found, for reading it later.
+    type Field;
+
+    /// Finds a field that holds one value.
+    ///
+    /// # Errors
+    /// There is no such field, or the field does not hold a single value.
+    fn resolve(&self, path: &FieldPath) -> Result<(Self::Field, Type), Unresolved>;
+}
+
+/// Why a path is not a field that holds one value.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Unresolved {
+    /// The index of the [segment](FieldPath::segments) that is wrong.
+    pub segment: usize,
+    /// What is wrong with that part, and what to write instead.
+    pub why: String,
+}
+
+/// The values of one message, for evaluating.
+pub trait Fields<F> {
+    /// The value of a field; `None` when it is an element that the message does not have.
+    fn value(&self, field: &F) -> Option<Value<'_>>;
+}
 
 /// The type of a field, as far as it matters to filters.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

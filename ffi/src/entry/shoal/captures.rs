@@ -6,7 +6,7 @@ use std::time::Instant;
 use parking_lot::{Mutex, MutexGuard};
 use shoal_rmw::Outcome;
 
-use super::code;
+use super::wait::code;
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::captures::{Follower, Message, Recorder};
 use crate::entry::wait::duration;

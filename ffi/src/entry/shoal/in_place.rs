@@ -1,4 +1,4 @@
-//! shoal.h: zero-copy messages.
+//! shoal.h: zero-copy messages, also for the Python package `shoal`.
 
 use std::ffi::{c_char, c_void};
 
@@ -6,15 +6,12 @@ use shoal_rmw::cdr::{Placed, Words};
 use shoal_rmw::ArrayUse;
 
 use crate::boundary::{exports, Failure, In, InOut};
-use crate::entry::{publish, take};
+use crate::entry::{endpoints, publish, take};
 use crate::handle::PublisherData;
-use crate::in_place::{self, Around, Arrays, Room};
+use crate::in_place::{Around, Arrays, Room};
 use crate::message::{Target, Typed};
-use crate::sys;
 use crate::typesupport::Array;
-
-/// A sequence of numbers in a message, and the memory layout of its container.
-type Found = (Array, Words);
+use crate::{in_place, python, sys};
 
 exports! {
     /// Takes the next message, and leaves its long arrays in the publisher's shared memory.
@@ -53,7 +50,16 @@ exports! {
         arrays: *const sys::shoal_array_t,
         count: usize,
     ) -> sys::rmw_ret_t = publish_arrays;
+    /// Replaces the conversion functions of an rclpy message type by functions that take its messages zero-copy.
+    fn shoal_python_take_in_place(
+        type_support: *const sys::rosidl_message_type_support_t,
+        description: *mut c_void,
+        functions: *mut sys::shoal_python_functions_t,
+    ) -> sys::rmw_ret_t = take_in_python;
 }
+
+/// A sequence of numbers in a message, and the memory layout of its container.
+type Found = (Array, Words);
 
 fn take(
     subscription: In<sys::rmw_subscription_t>,
@@ -232,4 +238,15 @@ fn check(path: &str, found: &Array, array: &sys::shoal_array_t) -> Result<(), Fa
         return Err(Failure::invalid(format!("the array for '{path}' has {} elements, {TOO_MANY}", array.size)));
     }
     Ok(())
+}
+
+fn take_in_python(
+    type_support: In<sys::rosidl_message_type_support_t>,
+    description: InOut<c_void>,
+    functions: InOut<sys::shoal_python_functions_t>,
+) -> Result<(), Failure> {
+    let (description, ordinary) = (description.pointer()?, functions.read()?);
+    let layout = endpoints::message_type(type_support)?.layout().map_err(|why| Failure::error(why.to_string()))?;
+    // SAFETY: shoal.h requires the caller to hold the GIL, and to pass rclpy's functions for this type.
+    functions.write(unsafe { python::in_place(&layout, description, ordinary) }?)
 }

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use shoal_rmw::{Gid, ReaderLag};
 
-use super::code;
+use super::wait::code;
 use crate::boundary::{exports, Failure, In, InOut};
 use crate::distribution::{gid_in, stored_gid, StoredGid};
 use crate::sys;

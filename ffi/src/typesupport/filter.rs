@@ -1,17 +1,21 @@
-//! Reads single values of a message in memory, for content filters. A path like `poses[2].position.x` is compiled to a
-//! few steps, which lead from the first byte of the message to the value.
+//! What content filters need from a message type.
+//!
+//! A filter in this process reads single values of a message in memory. A path like `poses[2].position.x` is compiled
+//! to a few steps, which lead from the first byte of the message to the value. A bridge has no type support, so it gets
+//! a description of the type instead.
 
 use std::borrow::Cow;
-use std::ffi::{c_char, c_void, CStr};
+use std::ffi::c_void;
 
 use shoal_message::cdr::{BoolVectorFunctions, RawSequence, Resize, SequenceAccess, Span, StringAccess};
 use shoal_message::filter::{Fields, Schema, Type, Unresolved, Value};
-use shoal_message::{FieldPath, Segment};
+use shoal_message::{filter, FieldPath, Segment};
 
-use super::introspection::{nested, scalar, Binding, Member, Members, Scalar};
+use super::introspection::{
+    find, is_fixed, is_wide, list, name_of, names, nested, scalar, Binding, Member, Members, Scalar,
+};
 use super::scratch::Scratch;
 use super::types::MessageType;
-use crate::text::from_pointer;
 
 /// A field that a content filter reads: the steps to its value, and the kind of the value.
 #[derive(Debug)]
@@ -238,31 +242,6 @@ fn resolve(binding: &Binding, members: &Members, name: &str, path: &FieldPath) -
     Err(Unresolved { segment: 0, why: "an empty name".to_owned() })
 }
 
-pub(super) fn list(members: &Members) -> &[Member] {
-    if members.members_.is_null() {
-        &[]
-    } else {
-        // SAFETY: the introspection has `member_count_` members at this address.
-        unsafe { std::slice::from_raw_parts(members.members_, members.member_count_ as usize) }
-    }
-}
-
-pub(super) fn name_of(member: &Member) -> String {
-    // SAFETY: a name is a string constant of the library.
-    unsafe { from_pointer(member.name_) }
-}
-
-fn names(members: &Members) -> String {
-    list(members).iter().map(name_of).collect::<Vec<_>>().join(", ")
-}
-
-pub(super) fn find<'a>(members: &'a Members, owner: &str, name: &str) -> Result<&'a Member, String> {
-    // SAFETY: a name is NULL, or a string constant of the library.
-    let is_it = |own: *const c_char| !own.is_null() && unsafe { CStr::from_ptr(own) }.to_bytes() == name.as_bytes();
-    let found = list(members).iter().find(|member| is_it(member.name_));
-    found.ok_or_else(|| format!("{owner} has no field '{name}'; it has: {}", names(members)))
-}
-
 /// The step to the element that the path names, in a field whose elements are `stride` bytes apart. `None` when the
 /// field is not an array.
 fn element(binding: &Binding, member: &Member, part: Segment, stride: usize) -> Result<Option<Step>, String> {
@@ -275,10 +254,6 @@ fn element(binding: &Binding, member: &Member, part: Segment, stride: usize) -> 
     let access =
         access.ok_or_else(|| format!("the type support has no functions to access the elements of '{}'", part.name))?;
     Ok(Some(Step::Element { access, index, stride }))
-}
-
-pub(super) fn is_fixed(member: &Member) -> bool {
-    member.array_size_ > 0 && !member.is_upper_bound_
 }
 
 fn index_in(member: &Member, part: Segment) -> Result<Option<usize>, String> {
@@ -303,7 +278,45 @@ fn leaf(binding: &Binding, member: &Member, part: Segment) -> Result<Leaf, Strin
     }
     match found {
         Some(scalar) => Ok(Leaf::Scalar(scalar)),
-        None if super::introspection::is_wide(member) => Ok(Leaf::WString(binding.wstring)),
+        None if is_wide(member) => Ok(Leaf::WString(binding.wstring)),
         None => Ok(Leaf::String(binding.string)),
+    }
+}
+
+impl MessageType {
+    /// Describes this type in the form of [`Portable::types`](filter::Portable::types).
+    pub fn described(&self) -> Vec<Vec<filter::Member>> {
+        let mut types = Vec::new();
+        describe(self.introspection.members(), &mut types);
+        types
+    }
+}
+
+/// Appends a type to `types`, after the types that it contains, and returns its index.
+fn describe(members: &Members, types: &mut Vec<Vec<filter::Member>>) -> usize {
+    let described = list(members).iter().map(|member| {
+        // SAFETY: introspection of a loaded library, which was checked when the `MessageType` was created.
+        let element = match (unsafe { nested(member) }, scalar(member)) {
+            (Some((inner, _)), _) => filter::Element::Message(describe(inner, types)),
+            (None, Some(scalar)) => number(scalar),
+            (None, None) if is_wide(member) => filter::Element::WideText,
+            (None, None) => filter::Element::Text,
+        };
+        let count = if is_fixed(member) { member.array_size_ } else { usize::from(!member.is_array_) };
+        filter::Member { name: name_of(member), element, count }
+    });
+    let described = described.collect();
+    types.push(described);
+    types.len() - 1
+}
+
+fn number(scalar: Scalar) -> filter::Element {
+    let width = scalar.width() as u8;
+    match scalar {
+        Scalar::Bool => filter::Element::Bool,
+        Scalar::I8 | Scalar::I16 | Scalar::I32 | Scalar::I64 => filter::Element::Signed(width),
+        Scalar::U16 | Scalar::U32 | Scalar::U64 => filter::Element::Unsigned(width),
+        Scalar::U8 | Scalar::U16Character => filter::Element::Character(width),
+        Scalar::F32 | Scalar::F64 => filter::Element::Float(width),
     }
 }

@@ -1,0 +1,87 @@
+//! The handles of the extensions: `shoal_stream_t`, `shoal_interrupt_guard_t`, `shoal_recorder_t` and
+//! `shoal_follower_t`.
+
+use std::sync::Arc;
+
+use parking_lot::Mutex;
+use shoal_rmw::{Interrupt, Publisher, Stream};
+
+use super::c_struct::{expose, handle, IDENTIFIER};
+use super::entity::Entity;
+use super::guard_condition::{OwnedGuard, Owner};
+use crate::captures::{Follower, Recorder};
+use crate::sys;
+
+/// The Rust value that the `data` field of a `shoal_stream_t` points to.
+pub struct StreamData {
+    /// The handle of the guard condition that is set while there is credit. It is dropped first, because it uses the
+    /// stream.
+    credit: OwnedGuard,
+    /// The stream, which its context owns.
+    pub stream: Entity<Stream>,
+}
+
+handle!(sys::shoal_stream_t => StreamData, data, "stream");
+
+impl StreamData {
+    /// Gives a stream to C as a handle, with the guard condition of its credit.
+    pub fn expose(
+        stream: Stream,
+        publisher: &Entity<Publisher>,
+        context: *mut sys::rmw_context_t,
+    ) -> *mut sys::shoal_stream_t {
+        let credit = OwnedGuard::new(stream.credit(), publisher.owner(), Owner::Stream, context);
+        let stream = publisher.add_sibling(Arc::new(stream));
+        expose::<sys::shoal_stream_t>(StreamData { credit, stream }, |private, _| sys::shoal_stream_t {
+            implementation_identifier: IDENTIFIER.as_ptr(),
+            data: private,
+        })
+    }
+
+    /// The handle of the credit's guard condition, which is valid as long as the stream.
+    pub fn credit(&self) -> *const sys::rmw_guard_condition_t {
+        self.credit.as_ptr()
+    }
+}
+
+/// The Rust value behind the C handle of an interrupt guard, which lets signals end the waits of this process.
+pub struct InterruptData {
+    /// Catches the signals of the guard.
+    pub interrupt: Interrupt,
+}
+
+handle!(sys::shoal_interrupt_guard_t => InterruptData, data, "interrupt guard");
+
+impl InterruptData {
+    /// Returns a C handle that owns this value.
+    pub fn expose(self) -> *mut sys::shoal_interrupt_guard_t {
+        expose::<sys::shoal_interrupt_guard_t>(self, |private, _| sys::shoal_interrupt_guard_t {
+            implementation_identifier: IDENTIFIER.as_ptr(),
+            data: private,
+        })
+    }
+}
+
+/// The Rust value behind the C handle of a recorder, which writes a bag.
+pub struct RecorderData(pub Mutex<Recorder>);
+
+handle!(sys::shoal_recorder_t => RecorderData, data, "recorder");
+
+impl RecorderData {
+    /// Returns a C handle that owns this recorder.
+    pub fn expose(self) -> *mut sys::shoal_recorder_t {
+        expose(self, |data, _| sys::shoal_recorder_t { implementation_identifier: IDENTIFIER.as_ptr(), data })
+    }
+}
+
+/// The Rust value behind the C handle of a follower, which reads a bag file while it is being recorded.
+pub struct FollowerData(pub Mutex<Follower>);
+
+handle!(sys::shoal_follower_t => FollowerData, data, "follower");
+
+impl FollowerData {
+    /// Returns a C handle that owns this follower.
+    pub fn expose(self) -> *mut sys::shoal_follower_t {
+        expose(self, |data, _| sys::shoal_follower_t { implementation_identifier: IDENTIFIER.as_ptr(), data })
+    }
+}
