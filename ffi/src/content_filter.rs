@@ -50,7 +50,7 @@ impl Condition {
             .map_err(|e| Failure::error(format!("{e}; the expression is: {}", self.expression)))?;
         let scratch = Scratch::new(message).map_err(|e| Failure::bad_alloc(e.to_string()))?;
         let Condition { expression, parameters } = self.clone();
-        let portable = Portable { expression, parameters, types: message.described() };
+        let portable = Portable { expression, parameters, types: message.portable_types() };
         Ok(Arc::new(ContentFilter { filter, scratch: Mutex::new(scratch), portable }))
     }
 }

@@ -23,7 +23,7 @@ static MEMBERSHIPS: Mutex<Memberships> =
 static NO_FORK: ForkSafe<()> = ForkSafe::new(());
 
 /// How long an exit waits for [`MEMBERSHIPS`]. A signal handler that exits may have interrupted the holder.
-const LOCK_PATIENCE: Duration = Duration::from_millis(250);
+const LOCK_TIMEOUT: Duration = Duration::from_millis(250);
 
 /// Whether a Python program has shut a context down because of Ctrl-C, and has initialized none since. Its main thread
 /// often does that before rclpy's signal thread can.
@@ -87,7 +87,7 @@ pub fn contexts() -> Vec<Arc<ContextData>> {
 }
 
 /// Makes a failure of the process count as the death of this node, even if the node is destroyed before.
-pub fn note_node(context: &Context, name: &str, namespace: &str) {
+pub fn record_node(context: &Context, name: &str, namespace: &str) {
     if !HAS_LOGGER_HANDLER.swap(true, Ordering::Relaxed) {
         // ROS creates its logger between the context and the first node, and exit handlers run in reverse order.
         // SAFETY: the plugin is never unloaded.
@@ -108,7 +108,7 @@ pub fn note_node(context: &Context, name: &str, namespace: &str) {
 }
 
 /// Notes that Python code shuts a context down.
-pub fn note_shutdown_by_python() {
+pub fn on_python_shutdown() {
     if handles_keyboard_interrupt() {
         WAS_INTERRUPTED.store(true, Ordering::Relaxed);
     }
@@ -129,7 +129,7 @@ impl Memberships {
 extern "C" fn before_logger_ends() {
     let _ = catch_unwind(|| {
         signal_handler::begin_exit();
-        let Some(memberships) = MEMBERSHIPS.try_lock_for(LOCK_PATIENCE) else { return };
+        let Some(memberships) = MEMBERSHIPS.try_lock_for(LOCK_TIMEOUT) else { return };
         let rest = memberships.contexts.iter().map(|context| context.shutdown.prepare_exit()).max();
         drop(memberships);
         std::thread::sleep(rest.unwrap_or_default());
@@ -143,7 +143,7 @@ extern "C" fn handle_status(status: c_int, _: *mut c_void) {
 
 fn leave_domains(has_succeeded: bool) {
     signal_handler::begin_exit();
-    let Some(mut memberships) = MEMBERSHIPS.try_lock_for(LOCK_PATIENCE) else { return };
+    let Some(mut memberships) = MEMBERSHIPS.try_lock_for(LOCK_TIMEOUT) else { return };
     if has_succeeded {
         for context in memberships.contexts.iter().filter_map(|data| data.context().ok()) {
             context.note_successful_exit();

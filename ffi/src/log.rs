@@ -14,8 +14,8 @@ impl ::log::Log for RosLogger {
     }
 
     fn log(&self, record: &::log::Record<'_>) {
-        let is_note = record.level() == ::log::Level::Info;
-        let severity = if is_note { sys::RCUTILS_LOG_SEVERITY_INFO } else { sys::RCUTILS_LOG_SEVERITY_WARN };
+        let is_info = record.level() == ::log::Level::Info;
+        let severity = if is_info { sys::RCUTILS_LOG_SEVERITY_INFO } else { sys::RCUTILS_LOG_SEVERITY_WARN };
         write(severity as c_int, &record.args().to_string());
     }
 
@@ -23,7 +23,7 @@ impl ::log::Log for RosLogger {
 }
 
 /// Makes the warnings and notes of the other crates appear in the log of ROS. Does nothing when the process has another logger.
-pub fn relay() {
+pub fn install_logger() {
     if ::log::set_logger(&RosLogger).is_ok() {
         ::log::set_max_level(::log::LevelFilter::Info);
     }

@@ -7,7 +7,7 @@ use std::marker::PhantomData;
 use std::ops::Range;
 use std::sync::Arc;
 
-use shoal_rmw::cdr::{ArrayBuffer, Placed, Plan, Progress};
+use shoal_rmw::cdr::{ArrayBuffer, BorrowedArray, Plan, Progress};
 use shoal_rmw::{Held, Incoming, Outgoing, CDR_LITTLE_ENDIAN};
 
 use crate::boundary::{Failure, In, InOut};
@@ -45,7 +45,7 @@ impl<'a> Typed<'a> {
         // SAFETY: the caller's promise, and an initialized message of the plan's type (see `new`).
         let size =
             unsafe { self.plan.encode_if_it_fits(self.message, std::slice::from_raw_parts_mut(out.cast(), room)) }?;
-        heap::note_message(size);
+        heap::on_message(size);
         Ok(size)
     }
 
@@ -63,7 +63,7 @@ impl<'a> Typed<'a> {
 
     /// Returns the size of the serialized body, and how many of its bytes come before and after `array`. The second
     /// value is `None` if the message does not contain the array.
-    pub fn around(&self, array: &Placed) -> shoal_rmw::Result<(usize, Option<Around>)> {
+    pub fn around(&self, array: &BorrowedArray) -> shoal_rmw::Result<(usize, Option<Around>)> {
         // SAFETY: an initialized message of the plan's type, which does not change during the call (see `new`).
         let (size, found) = unsafe { self.plan.size_around(self.message, array.first()) }?;
         Ok((size, found.map(|found| Around { before: found.start, after: size - found.end })))
@@ -83,7 +83,7 @@ impl Outgoing for Typed<'_> {
     fn size(&self) -> shoal_rmw::Result<usize> {
         // SAFETY: an initialized message of the plan's type, which does not change during the call (see `new`).
         let size = unsafe { self.plan.size(self.message) }?;
-        heap::note_message(size);
+        heap::on_message(size);
         Ok(size)
     }
 
@@ -127,7 +127,7 @@ impl<'a> Serialized<'a> {
         }
         // SAFETY: the buffer has `buffer_length` bytes, and does not change during the call.
         let bytes = unsafe { std::slice::from_raw_parts(array.buffer.cast_const(), length) };
-        heap::note_message(length);
+        heap::on_message(length);
         let (header, body) = bytes.split_at(HEADER);
         let mut encapsulation = [0; HEADER];
         encapsulation.copy_from_slice(header);
@@ -223,11 +223,11 @@ impl<'a> Target<'a> {
         // SAFETY: an initialized message of the plan's type, which this call may write. `held` keeps the body alive as
         // long as the arrays are in the message: `shoal.h` requires the user to release the message before changing or
         // destroying it.
-        let placed =
+        let borrowed =
             unsafe { self.plan.decode_in_place(encapsulation, ptr, len, self.message, in_place::MIN_ARRAY_BYTES) }?;
-        let any = !placed.is_empty();
+        let any = !borrowed.is_empty();
         if any {
-            in_place::note(self.message, Arrays::received(message_type, placed, held));
+            in_place::set_arrays(self.message, Arrays::received(message_type, borrowed, held));
         }
         Ok(any)
     }
@@ -241,7 +241,7 @@ impl<'a> Target<'a> {
         buffer: &mut ArrayBuffer,
     ) -> shoal_rmw::Result<()> {
         self.clear();
-        heap::note_message(incoming.body.len());
+        heap::on_message(incoming.body.len());
         // SAFETY: an initialized message of the plan's type, which this call may write (see `new`). A buffer belongs to
         // one subscription, and so to one type.
         Ok(unsafe { self.plan.decode_with(incoming, self.message, buffer, message_type.heap()) }?)
@@ -252,7 +252,7 @@ impl<'a> Target<'a> {
     pub fn fill(&self, incoming: Incoming) -> shoal_rmw::Result<()> {
         self.clear();
         let (encapsulation, ptr, len) = (incoming.encapsulation, incoming.body.as_ptr(), incoming.body.len());
-        heap::note_message(len);
+        heap::on_message(len);
         // SAFETY: an initialized message of the plan's type, which this call may write (see `new`). The body is
         // readable for `len` bytes during this call.
         Ok(unsafe { self.plan.decode(encapsulation, ptr, len, self.message) }?)
@@ -319,7 +319,7 @@ impl<'a> Bytes<'a> {
     /// Copies a sample into the array, and adds zeros up to a multiple of 4 bytes. RTPS pads every payload like this
     /// (DDSI-RTPS 9.4.2.15), and ROS's own tests of `topic echo --raw` expect it.
     pub fn fill(&self, incoming: Incoming) -> Result<(), Failure> {
-        heap::note_message(incoming.body.len());
+        heap::on_message(incoming.body.len());
         let padded = incoming.body.len().checked_next_multiple_of(PADDING).unwrap_or(usize::MAX);
         let body = self.prepare(incoming.encapsulation, padded)?;
         // SAFETY: the sample is readable for `len` bytes during this call. The array has room for `padded` bytes, and

@@ -17,13 +17,13 @@ struct Details {
     code: sys::rmw_ret_t,
     message: String,
     at: &'static Location<'static>,
-    late: bool,
+    after_shutdown: bool,
 }
 
 impl Failure {
     #[track_caller]
     fn new(code: sys::rmw_ret_t, message: String) -> Failure {
-        Failure(Some(Box::new(Details { code, message, at: Location::caller(), late: false })))
+        Failure(Some(Box::new(Details { code, message, at: Location::caller(), after_shutdown: false })))
     }
 
     /// `RMW_RET_ERROR`: a failure that is not caused by the caller's arguments.
@@ -74,7 +74,7 @@ impl Failure {
     /// For the two functions where header and conformance suite disagree: the header requires
     /// `RMW_RET_INVALID_ARGUMENT`, and the suites of Humble and Jazzy `RMW_RET_ERROR`. The plugin returns what the suite
     /// expects in the distribution that the plugin was built for.
-    pub fn as_the_suite_asks(mut self) -> Failure {
+    pub fn with_conformance_code(mut self) -> Failure {
         if let Some(details) = &mut self.0 {
             if IS_BEFORE_KILTED && details.code == sys::RMW_RET_INVALID_ARGUMENT {
                 details.code = sys::RMW_RET_ERROR;
@@ -89,8 +89,8 @@ impl Failure {
     }
 
     /// Whether the call failed because its context was already shut down.
-    pub fn is_late(&self) -> bool {
-        self.0.as_ref().is_some_and(|details| details.late)
+    pub fn is_after_shutdown(&self) -> bool {
+        self.0.as_ref().is_some_and(|details| details.after_shutdown)
     }
 
     /// The text for the user, without the name of the function.
@@ -125,8 +125,8 @@ impl From<shoal_rmw::Error> for Failure {
             ErrorKind::Timeout => sys::RMW_RET_TIMEOUT,
             ErrorKind::NodeNameNonExistent => sys::RMW_RET_NODE_NAME_NON_EXISTENT,
         };
-        let late = matches!(e, shoal_rmw::Error::ShutDown);
-        Failure(Some(Box::new(Details { code, message: e.to_string(), at: Location::caller(), late })))
+        let after_shutdown = matches!(e, shoal_rmw::Error::ShutDown);
+        Failure(Some(Box::new(Details { code, message: e.to_string(), at: Location::caller(), after_shutdown })))
     }
 }
 

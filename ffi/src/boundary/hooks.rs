@@ -39,16 +39,16 @@ impl Answer {
 }
 
 thread_local! {
-    static ASKED: Cell<Option<&'static str>> = const { Cell::new(None) };
+    static PANIC_IN: Cell<Option<&'static str>> = const { Cell::new(None) };
 }
 
 /// Makes each later call of the function `name` on this thread panic, until the test gives another name or `None`.
 pub fn panic_in(name: Option<&'static str>) {
-    ASKED.set(name);
+    PANIC_IN.set(name);
 }
 
-pub(super) fn panic_if_asked(name: &str) {
-    if ASKED.get() == Some(name) {
+pub(super) fn panic_if_requested(name: &str) {
+    if PANIC_IN.get() == Some(name) {
         panic!("asked for by a test in {name}");
     }
 }

@@ -46,7 +46,7 @@ const FAIL_AFTER_SHUTDOWN: [&str; 13] = [
 pub fn run<R: Returned>(name: &'static str, body: impl FnOnce(&Call) -> Result<R::Success, Failure>) -> R {
     let outcome = catch_unwind(AssertUnwindSafe(|| {
         #[cfg(feature = "test-hooks")]
-        hooks::panic_if_asked(name);
+        hooks::panic_if_requested(name);
         body(&Call::new())
     }));
     match outcome {
@@ -59,8 +59,10 @@ pub fn run<R: Returned>(name: &'static str, body: impl FnOnce(&Call) -> Result<R
 #[cold]
 #[inline(never)]
 fn fail<R: Returned>(name: &str, failure: Failure) -> R {
-    if let Some(quiet) = R::late().filter(|_| failure.is_late() && !FAIL_AFTER_SHUTDOWN.contains(&name)) {
-        return quiet;
+    if let Some(success) =
+        R::after_shutdown().filter(|_| failure.is_after_shutdown() && !FAIL_AFTER_SHUTDOWN.contains(&name))
+    {
+        return success;
     }
     failure.record(name);
     R::failure(failure.code())

@@ -15,7 +15,7 @@ pub trait Returned: Sized {
 
     /// The C value for a call after the shutdown of its context. `None` if the type has no value that means "nothing
     /// was done".
-    fn late() -> Option<Self> {
+    fn after_shutdown() -> Option<Self> {
         None
     }
 
@@ -35,7 +35,7 @@ impl Returned for sys::rmw_ret_t {
         code
     }
 
-    fn late() -> Option<Self> {
+    fn after_shutdown() -> Option<Self> {
         Some(sys::RMW_RET_OK)
     }
 

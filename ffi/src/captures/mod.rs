@@ -3,9 +3,9 @@
 //! The program `shoal` does their work, in a process of its own. So the plugin, which every node loads, contains
 //! neither MCAP nor compression, and a recorder closes its bag even if the program that started it crashes.
 
-mod follower;
 mod program;
 mod recorder;
+mod tail_reader;
 
-pub use follower::{Follower, Message};
 pub use recorder::Recorder;
+pub use tail_reader::{Message, TailReader};

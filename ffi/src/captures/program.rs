@@ -21,9 +21,9 @@ const POLL_PERIOD: Duration = Duration::from_millis(10);
 /// The error is the text for the user.
 pub type Result<T> = std::result::Result<T, String>;
 
-/// How long a wait that ends at `end` may sleep before it polls again. Zero: the wait has timed out.
-pub fn until_next_poll(end: Option<Instant>) -> Duration {
-    end.map_or(POLL_PERIOD, |end| end.saturating_duration_since(Instant::now()).min(POLL_PERIOD))
+/// How long a wait that ends at `deadline` may sleep before it polls again. Zero: the wait has timed out.
+pub fn until_next_poll(deadline: Option<Instant>) -> Duration {
+    deadline.map_or(POLL_PERIOD, |end| end.saturating_duration_since(Instant::now()).min(POLL_PERIOD))
 }
 
 /// A part of an answer.
@@ -93,11 +93,11 @@ impl Program {
         (usize::try_from(sent) == Ok(line.len())).then_some(()).ok_or_else(|| self.failure())
     }
 
-    /// Waits until a frame begins or the process ends ([`Outcome::Ready`]), at most until `end`.
-    pub fn wait(&self, end: Option<Instant>) -> Outcome {
+    /// Waits until a frame begins or the process ends ([`Outcome::Ready`]), at most until `deadline`.
+    pub fn wait(&self, deadline: Option<Instant>) -> Outcome {
         let mut socket = libc::pollfd { fd: self.socket.get_ref().as_raw_fd(), events: libc::POLLIN, revents: 0 };
         while !is_interrupted() {
-            let milliseconds = until_next_poll(end).as_micros().div_ceil(1000) as i32;
+            let milliseconds = until_next_poll(deadline).as_micros().div_ceil(1000) as i32;
             // SAFETY: one entry, which outlives the call.
             if !self.socket.buffer().is_empty() || unsafe { libc::poll(&mut socket, 1, milliseconds) } > 0 {
                 return Outcome::Ready;

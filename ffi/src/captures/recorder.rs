@@ -24,12 +24,12 @@ impl Recorder {
         let own = [OsStr::new("--commands"), OsStr::new("--quiet"), &output];
         let mut recorder =
             Recorder { program: Program::start("record", &[&own, arguments].concat())?, is_flushing: false };
-        recorder.tell("join")?;
+        recorder.run_command("join")?;
         Ok(recorder)
     }
 
     /// Returns once the recorder has carried out the command.
-    pub fn tell(&mut self, command: &str) -> Result<()> {
+    pub fn run_command(&mut self, command: &str) -> Result<()> {
         self.program.check_process()?;
         if std::mem::take(&mut self.is_flushing) {
             // Discard the answer to the unfinished flush. If that was a disk error, the next flush reports it again.
@@ -39,24 +39,24 @@ impl Recorder {
         self.program.answer().map(drop)
     }
 
-    /// Waits until the disk has everything that was sent, at most until `end`.
-    pub fn flush(&mut self, end: Option<Instant>) -> Result<Outcome> {
+    /// Waits until the disk has everything that was sent, at most until `deadline`.
+    pub fn flush(&mut self, deadline: Option<Instant>) -> Result<Outcome> {
         self.program.check_process()?;
         // Finish an earlier flush, and then send a new one. The answer to an earlier flush does not cover the messages
         // that were sent after that flush began.
         if self.is_flushing {
-            let outcome = self.flushed(end)?;
+            let outcome = self.wait_for_flush(deadline)?;
             if outcome != Outcome::Ready {
                 return Ok(outcome);
             }
         }
         self.program.send(FLUSH)?;
         self.is_flushing = true;
-        self.flushed(end)
+        self.wait_for_flush(deadline)
     }
 
-    fn flushed(&mut self, end: Option<Instant>) -> Result<Outcome> {
-        match self.program.wait(end) {
+    fn wait_for_flush(&mut self, deadline: Option<Instant>) -> Result<Outcome> {
+        match self.program.wait(deadline) {
             Outcome::Ready => {
                 self.is_flushing = false;
                 self.program.answer()

@@ -5,7 +5,7 @@ use std::marker::PhantomData;
 use std::mem::ManuallyDrop;
 use std::sync::{Arc, OnceLock};
 
-use shoal_message::cdr::{Plan, REASON};
+use shoal_message::cdr::{Plan, MAX_REASON_BYTES};
 use shoal_message::devices::{Backends, Descriptor};
 use shoal_rmw::{Gid, Incoming, CDR_LITTLE_ENDIAN};
 
@@ -17,7 +17,7 @@ use crate::{log, sys};
 /// `rosidl::kMaxBufferDescriptorSize`.
 const MAX_DESCRIPTOR_BYTES: usize = 4096;
 
-const COMPLETE: &str = "backends.h allows no NULL function";
+const NO_NULL_FUNCTIONS: &str = "backends.h allows no NULL function";
 
 /// A publisher or subscription, as a back end sees it.
 #[derive(Clone)]
@@ -101,9 +101,9 @@ impl Backend {
     pub fn for_endpoint(own: &Endpoint, wanted: impl Fn(&str) -> bool) -> Vec<&'static Backend> {
         static INSTALLED: OnceLock<Vec<Backend>> = OnceLock::new();
         let works = |backend: &&Backend| {
-            let tell = backend.functions.created.expect(COMPLETE);
+            let on_created = backend.functions.created.expect(NO_NULL_FUNCTIONS);
             // SAFETY: the back end's own object, and arguments that outlive the call.
-            let created = checked(|why| unsafe { tell(backend.object, &own.info(), why) });
+            let created = checked(|why| unsafe { on_created(backend.object, &own.info(), why) });
             created.inspect_err(|reason| warn_of_unused(&backend.name, reason)).is_ok()
         };
         INSTALLED.get_or_init(load).iter().filter(|backend| wanted(&backend.name)).filter(works).collect()
@@ -119,13 +119,16 @@ impl Backend {
         let texts: Vec<_> = backends.iter().flat_map(|(name, metadata)| [to_c(name), to_c(metadata)]).collect();
         let list: Vec<_> = texts.iter().map(|text| text.as_ptr()).chain([std::ptr::null()]).collect();
         // SAFETY: the back end's own object, and pairs of strings that end with NULL and outlive the call.
-        unsafe { self.functions.discovered.expect(COMPLETE)(self.object, &peer.info(), list.as_ptr()) }
+        unsafe { self.functions.discovered.expect(NO_NULL_FUNCTIONS)(self.object, &peer.info(), list.as_ptr()) }
     }
 
     /// The one among `backends` that has a buffer.
     pub fn of(backends: &[&'static Backend], buffer: &DeviceField<'_>) -> Option<&'static Backend> {
         // SAFETY: the back end's own object, and a field of a message that outlives `buffer`.
-        backends.iter().copied().find(|it| unsafe { it.functions.owns.expect(COMPLETE)(it.object, buffer.field) })
+        backends
+            .iter()
+            .copied()
+            .find(|it| unsafe { it.functions.owns.expect(NO_NULL_FUNCTIONS)(it.object, buffer.field) })
     }
 
     /// Makes the descriptor of a buffer [of](Self::of) this back end.
@@ -143,7 +146,7 @@ impl Backend {
             }
         }
         let mut output = Output { plan: &self.descriptor_type.plan, body: None };
-        let (describe, user) = (self.functions.describe.expect(COMPLETE), (&raw mut output).cast());
+        let (describe, user) = (self.functions.describe.expect(NO_NULL_FUNCTIONS), (&raw mut output).cast());
         // SAFETY: the back end's own object, and arguments that outlive the call.
         checked(|why| unsafe { describe(self.object, buffer.field, &peer.info(), Some(serialize), user, why) })
             .map_err(|reason| format!("the back end {} has made no descriptor: {reason}", self.name))?;
@@ -156,7 +159,7 @@ impl Backend {
     pub fn import(&self, descriptor: &Descriptor, publisher: &Endpoint) -> Result<Imported, String> {
         let mut message = Scratch::new(&self.descriptor_type).map_err(|error| error.to_string())?;
         message.fill(incoming(&descriptor.body)).map_err(|error| error.to_string())?;
-        let open = self.functions.open.expect(COMPLETE);
+        let open = self.functions.open.expect(NO_NULL_FUNCTIONS);
         let mut buffer = std::ptr::null_mut();
         let mut size = 0;
         checked(|why| {
@@ -176,7 +179,7 @@ impl Backend {
 fn load() -> Vec<Backend> {
     let Some(functions) = test_device::backends().or(buffer_backends()) else { return Vec::new() };
     // SAFETY: `at` takes any index, and returns NULL or a back end that stays valid.
-    let found = (0..).map_while(|index| unsafe { functions.at.expect(COMPLETE)(index).as_ref() });
+    let found = (0..).map_while(|index| unsafe { functions.at.expect(NO_NULL_FUNCTIONS)(index).as_ref() });
     let wrap = |found: &sys::shoal_backend_t| {
         // SAFETY: the strings and the type support of a back end stay valid.
         let (name, metadata, compiled) =
@@ -214,7 +217,7 @@ impl Imported {
             let field = *fields.get(imported.position).ok_or("a descriptor is for a field that the message lacks")?;
             let imported = ManuallyDrop::new(imported);
             // SAFETY: a field that this call may write, and a buffer that is not used afterwards.
-            unsafe { imported.functions.install.expect(COMPLETE)(imported.buffer, field) };
+            unsafe { imported.functions.install.expect(NO_NULL_FUNCTIONS)(imported.buffer, field) };
         }
         Ok(())
     }
@@ -223,7 +226,7 @@ impl Imported {
 impl Drop for Imported {
     fn drop(&mut self) {
         // SAFETY: a buffer from `open` that was not installed.
-        unsafe { self.functions.close.expect(COMPLETE)(self.buffer) };
+        unsafe { self.functions.close.expect(NO_NULL_FUNCTIONS)(self.buffer) };
     }
 }
 
@@ -234,7 +237,7 @@ pub fn incoming(body: &[u8]) -> Incoming<'_> {
 
 /// Calls a function that writes a reason when it returns false.
 fn checked(call: impl FnOnce(*mut c_char) -> bool) -> Result<(), String> {
-    let mut why = [0_u8; REASON];
+    let mut why = [0_u8; MAX_REASON_BYTES];
     if call(why.as_mut_ptr().cast()) {
         return Ok(());
     }

@@ -100,10 +100,10 @@ impl Receiver {
     /// Takes a message with all its bytes, like [`Subscription::take_held`], and asks the publishers for copies from
     /// now on.
     #[inline(never)]
-    pub fn take_bytes(&self, subscription: &Subscription, least: Option<usize>, holder: Holder<'_>) -> Taken {
+    pub fn take_bytes(&self, subscription: &Subscription, min_bytes: Option<usize>, holder: Holder<'_>) -> Taken {
         let state = &mut *self.state.lock();
         state.note.refusal.get_or_insert_with(|| TAKES_BYTES.into());
-        self.take_copy(state, subscription, least, holder)
+        self.take_copy(state, subscription, min_bytes, holder)
     }
 
     /// Takes a message for a subscription that has asked for copies. The samples that were sent before that request are
@@ -112,7 +112,7 @@ impl Receiver {
         &self,
         state: &mut State,
         subscription: &Subscription,
-        least: Option<usize>,
+        min_bytes: Option<usize>,
         holder: Holder<'_>,
     ) -> Taken {
         state.recover();
@@ -121,7 +121,7 @@ impl Receiver {
             let assemble: Assemble = &mut |rest, buffers| self.serialize(rest, buffers).map(|body| copy = Some(body));
             let sink =
                 &mut |attachment: Attachment<'_>| Ok(!attachment.has_message && state.receive(&attachment, assemble)?);
-            let taken = subscription.take_attached(sink, least, holder);
+            let taken = subscription.take_attached(sink, min_bytes, holder);
             state.announce(subscription);
             let Some(body) = copy else { return taken };
             if state.filter.as_ref().is_none_or(|filter| filter.accepts(incoming(&body))) {
@@ -181,11 +181,11 @@ impl State {
         // A back end may not notice that it has reused the memory. If the publisher still keeps the buffers now, it has
         // kept them during the import.
         check_kept()?;
-        self.note_import(attachment.publisher, imported.as_ref().map(|_| ()).map_err(String::clone));
+        self.record_import(attachment.publisher, imported.as_ref().map(|_| ()).map_err(String::clone));
         Ok((rest, imported?))
     }
 
-    fn note_import(&mut self, publisher: Gid, result: Result<(), String>) {
+    fn record_import(&mut self, publisher: Gid, result: Result<(), String>) {
         let imports = &mut self.note.imports;
         match imports.iter_mut().find(|(known, _)| *known == publisher) {
             Some((_, last)) => *last = result,

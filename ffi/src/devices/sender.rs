@@ -143,8 +143,8 @@ impl State {
         }
         let copy = Self::reason_to_copy(&audience, readers.len());
         let is_untried = self.peers.values().any(|peer| peer.note.import_from(self.own.gid).is_none());
-        let shown = copy.or(is_untried.then_some("a subscription has not imported a buffer yet"));
-        self.show(publisher.context(), PublisherNote { readers: reasons, copy: shown.map(str::to_owned) });
+        let copy_reason = copy.or(is_untried.then_some("a subscription has not imported a buffer yet"));
+        self.write_note(publisher.context(), PublisherNote { readers: reasons, copy: copy_reason.map(str::to_owned) });
         if readers.is_empty() && copy.is_some() {
             return Ok(None);
         }
@@ -238,7 +238,7 @@ impl State {
         }
     }
 
-    fn show(&mut self, context: &Context, note: PublisherNote) {
+    fn write_note(&mut self, context: &Context, note: PublisherNote) {
         if self.note.as_ref() != Some(&note) {
             let is_written = context.set_endpoint_note(self.own.gid, Some(&encode(&note)));
             // If shared memory is full, the next publish tries again.

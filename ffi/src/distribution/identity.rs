@@ -30,8 +30,8 @@ pub fn mismatch() -> Option<String> {
     Some(format!(
         "this librmw_shoal.so was built for ROS 2 {label}{}, but this process runs on {name}{}; build it for that \
          one{command}, or source only the setup file of {label}",
-        built.release_note(),
-        running.release_note()
+        built.release_suffix(),
+        running.release_suffix()
     ))
 }
 
@@ -82,7 +82,7 @@ impl Identity {
     }
 
     /// The version of `rmw`, if the name of the distribution does not determine it.
-    fn release_note(&self) -> String {
+    fn release_suffix(&self) -> String {
         let unknown = self.release.filter(|release| release.name().is_none());
         unknown.map(|release| format!(" with rmw {release}")).unwrap_or_default()
     }
@@ -120,7 +120,7 @@ mod tests {
     fn the_successor_of_lyrical_is_another_distribution() {
         let next = like_lyrical("7.12.0");
         assert!(!next.fits(&like_lyrical("7.10.1")) && like_lyrical("7.10.4").fits(&like_lyrical("7.10.1")));
-        assert_eq!(next.name(Some("lyrical")) + &next.release_note(), "another distribution with rmw 7.12");
+        assert_eq!(next.name(Some("lyrical")) + &next.release_suffix(), "another distribution with rmw 7.12");
         assert_eq!(like_lyrical("").name(None), "lyrical or newer");
     }
 

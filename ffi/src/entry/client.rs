@@ -135,8 +135,8 @@ fn server_is_available(
     client: In<sys::rmw_client_t>,
     is_available: InOut<bool>,
 ) -> Result<(), Failure> {
-    node.handle().map_err(Failure::as_the_suite_asks)?;
-    let client = client.handle().map_err(Failure::as_the_suite_asks)?;
-    is_available.write(false).map_err(Failure::as_the_suite_asks)?;
+    node.handle().map_err(Failure::with_conformance_code)?;
+    let client = client.handle().map_err(Failure::with_conformance_code)?;
+    is_available.write(false).map_err(Failure::with_conformance_code)?;
     is_available.write(client.client.get()?.server_available()?)
 }

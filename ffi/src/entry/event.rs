@@ -177,14 +177,14 @@ fn take(event: In<sys::rmw_event_t>, info: InOut<c_void>, taken: InOut<bool>) ->
     let status = match event_of(event.get()?, event.name()) {
         // Client libraries take each event that a wait has reported, also after a shutdown, and then need a status. So
         // report a status without changes instead of an error.
-        Err(failure) if failure.is_late() => no_news(event_type),
+        Err(failure) if failure.is_after_shutdown() => unchanged_status(event_type),
         held => held?.event().take()?,
     };
     write_status(status, event_type, info)?;
     taken.write(true)
 }
 
-fn no_news(event_type: sys::rmw_event_type_t) -> Status {
+fn unchanged_status(event_type: sys::rmw_event_type_t) -> Status {
     match event_type {
         sys::RMW_EVENT_PUBLICATION_MATCHED | sys::RMW_EVENT_SUBSCRIPTION_MATCHED => Status::Matched(Default::default()),
         sys::RMW_EVENT_OFFERED_QOS_INCOMPATIBLE | sys::RMW_EVENT_REQUESTED_QOS_INCOMPATIBLE => {

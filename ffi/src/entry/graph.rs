@@ -227,7 +227,7 @@ fn query_endpoints(
         return Err(not_empty(out.shared().name(), held.size));
     }
     let mut endpoints = graph::endpoints(node.node.get()?.context(), kind, topic)?;
-    node.recorder.show(topic, kind, &mut endpoints);
+    node.recorder.on_graph_query(topic, kind, &mut endpoints);
     out.write(endpoint_array(&endpoints, memory)?)
 }
 

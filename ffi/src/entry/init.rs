@@ -27,7 +27,7 @@ fn init(options: In<sys::rmw_init_options_t>, context: InOut<sys::rmw_context_t>
         DEFAULT_DOMAIN => 0,
         chosen => chosen,
     };
-    log::relay();
+    log::install_logger();
     trace::prepare();
     fork::prepare_for_forks();
     // Looking for Python takes a lock, which a shutdown must not.
@@ -89,7 +89,7 @@ fn shutdown(context: InOut<sys::rmw_context_t>) -> Result<(), Failure> {
     context.shutdown_ending_waits_at(end_of_waits)?;
     if rclpy::holds_interpreter_lock() {
         // This is no signal handler. rclpy finalizes a context late, and a worker of `multiprocessing` never does.
-        exit::note_shutdown_by_python();
+        exit::on_python_shutdown();
         context.log_losses();
         data.entities.end_if_without_nodes();
     }

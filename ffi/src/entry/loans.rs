@@ -58,13 +58,13 @@ exports! {
 
 /// Checks that the output pointer of a loan is NULL, so that no earlier loan is overwritten and lost.
 #[inline(always)]
-fn check_place(place: InOut<*mut c_void>) -> Result<(), Failure> {
-    if place.read()?.is_null() {
+fn check_output_is_null(out: InOut<*mut c_void>) -> Result<(), Failure> {
+    if out.read()?.is_null() {
         Ok(())
     } else {
         Err(Failure::invalid(format!(
             "{} already points to a message; return that one and set the pointer to NULL first",
-            place.shared().name()
+            out.shared().name()
         )))
     }
 }
@@ -105,28 +105,30 @@ fn explain_unloanable(message: &MessageType) -> Result<(), Failure> {
 fn borrow(
     publisher: In<sys::rmw_publisher_t>,
     type_support: In<sys::rosidl_message_type_support_t>,
-    place: InOut<*mut c_void>,
+    out: InOut<*mut c_void>,
 ) -> Result<(), Failure> {
     let data = publisher.handle()?;
     check_loanable(&data.message)?;
     type_support.pointer()?;
-    check_place(place)?;
+    check_output_is_null(out)?;
     check_type(data, type_support)?;
     let message = match data.publisher.get().and_then(|publisher| publisher.borrow_loan()) {
-        Err(Error::ShutDown) if data.message.loanable_size().is_some() => data.late_loans.lend(data.message.size_of),
+        Err(Error::ShutDown) if data.message.loanable_size().is_some() => {
+            data.loans_after_shutdown.lend(data.message.size_of)
+        }
         lent => lent?,
     };
     // SAFETY: the memory was lent for one message of this type. It is long enough and aligned, and nothing else uses it
     // yet.
     unsafe { data.message.init(message) };
-    place.write(message.as_ptr().cast())
+    out.write(message.as_ptr().cast())
 }
 
 fn return_from_publisher(publisher: In<sys::rmw_publisher_t>, message: InOut<c_void>) -> Result<(), Failure> {
     let data = publisher.handle()?;
     check_loanable(&data.message)?;
     let message = message.pointer()?.cast();
-    if data.late_loans.take_back(message) {
+    if data.loans_after_shutdown.take_back(message) {
         return Ok(());
     }
     Ok(data.publisher.get()?.return_loan(message)?)
@@ -142,7 +144,7 @@ fn publish(
     let at = message.pointer()?.cast();
     let stamped = |stamp| trace::publish(publisher, message.shared(), stamp);
     match data.publisher.get().and_then(|sender| sender.publish_loan_stamped(at, &stamped)) {
-        Err(error) if !data.late_loans.take_back(at) => Err(error.into()),
+        Err(error) if !data.loans_after_shutdown.take_back(at) => Err(error.into()),
         _ => Ok(()),
     }
 }
@@ -160,7 +162,7 @@ fn copied(message: &MessageType, sample: Incoming) -> shoal_rmw::Result<Box<[u64
 fn take_loan(
     subscription: In<sys::rmw_subscription_t>,
     data: &SubscriptionData,
-    place: InOut<*mut c_void>,
+    out: InOut<*mut c_void>,
     taken: InOut<bool>,
 ) -> Result<Option<MessageInfo>, Failure> {
     let message = &data.message;
@@ -169,7 +171,7 @@ fn take_loan(
     let loan = data.subscription.get()?.take_loan(in_place, &mut |sample| copied(message, sample))?;
     let (at, info) = loan.unzip();
     if let Some(at) = at {
-        place.write(at.cast_mut().cast())?;
+        out.write(at.cast_mut().cast())?;
     }
     trace::take(subscription, at.map_or(null(), <*const u8>::cast), info.as_ref());
     Ok(info)
@@ -177,29 +179,29 @@ fn take_loan(
 
 fn take(
     subscription: In<sys::rmw_subscription_t>,
-    place: InOut<*mut c_void>,
+    out: InOut<*mut c_void>,
     taken: InOut<bool>,
     _allocation: InOut<sys::rmw_subscription_allocation_t>,
 ) -> Result<(), Failure> {
     let data = subscription.handle()?;
     check_loanable(&data.message)?;
-    check_place(place)?;
-    report(take_loan(subscription, data, place, taken)?, taken, None)
+    check_output_is_null(out)?;
+    report(take_loan(subscription, data, out, taken)?, taken, None)
 }
 
 fn take_with_info(
     subscription: In<sys::rmw_subscription_t>,
-    place: InOut<*mut c_void>,
+    out: InOut<*mut c_void>,
     taken: InOut<bool>,
     info: InOut<sys::rmw_message_info_t>,
     _allocation: InOut<sys::rmw_subscription_allocation_t>,
 ) -> Result<(), Failure> {
     let data = subscription.handle()?;
     check_loanable(&data.message)?;
-    check_place(place)?;
+    check_output_is_null(out)?;
     taken.pointer()?;
     info.pointer()?;
-    report(take_loan(subscription, data, place, taken)?, taken, Some(info))
+    report(take_loan(subscription, data, out, taken)?, taken, Some(info))
 }
 
 fn return_from_subscription(subscription: In<sys::rmw_subscription_t>, message: InOut<c_void>) -> Result<(), Failure> {

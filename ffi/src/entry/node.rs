@@ -33,7 +33,7 @@ fn create(
     let (name, namespace) = (names::node_name(name)?, names::namespace(namespace)?);
     let (c_name, c_namespace) = (names::to_c(name)?, names::to_c(namespace)?);
     let node = Node::new(&running.context()?, name, namespace)?;
-    exit::note_node(node.context(), name, namespace);
+    exit::record_node(node.context(), name, namespace);
     Ok(NodeData::expose(node, &running.entities, context.pointer()?, c_name, c_namespace))
 }
 

@@ -2,7 +2,7 @@
 
 use std::ffi::c_void;
 
-use shoal_rmw::cdr::Placed;
+use shoal_rmw::cdr::BorrowedArray;
 use shoal_rmw::{ArrayUse, Lent, Publisher};
 
 use crate::boundary::{exports, Failure, In, InOut};
@@ -63,7 +63,7 @@ fn publish_lent(
     publisher: In<sys::rmw_publisher_t>,
     sender: &Publisher,
     message: In<c_void>,
-    (room, lent, array): (&Room, Lent, &Placed),
+    (room, lent, array): (&Room, Lent, &BorrowedArray),
 ) -> Result<(), Failure> {
     let data = publisher.handle()?;
     let typed = Typed::new(&data.message.plan, message)?;
@@ -71,7 +71,7 @@ fn publish_lent(
     let (size, around) = typed.around(array)?;
     let written = match around {
         Some(around) => {
-            data.margins.note(around);
+            data.margins.record(around);
             typed.write_around(size, around, room)?
         }
         None => None,
@@ -82,7 +82,7 @@ fn publish_lent(
         None => sender.publish(&Traced(typed, traced)),
     };
     if sent.is_ok() && room.is_kept() {
-        room.note_sent();
+        room.mark_sent();
     } else if sent.is_ok() || !sender.has_room(lent) {
         // SAFETY: the message is initialized, and only this call uses it.
         drop(unsafe { in_place::take_out(message.pointer()?.cast()) });

@@ -61,7 +61,7 @@ fn create(
     let flow = options.require_unique_network_flow_endpoints;
     endpoints::check_options("rmw_create_publisher", topic, flow, options.rmw_specific_publisher_payload)?;
     let message = endpoints::message_type(type_support)?;
-    let qos = settle(node, topic, profile)?;
+    let qos = resolve_qos(node, topic, profile)?;
     let made = node.node.get().and_then(|node| {
         let keys = endpoints::described_keys(&node, &message)?;
         let publisher = Publisher::new(&node, topic, endpoints::message_info(&message), qos)?;
@@ -80,7 +80,7 @@ fn create(
         devices: message.plan.has_buffers().then(Default::default),
         profile,
         gid,
-        late_loans: Default::default(),
+        loans_after_shutdown: Default::default(),
         margins: Default::default(),
         message,
         type_support,
@@ -92,7 +92,7 @@ fn create(
     Ok(made)
 }
 
-fn settle(node: &NodeData, topic: &str, mut profile: sys::rmw_qos_profile_t) -> Result<Qos, Failure> {
+fn resolve_qos(node: &NodeData, topic: &str, mut profile: sys::rmw_qos_profile_t) -> Result<Qos, Failure> {
     if qos::wants_best_available(&profile) {
         qos::for_publisher(&mut profile, &endpoints::profiles_of(node, Kind::Subscription, topic)?);
     }

@@ -71,7 +71,7 @@ fn create(
     qos::for_service(&mut profile);
     let qos = qos::resolve(&profile)?;
     let made = node.node.get().and_then(|node| Service::new(&node, name, endpoints::service_info(&types), qos));
-    node.recorder.note_service(&types.name);
+    node.recorder.on_service(&types.name);
     let has_grace = Grace::covers(name, &types);
     let (service, profile, name) = (node.node.add_new_sibling(made)?, qos::to_profile(&qos), names::to_c(name)?);
     Ok(ServiceData { service, profile, types, name, has_grace }.expose())

@@ -65,7 +65,7 @@ fn create(
     let flow = options.require_unique_network_flow_endpoints;
     endpoints::check_options("rmw_create_subscription", topic, flow, options.rmw_specific_subscription_payload)?;
     let message = endpoints::message_type(type_support)?;
-    let qos = settle(node, topic, profile)?;
+    let qos = resolve_qos(node, topic, profile)?;
     let backends = test_device::accepted().unwrap_or(take_buffer_backends(&mut options));
     // SAFETY: NULL, or a string that the caller keeps during the call.
     let backends = unsafe { In::from_raw(backends, "acceptable_buffer_backends") };
@@ -75,7 +75,7 @@ fn create(
     let info = endpoints::message_info(&message);
     let mut devices = None;
     let mut queue = qos;
-    let expects_all = node.recorder.subscribe(topic, &mut queue);
+    let expects_all = node.recorder.on_subscribe(topic, &mut queue);
     let made = node.node.get().and_then(|node| {
         endpoints::described_keys(&node, &message)?;
         let reserved = ReservedGid::new(&node);
@@ -115,7 +115,7 @@ fn kept(options: sys::rmw_subscription_options_t) -> sys::rmw_subscription_optio
     sys::rmw_subscription_options_t { content_filter_options: std::ptr::null_mut(), ..options }
 }
 
-fn settle(node: &NodeData, topic: &str, mut profile: sys::rmw_qos_profile_t) -> Result<Qos, Failure> {
+fn resolve_qos(node: &NodeData, topic: &str, mut profile: sys::rmw_qos_profile_t) -> Result<Qos, Failure> {
     if qos::wants_best_available(&profile) {
         qos::for_subscription(&mut profile, &endpoints::profiles_of(node, Kind::Publisher, topic)?);
     }

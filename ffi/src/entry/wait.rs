@@ -65,7 +65,7 @@ fn create_wait_set(
 }
 
 fn destroy_wait_set(wait_set: InOut<sys::rmw_wait_set_t>) -> Result<(), Failure> {
-    drop(wait_set.reclaim().map_err(Failure::as_the_suite_asks)?);
+    drop(wait_set.reclaim().map_err(Failure::with_conformance_code)?);
     Ok(())
 }
 
@@ -82,7 +82,7 @@ fn wait(
     let arrays = &Arrays::new(subscriptions, guards, services, clients, events)?;
     let is_like_listener = arrays.has_only_guards() && duration(timeout).is_none();
     if is_like_listener {
-        set.listener.note_wait(|| arrays.has_graph_guard());
+        set.listener.on_wait(|| arrays.has_graph_guard());
     }
     match wait_in(InterruptMode::Once, set, arrays, timeout)? {
         Outcome::Ready => Ok(()),

@@ -28,7 +28,7 @@ pub struct PublisherData {
     /// The GID of the publisher.
     pub gid: sys::rmw_gid_t,
     /// Heap memory for the messages that the user borrows after the context was shut down. They are never sent.
-    pub late_loans: LoansAfterShutdown,
+    pub loans_after_shutdown: LoansAfterShutdown,
     /// For zero-copy publishing: how many serialized bytes came before and after the array in the last message whose
     /// array the user wrote directly into shared memory.
     pub margins: Margins,
@@ -65,9 +65,9 @@ pub struct LoansAfterShutdown(Mutex<BTreeMap<usize, Box<[u128]>>>);
 impl LoansAfterShutdown {
     /// Lends zeroed memory of at least `size` bytes, aligned for every field.
     pub fn lend(&self, size: usize) -> NonNull<u8> {
-        let mut scrap = vec![0_u128; size.div_ceil(16).max(1)].into_boxed_slice();
-        let at = NonNull::from(&mut *scrap).cast();
-        self.0.lock().insert(at.addr().get(), scrap);
+        let mut memory = vec![0_u128; size.div_ceil(16).max(1)].into_boxed_slice();
+        let at = NonNull::from(&mut *memory).cast();
+        self.0.lock().insert(at.addr().get(), memory);
         at
     }
 

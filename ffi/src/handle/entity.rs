@@ -21,7 +21,7 @@ use shoal_rmw::{
 use crate::programs::rclcpp::Grace;
 
 /// An entity that a context can own.
-pub trait Endable: Any + Send + Sync {
+pub trait ContextOwned: Any + Send + Sync {
     /// Whether the entity must outlive its context. That is so when the user still has a message on loan from it, and
     /// when another thread is in one of its callbacks. Waiting for that callback could deadlock: it may need a lock of
     /// the thread that finalizes the context, such as that of the Python interpreter.
@@ -40,28 +40,28 @@ pub trait Endable: Any + Send + Sync {
     }
 }
 
-impl Endable for Node {
+impl ContextOwned for Node {
     fn is_node(&self) -> bool {
         true
     }
 }
 
-impl Endable for Context {}
-impl Endable for GuardCondition {}
-impl Endable for Stream {}
+impl ContextOwned for Context {}
+impl ContextOwned for GuardCondition {}
+impl ContextOwned for Stream {}
 
-macro_rules! asks_itself {
+macro_rules! delegate_is_in_use {
     ($($entity:ty),*) => {$(
-        impl Endable for $entity {
+        impl ContextOwned for $entity {
             fn is_in_use(&self) -> bool {
                 <$entity>::is_in_use(self)
             }
         }
     )*};
 }
-asks_itself!(Client, Publisher, Service);
+delegate_is_in_use!(Client, Publisher, Service);
 
-impl Endable for Subscription {
+impl ContextOwned for Subscription {
     fn is_in_use(&self) -> bool {
         Subscription::is_in_use(self)
     }
@@ -73,7 +73,7 @@ impl Endable for Subscription {
 
 /// All entities of one context.
 pub struct Entities {
-    by_address: ForkSafe<BTreeMap<usize, Arc<dyn Endable>>>,
+    by_address: ForkSafe<BTreeMap<usize, Arc<dyn ContextOwned>>>,
     /// Until when a shutdown waits, so that action servers of rclcpp can finish the requests that they have taken.
     pub grace: Grace,
 }
@@ -81,12 +81,12 @@ pub struct Entities {
 impl Entities {
     /// Creates the entities of a new context. The first is the context itself, which so ends with the last of them.
     pub fn new(context: Arc<Context>) -> Arc<Entities> {
-        let first: (usize, Arc<dyn Endable>) = (Arc::as_ptr(&context).addr(), context);
+        let first: (usize, Arc<dyn ContextOwned>) = (Arc::as_ptr(&context).addr(), context);
         Arc::new(Entities { by_address: ForkSafe::new(BTreeMap::from([first])), grace: Grace::new() })
     }
 
     /// Adds an entity.
-    pub fn add<T: Endable>(self: &Arc<Self>, entity: Arc<T>) -> Entity<T> {
+    pub fn add<T: ContextOwned>(self: &Arc<Self>, entity: Arc<T>) -> Entity<T> {
         let added = Entity::new(Arc::downgrade(&entity), self);
         self.by_address.lock().insert(added.address(), entity);
         added
@@ -122,14 +122,14 @@ impl Entities {
 }
 
 /// The reference from a C handle to its entity, which the context owns.
-pub struct Entity<T: Endable> {
+pub struct Entity<T: ContextOwned> {
     entity: Weak<T>,
     owner: Arc<Entities>,
     /// Lets waits skip the entity while it is idle, and reach it later.
     pub anchor: Anchor,
 }
 
-impl<T: Endable> Entity<T> {
+impl<T: ContextOwned> Entity<T> {
     fn new(entity: Weak<T>, owner: &Arc<Entities>) -> Self {
         Entity { anchor: Anchor::new(entity.clone()), entity, owner: owner.clone() }
     }
@@ -150,12 +150,12 @@ impl<T: Endable> Entity<T> {
         entity
     }
 
-    fn forget(&self) -> Option<Arc<dyn Endable>> {
+    fn forget(&self) -> Option<Arc<dyn ContextOwned>> {
         self.owner.by_address.lock().remove(&self.address())
     }
 
     /// Adds another entity to the same context.
-    pub fn add_sibling<U: Endable>(&self, other: Arc<U>) -> Entity<U> {
+    pub fn add_sibling<U: ContextOwned>(&self, other: Arc<U>) -> Entity<U> {
         self.owner.add(other)
     }
 
@@ -164,7 +164,7 @@ impl<T: Endable> Entity<T> {
     ///
     /// # Errors
     /// The error of `made`, unless it is [`Error::ShutDown`].
-    pub fn add_new_sibling<U: Endable>(&self, made: Result<Arc<U>>) -> Result<Entity<U>> {
+    pub fn add_new_sibling<U: ContextOwned>(&self, made: Result<Arc<U>>) -> Result<Entity<U>> {
         match made {
             Err(Error::ShutDown) => Ok(Entity::new(Weak::new(), &self.owner)),
             made => Ok(self.add_sibling(made?)),
@@ -182,7 +182,7 @@ impl<T: Endable> Entity<T> {
     }
 }
 
-impl<T: Endable> Drop for Entity<T> {
+impl<T: ContextOwned> Drop for Entity<T> {
     fn drop(&mut self) {
         // `forget` returns the entity, so it ends after the lock was released.
         drop(self.forget());

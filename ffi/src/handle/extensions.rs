@@ -9,7 +9,7 @@ use shoal_rmw::{Interrupt, Publisher, Stream};
 use super::c_struct::{expose, handle, IDENTIFIER};
 use super::entity::Entity;
 use super::guard_condition::{OwnedGuard, Owner};
-use crate::captures::{Follower, Recorder};
+use crate::captures::{Recorder, TailReader};
 use crate::sys;
 
 /// The Rust value that the `data` field of a `shoal_stream_t` points to.
@@ -75,7 +75,7 @@ impl RecorderData {
 }
 
 /// The Rust value behind the C handle of a follower, which reads a bag file while it is being recorded.
-pub struct FollowerData(pub Mutex<Follower>);
+pub struct FollowerData(pub Mutex<TailReader>);
 
 handle!(sys::shoal_follower_t => FollowerData, data, "follower");
 

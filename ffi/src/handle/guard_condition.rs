@@ -48,16 +48,16 @@ pub enum Owner {
 handle!(sys::rmw_guard_condition_t => GuardConditionData, data, "guard condition");
 
 /// The memory of a destroyed guard condition, which the next guard condition reuses.
-struct Spare {
+struct PooledHandle {
     handle: *mut sys::rmw_guard_condition_t,
     /// The destroyed condition, which lives on while a wait or a thread's cache has it.
     destroyed: Weak<GuardCondition>,
 }
 
 // SAFETY: only late triggers still use the memory, and they are allowed on any thread.
-unsafe impl Send for Spare {}
+unsafe impl Send for PooledHandle {}
 
-impl Spare {
+impl PooledHandle {
     fn data(&self) -> &GuardConditionData {
         // SAFETY: `expose` has leaked the C struct and its `GuardConditionData`, and they are never freed.
         unsafe { &*(*self.handle).data.cast() }
@@ -69,30 +69,30 @@ impl Spare {
         self.destroyed.strong_count() == 0 && !self.data().trigger.is_pulled()
     }
 
-    fn take_free() -> Option<Spare> {
-        let mut spares = SPARE.lock();
-        let index = spares.iter().rposition(Spare::is_free)?;
-        Some(spares.swap_remove(index))
+    fn take_free() -> Option<PooledHandle> {
+        let mut pool = POOL.lock();
+        let index = pool.iter().rposition(PooledHandle::is_free)?;
+        Some(pool.swap_remove(index))
     }
 }
 
-static SPARE: ForkSafe<Vec<Spare>> = ForkSafe::new(Vec::new());
+static POOL: ForkSafe<Vec<PooledHandle>> = ForkSafe::new(Vec::new());
 
 impl GuardConditionData {
     /// Creates a guard condition, and returns its C handle.
     pub fn create(context: &Arc<Context>, outer: *mut sys::rmw_context_t) -> *mut sys::rmw_guard_condition_t {
-        let Some(spare) = Spare::take_free() else {
+        let Some(pooled) = PooledHandle::take_free() else {
             let condition = GuardCondition::new(context);
             let trigger = condition.shared_trigger().clone();
             return Self::expose(Ownership::Handle(condition), trigger, None, outer);
         };
-        let condition = GuardCondition::with_trigger(context, spare.data().trigger.clone());
+        let condition = GuardCondition::with_trigger(context, pooled.data().trigger.clone());
         // SAFETY: only this call uses the reused memory, except for late triggers, which read neither field.
         unsafe {
-            *spare.data().condition.get() = Some(Ownership::Handle(condition));
-            (*spare.handle).context = outer;
+            *pooled.data().condition.get() = Some(Ownership::Handle(condition));
+            (*pooled.handle).context = outer;
         }
-        spare.handle
+        pooled.handle
     }
 
     /// Destroys a guard condition that [`create`](Self::create) made.
@@ -101,9 +101,9 @@ impl GuardConditionData {
         let destroyed = guard.handle()?.condition()?.as_ref().map(Arc::downgrade).unwrap_or_default();
         // SAFETY: the caller does not use the guard condition any more, so nothing else reads this field.
         drop(unsafe { (*guard.handle()?.condition.get()).take() });
-        let spare = Spare { handle: guard.pointer()?, destroyed };
+        let pooled = PooledHandle { handle: guard.pointer()?, destroyed };
         shoal_rmw::outdate_caches();
-        SPARE.lock().push(spare);
+        POOL.lock().push(pooled);
         Ok(())
     }
 
@@ -143,8 +143,8 @@ impl OwnedGuard {
         owner: Owner,
         context: *mut sys::rmw_context_t,
     ) -> OwnedGuard {
-        let (home, trigger) = (Ownership::Context(entities.add(guard.clone())), guard.shared_trigger().clone());
-        OwnedGuard(GuardConditionData::expose(home, trigger, Some(owner), context))
+        let (ownership, trigger) = (Ownership::Context(entities.add(guard.clone())), guard.shared_trigger().clone());
+        OwnedGuard(GuardConditionData::expose(ownership, trigger, Some(owner), context))
     }
 
     /// The C handle of the guard condition.

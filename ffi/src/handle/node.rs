@@ -8,7 +8,7 @@ use shoal_rmw::{Kind, Node, Qos};
 use super::c_struct::{expose, handle, IDENTIFIER};
 use super::entity::{Entities, Entity};
 use super::guard_condition::{OwnedGuard, Owner};
-use crate::programs::recorders::RecorderSigns;
+use crate::programs::recorders::RecorderDetector;
 use crate::sys;
 
 /// The Rust value that the `data` field of a `rmw_node_t` points to.
@@ -19,7 +19,7 @@ pub struct NodeData {
     namespace: CString,
     graph_guard: OwnedGuard,
     /// Whether the node records topics.
-    pub recorder: RecorderSigns,
+    pub recorder: RecorderDetector,
 }
 
 handle!(sys::rmw_node_t => NodeData, data, "node");
@@ -35,7 +35,7 @@ impl NodeData {
     ) -> *mut sys::rmw_node_t {
         let graph_guard = OwnedGuard::new(node.graph_guard(), entities, Owner::Node, context);
         let node = entities.add(node);
-        let recorder = RecorderSigns::new(&name);
+        let recorder = RecorderDetector::new(&name);
         let data = NodeData { node, name, namespace, graph_guard, recorder };
         expose::<sys::rmw_node_t>(data, |private, data| sys::rmw_node_t {
             implementation_identifier: IDENTIFIER.as_ptr(),

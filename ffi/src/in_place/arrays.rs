@@ -2,12 +2,12 @@
 
 use std::sync::{Arc, OnceLock, Weak};
 
-use shoal_rmw::cdr::Placed;
+use shoal_rmw::cdr::BorrowedArray;
 use shoal_rmw::{Held, SharedBytes};
 
 use super::by_address::ByAddress;
 use super::room::Room;
-use crate::typesupport::{MessageType, Named};
+use crate::typesupport::{ArrayPath, MessageType};
 
 /// All values of [`Arrays`], by their own address. In Python, they outlive their C messages.
 static ALL: ByAddress<Weak<Arrays>> = ByAddress::new();
@@ -15,8 +15,8 @@ static ALL: ByAddress<Weak<Arrays>> = ByAddress::new();
 /// The zero-copy arrays of one message, and the owner of their memory. Dropping this releases the memory.
 pub struct Arrays {
     message_type: Arc<MessageType>,
-    placed: Vec<Placed>,
-    named: OnceLock<Vec<Named>>,
+    borrowed: Vec<BorrowedArray>,
+    paths: OnceLock<Vec<ArrayPath>>,
     memory: ArrayStorage,
 }
 
@@ -30,17 +30,17 @@ enum ArrayStorage {
 
 impl Arrays {
     /// The arrays that a take has left in the publisher's shared memory.
-    pub fn received(message_type: &Arc<MessageType>, placed: Vec<Placed>, held: Held) -> Arc<Arrays> {
-        Arrays::new(message_type, placed, ArrayStorage::Received(held))
+    pub fn received(message_type: &Arc<MessageType>, borrowed: Vec<BorrowedArray>, held: Held) -> Arc<Arrays> {
+        Arrays::new(message_type, borrowed, ArrayStorage::Received(held))
     }
 
     /// An array in lent memory, which the user writes.
-    pub fn lent(message_type: &Arc<MessageType>, placed: Placed, room: Room) -> Arc<Arrays> {
-        Arrays::new(message_type, vec![placed], ArrayStorage::Lent(room))
+    pub fn lent(message_type: &Arc<MessageType>, borrowed: BorrowedArray, room: Room) -> Arc<Arrays> {
+        Arrays::new(message_type, vec![borrowed], ArrayStorage::Lent(room))
     }
 
-    fn new(message_type: &Arc<MessageType>, placed: Vec<Placed>, memory: ArrayStorage) -> Arc<Arrays> {
-        let arrays = Arc::new(Arrays { message_type: message_type.clone(), placed, named: OnceLock::new(), memory });
+    fn new(message_type: &Arc<MessageType>, borrowed: Vec<BorrowedArray>, memory: ArrayStorage) -> Arc<Arrays> {
+        let arrays = Arc::new(Arrays { message_type: message_type.clone(), borrowed, paths: OnceLock::new(), memory });
         *ALL.find_or_add(Arc::as_ptr(&arrays).cast()).value.lock() = Arc::downgrade(&arrays);
         arrays
     }
@@ -58,22 +58,22 @@ impl Arrays {
     ///
     /// # Safety
     /// `message` is the message that has these arrays, and nothing writes to it during the call.
-    pub unsafe fn named(&self, message: *const u8) -> impl Iterator<Item = (&Placed, &Named)> {
+    pub unsafe fn paths(&self, message: *const u8) -> impl Iterator<Item = (&BorrowedArray, &ArrayPath)> {
         // SAFETY: the caller guarantees what `# Safety` of this function requires.
-        let named = self.named.get_or_init(|| unsafe { self.message_type.paths(message, &self.placed) });
-        self.placed.iter().zip(named)
+        let paths = self.paths.get_or_init(|| unsafe { self.message_type.paths(message, &self.borrowed) });
+        self.borrowed.iter().zip(paths)
     }
 
     /// The arrays, in the order of the fields.
-    pub fn placed(&self) -> &[Placed] {
-        &self.placed
+    pub fn borrowed(&self) -> &[BorrowedArray] {
+        &self.borrowed
     }
 
     /// The memory that a publisher has lent for one array, with that array.
-    pub fn room(&self) -> Option<(&Room, &Placed)> {
+    pub fn room(&self) -> Option<(&Room, &BorrowedArray)> {
         match &self.memory {
             ArrayStorage::Received(_) => None,
-            ArrayStorage::Lent(room) => Some((room, self.placed.first()?)),
+            ArrayStorage::Lent(room) => Some((room, self.borrowed.first()?)),
         }
     }
 
@@ -82,9 +82,9 @@ impl Arrays {
     /// # Safety
     /// The message exists, and nothing else uses it during the call.
     pub unsafe fn empty(&self) {
-        for placed in &self.placed {
+        for borrowed in &self.borrowed {
             // SAFETY: the caller guarantees what `# Safety` of this function requires.
-            unsafe { placed.empty() };
+            unsafe { borrowed.empty() };
         }
     }
 }

@@ -67,7 +67,7 @@ pub fn accepts(message: *const u8) -> bool {
 }
 
 /// Records the zero-copy arrays of a message. The caller has already taken out its earlier arrays.
-pub fn note(message: *const u8, arrays: Arc<Arrays>) {
+pub fn set_arrays(message: *const u8, arrays: Arc<Arrays>) {
     // Drop the earlier value after the lock was released, because dropping it may drop the last reference to a context,
     // which takes long.
     drop(change(message, |state| state.arrays.replace(arrays)));

@@ -34,7 +34,7 @@ pub struct Margins {
 impl Margins {
     /// Stores the sizes for the next message. If two threads do that at once, the sizes may be mixed up, which at worst
     /// makes the next message be copied.
-    pub fn note(&self, around: Around) {
+    pub fn record(&self, around: Around) {
         self.before.store(around.before, Ordering::Relaxed);
         self.after.store(around.after, Ordering::Relaxed);
         self.known.store(1, Ordering::Relaxed);
@@ -125,11 +125,11 @@ impl Room {
 
     /// Records that the lender has published the array. Subscriptions may be reading it, so it must not be written any
     /// more.
-    pub fn note_sent(&self) {
+    pub fn mark_sent(&self) {
         self.sent.store(true, Ordering::Relaxed);
     }
 
-    /// Whether [`note_sent`](Self::note_sent) was called.
+    /// Whether [`mark_sent`](Self::mark_sent) was called.
     pub fn is_sent(&self) -> bool {
         self.sent.load(Ordering::Relaxed)
     }

@@ -20,7 +20,7 @@ pub struct GraphListener {
 
 impl GraphListener {
     /// Call this before each endless wait for guard conditions alone.
-    pub fn note_wait(&self, has_graph_guard: impl FnOnce() -> bool) {
+    pub fn on_wait(&self, has_graph_guard: impl FnOnce() -> bool) {
         if !self.has_watched_graph.load(Ordering::Relaxed) && has_graph_guard() {
             self.has_watched_graph.store(true, Ordering::Relaxed);
         }

@@ -22,7 +22,7 @@ const ROSBAG2_SERVICE: &str = "rosbag2_interfaces/srv/SplitBagfile";
 const MAX_TOPICS: usize = 1024;
 
 /// What a node has shown of being a recorder.
-pub struct RecorderSigns {
+pub struct RecorderDetector {
     is_rosbag2: AtomicBool,
     /// `ros2 topic echo` reads the graph too, but is no recorder.
     is_hidden: bool,
@@ -30,19 +30,19 @@ pub struct RecorderSigns {
     read_topics: Mutex<HashSet<String>>,
 }
 
-impl RecorderSigns {
+impl RecorderDetector {
     pub fn new(node_name: &CStr) -> Self {
         let is_hidden = node_name.to_bytes().starts_with(b"_");
         Self { is_rosbag2: AtomicBool::new(node_name == ROSBAG2_NAME), is_hidden, read_topics: Mutex::default() }
     }
 
     /// Notes that the node offers a service of this type.
-    pub fn note_service(&self, type_name: &str) {
+    pub fn on_service(&self, type_name: &str) {
         self.is_rosbag2.fetch_or(type_name == ROSBAG2_SERVICE, Ordering::Relaxed);
     }
 
     /// Prepares the endpoints of a topic that the node has asked for.
-    pub fn show(&self, topic: &str, kind: Kind, endpoints: &mut [EndpointInfo]) {
+    pub fn on_graph_query(&self, topic: &str, kind: Kind, endpoints: &mut [EndpointInfo]) {
         if self.is_rosbag2.load(Ordering::Relaxed) {
             for EndpointInfo { qos, .. } in endpoints {
                 qos.depth = if qos.history == History::KeepAll { KEEP_ALL_DEPTH } else { 0 };
@@ -59,7 +59,7 @@ impl RecorderSigns {
     }
 
     /// Prepares the QoS profile of a new subscription. Returns whether the node seems to expect every message.
-    pub fn subscribe(&self, topic: &str, qos: &mut Qos) -> bool {
+    pub fn on_subscribe(&self, topic: &str, qos: &mut Qos) -> bool {
         if self.is_rosbag2.load(Ordering::Relaxed) && qos.history == History::KeepAll {
             // This queue is as long, but no publisher waits for it.
             qos.history = History::KeepLast;

@@ -13,7 +13,7 @@ use shoal_rmw::Error;
 static IS_CALL_INTERRUPTED: AtomicBool = AtomicBool::new(false);
 
 /// `_URC_NO_REASON`: the unwinder goes on to the next frame.
-const GO_ON: c_int = 0;
+const CONTINUE: c_int = 0;
 
 /// `_URC_END_OF_STACK`.
 const STOP: c_int = 5;
@@ -66,7 +66,7 @@ extern "C" fn visit(frame: *mut c_void, search: *mut c_void) -> c_int {
         search.has_found_call = true;
         return STOP;
     }
-    GO_ON
+    CONTINUE
 }
 
 /// The address at which the library with this code is loaded, or NULL.

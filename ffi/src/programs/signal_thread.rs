@@ -49,7 +49,7 @@ impl Shutdown {
     /// Call this in `exit`, before static objects are destroyed. Returns the rest of a signal thread's head start, for
     /// which the caller has to sleep.
     pub fn prepare_exit(&self) -> Duration {
-        if self.other_thread().is_none() || !silence_ctrl_c() {
+        if self.other_thread().is_none() || !ignore_ctrl_c() {
             return Duration::ZERO;
         }
         Duration::from_nanos(self.end.load(Ordering::Relaxed).saturating_sub(Deadline::now().nanos()))
@@ -58,7 +58,7 @@ impl Shutdown {
 
 /// Keeps a second Ctrl-C from waking the signal thread amid destroyed static objects. Returns false, and changes nothing,
 /// if SIGINT has its default action: the client library has then joined its thread.
-fn silence_ctrl_c() -> bool {
+fn ignore_ctrl_c() -> bool {
     // SAFETY: neither call takes a pointer.
     unsafe {
         let is_default = libc::signal(libc::SIGINT, libc::SIG_IGN) == libc::SIG_DFL;

@@ -120,7 +120,7 @@ impl Owned<'_> {
     }
 
     /// Passes ownership of the reference to the caller.
-    pub fn give(self) -> Object {
+    pub fn into_raw(self) -> Object {
         std::mem::ManuallyDrop::new(self).object
     }
 }

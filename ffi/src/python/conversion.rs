@@ -9,8 +9,8 @@ use std::sync::Arc;
 use shoal_rmw::cdr::RawSequence;
 
 use super::api::{Api, Object, Owned};
+use super::mapping::{Element, Field, Numbers, Shape, TypeMapping};
 use super::memory::Class;
-use super::recipe::{Element, Field, Numbers, Recipe, Shape};
 use crate::in_place::Arrays;
 
 /// A new Python object, or `None` if a Python exception is set.
@@ -19,7 +19,7 @@ type Made = Option<Owned<'static>>;
 /// The conversion of one message.
 ///
 /// Each method requires that the thread holds the GIL as long as the result lives, and that its address argument points
-/// to a valid part of the C message, as the [`Recipe`] (the offsets and types of the fields) describes it.
+/// to a valid part of the C message, as the [`TypeMapping`] (the offsets and types of the fields) describes it.
 pub struct Conversion {
     pub api: &'static Api,
     pub memory: Class,
@@ -27,31 +27,31 @@ pub struct Conversion {
     pub arrays: Option<Arc<Arrays>>,
     /// How many of these arrays the conversion has passed. The conversion visits the fields in the same order as the
     /// arrays are listed.
-    pub met: Cell<usize>,
+    pub visited: Cell<usize>,
 }
 
 impl Conversion {
     /// If the next zero-copy array is the one in the sequence at `container`, counts it as passed and returns the
     /// message's zero-copy arrays.
-    fn meet(&self, container: *const u8) -> Option<&Arc<Arrays>> {
+    fn visit_in_place(&self, container: *const u8) -> Option<&Arc<Arrays>> {
         let arrays = self.arrays.as_ref()?;
-        arrays.placed().get(self.met.get()).filter(|next| next.container() == container)?;
-        self.met.set(self.met.get() + 1);
+        arrays.borrowed().get(self.visited.get()).filter(|next| next.container() == container)?;
+        self.visited.set(self.visited.get() + 1);
         Some(arrays)
     }
 
     /// # Safety
     /// See [`Conversion`].
-    pub unsafe fn message(&self, recipe: &Recipe, at: *const u8) -> Made {
+    pub unsafe fn message(&self, mapping: &TypeMapping, at: *const u8) -> Made {
         let api = self.api;
         // SAFETY: the thread holds the GIL, and `at` is a valid message. Each field is within its message.
         unsafe {
-            let message = api.own((api.PyType_GenericAlloc)(recipe.class, 0))?;
+            let message = api.own((api.PyType_GenericAlloc)(mapping.class, 0))?;
             let set = |name, value| ((api.PyObject_GenericSetAttr)(message.get(), name, value) == 0).then_some(());
-            for field in &recipe.fields {
+            for field in &mapping.fields {
                 set(field.name, self.field(field, at.add(field.offset))?.get())?;
             }
-            for [name, value] in &recipe.constants {
+            for [name, value] in &mapping.constants {
                 set(*name, *value)?;
             }
             Some(message)
@@ -68,7 +68,7 @@ impl Conversion {
             let ((first, count), in_place) = match field.shape {
                 Shape::One => return self.element(&field.element, at),
                 Shape::Array(count) => ((at, count), None),
-                Shape::Sequence(access) => (access.elements(at), self.meet(at)),
+                Shape::Sequence(access) => (access.elements(at), self.visit_in_place(at)),
             };
             let bytes = (count * field.element.size()) as isize;
             let (function, argument, in_place) = match field.numbers {
@@ -96,7 +96,7 @@ impl Conversion {
             let list = self.api.own((self.api.PyList_New)(count as isize))?;
             for index in 0..count {
                 let item = self.element(element, first.add(index * element.size()))?;
-                (self.api.PyList_SetItem)(list.get(), index as isize, item.give());
+                (self.api.PyList_SetItem)(list.get(), index as isize, item.into_raw());
             }
             Some(list)
         }
@@ -129,7 +129,7 @@ impl Conversion {
                     let text = at.cast::<RawSequence>().read();
                     (api.PyUnicode_DecodeUTF16)(text.data.cast(), 2 * text.size as isize, null(), null_mut())
                 }
-                Element::Message(ref recipe) => return self.message(recipe, at),
+                Element::Message(ref mapping) => return self.message(mapping, at),
             })
         }
     }

@@ -48,7 +48,7 @@ impl Class {
         let (name, size) = (c"shoal.Memory".as_ptr(), size_of::<Instance>() as c_int);
         let spec = Spec { name, size, item_size: 0, flags: NO_CONSTRUCTOR, slots: slots.as_ptr() };
         // SAFETY: the thread holds the GIL. The list of slots ends with zeros, and the name is static.
-        let object = unsafe { api.own((api.PyType_FromSpec)(&spec)) }?.give();
+        let object = unsafe { api.own((api.PyType_FromSpec)(&spec)) }?.into_raw();
         Some(Class { api, object })
     }
 

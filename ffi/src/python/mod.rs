@@ -7,8 +7,8 @@
 
 pub(crate) mod api;
 mod conversion;
+mod mapping;
 mod memory;
-mod recipe;
 
 use std::ffi::c_void;
 use std::ptr::null_mut;
@@ -21,13 +21,13 @@ use crate::in_place;
 use crate::sys::shoal_python_functions_t as Functions;
 use api::Api;
 use conversion::Conversion;
-use recipe::{DescriptionParser, Recipe};
+use mapping::{DescriptionParser, TypeMapping};
 
 /// The data that the three functions need for one message type.
 struct Type {
     api: &'static Api,
     memory: memory::Class,
-    recipe: Recipe,
+    mapping: TypeMapping,
     /// rclpy's own functions for the message type.
     create: unsafe extern "C" fn() -> *mut c_void,
     destroy: unsafe extern "C" fn(*mut c_void),
@@ -86,26 +86,28 @@ pub unsafe fn in_place(layout: &Layout, description: *mut c_void, ordinary: Func
     };
     // SAFETY: the thread holds the GIL. `description` outlives the recipe, because `Py_IncRef` below adds a reference
     // that is never released.
-    let recipe = unsafe { DescriptionParser::read(api, description, layout) }.ok_or_else(|| {
+    let mapping = unsafe { DescriptionParser::read(api, description, layout) }.ok_or_else(|| {
         Failure::invalid(format!("the class of {name} has other fields than its type support: build its package again"))
     })?;
     // SAFETY: the caller guarantees what `# Safety` of this function requires.
     let memory = unsafe { memory::Class::new(api) }.ok_or_else(|| Failure::bad_alloc("Python cannot make a class"))?;
     // The GIL keeps other threads from choosing the same index.
-    let place = TYPES.iter().position(|place| place.get().is_none()).ok_or_else(|| {
-        let most = TYPES.len();
-        Failure::error(format!("a process can have {most} zero-copy types: use node.create_subscription() for {name}"))
+    let index = TYPES.iter().position(|index| index.get().is_none()).ok_or_else(|| {
+        let max_types = TYPES.len();
+        Failure::error(format!(
+            "a process can have {max_types} zero-copy types: use node.create_subscription() for {name}"
+        ))
     })?;
     // SAFETY: the caller guarantees what `# Safety` of this function requires.
     unsafe { (api.Py_IncRef)(description) };
-    TYPES[place].get_or_init(|| Box::new(Type { api, memory, recipe, create, destroy }));
-    Ok(FUNCTIONS.as_flattened()[place])
+    TYPES[index].get_or_init(|| Box::new(Type { api, memory, mapping, create, destroy }));
+    Ok(FUNCTIONS.as_flattened()[index])
 }
 
 #[inline(never)]
-fn create(place: usize) -> *mut c_void {
+fn create(index: usize) -> *mut c_void {
     // SAFETY: rclpy's function for creating a message has no arguments and no preconditions.
-    let message = TYPES[place].get().map_or(null_mut(), |ty| unsafe { (ty.create)() });
+    let message = TYPES[index].get().map_or(null_mut(), |ty| unsafe { (ty.create)() });
     if !message.is_null() {
         in_place::accept(message.cast());
     }
@@ -115,22 +117,22 @@ fn create(place: usize) -> *mut c_void {
 /// Converts a C message to an rclpy message. Returns a new reference, or NULL if a Python exception is set.
 ///
 /// # Safety
-/// The thread holds the GIL. `message` is a C message of the type at the index `place`.
+/// The thread holds the GIL. `message` is a C message of the type at the index `index`.
 #[inline(never)]
-unsafe fn convert(place: usize, message: *mut c_void) -> *mut c_void {
-    let Some(&Type { api, memory, ref recipe, .. }) = TYPES[place].get().map(Box::as_ref) else { return null_mut() };
-    let conversion = Conversion { api, memory, arrays: in_place::arrays(message.cast()), met: 0.into() };
+unsafe fn convert(index: usize, message: *mut c_void) -> *mut c_void {
+    let Some(&Type { api, memory, ref mapping, .. }) = TYPES[index].get().map(Box::as_ref) else { return null_mut() };
+    let conversion = Conversion { api, memory, arrays: in_place::arrays(message.cast()), visited: 0.into() };
     // SAFETY: the caller guarantees what `# Safety` of this function requires.
-    unsafe { conversion.message(recipe, message.cast()) }.map_or(null_mut(), |converted| converted.give())
+    unsafe { conversion.message(mapping, message.cast()) }.map_or(null_mut(), |converted| converted.into_raw())
 }
 
 /// Destroys a C message. The Python objects of its zero-copy arrays keep their shared memory alive.
 ///
 /// # Safety
-/// `message` is a result of [`create`] for the index `place`, and nothing uses it any more.
+/// `message` is a result of [`create`] for the index `index`, and nothing uses it any more.
 #[inline(never)]
-unsafe fn destroy(place: usize, message: *mut c_void) {
-    let Some(ty) = TYPES[place].get() else { return };
+unsafe fn destroy(index: usize, message: *mut c_void) {
+    let Some(ty) = TYPES[index].get() else { return };
     // SAFETY: the message is no longer used. After its zero-copy arrays are taken out, rclpy's function can destroy it.
     unsafe {
         drop(in_place::release(message.cast()));

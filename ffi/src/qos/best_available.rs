@@ -112,7 +112,7 @@ mod tests {
         }
     }
 
-    fn settled(fill: impl FnOnce(&mut sys::rmw_qos_profile_t)) -> Qos {
+    fn resolved(fill: impl FnOnce(&mut sys::rmw_qos_profile_t)) -> Qos {
         let mut profile = best();
         assert!(wants_best_available(&profile));
         assert!(resolve(&profile).is_err(), "an unsettled profile must not resolve");
@@ -125,9 +125,9 @@ mod tests {
     fn a_subscription_asks_for_what_all_publishers_offer() {
         let latched = Qos { durability: Durability::TransientLocal, deadline: 5, ..Qos::default() };
         let weak = Qos { reliability: Reliability::BestEffort, deadline: 9, lease: 7, ..Qos::default() };
-        let one = settled(|p| for_subscription(p, &[latched]));
+        let one = resolved(|p| for_subscription(p, &[latched]));
         assert_eq!((one.reliability, one.durability, one.deadline), (latched.reliability, latched.durability, 5));
-        let both = settled(|p| for_subscription(p, &[latched, weak]));
+        let both = resolved(|p| for_subscription(p, &[latched, weak]));
         assert_eq!((both.reliability, both.durability), (Reliability::BestEffort, Durability::Volatile));
         assert_eq!((both.deadline, both.lease, both.liveliness), (9, Qos::INFINITE, Liveliness::Automatic));
         for offered in [&latched, &weak] {
@@ -144,14 +144,14 @@ mod tests {
             lease: 7,
             ..Qos::default()
         };
-        let offer = settled(|p| for_publisher(p, &[strict, Qos::default()]));
+        let offer = resolved(|p| for_publisher(p, &[strict, Qos::default()]));
         assert_eq!((offer.deadline, offer.lease, offer.liveliness), (5, 7, Liveliness::ManualByTopic));
         assert_eq!(shoal_rmw::qos_compatible(&offer, &strict), Ok(()));
-        assert_eq!(settled(|p| for_publisher(p, &[])).liveliness, Liveliness::Automatic);
+        assert_eq!(resolved(|p| for_publisher(p, &[])).liveliness, Liveliness::Automatic);
     }
 
     #[test]
     fn a_service_gets_the_default_profile_of_services() {
-        assert_eq!(settled(for_service), Qos::default());
+        assert_eq!(resolved(for_service), Qos::default());
     }
 }

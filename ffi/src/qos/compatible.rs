@@ -48,35 +48,35 @@ enum Level {
     /// The policy adapts to the other side.
     BestAvailable,
     /// The policy is unknown or a system default; the text says which.
-    Open(&'static str),
+    Unspecified(&'static str),
 }
 
 /// The phrases from which the explanations of a mismatch are built. `ros2 doctor` prints them, and ROS's own tests of
 /// `ros2 doctor` search for them.
 struct Phrases {
     policy: &'static str,
-    too_weak: &'static str,
+    weak_offer_strong_request: &'static str,
     strong_request: &'static str,
     weak_offer: &'static str,
 }
 
 const RELIABILITY: Phrases = Phrases {
     policy: "reliability",
-    too_weak: "Best effort publisher and reliable subscription",
+    weak_offer_strong_request: "Best effort publisher and reliable subscription",
     strong_request: "Reliable subscription, but publisher is",
     weak_offer: "Best effort publisher, but subscription is",
 };
 
 const DURABILITY: Phrases = Phrases {
     policy: "durability",
-    too_weak: "Volatile publisher and transient local subscription",
+    weak_offer_strong_request: "Volatile publisher and transient local subscription",
     strong_request: "Transient local subscription, but publisher is",
     weak_offer: "Volatile publisher, but subscription is",
 };
 
 const LIVELINESS: Phrases = Phrases {
     policy: "liveliness",
-    too_weak: "Publisher's liveliness is automatic and subscription's is manual by topic",
+    weak_offer_strong_request: "Publisher's liveliness is automatic and subscription's is manual by topic",
     strong_request: "Subscription's liveliness is manual by topic, but publisher's is",
     weak_offer: "Publisher's liveliness is automatic, but subscription's is",
 };
@@ -93,16 +93,16 @@ pub fn check_compatible(offered: &sys::rmw_qos_profile_t, requested: &sys::rmw_q
     verdict
 }
 
-fn compare_levels(verdict: &mut Verdict, words: &Phrases, offered: Level, requested: Level) {
-    use Level::{BestAvailable, Open, Strong, Weak};
+fn compare_levels(verdict: &mut Verdict, phrases: &Phrases, offered: Level, requested: Level) {
+    use Level::{BestAvailable, Strong, Unspecified, Weak};
     match (offered, requested) {
-        (Weak, Strong) => verdict.error(words.too_weak),
-        (Open(offer), Open(request)) => {
-            let policy = words.policy;
+        (Weak, Strong) => verdict.error(phrases.weak_offer_strong_request),
+        (Unspecified(offer), Unspecified(request)) => {
+            let policy = phrases.policy;
             verdict.warning(&format!("Publisher {policy} is {offer} and subscription {policy} is {request}"));
         }
-        (Open(offer), Strong) => verdict.warning(&format!("{} {offer}", words.strong_request)),
-        (Weak, Open(request)) => verdict.warning(&format!("{} {request}", words.weak_offer)),
+        (Unspecified(offer), Strong) => verdict.warning(&format!("{} {offer}", phrases.strong_request)),
+        (Weak, Unspecified(request)) => verdict.warning(&format!("{} {request}", phrases.weak_offer)),
         (Strong | BestAvailable, _) | (_, Weak | BestAvailable) => {}
     }
 }
@@ -123,9 +123,9 @@ fn reliability(profile: &sys::rmw_qos_profile_t) -> Level {
     match profile.reliability {
         sys::RMW_QOS_POLICY_RELIABILITY_BEST_EFFORT => Level::Weak,
         sys::RMW_QOS_POLICY_RELIABILITY_RELIABLE => Level::Strong,
-        sys::RMW_QOS_POLICY_RELIABILITY_SYSTEM_DEFAULT => Level::Open("system_default"),
+        sys::RMW_QOS_POLICY_RELIABILITY_SYSTEM_DEFAULT => Level::Unspecified("system_default"),
         sys::RMW_QOS_POLICY_RELIABILITY_BEST_AVAILABLE => Level::BestAvailable,
-        _ => Level::Open("unknown"),
+        _ => Level::Unspecified("unknown"),
     }
 }
 
@@ -133,9 +133,9 @@ fn durability(profile: &sys::rmw_qos_profile_t) -> Level {
     match profile.durability {
         sys::RMW_QOS_POLICY_DURABILITY_VOLATILE => Level::Weak,
         sys::RMW_QOS_POLICY_DURABILITY_TRANSIENT_LOCAL => Level::Strong,
-        sys::RMW_QOS_POLICY_DURABILITY_SYSTEM_DEFAULT => Level::Open("system_default"),
+        sys::RMW_QOS_POLICY_DURABILITY_SYSTEM_DEFAULT => Level::Unspecified("system_default"),
         sys::RMW_QOS_POLICY_DURABILITY_BEST_AVAILABLE => Level::BestAvailable,
-        _ => Level::Open("unknown"),
+        _ => Level::Unspecified("unknown"),
     }
 }
 
@@ -143,10 +143,10 @@ fn liveliness(profile: &sys::rmw_qos_profile_t) -> Level {
     match profile.liveliness {
         sys::RMW_QOS_POLICY_LIVELINESS_AUTOMATIC => Level::Weak,
         sys::RMW_QOS_POLICY_LIVELINESS_MANUAL_BY_TOPIC => Level::Strong,
-        sys::RMW_QOS_POLICY_LIVELINESS_SYSTEM_DEFAULT => Level::Open("system_default"),
+        sys::RMW_QOS_POLICY_LIVELINESS_SYSTEM_DEFAULT => Level::Unspecified("system_default"),
         sys::RMW_QOS_POLICY_LIVELINESS_BEST_AVAILABLE => Level::BestAvailable,
         policy if policy == MANUAL_BY_NODE => Level::Strong,
-        _ => Level::Open("unknown"),
+        _ => Level::Unspecified("unknown"),
     }
 }
 

@@ -16,7 +16,7 @@ use crate::sys;
 const DEFAULT_DEPTH: u32 = 10;
 
 /// The depth that users see in a KEEP_ALL QoS profile. It has no effect.
-const KEEP_ALL_SHOWN: u32 = 4095;
+const REPORTED_KEEP_ALL_DEPTH: u32 = 4095;
 
 const SECOND: u64 = 1_000_000_000;
 
@@ -90,7 +90,7 @@ fn to_rmw_time(ns: i64) -> sys::rmw_time_t {
 
 fn depth(history: History, asked: usize) -> u32 {
     match (history, asked) {
-        (History::KeepAll, _) => KEEP_ALL_SHOWN,
+        (History::KeepAll, _) => REPORTED_KEEP_ALL_DEPTH,
         (History::KeepLast, 0) => DEFAULT_DEPTH,
         (History::KeepLast, n) => u32::try_from(n).unwrap_or(u32::MAX),
     }
@@ -160,7 +160,7 @@ mod tests {
     fn a_resolved_profile_survives_the_way_through_c() {
         let qos = Qos {
             history: History::KeepAll,
-            depth: KEEP_ALL_SHOWN,
+            depth: REPORTED_KEEP_ALL_DEPTH,
             reliability: Reliability::BestEffort,
             is_lenient: false,
             durability: Durability::TransientLocal,

@@ -3,10 +3,12 @@
 use std::borrow::Cow;
 use std::ffi::{c_char, CString};
 
-use shoal_message::cdr::{Heap, Placed, Words};
+use shoal_message::cdr::{BorrowedArray, Heap, Words};
 use shoal_message::{FieldPath, Segment};
 
-use super::introspection::{find, is_fixed, list, name_of, nested, scalar, sequence, words, Binding, Member, Members};
+use super::introspection::{
+    container_layout, find, is_fixed, list, name_of, nested, scalar, sequence, Binding, Member, Members,
+};
 use super::types::MessageType;
 
 /// A sequence of numbers in a message. Its *container* is the C or C++ object that points to the elements.
@@ -14,7 +16,7 @@ pub struct Array {
     /// The address of the sequence's container: a C sequence, a `std::vector` or a `rosidl::Buffer`.
     pub container: *mut u8,
     /// The memory layout of the container; `None` if the container cannot point to shared memory.
-    pub words: Option<Words>,
+    pub layout: Option<Words>,
     /// The size of an element in bytes.
     pub width: usize,
     /// The type of an element, as a format character like `B` (see `shoal_array_t`).
@@ -23,7 +25,7 @@ pub struct Array {
 
 /// The path of an array, and the type of its elements as in `shoal_array_t`.
 #[derive(Debug)]
-pub struct Named {
+pub struct ArrayPath {
     /// For example `images[2].data`.
     pub path: CString,
     /// For example `B`.
@@ -74,13 +76,13 @@ impl MessageType {
         Err("an empty path".to_owned())
     }
 
-    /// The path of each array in `placed`, which lists zero-copy arrays of the message in the order of the fields.
+    /// The path of each array in `borrowed`, which lists zero-copy arrays of the message in the order of the fields.
     ///
     /// # Safety
     /// As for [`array`](Self::array).
-    pub unsafe fn paths(&self, message: *const u8, placed: &[Placed]) -> Vec<Named> {
+    pub unsafe fn paths(&self, message: *const u8, borrowed: &[BorrowedArray]) -> Vec<ArrayPath> {
         let mut search =
-            Search { binding: self.introspection.binding(), left: placed, trail: Vec::new(), found: Vec::new() };
+            Search { binding: self.introspection.binding(), left: borrowed, trail: Vec::new(), found: Vec::new() };
         // SAFETY: the caller guarantees what `# Safety` of this function requires.
         unsafe { search.visit(self.introspection.members(), message) };
         search.found
@@ -92,7 +94,7 @@ fn has_numbers(binding: &Binding, members: &Members) -> bool {
         // SAFETY: the introspection was checked when the `MessageType` was created.
         match unsafe { nested(member) } {
             Some((inner, _)) => has_numbers(binding, inner),
-            None => numbers(binding, member, std::ptr::null_mut(), "").is_ok_and(|array| array.words.is_some()),
+            None => numbers(binding, member, std::ptr::null_mut(), "").is_ok_and(|array| array.layout.is_some()),
         }
     })
 }
@@ -112,7 +114,7 @@ fn numbers(binding: &Binding, member: &Member, container: *mut u8, name: &str) -
     let found = scalar(member).filter(|_| member.is_array_ && !is_fixed(member));
     let found = found.and_then(|scalar| Some((scalar.width(), scalar.format()?)));
     let (width, format) = found.ok_or_else(|| format!("'{name}' is no sequence of numbers"))?;
-    Ok(Array { container, words: words(binding, member), width, format: format as c_char })
+    Ok(Array { container, layout: container_layout(binding, member), width, format: format as c_char })
 }
 
 /// The address of the first message in a field, and the number of messages there.
@@ -131,9 +133,9 @@ unsafe fn messages(binding: &Binding, member: &Member, at: *const u8) -> (*const
 /// Visits the fields of a message in their order, and collects the paths of the wanted arrays.
 struct Search<'a> {
     binding: &'a Binding,
-    left: &'a [Placed],
+    left: &'a [BorrowedArray],
     trail: Vec<String>,
-    found: Vec<Named>,
+    found: Vec<ArrayPath>,
 }
 
 impl Search<'_> {
@@ -173,6 +175,6 @@ impl Search<'_> {
     fn name(&mut self, member: &Member) {
         let format = scalar(member).and_then(|scalar| scalar.format()).unwrap_or_default();
         let path = self.trail.iter().cloned().chain([name_of(member)]).collect::<Vec<_>>().join(".");
-        self.found.push(Named { path: CString::new(path).unwrap_or_default(), format: format as c_char });
+        self.found.push(ArrayPath { path: CString::new(path).unwrap_or_default(), format: format as c_char });
     }
 }

@@ -4,7 +4,7 @@
 //! The plugin does not use the introspection functions for these fields: they throw, even those for C, and those for C
 //! mistake a buffer object for its bytes.
 
-use shoal_message::cdr::{BufferFunctions, SequenceAccess, Words, REASON};
+use shoal_message::cdr::{BufferFunctions, SequenceAccess, Words, MAX_REASON_BYTES};
 
 use super::introspection::Member;
 use crate::sys::{
@@ -12,7 +12,7 @@ use crate::sys::{
     shoal_bytes_resize, shoal_bytes_view, shoal_bytes_words, SHOAL_REASON,
 };
 
-const _: () = assert!(REASON == SHOAL_REASON as usize, "bridge.h has another length for reasons");
+const _: () = assert!(MAX_REASON_BYTES == SHOAL_REASON as usize, "bridge.h has another length for reasons");
 
 static IN_C: BufferFunctions =
     BufferFunctions { view: shoal_bytes_view, fetch: shoal_bytes_fetch, resize: shoal_bytes_resize };
@@ -30,7 +30,7 @@ pub(super) fn in_cpp(member: &Member) -> Option<SequenceAccess> {
 }
 
 /// The memory layout of a sequence in a C message.
-pub(super) fn words_in_c(member: &Member) -> Words {
+pub(super) fn layout_in_c(member: &Member) -> Words {
     const PLAIN: Words = Words::FirstSizeCapacity;
     if member.is_rosidl_buffer_ {
         Words::InBuffer(&PLAIN, shoal_bytes_words)
@@ -40,7 +40,7 @@ pub(super) fn words_in_c(member: &Member) -> Words {
 }
 
 /// The memory layout of a sequence in a C++ message.
-pub(super) fn words_in_cpp(member: &Member) -> Words {
+pub(super) fn layout_in_cpp(member: &Member) -> Words {
     const PLAIN: Words = Words::FirstEndLimit;
     if member.is_rosidl_buffer_ {
         Words::InBuffer(&PLAIN, shoal_buffer_words)

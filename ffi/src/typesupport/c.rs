@@ -16,7 +16,7 @@ pub(super) static BINDING: Binding = Binding {
     sequence,
     call_resize,
     call_init,
-    words,
+    container_layout,
     heap: Heap { allocate, free },
     bool_vector: None,
 };
@@ -25,8 +25,8 @@ fn sequence(member: &Member, resize: Resize) -> Option<SequenceAccess> {
     Some(test_device::access(member).or(buffers::in_c(member)).unwrap_or(SequenceAccess::Struct { resize }))
 }
 
-fn words(member: &Member) -> Option<Words> {
-    Some(buffers::words_in_c(member))
+fn container_layout(member: &Member) -> Option<Words> {
+    Some(buffers::layout_in_c(member))
 }
 
 /// Allocates as the sequences of the ROS C runtime do.

@@ -24,7 +24,7 @@ pub(super) static BINDING: Binding = Binding {
     sequence,
     call_resize,
     call_init,
-    words,
+    container_layout,
     heap: Heap { allocate: shoal_vector_allocate, free: shoal_vector_free },
     bool_vector: Some(&BOOLS),
 };
@@ -48,16 +48,16 @@ fn sequence(member: &Member, resize: Resize) -> Option<SequenceAccess> {
         return Some(buffer);
     }
     let (size, get_const, get) = (member.size_function?, member.get_const_function?, member.get_function?);
-    let overwrite = knows_vectors().then_some(shoal_vector_overwrite as _);
+    let overwrite = has_known_vector_layout().then_some(shoal_vector_overwrite as _);
     Some(SequenceAccess::Functions { size, get_const, get, resize, overwrite })
 }
 
-fn words(member: &Member) -> Option<Words> {
-    knows_vectors().then(|| buffers::words_in_cpp(member))
+fn container_layout(member: &Member) -> Option<Words> {
+    has_known_vector_layout().then(|| buffers::layout_in_cpp(member))
 }
 
 /// Whether `std::vector` consists of three pointers, as in all known C++ libraries.
-fn knows_vectors() -> bool {
+fn has_known_vector_layout() -> bool {
     static KNOWN: OnceLock<bool> = OnceLock::new();
     *KNOWN.get_or_init(|| {
         // SAFETY: the function has no arguments, and does not throw.

@@ -285,7 +285,7 @@ fn leaf(binding: &Binding, member: &Member, part: Segment) -> Result<Leaf, Strin
 
 impl MessageType {
     /// Describes this type in the form of [`Portable::types`](filter::Portable::types).
-    pub fn described(&self) -> Vec<Vec<filter::Member>> {
+    pub fn portable_types(&self) -> Vec<Vec<filter::Member>> {
         let mut types = Vec::new();
         describe(self.introspection.members(), &mut types);
         types

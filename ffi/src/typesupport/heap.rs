@@ -20,7 +20,7 @@ const LARGE: usize = 32 << 10;
 /// the message would fail for messages that grow: it might come from the free part of the heap, which raises nothing.
 const BLOCK: usize = 31 << 20;
 
-const SWITCH: &str = "SHOAL_HEAP_TUNING";
+const ENV_VARIABLE: &str = "SHOAL_HEAP_TUNING";
 
 /// Whether the next large message raises the thresholds.
 static IS_DUE: AtomicBool = AtomicBool::new(false);
@@ -37,12 +37,12 @@ pub(super) fn prepare() {
 }
 
 fn is_allowed() -> bool {
-    let value = std::env::var_os(SWITCH).unwrap_or_default();
+    let value = std::env::var_os(ENV_VARIABLE).unwrap_or_default();
     match value.to_ascii_uppercase().to_str() {
         Some("" | "ON" | "1") => true,
         Some("OFF" | "0") => false,
         _ => {
-            log::warn(&format!("{SWITCH}={value:?} is taken for OFF: set it to ON or OFF"));
+            log::warn(&format!("{ENV_VARIABLE}={value:?} is taken for OFF: set it to ON or OFF"));
             false
         }
     }
@@ -50,7 +50,7 @@ fn is_allowed() -> bool {
 
 /// Call this for each message that is copied from or to the heap. Only the first large one costs system calls.
 #[inline]
-pub fn note_message(bytes: usize) {
+pub fn on_message(bytes: usize) {
     if bytes >= LARGE && IS_DUE.load(Ordering::Relaxed) {
         raise_thresholds_slow();
     }

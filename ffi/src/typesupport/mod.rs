@@ -19,7 +19,7 @@ mod scratch;
 pub(crate) mod test_device;
 mod types;
 
-pub use arrays::{Array, Named};
+pub use arrays::{Array, ArrayPath};
 pub use filter::Field;
 pub use introspection::TypeSupportError;
 pub(crate) use load::find_type;

@@ -13,10 +13,10 @@ pub(super) fn in_cpp(_: &Member) -> Option<SequenceAccess> {
     None
 }
 
-pub(super) fn words_in_c(_: &Member) -> Words {
+pub(super) fn layout_in_c(_: &Member) -> Words {
     Words::FirstSizeCapacity
 }
 
-pub(super) fn words_in_cpp(_: &Member) -> Words {
+pub(super) fn layout_in_cpp(_: &Member) -> Words {
     Words::FirstEndLimit
 }

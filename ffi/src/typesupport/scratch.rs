@@ -78,11 +78,11 @@ impl MessageType {
     ///
     /// # Errors
     /// The type support cannot make a message, or the message cannot be serialized.
-    pub fn head_of_bytes(self: &Arc<Self>) -> Result<Option<(Vec<u8>, usize)>, TypeSupportError> {
-        let Some(most) = self.plan.byte_tail() else { return Ok(None) };
-        let head = Scratch::new(self)?.body()?;
-        let empty = head.last_chunk() == Some(&0_u32.to_le_bytes());
-        Ok(empty.then_some((head, most)))
+    pub fn chunk_prefix(self: &Arc<Self>) -> Result<Option<(Vec<u8>, usize)>, TypeSupportError> {
+        let Some(max_bytes) = self.plan.trailing_bytes_bound() else { return Ok(None) };
+        let prefix = Scratch::new(self)?.body()?;
+        let empty = prefix.last_chunk() == Some(&0_u32.to_le_bytes());
+        Ok(empty.then_some((prefix, max_bytes)))
     }
 }
 

@@ -26,7 +26,7 @@ pub struct MessageType {
 }
 
 /// A lent message of at most this many bytes has all its fields initialized, not only those with default values.
-const INITIALISED_WHOLE: usize = 16 << 10;
+const MAX_FULLY_INITIALIZED_BYTES: usize = 16 << 10;
 
 /// A service type.
 #[derive(Debug)]
@@ -65,7 +65,7 @@ impl MessageType {
     /// `at` points to aligned, writable memory for one message. The type can be loaned, so all bytes are valid in every
     /// field but a boolean.
     pub unsafe fn init(&self, at: NonNull<u8>) {
-        let how = if self.size_of <= INITIALISED_WHOLE || !self.plan.readable_in_place() {
+        let how = if self.size_of <= MAX_FULLY_INITIALIZED_BYTES || !self.plan.readable_in_place() {
             // SAFETY: the caller guarantees what `# Safety` of this function requires.
             unsafe { at.write_bytes(0, self.size_of) };
             sys::ROSIDL_RUNTIME_C_MSG_INIT_ALL
@@ -80,6 +80,6 @@ impl MessageType {
 
     /// Bytes of a message in memory if the type can be loaned, because these bytes are also the message's CDR body.
     pub fn loanable_size(&self) -> Option<usize> {
-        self.plan.lies_as_cdr().then_some(self.size_of)
+        self.plan.has_cdr_layout().then_some(self.size_of)
     }
 }

@@ -93,13 +93,13 @@ fn exit_during_shutdown(destroy_static_object: extern "C" fn()) {
         libc::signal(libc::SIGINT, wake_signal_thread as extern "C" fn(libc::c_int) as usize);
     }
     add_node(&context, c"n");
-    let (tell, told) = std::sync::mpsc::channel();
+    let (sender, receiver) = std::sync::mpsc::channel();
     std::thread::spawn(move || {
         shut_down(&context);
-        tell.send(()).expect("the main thread listens");
+        sender.send(()).expect("the main thread listens");
         finish_slowly();
     });
-    told.recv().expect("the shutdown");
+    receiver.recv().expect("the shutdown");
     std::process::exit(0);
 }
 

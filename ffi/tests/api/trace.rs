@@ -25,7 +25,7 @@ fn in_new_process(test: impl FnOnce()) {
 /// The stand-in.
 struct Tracetools {
     enable: extern "C" fn(bool),
-    notes: extern "C" fn() -> *const c_char,
+    events: extern "C" fn() -> *const c_char,
 }
 
 impl Tracetools {
@@ -33,20 +33,20 @@ impl Tracetools {
     fn load() -> Tracetools {
         let find = |name| symbol(library().to_str().expect("text"), name);
         // SAFETY: the signatures of the source.
-        let (enable, notes) = unsafe {
+        let (enable, events) = unsafe {
             let enable = std::mem::transmute::<*mut c_void, extern "C" fn(bool)>(find("standin_enable"));
             (enable, std::mem::transmute::<*mut c_void, extern "C" fn() -> *const c_char>(find("standin_notes")))
         };
-        let loaded = Tracetools { enable, notes };
-        loaded.notes();
+        let loaded = Tracetools { enable, events };
+        loaded.events();
         loaded
     }
 
     /// The events since the last call.
-    fn notes(&self) -> Vec<String> {
+    fn events(&self) -> Vec<String> {
         // SAFETY: a text that lives until the next call.
-        let notes = unsafe { CStr::from_ptr((self.notes)()) };
-        notes.to_str().expect("text").lines().map(str::to_owned).collect()
+        let events = unsafe { CStr::from_ptr((self.events)()) };
+        events.to_str().expect("text").lines().map(str::to_owned).collect()
     }
 }
 
@@ -142,7 +142,7 @@ fn a_message_is_followed_from_publish_to_take_by_its_time() {
         let rest = "0".repeat(16);
         let made = format!("rmw_publisher_init {publisher:p} {}{rest}", hex(gid.data));
         let joined = format!("rmw_subscription_init {subscription:p} {}{rest}", hex(pair.gid_of_subscription()));
-        assert_eq!(tracetools.notes(), [made, joined]);
+        assert_eq!(tracetools.events(), [made, joined]);
 
         let (sent, mut got) = (Text::new("text"), Text::new(""));
         pair.publish(&sent);
@@ -152,7 +152,7 @@ fn a_message_is_followed_from_publish_to_take_by_its_time() {
         let published = format!("rmw_publish {publisher:p} {sent:p} {time}");
         let taken = format!("rmw_take {subscription:p} {got:p} {time} 1");
         let nothing = format!("rmw_take {subscription:p} {got:p} 0 0");
-        assert_eq!(tracetools.notes(), [published, taken, nothing]);
+        assert_eq!(tracetools.events(), [published, taken, nothing]);
     });
 }
 
@@ -169,7 +169,7 @@ fn messages_in_other_forms_are_traced_as_well() {
         let pair = Pair::new(&world);
         let Pair { publisher, subscription, .. } = pair;
         let (mut text, mut taken) = (Text::new("text"), false);
-        tracetools.notes();
+        tracetools.events();
         // SAFETY: handles, messages and sequences that live across the calls.
         unsafe {
             let mut bytes = sys::rcutils_get_zero_initialized_uint8_array();
@@ -178,15 +178,15 @@ fn messages_in_other_forms_are_traced_as_well() {
             ok(sys::rmw_take_serialized_message(subscription, &mut bytes, &mut taken, null_mut()));
             ok(sys::rmw_publish_serialized_message(publisher, &bytes, null_mut()));
             ok(sys::rmw_take(subscription, text.as_mut_ptr(), &mut taken, null_mut()));
-            let (notes, at, text_at) = (tracetools.notes(), &raw const bytes, text.as_ptr());
-            let time = [word(&notes[0], 0), word(&notes[2], 0)];
+            let (events, at, text_at) = (tracetools.events(), &raw const bytes, text.as_ptr());
+            let time = [word(&events[0], 0), word(&events[2], 0)];
             let expected = [
                 format!("rmw_publish {publisher:p} {text_at:p} {}", time[0]),
                 format!("rmw_take {subscription:p} {at:p} {} 1", time[0]),
                 format!("rmw_publish {publisher:p} {at:p} {}", time[1]),
                 format!("rmw_take {subscription:p} {text_at:p} {} 1", time[1]),
             ];
-            assert_eq!(notes, expected);
+            assert_eq!(events, expected);
             ok(sys::rcutils_uint8_array_fini(&mut bytes));
 
             pair.publish(&text);
@@ -199,9 +199,9 @@ fn messages_in_other_forms_are_traced_as_well() {
             info.capacity = 2;
             let mut count = 0;
             ok(sys::rmw_take_sequence(subscription, 2, &mut messages, &mut info, &mut count, null_mut()));
-            let notes = tracetools.notes();
+            let events = tracetools.events();
             let taken = format!("rmw_take {subscription:p} {text_at:p} {} 1", infos[0].source_timestamp);
-            assert_eq!(notes[1..], [taken, format!("rmw_take {subscription:p} {text_at:p} 0 0")]);
+            assert_eq!(events[1..], [taken, format!("rmw_take {subscription:p} {text_at:p} 0 0")]);
         }
     });
 }
@@ -225,7 +225,7 @@ fn loaned_messages_are_traced_where_they_lie() {
             let publisher = sys::rmw_create_publisher(world.node, types, topic, &profile, &options);
             let options = sys::rmw_get_default_subscription_options();
             let subscription = sys::rmw_create_subscription(world.node, types, topic, &profile, &options);
-            tracetools.notes();
+            tracetools.events();
             let (mut lent, mut got, mut none, mut taken) = (null_mut(), null_mut(), null_mut(), false);
             ok(sys::rmw_borrow_loaned_message(publisher, types, &mut lent));
             ok(sys::rmw_publish_loaned_message(publisher, lent, null_mut()));
@@ -238,7 +238,7 @@ fn loaned_messages_are_traced_where_they_lie() {
                 format!("rmw_take {subscription:p} {got:p} {time} 1"),
                 format!("rmw_take {subscription:p} (nil) 0 0"),
             ];
-            assert_eq!(tracetools.notes(), expected);
+            assert_eq!(tracetools.events(), expected);
             ok(sys::rmw_return_loaned_message_from_subscription(subscription, got));
             ok(sys::rmw_destroy_subscription(world.node, subscription));
             ok(sys::rmw_destroy_publisher(world.node, publisher));
@@ -266,7 +266,7 @@ fn a_request_is_followed_to_its_response_by_client_and_number() {
             let mut gid = zero::<sys::rmw_gid_t>();
             ok(sys::rmw_get_gid_for_client(client, &mut gid));
             let gid = hex(gid.data);
-            assert_eq!(tracetools.notes(), [format!("rmw_client_init {client:p} {gid}")]);
+            assert_eq!(tracetools.events(), [format!("rmw_client_init {client:p} {gid}")]);
 
             let (mut question, mut number, mut taken) = (true, 0, false);
             let mut answer = Response { success: true, message: Text::new("done") };
@@ -287,7 +287,7 @@ fn a_request_is_followed_to_its_response_by_client_and_number() {
                 format!("rmw_send_response {service:p} {reply:p} {gid} {number} {time}"),
                 format!("rmw_take_response {client:p} {reply:p} {number} {time} 1"),
             ];
-            assert_eq!(tracetools.notes(), expected);
+            assert_eq!(tracetools.events(), expected);
             ok(sys::rmw_destroy_client(world.node, client));
             ok(sys::rmw_destroy_service(world.node, service));
         }
@@ -305,7 +305,7 @@ fn a_disabled_event_is_not_recorded() {
         pair.publish(&text);
         assert!(pair.take(&mut text).is_some());
         (tracetools.enable)(true);
-        assert_eq!(tracetools.notes(), [""; 0]);
+        assert_eq!(tracetools.events(), [""; 0]);
     });
 }
 
@@ -319,6 +319,6 @@ fn without_the_library_nothing_is_recorded() {
         let mut text = Text::new("text");
         pair.publish(&text);
         assert!(pair.take(&mut text).is_some());
-        assert_eq!(tracetools.notes(), [""; 0]);
+        assert_eq!(tracetools.events(), [""; 0]);
     });
 }

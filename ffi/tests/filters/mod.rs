@@ -103,7 +103,7 @@ fn passes(types: &Types, language: Language, name: &str, path: &str, values: &[P
     drop((writer, reader));
 
     // SAFETY: as above.
-    let types = unsafe { MessageType::of(handle) }.expect("compiles").described();
+    let types = unsafe { MessageType::of(handle) }.expect("compiles").portable_types();
     let portable = Portable { expression: condition.into(), parameters: Vec::new(), types };
     let on_a_bridge = portable.compile().expect("a bridge understands it");
     let passes =

@@ -15,7 +15,7 @@ fn worker(stage: &Stage, program: &str, role: &str) -> Program {
 
 /// The items that a worker has acknowledged, up to the end.
 fn items(mut worker: Program) -> Vec<usize> {
-    let said = std::iter::from_fn(|| {
+    let items = std::iter::from_fn(|| {
         let line = worker.line();
         line.strip_prefix("item ").map(|number| number.parse().expect("a number")).ok_or(line).map_or_else(
             |line| {
@@ -28,7 +28,7 @@ fn items(mut worker: Program) -> Vec<usize> {
     .collect();
     worker.expect("done");
     assert_eq!(worker.end(), Some(0));
-    said
+    items
 }
 
 #[test]

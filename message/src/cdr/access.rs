@@ -85,7 +85,7 @@ pub struct BufferFunctions {
     /// Returns the bytes, with NULL as their address if the CPU cannot read them where they are.
     pub view: unsafe extern "C" fn(*const c_void) -> Span,
     /// Copies the bytes from the device to a buffer of exactly the given length. On failure, returns false and writes a
-    /// NUL-terminated reason to the last argument, which has room for [`REASON`] characters.
+    /// NUL-terminated reason to the last argument, which has room for [`MAX_REASON_BYTES`] characters.
     pub fetch: unsafe extern "C" fn(*const c_void, *mut u8, usize, *mut c_char) -> bool,
     /// Moves the sequence to the CPU's memory, sets its length, and returns where to write the bytes. Old contents may
     /// be lost, and the bytes may be uninitialised. NULL when there is not enough memory.
@@ -93,7 +93,7 @@ pub struct BufferFunctions {
 }
 
 /// The size of the buffer for the reason why `fetch` failed, including the NUL.
-pub const REASON: usize = 256;
+pub const MAX_REASON_BYTES: usize = 256;
 
 /// How to access the characters of a string or wide string.
 #[derive(Clone, Copy, Debug)]

@@ -31,7 +31,7 @@ mod x86 {
     const STEP: usize = 64;
 
     /// The CPU compares addresses modulo this to guess whether a load depends on an earlier store.
-    const ALIAS: usize = 4096;
+    const ALIASING_PERIOD: usize = 4096;
 
     /// Copies `len` bytes.
     ///
@@ -39,11 +39,11 @@ mod x86 {
     /// `from` is readable and `to` writable for `len` bytes, and they do not overlap.
     #[inline]
     pub(crate) unsafe fn copy(from: *const u8, to: *mut u8, len: usize) {
-        let ahead = to.addr().wrapping_sub(from.addr()) % ALIAS;
-        let suffers = matches!(len, MIN_SLOW_BYTES..=MAX_CACHED_BYTES) && matches!(ahead, 1..STEP);
+        let ahead = to.addr().wrapping_sub(from.addr()) % ALIASING_PERIOD;
+        let is_slow = matches!(len, MIN_SLOW_BYTES..=MAX_CACHED_BYTES) && matches!(ahead, 1..STEP);
         // SAFETY: the caller upholds the contract in this function's `# Safety` section.
         unsafe {
-            if suffers {
+            if is_slow {
                 copy_backwards(from, to, len);
             } else {
                 std::ptr::copy_nonoverlapping(from, to, len);
@@ -77,7 +77,7 @@ mod x86 {
         #[test]
         fn a_copy_is_the_same_whatever_the_distance_and_the_length() {
             let source: Vec<u8> = (0..MAX_CACHED_BYTES + 9000).map(|i| (i * 31 % 251) as u8).collect();
-            let mut target = vec![0u8; source.len() + 2 * ALIAS];
+            let mut target = vec![0u8; source.len() + 2 * ALIASING_PERIOD];
             for len in [
                 0,
                 1,
@@ -89,9 +89,9 @@ mod x86 {
                 MAX_CACHED_BYTES,
                 MAX_CACHED_BYTES + 65,
             ] {
-                for ahead in [0, 1, 4, STEP - 1, STEP, STEP + 1, ALIAS - 4, ALIAS - 1] {
+                for ahead in [0, 1, 4, STEP - 1, STEP, STEP + 1, ALIASING_PERIOD - 4, ALIASING_PERIOD - 1] {
                     let from = &source[3..3 + len];
-                    let start = (from.as_ptr().addr() + ahead).wrapping_sub(target.as_ptr().addr()) % ALIAS;
+                    let start = (from.as_ptr().addr() + ahead).wrapping_sub(target.as_ptr().addr()) % ALIASING_PERIOD;
                     target.fill(0xee);
                     // SAFETY: the target is two pages longer than the source, and another allocation.
                     unsafe { copy(from.as_ptr(), target.as_mut_ptr().add(start), len) };

@@ -125,8 +125,8 @@ impl Compiler<'_> {
                     return Err(CompileError::NotBytes { message: self.root.to_owned(), field: path.to_owned() });
                 }
                 let after = Self::after_sequence(&element);
-                let words = words.filter(|_| matches!(field.kind, Kind::Primitive { .. }));
-                let sequence = Sequence { access: *access, bound: bound.unwrap_or(usize::MAX), element, words };
+                let layout = words.filter(|_| matches!(field.kind, Kind::Primitive { .. }));
+                let sequence = Sequence { access: *access, bound: bound.unwrap_or(usize::MAX), element, layout };
                 let field = self.name(path);
                 self.ops.push(Op::Sequence { mem, sequence, field });
                 self.at = after;

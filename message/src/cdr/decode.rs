@@ -2,9 +2,9 @@
 //! copy is checked. Each count is compared with the number of remaining bytes before memory is allocated for it.
 
 use super::access::{BoolVectorFunctions, StringAccess, StringFunctions};
+use super::borrowed::{ArrayFiller, CopyAll, LongArray};
 use super::bulk;
 use super::error::DecodeError;
-use super::place::{CopyAll, Keep, LongArray};
 use super::program::{aligned, padding, Element, FieldId, Op, Program, Run, Sequence};
 use super::resize::{resize_raw_string, resize_sequence, resize_to_overwrite};
 use super::Plan;
@@ -173,11 +173,11 @@ impl Decoder {
 ///
 /// # Safety
 /// `msg` is a valid structure of the program's type. Nobody else uses it during the call.
-pub(super) unsafe fn walk<const SWAP: bool, K: Keep>(
+pub(super) unsafe fn walk<const SWAP: bool, K: ArrayFiller>(
     program: &Program,
     decoder: &mut Decoder,
     msg: *mut u8,
-    keep: &mut K,
+    filler: &mut K,
 ) -> Decoded {
     for op in &program.ops {
         // SAFETY: `Plan::compile` checked that every operation is inside the structure at `msg`, and that the field
@@ -190,11 +190,11 @@ pub(super) unsafe fn walk<const SWAP: bool, K: Keep>(
                 Op::WString { mem, access, field } => wstring::<SWAP>(decoder, *access, msg.add(*mem), *field)?,
                 Op::Repeat { mem, count, stride, body } => {
                     for i in 0..*count {
-                        walk::<SWAP, K>(body, decoder, msg.add(*mem + i * stride), keep)?;
+                        walk::<SWAP, K>(body, decoder, msg.add(*mem + i * stride), filler)?;
                     }
                 }
                 Op::Sequence { mem, sequence, field } => {
-                    self::sequence::<SWAP, K>(decoder, sequence, msg.add(*mem), *field, keep)?
+                    self::sequence::<SWAP, K>(decoder, sequence, msg.add(*mem), *field, filler)?
                 }
                 Op::BoolVector { mem, functions, bound, field } => {
                     bool_vector::<SWAP>(decoder, functions, *bound, msg.add(*mem), *field)?
@@ -368,14 +368,14 @@ unsafe fn resize_string(
 /// # Safety
 /// `at` is a valid sequence object of that kind, with elements of that kind.
 #[inline(always)]
-unsafe fn sequence<const SWAP: bool, K: Keep>(
+unsafe fn sequence<const SWAP: bool, K: ArrayFiller>(
     decoder: &mut Decoder,
     sequence: &Sequence,
     at: *mut u8,
     field: FieldId,
-    keep: &mut K,
+    filler: &mut K,
 ) -> Decoded {
-    let Sequence { access, bound, element, words } = sequence;
+    let Sequence { access, bound, element, layout } = sequence;
     let len = decoder.count::<SWAP>(element.min_size(), *bound, field)?;
     if len == 0 {
         // SAFETY: the caller upholds the contract in this function's `# Safety` section.
@@ -391,9 +391,11 @@ unsafe fn sequence<const SWAP: bool, K: Keep>(
                 let all = Run { len: len * each.len, align: each.align };
                 // Check the length before resizing: nothing may fail while the elements are uninitialised.
                 let from = decoder.take(all.align, all.len, field)?;
-                let words =
-                    words.filter(|words| keep.wants(all.len) && decoder.is_aligned(all.align) && words.are_in(at));
-                if !words.is_some_and(|words| keep.fill(LongArray { container: at, words, from, len, width: each.len }))
+                let layout = layout.filter(|layout| {
+                    filler.wants(all.len) && decoder.is_aligned(all.align) && layout.is_accessible(at)
+                });
+                if !layout
+                    .is_some_and(|layout| filler.fill(LongArray { container: at, layout, from, len, width: each.len }))
                 {
                     copy_values::<SWAP>(from, made(resize_to_overwrite(at, access, len, each.len))?, all);
                 }
@@ -402,7 +404,7 @@ unsafe fn sequence<const SWAP: bool, K: Keep>(
             Element::Bools => bools(decoder, len, made(resize_sequence(at, access, len))?, field),
             Element::Program { stride, body } => {
                 let data = made(resize_sequence(at, access, len))?;
-                (0..len).try_for_each(|i| walk::<SWAP, K>(body, decoder, data.add(i * stride), keep))
+                (0..len).try_for_each(|i| walk::<SWAP, K>(body, decoder, data.add(i * stride), filler))
             }
         }
     }

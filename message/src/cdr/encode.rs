@@ -4,7 +4,7 @@ use std::ffi::c_void;
 use std::mem::MaybeUninit;
 use std::ops::Range;
 
-use super::access::{BufferFunctions, RawSequence, SequenceAccess, Span, StringAccess, REASON};
+use super::access::{BufferFunctions, RawSequence, SequenceAccess, Span, StringAccess, MAX_REASON_BYTES};
 use super::bulk;
 use super::error::EncodeError;
 use super::program::{aligned, Element, FieldId, Op, Program, Run, Sequence};
@@ -488,7 +488,7 @@ unsafe fn wstring<S: Sink>(at: *const u8, access: StringAccess, field: FieldId, 
 /// `at` is a sequence object of the kind that `sequence` describes.
 #[inline(always)]
 unsafe fn sequence<S: Sink>(at: *const u8, sequence: &Sequence, field: FieldId, sink: &mut S) -> Encoded {
-    let Sequence { access, bound, element, words } = sequence;
+    let Sequence { access, bound, element, layout } = sequence;
     // SAFETY: the caller upholds the contract in this function's `# Safety` section.
     let (data, len) = unsafe { access.elements(at) };
     if S::SKIPS_DEVICES && data.is_null() && matches!(access, SequenceAccess::Buffer(_)) {
@@ -511,7 +511,7 @@ unsafe fn sequence<S: Sink>(at: *const u8, sequence: &Sequence, field: FieldId, 
         match element {
             Element::Run(run) => {
                 let all = Run { len: bytes(run.len)?, align: run.align };
-                if words.is_some() {
+                if layout.is_some() {
                     sink.numbers(data, all, field)
                 } else {
                     copy(data, all, field, sink)
@@ -536,7 +536,7 @@ unsafe fn fetch<S: Sink>(
     sink: &mut S,
 ) -> Encoded {
     let to = room(1, len, field, sink)?;
-    let mut reason = [0; REASON];
+    let mut reason = [0; MAX_REASON_BYTES];
     // SAFETY: the caller's promise; there is room for `len` bytes and for a reason.
     if to.is_null() || unsafe { (functions.fetch)(at.cast(), to, len, reason.as_mut_ptr()) } {
         return Ok(());

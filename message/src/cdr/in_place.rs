@@ -1,30 +1,30 @@
 //! Zero-copy decoding: decodes a body, but leaves its long arrays of numbers in the body.
 
+use super::borrowed::{ArrayFiller, BorrowedArray, LongArray};
 use super::decode::{walk, Decoder};
 use super::error::DecodeError;
-use super::place::{Keep, LongArray, Placed};
 use super::Plan;
 
 /// Leaves long arrays in the body.
 struct LongArrays {
-    least: usize,
-    placed: Vec<Placed>,
+    min_bytes: usize,
+    borrowed: Vec<BorrowedArray>,
 }
 
-impl Keep for LongArrays {
+impl ArrayFiller for LongArrays {
     fn wants(&self, bytes: usize) -> bool {
-        bytes >= self.least
+        bytes >= self.min_bytes
     }
 
-    unsafe fn fill(&mut self, LongArray { container, words, from, len, width }: LongArray) -> bool {
+    unsafe fn fill(&mut self, LongArray { container, layout, from, len, width }: LongArray) -> bool {
         // SAFETY: the caller's promise, and that of `decode_in_place`.
-        self.placed.push(unsafe { Placed::new(container, words, from.cast_mut(), len, width) });
+        self.borrowed.push(unsafe { BorrowedArray::new(container, layout, from.cast_mut(), len, width) });
         true
     }
 }
 
 impl Plan {
-    /// Like [`decode`](Self::decode), but leaves arrays of numbers of at least `least` bytes in the body, if they are
+    /// Like [`decode`](Self::decode), but leaves arrays of numbers of at least `min_bytes` bytes in the body, if they are
     /// aligned there and have the native byte order. Returns those arrays, in the order of the fields.
     ///
     /// # Errors
@@ -32,15 +32,15 @@ impl Plan {
     ///
     /// # Safety
     /// As for [`decode`](Self::decode). In addition, the body stays readable, and nobody changes these arrays or
-    /// destroys the message, until each of them was [emptied](Placed::empty).
+    /// destroys the message, until each of them was [emptied](BorrowedArray::empty).
     pub unsafe fn decode_in_place(
         &self,
         encapsulation: [u8; 4],
         body: *const u8,
         len: usize,
         msg: *mut u8,
-        least: usize,
-    ) -> Result<Vec<Placed>, DecodeError> {
+        min_bytes: usize,
+    ) -> Result<Vec<BorrowedArray>, DecodeError> {
         if !matches!(encapsulation, [0, 1, ..]) {
             // SAFETY: the caller upholds the contract in this function's `# Safety` section.
             return unsafe { self.decode(encapsulation, body, len, msg) }.map(|()| Vec::new());
@@ -53,15 +53,15 @@ impl Plan {
             use std::arch::x86_64::{_mm_prefetch, _MM_HINT_T0};
             _mm_prefetch(body.wrapping_add(len.saturating_sub(1)).cast(), _MM_HINT_T0);
         }
-        let mut long = LongArrays { least: least.max(1), placed: Vec::new() };
+        let mut long = LongArrays { min_bytes: min_bytes.max(1), borrowed: Vec::new() };
         // SAFETY: the caller's promise, and this program is for the native byte order.
         let read = unsafe { walk::<false, _>(&self.native, &mut Decoder::new(self, body, len), msg, &mut long) };
         match read {
-            Ok(()) => Ok(long.placed),
+            Ok(()) => Ok(long.borrowed),
             Err(failure) => {
-                for placed in &long.placed {
+                for borrowed in &long.borrowed {
                     // SAFETY: the message still exists, and the caller promises that nobody else uses it.
-                    unsafe { placed.empty() };
+                    unsafe { borrowed.empty() };
                 }
                 // SAFETY: the caller's promise. No array of the message points into the body any more.
                 Err(unsafe { self.native_error(failure, body, len, msg) })

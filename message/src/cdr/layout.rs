@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::access::{BoolVectorFunctions, SequenceAccess, StringAccess};
-use super::place::Words;
+use super::borrowed::Words;
 
 /// The memory of one message type.
 #[derive(Debug)]

@@ -11,6 +11,7 @@
 //! refuse them too.
 
 mod access;
+mod borrowed;
 mod bulk;
 mod compile;
 mod decode;
@@ -19,7 +20,6 @@ mod error;
 mod in_place;
 pub(crate) mod incoming;
 mod layout;
-mod place;
 mod program;
 mod read_ahead;
 mod resize;
@@ -28,12 +28,12 @@ mod tests;
 
 pub use access::{
     BoolVectorFunctions, BufferFunctions, RawSequence, Resize, SequenceAccess, Span, StringAccess, StringFunctions,
-    REASON,
+    MAX_REASON_BYTES,
 };
+pub use borrowed::{BorrowedArray, Words};
 pub use encode::Progress;
 pub use error::{CompileError, DecodeError, EncodeError};
 pub use layout::{Extent, Field, Kind, Layout};
-pub use place::{Placed, Words};
 pub use read_ahead::{ArrayBuffer, BufferUse, Heap, MIN_ARRAY_BYTES};
 
 use program::{FieldId, Program};
@@ -54,7 +54,7 @@ pub struct Plan {
     names: Vec<Box<str>>,
     fixed_size: Option<usize>,
     memory_is_cdr: bool,
-    lies_as_cdr: bool,
+    has_cdr_layout: bool,
     readable_in_place: bool,
     checks_utf16: bool,
 }
@@ -70,15 +70,15 @@ impl Plan {
         let swapped = compile::compile(layout, false, &mut names)?;
         let fixed_size = native.end_if_fixed(0);
         let memory_is_cdr = native.as_run(layout.size_of).is_some();
-        let lies_as_cdr = native.end_in_place(0, 0) == Some(layout.size_of);
-        let readable_in_place = lies_as_cdr && !native.has_booleans();
+        let has_cdr_layout = native.end_in_place(0, 0) == Some(layout.size_of);
+        let readable_in_place = has_cdr_layout && !native.has_booleans();
         Ok(Plan {
             native,
             swapped,
             names,
             fixed_size,
             memory_is_cdr,
-            lies_as_cdr,
+            has_cdr_layout,
             readable_in_place,
             checks_utf16: false,
         })
@@ -105,11 +105,11 @@ impl Plan {
     /// Whether structure and body have the same length, and each field the same offset in both. Then a publisher may
     /// fill in a message directly in the shared memory from which it is sent.
     #[inline]
-    pub fn lies_as_cdr(&self) -> bool {
-        self.lies_as_cdr
+    pub fn has_cdr_layout(&self) -> bool {
+        self.has_cdr_layout
     }
 
-    /// Whether [`lies_as_cdr`](Self::lies_as_cdr) holds and any bytes that a peer writes are a valid message. Then a
+    /// Whether [`has_cdr_layout`](Self::has_cdr_layout) holds and any bytes that a peer writes are a valid message. Then a
     /// subscription may read it directly in shared memory. A type with a boolean is excluded: a value other than 0 and
     /// 1 is undefined behaviour in the reader.
     #[inline]
@@ -119,8 +119,8 @@ impl Plan {
 
     /// The bound of the last field, if that is a sequence of bytes. The body then ends with the number of these bytes
     /// and the bytes themselves. `None` for any other last field.
-    pub fn byte_tail(&self) -> Option<usize> {
-        self.native.byte_tail()
+    pub fn trailing_bytes_bound(&self) -> Option<usize> {
+        self.native.trailing_bytes_bound()
     }
 
     /// Whether messages of this type can have buffers: sequences of bytes that may be in the memory of a device.

@@ -2,7 +2,7 @@
 //! operations convert between the structure and its body.
 
 use super::access::{BoolVectorFunctions, SequenceAccess, StringAccess};
-use super::place::Words;
+use super::borrowed::Words;
 
 /// The index of a field's path in the plan's list of names.
 pub(super) type FieldId = u32;
@@ -66,7 +66,7 @@ pub(super) struct Sequence {
     pub bound: usize,
     pub element: Element,
     /// Set if the elements are numbers that may be in memory that is not the container's.
-    pub words: Option<Words>,
+    pub layout: Option<Words>,
 }
 
 /// The elements of a sequence.
@@ -160,7 +160,7 @@ impl Program {
     }
 
     /// The bound of the last field, if that is a counted sequence of bytes.
-    pub fn byte_tail(&self) -> Option<usize> {
+    pub fn trailing_bytes_bound(&self) -> Option<usize> {
         match self.ops.last()? {
             Op::Sequence { sequence: Sequence { element: Element::Run(Run { len: 1, .. }), bound, .. }, .. } => {
                 Some(*bound)

@@ -4,11 +4,11 @@ use std::ops::Range;
 
 use shoal_shm::ring::Payload;
 
+use super::borrowed::{ArrayFiller, LongArray};
 use super::bulk;
 use super::decode::{walk, Decoder};
 use super::error::DecodeError;
 use super::incoming::Incoming;
-use super::place::{Keep, LongArray};
 use super::Plan;
 
 /// The first array of numbers with at least so many bytes is read ahead. A shorter copy ends before a reader is awake.
@@ -137,16 +137,16 @@ struct Exchange<'a> {
     has_found_array: bool,
 }
 
-impl Keep for Exchange<'_> {
+impl ArrayFiller for Exchange<'_> {
     fn wants(&self, bytes: usize) -> bool {
         !self.has_found_array && bytes >= MIN_ARRAY_BYTES
     }
 
-    unsafe fn fill(&mut self, LongArray { container, words, from, len, width }: LongArray) -> bool {
+    unsafe fn fill(&mut self, LongArray { container, layout, from, len, width }: LongArray) -> bool {
         self.has_found_array = true;
         let (buffer, bytes) = (&mut *self.buffer, len * width);
         // SAFETY: the caller's promise.
-        let (words, are_addresses) = unsafe { words.find(container) };
+        let (words, are_addresses) = unsafe { layout.find(container) };
         // SAFETY: the container has these words.
         let [old, _, limit] = unsafe { words.read_unaligned() };
         let old_bytes = if are_addresses { limit.addr() - old.addr() } else { limit.addr() * width };

@@ -1,6 +1,6 @@
 //! The syntax tree of a filter expression.
 
-use super::error::{Fault, FilterError, Token};
+use super::error::{ErrorKind, FilterError, Token};
 use crate::path::FieldPath;
 
 /// A position in an expression, for error messages.
@@ -12,8 +12,8 @@ pub(super) struct Location {
 }
 
 impl Location {
-    pub fn fault(&self, fault: Fault) -> FilterError {
-        FilterError { column: self.column, token: self.token.clone(), fault }
+    pub fn error(&self, kind: ErrorKind) -> FilterError {
+        FilterError { column: self.column, token: self.token.clone(), kind }
     }
 }
 
@@ -34,10 +34,10 @@ pub(super) enum Operand {
 }
 
 impl Operand {
-    pub fn place(&self) -> Option<&Location> {
+    pub fn location(&self) -> Option<&Location> {
         match self {
-            Self::Field(_, places) => places.first(),
-            Self::Literal(_, place) | Self::Parameter(_, place) => Some(place),
+            Self::Field(_, locations) => locations.first(),
+            Self::Literal(_, location) | Self::Parameter(_, location) => Some(location),
         }
     }
 }
@@ -66,7 +66,7 @@ pub(super) struct Predicate {
     pub negated: bool,
     pub test: Test,
     /// The position of the operator.
-    pub place: Location,
+    pub location: Location,
 }
 
 #[derive(Clone, Debug, PartialEq)]

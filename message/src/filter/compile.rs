@@ -1,8 +1,8 @@
 //! Compiles a syntax tree into a condition. It looks up the fields, fills in the parameters, checks the types, and
 //! converts constants to the types of the fields.
 
-use super::ast::{Expression, Literal, Location, Operand, Predicate, Test as Written};
-use super::error::{Fault, FilterError};
+use super::ast::{Expression, Literal, Location, Operand, Predicate, Test as AstTest};
+use super::error::{ErrorKind, FilterError};
 use super::evaluate::{Condition, Term, Test};
 use super::parser::parse_literal;
 use super::pattern::Pattern;
@@ -19,17 +19,17 @@ pub(super) fn compile<S: Schema>(
 ) -> Result<Condition<S::Field>, FilterError> {
     let compiler = Compiler { parameters, schema };
     if parameters.len() > MAX_PARAMETERS {
-        let place = first_place(expression);
-        return Err(place.fault(Fault::TooManyParameters(parameters.len())));
+        let location = first_location(expression);
+        return Err(location.error(ErrorKind::TooManyParameters(parameters.len())));
     }
     compiler.condition(expression)
 }
 
-fn first_place(expression: &Expression) -> &Location {
+fn first_location(expression: &Expression) -> &Location {
     match expression {
-        Expression::Or(parts) | Expression::And(parts) => first_place(&parts[0]),
-        Expression::Not(part) => first_place(part),
-        Expression::Predicate(predicate) => predicate.left.place().unwrap_or(&predicate.place),
+        Expression::Or(parts) | Expression::And(parts) => first_location(&parts[0]),
+        Expression::Not(part) => first_location(part),
+        Expression::Predicate(predicate) => predicate.left.location().unwrap_or(&predicate.location),
     }
 }
 
@@ -45,7 +45,7 @@ enum Typed<F> {
 }
 
 impl<F> Typed<F> {
-    fn of(&self) -> Type {
+    fn value_type(&self) -> Type {
         match self {
             Self::Field(_, found) => *found,
             Self::Constant(Literal::Bool(_)) => Type::Bool,
@@ -59,8 +59,8 @@ impl<F> Typed<F> {
         matches!(self, Self::Field(..))
     }
 
-    /// Converts the operand for a comparison with a value of type `other`. Errors are reported at `place`.
-    fn beside(self, other: Type, place: &Location) -> Result<Term<F>, FilterError> {
+    /// Converts the operand for a comparison with a value of type `other`. Errors are reported at `location`.
+    fn convert_for(self, other: Type, location: &Location) -> Result<Term<F>, FilterError> {
         let literal = match self {
             Self::Field(field, _) => return Ok(Term::Field(field)),
             Self::Constant(literal) => literal,
@@ -71,9 +71,9 @@ impl<F> Typed<F> {
             (Literal::Integer(value), _) => Value::Integer(value),
             (Literal::Float(value), Type::Float32) => Value::Float32(value as f32),
             (Literal::Float(value), _) => Value::Float64(value),
-            (Literal::Text(text), Type::Character(most)) => {
-                let code = only_character(&text).filter(|code| *code <= most);
-                Value::Integer(code.ok_or_else(|| place.fault(Fault::OneCharacter))?.into())
+            (Literal::Text(text), Type::Character(max)) => {
+                let code = only_character(&text).filter(|code| *code <= max);
+                Value::Integer(code.ok_or_else(|| location.error(ErrorKind::OneCharacter))?.into())
             }
             (Literal::Text(text), _) => Value::Text(text.into_bytes().into()),
         };
@@ -101,30 +101,32 @@ impl<S: Schema> Compiler<'_, S> {
         })
     }
 
-    fn predicate(&self, written: &Predicate) -> Result<Condition<S::Field>, FilterError> {
-        let left = self.operand(&written.left)?;
-        let negated = written.negated;
-        if let Written::Like(pattern) = &written.test {
-            let found = left.of();
-            let Typed::Field(field, Type::Text) = left else { return Err(written.place.fault(Fault::LikeOf(found))) };
-            let test = Test::Like(self.pattern(pattern, &written.place)?);
+    fn predicate(&self, predicate: &Predicate) -> Result<Condition<S::Field>, FilterError> {
+        let left = self.operand(&predicate.left)?;
+        let negated = predicate.negated;
+        if let AstTest::Like(pattern) = &predicate.test {
+            let found = left.value_type();
+            let Typed::Field(field, Type::Text) = left else {
+                return Err(predicate.location.error(ErrorKind::LikeOf(found)));
+            };
+            let test = Test::Like(self.pattern(pattern, &predicate.location)?);
             return Ok(Condition::Predicate { left: Term::Field(field), negated, test });
         }
-        let others: Vec<&Operand> = match &written.test {
-            Written::Compare(_, right) => vec![right],
-            Written::Between(low, high) => vec![low, high],
-            Written::In(members) => members.iter().collect(),
-            Written::Like(_) => Vec::new(),
+        let others: Vec<&Operand> = match &predicate.test {
+            AstTest::Compare(_, right) => vec![right],
+            AstTest::Between(low, high) => vec![low, high],
+            AstTest::In(members) => members.iter().collect(),
+            AstTest::Like(_) => Vec::new(),
         };
-        let (left, mut right) = self.sides(written, left, &others)?;
-        let mut next = || right.pop().ok_or_else(|| written.place.fault(Fault::NoField));
-        let test = match &written.test {
-            Written::Compare(comparison, _) => Test::Compare(*comparison, next()?),
-            Written::Between(..) => {
+        let (left, mut right) = self.sides(predicate, left, &others)?;
+        let mut next = || right.pop().ok_or_else(|| predicate.location.error(ErrorKind::NoField));
+        let test = match &predicate.test {
+            AstTest::Compare(comparison, _) => Test::Compare(*comparison, next()?),
+            AstTest::Between(..) => {
                 let high = next()?;
                 Test::Between(next()?, high)
             }
-            Written::In(_) | Written::Like(_) => Test::In(right),
+            AstTest::In(_) | AstTest::Like(_) => Test::In(right),
         };
         Ok(Condition::Predicate { left, negated, test })
     }
@@ -132,67 +134,69 @@ impl<S: Schema> Compiler<'_, S> {
     /// Checks that the two sides of a predicate can be compared, and converts both.
     fn sides(
         &self,
-        written: &Predicate,
+        predicate: &Predicate,
         left: Typed<S::Field>,
         others: &[&Operand],
     ) -> Result<Sides<S::Field>, FilterError> {
-        let left_type = left.of();
+        let left_type = left.value_type();
         let mut right = Vec::with_capacity(others.len());
-        let mut beside_left = left_type;
+        let mut right_type = left_type;
         for operand in others {
-            let place = operand.place().unwrap_or(&written.place);
+            let location = operand.location().unwrap_or(&predicate.location);
             let other = self.operand(operand)?;
-            let other_type = other.of();
-            let turned = other.is_field() && matches!(written.test, Written::Compare(..));
-            if !(left.is_field() || turned) {
-                let begin = written.left.place().unwrap_or(&written.place);
-                return Err(begin.fault(Fault::NoField));
+            let other_type = other.value_type();
+            let is_reversed = other.is_field() && matches!(predicate.test, AstTest::Compare(..));
+            if !(left.is_field() || is_reversed) {
+                let begin = predicate.left.location().unwrap_or(&predicate.location);
+                return Err(begin.error(ErrorKind::NoField));
             }
-            if !left_type.compares_with(other_type) && !spells_character(&left, &other) {
-                return Err(place.fault(Fault::Types(left_type, other_type)));
+            if !left_type.compares_with(other_type) && !compares_character_with_text(&left, &other) {
+                return Err(location.error(ErrorKind::Types(left_type, other_type)));
             }
-            beside_left = other_type;
-            right.push(other.beside(left_type, place)?);
+            right_type = other_type;
+            right.push(other.convert_for(left_type, location)?);
         }
-        let place = written.left.place().unwrap_or(&written.place);
-        Ok((left.beside(beside_left, place)?, right))
+        let location = predicate.left.location().unwrap_or(&predicate.location);
+        Ok((left.convert_for(right_type, location)?, right))
     }
 
-    fn pattern(&self, written: &Operand, operator: &Location) -> Result<Pattern, FilterError> {
-        let place = written.place().unwrap_or(operator);
-        match self.operand(written)? {
+    fn pattern(&self, operand: &Operand, operator: &Location) -> Result<Pattern, FilterError> {
+        let location = operand.location().unwrap_or(operator);
+        match self.operand(operand)? {
             Typed::Constant(Literal::Text(text)) => Ok(Pattern::new(&text)),
-            _ => Err(place.fault(Fault::Pattern)),
+            _ => Err(location.error(ErrorKind::Pattern)),
         }
     }
 
     fn operand(&self, operand: &Operand) -> Result<Typed<S::Field>, FilterError> {
         match operand {
-            Operand::Field(path, places) => self.field(path, places),
+            Operand::Field(path, locations) => self.field(path, locations),
             Operand::Literal(literal, _) => Ok(Typed::Constant(literal.clone())),
-            Operand::Parameter(index, place) => {
+            Operand::Parameter(index, location) => {
                 let given = self.parameters.len();
-                let text = self.parameters.get(*index).ok_or_else(|| place.fault(Fault::ParameterMissing { given }))?;
-                let literal = parse_literal(text).ok_or_else(|| place.fault(Fault::ParameterValue((*text).into())))?;
+                let text =
+                    self.parameters.get(*index).ok_or_else(|| location.error(ErrorKind::ParameterMissing { given }))?;
+                let literal =
+                    parse_literal(text).ok_or_else(|| location.error(ErrorKind::ParameterValue((*text).into())))?;
                 Ok(Typed::Constant(literal))
             }
         }
     }
 
-    fn field(&self, path: &FieldPath, places: &[Location]) -> Result<Typed<S::Field>, FilterError> {
+    fn field(&self, path: &FieldPath, locations: &[Location]) -> Result<Typed<S::Field>, FilterError> {
         let resolved = self.schema.resolve(path);
         let (field, found) = resolved.map_err(|unresolved| {
-            let place = places.get(unresolved.segment).unwrap_or(&places[0]);
-            place.fault(Fault::Field(unresolved.why))
+            let location = locations.get(unresolved.segment).unwrap_or(&locations[0]);
+            location.error(ErrorKind::Field(unresolved.why))
         })?;
         Ok(Typed::Field(field, found))
     }
 }
 
 /// Whether a character field is compared with a text.
-fn spells_character<F>(left: &Typed<F>, right: &Typed<F>) -> bool {
-    let spells = |field: &Typed<F>, text: &Typed<F>| {
+fn compares_character_with_text<F>(left: &Typed<F>, right: &Typed<F>) -> bool {
+    let is_pair = |field: &Typed<F>, text: &Typed<F>| {
         matches!(field, Typed::Field(_, Type::Character(_))) && matches!(text, Typed::Constant(Literal::Text(_)))
     };
-    spells(left, right) || spells(right, left)
+    is_pair(left, right) || is_pair(right, left)
 }

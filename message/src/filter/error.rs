@@ -6,14 +6,14 @@ use super::value::Type;
 
 /// A filter cannot be compiled.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
-#[error("content filter, column {column}, {token}: {fault}")]
+#[error("content filter, column {column}, {token}: {kind}")]
 pub struct FilterError {
     /// The position of the error in the expression, in characters, from 1.
     pub column: usize,
     /// The text at that position.
     pub token: Token,
     /// What is wrong.
-    pub fault: Fault,
+    pub kind: ErrorKind,
 }
 
 /// A piece of an expression. `None` is its end.
@@ -31,7 +31,7 @@ impl fmt::Display for Token {
 
 /// What is wrong with a filter expression.
 #[derive(Clone, Debug, PartialEq, thiserror::Error)]
-pub enum Fault {
+pub enum ErrorKind {
     /// Another token was expected here.
     #[error("expected {0}")]
     Expected(&'static str),

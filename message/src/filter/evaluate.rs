@@ -36,7 +36,7 @@ impl<F> Condition<F> {
             Self::Not(part) => !part.holds(fields),
             Self::Predicate { left, negated, test } => {
                 // If the message does not have the element, the predicate is false, even with NOT.
-                left.value(fields).and_then(|left| test.of(&left, fields)).is_some_and(|holds| holds != *negated)
+                left.value(fields).and_then(|left| test.evaluate(&left, fields)).is_some_and(|holds| holds != *negated)
             }
         }
     }
@@ -60,7 +60,7 @@ fn borrowed<'a>(value: &'a Value<'static>) -> Value<'a> {
 
 impl<F> Test<F> {
     /// Whether the test holds. `None` when the message does not have an element that the test needs.
-    fn of(&self, left: &Value<'_>, fields: &impl Fields<F>) -> Option<bool> {
+    fn evaluate(&self, left: &Value<'_>, fields: &impl Fields<F>) -> Option<bool> {
         match self {
             Self::Compare(comparison, right) => Some(comparison.holds(left.order(&right.value(fields)?))),
             Self::Between(low, high) => {

@@ -1,7 +1,7 @@
 //! Splits an expression into tokens.
 
 use super::ast::Location;
-use super::error::{Fault, FilterError, Token};
+use super::error::{ErrorKind, FilterError, Token};
 
 #[derive(Clone, Debug, PartialEq)]
 pub(super) enum Lexeme {
@@ -18,7 +18,7 @@ pub(super) enum Lexeme {
 #[derive(Clone, Debug)]
 pub(super) struct Located {
     pub lexeme: Lexeme,
-    pub place: Location,
+    pub location: Location,
 }
 
 /// The operators. Longer ones come first, so that `<=` is not read as `<`.
@@ -43,7 +43,7 @@ struct Lexer<'a> {
     column: usize,
 }
 
-type Read = Result<Lexeme, Fault>;
+type Read = Result<Lexeme, ErrorKind>;
 
 impl<'a> Lexer<'a> {
     fn next(&mut self) -> Result<Located, FilterError> {
@@ -53,8 +53,8 @@ impl<'a> Lexer<'a> {
         let read = self.read();
         // `read` has removed the token from `rest`, even if it was an error.
         let taken = &before[..before.len() - self.rest.len()];
-        let place = Location { column, token: Token((!taken.is_empty()).then(|| taken.to_owned())) };
-        read.map_err(|fault| place.fault(fault)).map(|lexeme| Located { lexeme, place })
+        let location = Location { column, token: Token((!taken.is_empty()).then(|| taken.to_owned())) };
+        read.map_err(|kind| location.error(kind)).map(|lexeme| Located { lexeme, location })
     }
 
     fn read(&mut self) -> Read {
@@ -101,7 +101,7 @@ impl<'a> Lexer<'a> {
             }
             None => {
                 self.cut(first.len_utf8());
-                Err(Fault::Character)
+                Err(ErrorKind::Character)
             }
         }
     }
@@ -112,7 +112,7 @@ impl<'a> Lexer<'a> {
         let digits = !index.is_empty() && index.len() <= 2 && index.bytes().all(|b| b.is_ascii_digit());
         match index.parse() {
             Ok(index) if digits => Ok(Lexeme::Parameter(index)),
-            _ => Err(Fault::ParameterName),
+            _ => Err(ErrorKind::ParameterName),
         }
     }
 
@@ -131,16 +131,19 @@ impl<'a> Lexer<'a> {
             _ => (1, text),
         };
         if let Some(digits) = magnitude.strip_prefix("0x").or_else(|| magnitude.strip_prefix("0X")) {
-            let bits = u64::from_str_radix(digits, 16).map_err(|_| Fault::Number)?;
+            let bits = u64::from_str_radix(digits, 16).map_err(|_| ErrorKind::Number)?;
             return Ok(Lexeme::Integer(sign * i128::from(bits)));
         }
         if magnitude.bytes().all(|b| b.is_ascii_digit()) {
             // No field has more than 64 bits, so a larger number must be a mistake.
-            return magnitude.parse::<u64>().map(|n| Lexeme::Integer(sign * i128::from(n))).map_err(|_| Fault::Number);
+            return magnitude
+                .parse::<u64>()
+                .map(|n| Lexeme::Integer(sign * i128::from(n)))
+                .map_err(|_| ErrorKind::Number);
         }
         // This never accepts "inf" or "nan": a token that begins with a letter does not get here, and `parse` refuses
         // "1inf".
-        text.parse().ok().filter(|f: &f64| f.is_finite()).map(Lexeme::Float).ok_or(Fault::Number)
+        text.parse().ok().filter(|f: &f64| f.is_finite()).map(Lexeme::Float).ok_or(ErrorKind::Number)
     }
 
     fn text(&mut self) -> Read {
@@ -149,7 +152,7 @@ impl<'a> Lexer<'a> {
         loop {
             text.push_str(self.cut_while(|c| c != '\''));
             if self.rest.is_empty() {
-                return Err(Fault::OpenText);
+                return Err(ErrorKind::OpenText);
             }
             self.cut(1);
             if !self.rest.starts_with('\'') {

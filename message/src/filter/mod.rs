@@ -37,7 +37,7 @@ mod value;
 
 use std::fmt::Debug;
 
-pub use error::{Fault, FilterError};
+pub use error::{ErrorKind, FilterError};
 pub use portable::{Element, Member, Portable, SerializedFilter};
 pub use value::{Fields, Schema, Type, Unresolved, Value};
 

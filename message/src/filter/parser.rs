@@ -1,7 +1,7 @@
 //! Builds a syntax tree from tokens, by recursive descent. There is one function for each level of the grammar.
 
 use super::ast::{Comparison, Expression, Literal, Location, Operand, Predicate, Test};
-use super::error::{Fault, FilterError};
+use super::error::{ErrorKind, FilterError};
 use super::lexer::{tokens, Lexeme, Located};
 use crate::path::{FieldPath, PathStep};
 
@@ -12,7 +12,7 @@ type Parsed<T> = Result<T, FilterError>;
 
 pub(super) fn parse(expression: &str) -> Parsed<Expression> {
     let mut parser = Parser { tokens: tokens(expression)?, at: 0, depth: 0 };
-    let whole = parser.any_of()?;
+    let whole = parser.disjunction()?;
     match parser.peek() {
         Lexeme::End => Ok(whole),
         _ => Err(parser.expected("AND, OR or the end")),
@@ -40,8 +40,8 @@ impl Parser {
         &self.tokens[self.at].lexeme
     }
 
-    fn place(&self) -> Location {
-        self.tokens[self.at].place.clone()
+    fn location(&self) -> Location {
+        self.tokens[self.at].location.clone()
     }
 
     fn advance(&mut self) -> Located {
@@ -51,7 +51,7 @@ impl Parser {
     }
 
     fn expected(&self, what: &'static str) -> FilterError {
-        self.place().fault(Fault::Expected(what))
+        self.location().error(ErrorKind::Expected(what))
     }
 
     fn is_keyword(&self, keyword: &str) -> bool {
@@ -74,15 +74,15 @@ impl Parser {
         found
     }
 
-    fn any_of(&mut self) -> Parsed<Expression> {
-        let mut parts = vec![self.all_of()?];
+    fn disjunction(&mut self) -> Parsed<Expression> {
+        let mut parts = vec![self.conjunction()?];
         while self.take_keyword("OR") {
-            parts.push(self.all_of()?);
+            parts.push(self.conjunction()?);
         }
         Ok(one_or(parts, Expression::Or))
     }
 
-    fn all_of(&mut self) -> Parsed<Expression> {
+    fn conjunction(&mut self) -> Parsed<Expression> {
         let mut parts = vec![self.condition()?];
         while self.take_keyword("AND") {
             parts.push(self.condition()?);
@@ -93,12 +93,12 @@ impl Parser {
     fn condition(&mut self) -> Parsed<Expression> {
         self.depth += 1;
         if self.depth > MAX_DEPTH {
-            return Err(self.place().fault(Fault::TooDeep(MAX_DEPTH)));
+            return Err(self.location().error(ErrorKind::TooDeep(MAX_DEPTH)));
         }
         let condition = if self.take_keyword("NOT") {
             Expression::Not(Box::new(self.condition()?))
         } else if self.take_symbol("(") {
-            let inner = self.any_of()?;
+            let inner = self.disjunction()?;
             if !self.take_symbol(")") {
                 return Err(self.expected("AND, OR or a closing parenthesis"));
             }
@@ -112,10 +112,10 @@ impl Parser {
 
     fn predicate(&mut self) -> Parsed<Predicate> {
         let left = self.operand()?;
-        let place = self.place();
+        let location = self.location();
         if let Some(comparison) = self.comparison() {
             let test = Test::Compare(comparison, self.operand()?);
-            return Ok(Predicate { left, negated: false, test, place });
+            return Ok(Predicate { left, negated: false, test, location });
         }
         let negated = self.take_keyword("NOT");
         let test = if self.take_keyword("BETWEEN") {
@@ -129,7 +129,7 @@ impl Parser {
         } else {
             return Err(self.expected("a comparison (= <> != < <= > >=), BETWEEN, LIKE or IN"));
         };
-        Ok(Predicate { left, negated, test, place })
+        Ok(Predicate { left, negated, test, location })
     }
 
     fn comparison(&mut self) -> Option<Comparison> {
@@ -171,14 +171,14 @@ impl Parser {
     }
 
     fn operand(&mut self) -> Parsed<Operand> {
-        let place = self.place();
+        let location = self.location();
         let literal = match self.peek().clone() {
             Lexeme::Integer(value) => Literal::Integer(value),
             Lexeme::Float(value) => Literal::Float(value),
             Lexeme::Text(text) => Literal::Text(text),
             Lexeme::Parameter(index) => {
                 self.advance();
-                return Ok(Operand::Parameter(index, place));
+                return Ok(Operand::Parameter(index, location));
             }
             Lexeme::Name(name) if name.eq_ignore_ascii_case("TRUE") => Literal::Bool(true),
             Lexeme::Name(name) if name.eq_ignore_ascii_case("FALSE") => Literal::Bool(false),
@@ -186,21 +186,21 @@ impl Parser {
             Lexeme::Symbol(_) | Lexeme::End => return Err(self.expected("a field, a literal or a parameter")),
         };
         self.advance();
-        Ok(Operand::Literal(literal, place))
+        Ok(Operand::Literal(literal, location))
     }
 
     fn field(&mut self) -> Parsed<Operand> {
         let mut path = FieldPath::default();
-        let mut places = Vec::new();
+        let mut locations = Vec::new();
         loop {
             let Lexeme::Name(name) = self.peek().clone() else { return Err(self.expected("the name of a field")) };
             path.0.push(PathStep::Field(name));
-            places.push(self.advance().place);
+            locations.push(self.advance().location);
             if self.take_symbol("[") {
                 path.0.push(PathStep::Index(self.index()?));
             }
             if !self.take_symbol(".") {
-                return Ok(Operand::Field(path, places));
+                return Ok(Operand::Field(path, locations));
             }
         }
     }

@@ -63,11 +63,11 @@ impl Pattern {
 /// The end of the UTF-8 character at `at`. A byte that is not UTF-8 counts as a character.
 fn character_end(text: &[u8], at: usize) -> usize {
     let continues = |byte: &&u8| **byte & 0xc0 == 0x80;
-    let most = match text[at] {
+    let max = match text[at] {
         0xc2..=0xdf => 1,
         0xe0..=0xef => 2,
         0xf0..=0xf4 => 3,
         _ => 0,
     };
-    at + 1 + text[at + 1..].iter().take(most).take_while(continues).count()
+    at + 1 + text[at + 1..].iter().take(max).take_while(continues).count()
 }

@@ -224,7 +224,7 @@ mod tests {
     use super::*;
 
     /// The filter `b = 1`, for a message with a field `a` followed by a byte `b`.
-    fn behind(element: Element, count: usize) -> Option<SerializedFilter> {
+    fn filter_after(element: Element, count: usize) -> Option<SerializedFilter> {
         let member = |name: &str, element, count| Member { name: name.into(), element, count };
         let types = vec![vec![member("a", element, count), member("b", Element::Unsigned(1), 1)]];
         Portable { expression: "b = 1".into(), parameters: Vec::new(), types }.compile()
@@ -233,24 +233,24 @@ mod tests {
     #[test]
     fn what_cannot_be_read_passes() {
         let message = [0, 1, 0, 0, 0, 0, 0, 0, 2];
-        let filter = behind(Element::Float(8), 0).expect("a filter");
+        let filter = filter_after(Element::Float(8), 0).expect("a filter");
         assert!(!filter.accepts(&message));
         assert!((0..message.len()).all(|length| filter.accepts(&message[..length])));
         for (element, count) in [(Element::Message(0), 1), (Element::Text, usize::MAX)] {
-            assert!(behind(element, count).expect("a filter").accepts(&message), "{element:?}");
+            assert!(filter_after(element, count).expect("a filter").accepts(&message), "{element:?}");
         }
     }
 
     #[test]
     fn an_invalid_description_is_no_filter() {
         for element in [Element::Message(9), Element::Signed(0), Element::Signed(99)] {
-            assert!(behind(element, 1).is_none(), "{element:?}");
+            assert!(filter_after(element, 1).is_none(), "{element:?}");
         }
     }
 
     #[test]
     fn big_endian_messages_are_filtered_too() {
-        let filter = behind(Element::Unsigned(1), 0).expect("a filter");
+        let filter = filter_after(Element::Unsigned(1), 0).expect("a filter");
         assert!(filter.accepts(&[0, 0, 0, 0, 0, 0, 0, 1, 7, 1]));
         assert!(!filter.accepts(&[0, 0, 0, 0, 0, 0, 0, 1, 7, 2]));
     }

@@ -4,7 +4,7 @@ use std::ffi::{c_char, c_void};
 
 use shoal_message::cdr::{
     BufferFunctions, CompileError, EncodeError, Extent, Field, Kind, Layout, Plan, SequenceAccess, Span, ENCAPSULATION,
-    REASON,
+    MAX_REASON_BYTES,
 };
 
 /// A message whose only field is such a sequence.
@@ -43,7 +43,7 @@ unsafe extern "C" fn fetch(at: *const c_void, to: *mut u8, len: usize, reason: *
         let message = message(at);
         assert_eq!((message.bytes.len(), message.place == Place::Processor), (len, false));
         if message.place == Place::Broken {
-            reason.cast::<[u8; REASON]>().write([b'x'; REASON]);
+            reason.cast::<[u8; MAX_REASON_BYTES]>().write([b'x'; MAX_REASON_BYTES]);
             reason.add(7).write(0);
             return false;
         }

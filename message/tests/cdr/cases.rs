@@ -58,7 +58,7 @@ fn only_a_structure_without_padding_and_booleans_is_its_own_body() {
 fn a_structure_whose_fields_lie_as_in_the_body_may_be_written_in_place_and_read_there_if_any_byte_is_valid() {
     let how = |fields: &[(Type, Count)]| {
         let plan = plan(&message(fields));
-        (plan.lies_as_cdr(), plan.readable_in_place())
+        (plan.has_cdr_layout(), plan.readable_in_place())
     };
     let number = |width| (Type::Primitive(width), One);
     assert_eq!(how(&[number(4), number(2), number(1), number(1), number(8)]), (true, true));

@@ -3,7 +3,7 @@
 use super::reference::reference;
 use crate::common::cdr::model::{layout, Count, Flavour, Type, Value};
 use crate::common::cdr::object::{encode, size, Object};
-use shoal_message::cdr::{DecodeError, Placed, Plan, RawSequence, Words, ENCAPSULATION};
+use shoal_message::cdr::{BorrowedArray, DecodeError, Plan, RawSequence, Words, ENCAPSULATION};
 
 const MIN_ARRAY_BYTES: usize = 16;
 
@@ -38,15 +38,15 @@ impl Body {
 }
 
 /// Decodes the first `len` bytes of the body.
-fn decode(plan: &Plan, body: &Body, len: usize, into: &mut Object) -> Result<Vec<Placed>, DecodeError> {
+fn decode(plan: &Plan, body: &Body, len: usize, into: &mut Object) -> Result<Vec<BorrowedArray>, DecodeError> {
     // SAFETY: an object is a message of its type. The tests empty the containers before the body or the message goes.
     unsafe { plan.decode_in_place(ENCAPSULATION, body.0.as_ptr().cast(), len, into.ptr_mut(), MIN_ARRAY_BYTES) }
 }
 
-fn empty(placed: &[Placed]) {
-    for placed in placed {
+fn empty(borrowed: &[BorrowedArray]) {
+    for borrowed in borrowed {
         // SAFETY: the message of each test still exists.
-        unsafe { placed.empty() };
+        unsafe { borrowed.empty() };
     }
 }
 
@@ -58,12 +58,16 @@ fn long_arrays_stay_in_the_body_and_all_else_is_decoded() {
             let plan = Plan::compile(&layout(&ty, flavour)).expect("compiles");
             let body = Body::new(&reference(&ty, &value, false));
             let mut into = Object::new(&ty, flavour, &scene(3, 3).1);
-            let placed = decode(&plan, &body, body.1, &mut into).expect("decodes");
+            let borrowed = decode(&plan, &body, body.1, &mut into).expect("decodes");
             assert_eq!(into.value(), value);
-            assert_eq!(placed.len(), expected, "{bytes} bytes, {numbers} numbers");
-            assert!(placed.iter().all(|placed| body.contains(placed.first())));
-            empty(&placed);
-            assert_ne!(placed.is_empty(), into.value() != value, "what stays in the body is no longer in the message");
+            assert_eq!(borrowed.len(), expected, "{bytes} bytes, {numbers} numbers");
+            assert!(borrowed.iter().all(|borrowed| body.contains(borrowed.first())));
+            empty(&borrowed);
+            assert_ne!(
+                borrowed.is_empty(),
+                into.value() != value,
+                "what stays in the body is no longer in the message"
+            );
         }
     }
 }
@@ -87,15 +91,15 @@ fn other_byte_orders_and_alignments_are_copied() {
     let mut swapped = Object::empty(&ty, Flavour::Structs);
     let body = Body::new(&reference(&ty, &value, true));
     // SAFETY: as in `decode`.
-    let placed = unsafe {
+    let borrowed = unsafe {
         plan.decode_in_place([0, 0, 0, 0], body.0.as_ptr().cast(), body.1, swapped.ptr_mut(), MIN_ARRAY_BYTES)
     };
-    assert_eq!((placed.expect("decodes").len(), swapped.value()), (0, value.clone()));
+    assert_eq!((borrowed.expect("decodes").len(), swapped.value()), (0, value.clone()));
     let shifted = [&[0; 4][..], &reference(&ty, &value, false)].concat();
     let body = Body::new(&shifted);
     let mut into = Object::empty(&ty, Flavour::Structs);
     // SAFETY: as in `decode`. The body begins behind four other bytes.
-    let placed = unsafe {
+    let borrowed = unsafe {
         plan.decode_in_place(
             ENCAPSULATION,
             body.0.as_ptr().cast::<u8>().add(4),
@@ -104,9 +108,9 @@ fn other_byte_orders_and_alignments_are_copied() {
             MIN_ARRAY_BYTES,
         )
     };
-    let placed = placed.expect("decodes");
-    assert_eq!((placed.len(), into.value()), (1, value), "bytes are always aligned, and numbers of 8 bytes are not");
-    empty(&placed);
+    let borrowed = borrowed.expect("decodes");
+    assert_eq!((borrowed.len(), into.value()), (1, value), "bytes are always aligned, and numbers of 8 bytes are not");
+    empty(&borrowed);
 }
 
 #[test]
@@ -126,11 +130,12 @@ fn an_array_is_not_copied_when_it_lies_where_it_belongs() {
     let mut out = vec![0xa5; len];
     out[found.clone()].copy_from_slice(&expected[found.clone()]);
     // SAFETY: the array lies in `out`, which exists until the container has its own memory again.
-    let placed = unsafe { Placed::new(container, Words::FirstSizeCapacity, out[found.start..].as_mut_ptr(), 100, 1) };
+    let borrowed =
+        unsafe { BorrowedArray::new(container, Words::FirstSizeCapacity, out[found.start..].as_mut_ptr(), 100, 1) };
     assert_eq!(encode(&plan, &object, &mut out), Ok(len));
     assert_eq!(out, expected);
     // SAFETY: nobody has changed the message.
-    unsafe { placed.restore() };
+    unsafe { borrowed.restore() };
     assert_eq!((size(&plan, &object), object.value()), (Ok(len), value));
     // SAFETY: the message is valid.
     let other = unsafe { plan.size_around(object.ptr(), out.as_ptr()) };

@@ -27,7 +27,7 @@ fn round_trip(ty: &Type, value: &Value, other: &Value, flavour: Flavour) {
         // SAFETY: the structure is as long as its body.
         assert_eq!(unsafe { std::slice::from_raw_parts(object.ptr(), body.len()) }, body);
     }
-    if plan.lies_as_cdr() {
+    if plan.has_cdr_layout() {
         // SAFETY: the structure is as long as its body.
         let memory = unsafe { std::slice::from_raw_parts(object.ptr(), body.len()) };
         let mut into = Object::new(ty, flavour, other);

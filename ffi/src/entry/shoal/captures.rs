@@ -8,7 +8,7 @@ use shoal_rmw::Outcome;
 
 use super::wait::code;
 use crate::boundary::{exports, Failure, In, InOut};
-use crate::captures::{Follower, Message, Recorder};
+use crate::captures::{Message, Recorder, TailReader};
 use crate::entry::wait::duration;
 use crate::handle::{FollowerData, RecorderData};
 use crate::sys;
@@ -26,17 +26,17 @@ exports! {
         outcome: *mut sys::shoal_outcome_t,
     ) -> sys::rmw_ret_t = flush;
     /// Pauses the recording.
-    fn shoal_recorder_pause(recorder: *const sys::shoal_recorder_t) -> sys::rmw_ret_t = tell("pause");
+    fn shoal_recorder_pause(recorder: *const sys::shoal_recorder_t) -> sys::rmw_ret_t = run_command("pause");
     /// Resumes the recording after a pause.
-    fn shoal_recorder_resume(recorder: *const sys::shoal_recorder_t) -> sys::rmw_ret_t = tell("resume");
+    fn shoal_recorder_resume(recorder: *const sys::shoal_recorder_t) -> sys::rmw_ret_t = run_command("resume");
     /// Writes the newest messages, which a recorder in snapshot mode keeps in memory, to a file.
-    fn shoal_recorder_snapshot(recorder: *const sys::shoal_recorder_t) -> sys::rmw_ret_t = tell("snapshot");
+    fn shoal_recorder_snapshot(recorder: *const sys::shoal_recorder_t) -> sys::rmw_ret_t = run_command("snapshot");
     /// Starts the next file of the bag.
-    fn shoal_recorder_split(recorder: *const sys::shoal_recorder_t) -> sys::rmw_ret_t = tell("split");
+    fn shoal_recorder_split(recorder: *const sys::shoal_recorder_t) -> sys::rmw_ret_t = run_command("split");
     /// Opens a bag file for reading while it grows.
     fn shoal_follower_create(path: *const c_char) -> *mut sys::shoal_follower_t = follow;
     /// Closes the file of a follower.
-    fn shoal_follower_destroy(follower: *mut sys::shoal_follower_t) -> sys::rmw_ret_t = leave;
+    fn shoal_follower_destroy(follower: *mut sys::shoal_follower_t) -> sys::rmw_ret_t = close_follower;
     /// Waits for the next message of a follower's file.
     fn shoal_follower_next(
         follower: *const sys::shoal_follower_t,
@@ -52,7 +52,7 @@ fn lock_or_fail<T>(value: &Mutex<T>) -> Result<MutexGuard<'_, T>, Failure> {
     value.try_lock().ok_or_else(|| Failure::error("another thread uses this handle; let the threads take turns"))
 }
 
-fn end_of(budget: In<sys::rmw_time_t>) -> Option<Instant> {
+fn deadline_of(budget: In<sys::rmw_time_t>) -> Option<Instant> {
     Instant::now().checked_add(duration(budget)?)
 }
 
@@ -84,18 +84,18 @@ fn flush(
 ) -> Result<(), Failure> {
     let mut recorder = lock_or_fail(&recorder.handle()?.0)?;
     outcome.pointer()?;
-    outcome.write(code(recorder.flush(end_of(budget)).map_err(failed)?))
+    outcome.write(code(recorder.flush(deadline_of(budget)).map_err(failed)?))
 }
 
-fn tell(command: &'static str) -> impl Fn(In<sys::shoal_recorder_t>) -> Result<(), Failure> {
-    move |recorder| lock_or_fail(&recorder.handle()?.0)?.tell(command).map_err(failed)
+fn run_command(command: &'static str) -> impl Fn(In<sys::shoal_recorder_t>) -> Result<(), Failure> {
+    move |recorder| lock_or_fail(&recorder.handle()?.0)?.run_command(command).map_err(failed)
 }
 
 fn follow(path: In<c_char>) -> Result<*mut sys::shoal_follower_t, Failure> {
-    Ok(FollowerData(Mutex::new(Follower::open(path.os_text()?).map_err(failed)?)).expose())
+    Ok(FollowerData(Mutex::new(TailReader::open(path.os_text()?).map_err(failed)?)).expose())
 }
 
-fn leave(follower: InOut<sys::shoal_follower_t>) -> Result<(), Failure> {
+fn close_follower(follower: InOut<sys::shoal_follower_t>) -> Result<(), Failure> {
     drop(lock_or_fail(&follower.handle()?.0)?);
     follower.reclaim().map(drop)
 }
@@ -109,16 +109,16 @@ fn next(
     let mut follower = lock_or_fail(&follower.handle()?.0)?;
     message.pointer()?;
     outcome.pointer()?;
-    let found = follower.advance(end_of(budget)).map_err(failed)?;
+    let found = follower.advance(deadline_of(budget)).map_err(failed)?;
     if found == Outcome::Ready {
         let whole =
             follower.message().ok_or_else(|| Failure::error("`shoal` has sent half a message; please report it"))?;
-        message.write(in_c(&whole))?;
+        message.write(to_c(&whole))?;
     }
     outcome.write(code(found))
 }
 
-fn in_c(message: &Message<'_>) -> sys::shoal_captured_message_t {
+fn to_c(message: &Message<'_>) -> sys::shoal_captured_message_t {
     sys::shoal_captured_message_t {
         topic: message.topic.as_ptr(),
         type_name: message.type_name.as_ptr(),

@@ -55,19 +55,19 @@ fn create(
     chunk_bytes: usize,
 ) -> Result<*mut sys::shoal_stream_t, Failure> {
     let publisher = publisher.handle()?;
-    let head = head(publisher, chunk_bytes)?;
-    let stream = Stream::new(&publisher.publisher.get()?, window, chunk_bytes, &head)?;
+    let prefix = prefix(publisher, chunk_bytes)?;
+    let stream = Stream::new(&publisher.publisher.get()?, window, chunk_bytes, &prefix)?;
     Ok(StreamData::expose(stream, &publisher.publisher, publisher.context))
 }
 
 /// The serialized bytes with which each chunk begins: all fields of the message except the last one.
-fn head(publisher: &PublisherData, chunk_bytes: usize) -> Result<Vec<u8>, Failure> {
+fn prefix(publisher: &PublisherData, chunk_bytes: usize) -> Result<Vec<u8>, Failure> {
     let name = &publisher.message.name;
-    let found = publisher.message.head_of_bytes().map_err(|e| Failure::error(e.to_string()))?;
+    let found = publisher.message.chunk_prefix().map_err(|e| Failure::error(e.to_string()))?;
     match found {
-        Some((head, most)) if chunk_bytes <= most => Ok(head),
-        Some((_, most)) => {
-            Err(Failure::invalid(format!("chunk_bytes is {chunk_bytes}, but {name} holds at most {most} bytes")))
+        Some((prefix, max_bytes)) if chunk_bytes <= max_bytes => Ok(prefix),
+        Some((_, max_bytes)) => {
+            Err(Failure::invalid(format!("chunk_bytes is {chunk_bytes}, but {name} holds at most {max_bytes} bytes")))
         }
         None => Err(Failure::invalid(format!(
             "{name} does not end with a sequence of bytes that is empty by default; use a type like \

@@ -2,7 +2,7 @@
 
 use std::ffi::{c_char, c_void};
 
-use shoal_rmw::cdr::{Placed, Words};
+use shoal_rmw::cdr::{BorrowedArray, Words};
 use shoal_rmw::ArrayUse;
 
 use crate::boundary::{exports, Failure, In, InOut};
@@ -89,11 +89,11 @@ fn list(
     count.write(0)?;
     let Some(found) = in_place::arrays(message) else { return Ok(()) };
     // SAFETY: the message has these arrays, and does not change during the call.
-    let described = unsafe { found.named(message) }.map(|(placed, named)| sys::shoal_array_t {
-        path: named.path.as_ptr(),
-        data: placed.first().cast(),
-        size: placed.len(),
-        format: named.format,
+    let described = unsafe { found.paths(message) }.map(|(borrowed, name)| sys::shoal_array_t {
+        path: name.path.as_ptr(),
+        data: borrowed.first().cast(),
+        size: borrowed.len(),
+        format: name.format,
     });
     let described: Vec<_> = described.collect();
     count.write(described.len())?;
@@ -120,11 +120,11 @@ fn find(publisher: &PublisherData, message: InOut<c_void>, path: In<c_char>) -> 
     let found = unsafe { publisher.message.array(message.pointer()?.cast(), path.text()?) };
     let found = found.map_err(|why| Failure::invalid(format!("{}: {why}", path.name())))?;
     // SAFETY: the array's container (its sequence or vector) belongs to the message.
-    let words = found.words.filter(|words| unsafe { words.are_in(found.container) }).ok_or_else(|| {
+    let layout = found.layout.filter(|layout| unsafe { layout.is_accessible(found.container) }).ok_or_else(|| {
         let path = path.text().unwrap_or_default();
         Failure::unsupported(format!("'{path}' must have its elements on the heap or on a device: use rmw_publish()"))
     })?;
-    Ok((found, words))
+    Ok((found, layout))
 }
 
 fn lend(
@@ -135,20 +135,20 @@ fn lend(
 ) -> Result<(), Failure> {
     let data = publisher.handle()?;
     let at = message.pointer()?.cast::<u8>();
-    let (array, words) = find(data, message, path)?;
+    let (array, layout) = find(data, message, path)?;
     let bytes = bytes_of(size, &array).ok_or_else(|| Failure::invalid(format!("size is {size}, {TOO_MANY}")))?;
     // Release the old array only after all checks, so that a wrong argument does not destroy what the user has written.
     // SAFETY: an initialized message, which this call may write.
     drop(unsafe { in_place::take_out(at) });
     let around = match data.margins.expected() {
         Some(around) => around,
-        None => measure(data, message, &array, words)?,
+        None => measure(data, message, &array, layout)?,
     };
     let room = Room::new(data.publisher.get(), bytes, array.width, around)?;
     // SAFETY: the container belongs to the message. `shoal.h` requires that the user does not change it before the
     // message is published or released.
-    let placed = unsafe { Placed::new(array.container, words, room.array(), size, array.width) };
-    in_place::note(at, Arrays::lent(&data.message, placed, room));
+    let borrowed = unsafe { BorrowedArray::new(array.container, layout, room.array(), size, array.width) };
+    in_place::set_arrays(at, Arrays::lent(&data.message, borrowed, room));
     if let Some(lender) = data.publisher.get().ok().filter(|lender| lender.array_use() == ArrayUse::None) {
         lender.tell_arrays(ArrayUse::Copied);
     }
@@ -169,37 +169,37 @@ fn is_sent(message: In<c_void>, sent: InOut<bool>) -> Result<(), Failure> {
 
 /// Measures how many bytes of the serialized message come before and after an array, with the current values of the
 /// other fields.
-fn measure(data: &PublisherData, message: InOut<c_void>, array: &Array, words: Words) -> Result<Around, Failure> {
+fn measure(data: &PublisherData, message: InOut<c_void>, array: &Array, layout: Words) -> Result<Around, Failure> {
     let typed = Typed::new(&data.message.plan, message.shared())?;
     let Array { container, width, .. } = *array;
     // SAFETY: the container belongs to the message, which this call may write. Until `restore`, the container claims to
     // have one element, at a dummy address. Measuring reads no elements, so nothing accesses that element.
-    let one = unsafe { Placed::new(container, words, container, 1, width) };
+    let one = unsafe { BorrowedArray::new(container, layout, container, 1, width) };
     let measured = typed.around(&one);
-    // SAFETY: the message still exists, and has not changed since `Placed::new`.
+    // SAFETY: the message still exists, and has not changed since `BorrowedArray::new`.
     unsafe { one.restore() };
     Ok(measured?.1.unwrap_or_default())
 }
 
 /// The arrays of a message that point to the caller's elements during one publish. Dropping this restores them.
 #[derive(Default)]
-struct Replaced(Vec<Placed>);
+struct Replaced(Vec<BorrowedArray>);
 
 impl Replaced {
-    fn add(&mut self, (found, words): &Found, array: &sys::shoal_array_t) {
+    fn add(&mut self, (found, layout): &Found, array: &sys::shoal_array_t) {
         let (container, first) = (found.container, array.data.cast_mut().cast());
         // SAFETY: the container belongs to the message, which this call may write. The elements are only read, and
         // `shoal.h` requires them to be valid during the call.
-        self.0.push(unsafe { Placed::new(container, *words, first, array.size, found.width) });
+        self.0.push(unsafe { BorrowedArray::new(container, *layout, first, array.size, found.width) });
     }
 }
 
 impl Drop for Replaced {
     fn drop(&mut self) {
         // Restore in reverse order, because the caller may have named a path twice.
-        for placed in self.0.drain(..).rev() {
+        for borrowed in self.0.drain(..).rev() {
             // SAFETY: the publish has not returned yet, and nothing else has changed the message.
-            unsafe { placed.restore() };
+            unsafe { borrowed.restore() };
         }
     }
 }

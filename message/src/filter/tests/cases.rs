@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::filter::{Fault, Fields, Filter, FilterError, Schema, Type, Unresolved, Value};
+use crate::filter::{ErrorKind, Fields, Filter, FilterError, Schema, Type, Unresolved, Value};
 use crate::FieldPath;
 
 /// A message that is a table of its fields.
@@ -240,20 +240,20 @@ fn errors_name_their_place() {
         "content filter, column 1, at the end: expected a field, a literal or a parameter"
     );
     let missing = error("i = %3", &["1"]);
-    assert_eq!(missing.fault, Fault::ParameterMissing { given: 1 });
+    assert_eq!(missing.kind, ErrorKind::ParameterMissing { given: 1 });
     assert!(missing.to_string().contains("column 5, at \"%3\""), "{missing}");
     let value = error("s = %0", &["unquoted"]);
-    assert_eq!(value.fault, Fault::ParameterValue("unquoted".into()));
-    assert_eq!(error("i = 1", &vec!["1"; 101]).fault, Fault::TooManyParameters(101));
-    assert_eq!(error("s = 5", &[]).fault, Fault::Types(Type::Text, Type::Integer));
+    assert_eq!(value.kind, ErrorKind::ParameterValue("unquoted".into()));
+    assert_eq!(error("i = 1", &vec!["1"; 101]).kind, ErrorKind::TooManyParameters(101));
+    assert_eq!(error("s = 5", &[]).kind, ErrorKind::Types(Type::Text, Type::Integer));
 }
 
 #[test]
 fn nesting_is_bounded_and_chains_are_not() {
     let nested = |levels: usize| format!("{}i = -5{}", "(".repeat(levels), ")".repeat(levels));
     assert!(holds(&nested(60), &[]));
-    assert!(matches!(error(&nested(70), &[]).fault, Fault::TooDeep(_)));
-    assert!(matches!(error(&"NOT ".repeat(100_000), &[]).fault, Fault::TooDeep(_)));
+    assert!(matches!(error(&nested(70), &[]).kind, ErrorKind::TooDeep(_)));
+    assert!(matches!(error(&"NOT ".repeat(100_000), &[]).kind, ErrorKind::TooDeep(_)));
     assert!(!holds(&vec!["i = 1"; 20_000].join(" OR "), &[]));
     assert!(!holds(&vec!["i = -5"; 20_000].join(" AND ").replacen("i = -5", "i = 1", 1), &[]));
 }

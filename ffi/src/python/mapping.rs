@@ -8,7 +8,7 @@ use super::api::{Api, Object};
 
 /// How to convert one message type. The description from Python keeps the Python objects alive that this struct points
 /// to.
-pub struct Recipe {
+pub struct TypeMapping {
     pub class: Object,
     /// The size of a C message in bytes.
     pub size: usize,
@@ -54,7 +54,7 @@ pub enum Element {
     Bool,
     String,
     WideString,
-    Message(Recipe),
+    Message(TypeMapping),
 }
 
 impl Element {
@@ -64,7 +64,7 @@ impl Element {
             Self::Signed(size) | Self::Unsigned(size) | Self::Float(size) | Self::Character(size) => *size,
             Self::Byte | Self::Bool => 1,
             Self::String | Self::WideString => StringAccess::Struct.size_of(),
-            Self::Message(recipe) => recipe.size,
+            Self::Message(mapping) => mapping.size,
         }
     }
 }
@@ -77,15 +77,15 @@ impl<'a> DescriptionParser<'a> {
     ///
     /// # Safety
     /// The thread holds the GIL. `description` is an object that outlives the result.
-    pub unsafe fn read(api: &'a Api, description: Object, layout: &Layout) -> Option<Recipe> {
-        let recipe = DescriptionParser(api).recipe(description, layout);
+    pub unsafe fn read(api: &'a Api, description: Object, layout: &Layout) -> Option<TypeMapping> {
+        let mapping = DescriptionParser(api).mapping(description, layout);
         // A part of the wrong type has raised a Python exception. Clear it, because the caller reports a better error.
         // SAFETY: the thread holds the GIL.
         unsafe { (api.PyErr_Clear)() };
-        recipe
+        mapping
     }
 
-    fn recipe(&self, description: Object, layout: &Layout) -> Option<Recipe> {
+    fn mapping(&self, description: Object, layout: &Layout) -> Option<TypeMapping> {
         let [class, fields, constants] = self.parts(description)?;
         let described = self.items(fields)?;
         // In C, an empty message has one hidden field, which the Python description does not list.
@@ -111,7 +111,7 @@ impl<'a> DescriptionParser<'a> {
         });
         let constants = self.items(constants)?.into_iter().map(|constant| self.parts(constant));
         let (fields, constants) = (fields.collect::<Option<_>>()?, constants.collect::<Option<_>>()?);
-        Some(Recipe { class, size: layout.size_of, fields, constants })
+        Some(TypeMapping { class, size: layout.size_of, fields, constants })
     }
 
     fn element(&self, described: Object, kind: &Kind) -> Option<Element> {
@@ -129,7 +129,7 @@ impl<'a> DescriptionParser<'a> {
             Kind::String(StringAccess::Struct) => Element::String,
             Kind::WString(StringAccess::Struct) => Element::WideString,
             Kind::String(_) | Kind::WString(_) => return None,
-            Kind::Message(ref layout) => Element::Message(self.recipe(described, layout)?),
+            Kind::Message(ref layout) => Element::Message(self.mapping(described, layout)?),
         })
     }
 

@@ -18,24 +18,24 @@ pub struct Message<'a> {
     pub data: &'a [u8],
 }
 
-pub struct Follower {
+pub struct TailReader {
     program: Program,
     /// A request was sent to the child, and the end of its answer has not been read yet.
-    has_asked: bool,
+    is_request_pending: bool,
     /// How the file has ended, or why the rest of the file cannot be read.
     end: Option<Result<Outcome>>,
 }
 
-impl Follower {
-    pub fn open(path: &OsStr) -> Result<Follower> {
+impl TailReader {
+    pub fn open(path: &OsStr) -> Result<TailReader> {
         let mut program = Program::start("tail", &[OsStr::new("--"), path])?;
         program.answer()?;
-        Ok(Follower { program, has_asked: false, end: None })
+        Ok(TailReader { program, is_request_pending: false, end: None })
     }
 
-    /// Waits for the recorder to write a message, at most until `end`. [`Outcome::Ready`]: there is a
+    /// Waits for the recorder to write a message, at most until `deadline`. [`Outcome::Ready`]: there is a
     /// [`message`](Self::message).
-    pub fn advance(&mut self, end: Option<Instant>) -> Result<Outcome> {
+    pub fn advance(&mut self, deadline: Option<Instant>) -> Result<Outcome> {
         self.program.check_process()?;
         // An answer that began before this call may lack messages that were flushed since. So only an answer that was
         // requested during this call may end it with a timeout.
@@ -44,17 +44,17 @@ impl Follower {
             if let Some(end) = &self.end {
                 return end.clone();
             }
-            if !self.has_asked {
+            if !self.is_request_pending {
                 self.program.send("next")?;
-                self.has_asked = true;
+                self.is_request_pending = true;
                 is_fresh = true;
             }
             if self.program.wait(None) == Outcome::Interrupted {
                 break;
             }
             let Frame::End(answer) = self.program.frame() else { return Ok(Outcome::Ready) };
-            self.has_asked = false;
-            match (answer, until_next_poll(end)) {
+            self.is_request_pending = false;
+            match (answer, until_next_poll(deadline)) {
                 (Ok(Outcome::TimedOut), _) if !is_fresh => {}
                 (Ok(Outcome::TimedOut), pause) if pause.is_zero() => return Ok(Outcome::TimedOut),
                 (Ok(Outcome::TimedOut), pause) => std::thread::sleep(pause),

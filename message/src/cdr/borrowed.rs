@@ -1,6 +1,6 @@
 //! Arrays whose elements are stored outside their message's own memory, for zero-copy.
 //!
-//! Each container (sequence or vector) of a message consists of three words. [`Placed`] makes these words point to an
+//! Each container (sequence or vector) of a message consists of three words. [`BorrowedArray`] makes these words point to an
 //! array that the container does not own, and later restores the container's own memory. That memory is neither used
 //! nor freed meanwhile.
 
@@ -24,7 +24,7 @@ impl Words {
     ///
     /// # Safety
     /// `container` is an initialised container of this kind.
-    pub unsafe fn are_in(self, container: *mut u8) -> bool {
+    pub unsafe fn is_accessible(self, container: *mut u8) -> bool {
         // SAFETY: the caller upholds the contract in this function's `# Safety` section.
         !unsafe { self.find(container) }.0.is_null()
     }
@@ -32,7 +32,7 @@ impl Words {
     /// Where the words are, and whether they are three addresses.
     ///
     /// # Safety
-    /// As for [`are_in`](Self::are_in).
+    /// As for [`is_accessible`](Self::is_accessible).
     pub(super) unsafe fn find(self, container: *mut u8) -> (*mut [*mut u8; 3], bool) {
         match self {
             Words::FirstSizeCapacity => (container.cast(), false),
@@ -45,7 +45,7 @@ impl Words {
 
 /// A container whose elements are in memory that it does not own.
 #[derive(Debug)]
-pub struct Placed {
+pub struct BorrowedArray {
     container: *const u8,
     words: *mut [*mut u8; 3],
     are_addresses: bool,
@@ -55,20 +55,20 @@ pub struct Placed {
 }
 
 // SAFETY: the addresses do not depend on the thread, and only unsafe methods access the memory behind them.
-unsafe impl Send for Placed {}
+unsafe impl Send for BorrowedArray {}
 // SAFETY: as for Send; nothing changes through a shared reference.
-unsafe impl Sync for Placed {}
+unsafe impl Sync for BorrowedArray {}
 
-impl Placed {
+impl BorrowedArray {
     /// Makes a container point to `len` elements of `width` bytes that begin at `first`.
     ///
     /// # Safety
-    /// `container` is an initialised container of numbers of this width, which [has](Words::are_in) these words. Nobody
+    /// `container` is an initialised container of numbers of this width, which [has](Words::is_accessible) these words. Nobody
     /// else uses it during the call. Until [`empty`](Self::empty) or [`restore`](Self::restore) nobody changes or
     /// destroys it, and nobody uses its elements unless they are valid at `first`.
-    pub unsafe fn new(container: *mut u8, words: Words, first: *mut u8, len: usize, width: usize) -> Placed {
+    pub unsafe fn new(container: *mut u8, layout: Words, first: *mut u8, len: usize, width: usize) -> BorrowedArray {
         // SAFETY: the caller upholds the contract in this function's `# Safety` section.
-        let (words, are_addresses) = unsafe { words.find(container) };
+        let (words, are_addresses) = unsafe { layout.find(container) };
         let end = if are_addresses { first.wrapping_add(len * width) } else { std::ptr::without_provenance_mut(len) };
         // SAFETY: the caller's promise. A container has at least three words.
         let before = unsafe {
@@ -76,7 +76,7 @@ impl Placed {
             words.write_unaligned([first, end, end]);
             before
         };
-        Placed { container, words, are_addresses, first, len, before }
+        BorrowedArray { container, words, are_addresses, first, len, before }
     }
 
     /// Gives the container its own memory back, without elements. Does nothing when the container points to other
@@ -121,10 +121,10 @@ impl Placed {
     }
 }
 
-/// A sequence of numbers that is being decoded, and whose container [has](Words::are_in) its words.
+/// A sequence of numbers that is being decoded, and whose container [has](Words::is_accessible) its words.
 pub(super) struct LongArray {
     pub(super) container: *mut u8,
-    pub(super) words: Words,
+    pub(super) layout: Words,
     /// The first element in the body.
     pub(super) from: *const u8,
     pub(super) len: usize,
@@ -132,7 +132,7 @@ pub(super) struct LongArray {
 }
 
 /// Fills some sequences of numbers in another way than by a copy from the serialized message (*body*).
-pub(super) trait Keep {
+pub(super) trait ArrayFiller {
     /// Whether an array of this many bytes may be filled in another way.
     fn wants(&self, bytes: usize) -> bool;
 
@@ -146,7 +146,7 @@ pub(super) trait Keep {
 /// Every array is copied.
 pub(super) struct CopyAll;
 
-impl Keep for CopyAll {
+impl ArrayFiller for CopyAll {
     #[inline]
     fn wants(&self, _: usize) -> bool {
         false
