@@ -1,8 +1,8 @@
-//! What differs between the ROS 2 distributions, as the installed headers say (`build.rs` sets `cfg(ros_has)`).
+//! What differs between the ROS 2 distributions. `build.rs` reads the installed headers, and sets `cfg(ros_has)`.
 //!
-//! - `release`, `identity`: the names of distributions, and the check that the plugin runs on the one it was built for
-//! - `since_jazzy`, `humble`: the same functions, for the distributions with type hashes and for the one without
-//! - `missing`: declarations that older headers lack
+//! Start with this file, which has the small differences. Humble differs in much more, so `humble.rs` and
+//! `since_jazzy.rs` implement the same functions twice. `identity.rs` checks that the plugin runs on the distribution
+//! that it was built for.
 
 #[cfg_attr(ros_has = "rosidl_type_hash_t", path = "distribution/since_jazzy.rs")]
 #[cfg_attr(not(ros_has = "rosidl_type_hash_t"), path = "distribution/humble.rs")]

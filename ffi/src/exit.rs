@@ -1,6 +1,6 @@
 //! What the plugin does at `exit`: it reports the status of the process to its domains, for a black box, and ends the
-//! contexts that were shut down. A shutdown does not tell success from failure: many scripts succeed without one, and
-//! rclpy has one after an uncaught exception.
+//! contexts that were shut down. A shutdown does not distinguish success from failure: many scripts succeed without
+//! one, and rclpy has one after an uncaught exception.
 
 use std::ffi::{c_int, c_void};
 use std::panic::catch_unwind;
@@ -19,7 +19,7 @@ use crate::programs::signal_thread::Candidates;
 static MEMBERSHIPS: Mutex<Memberships> =
     Mutex::new(Memberships { contexts: Vec::new(), pid: 0, reports: Vec::new(), signal_threads: None });
 
-/// Held with the lock of [`MEMBERSHIPS`], so that no forked child inherits that locked.
+/// Held with the lock of [`MEMBERSHIPS`], so that no forked child inherits that lock while it is held.
 static NO_FORK: ForkSafe<()> = ForkSafe::new(());
 
 /// How long an exit waits for [`MEMBERSHIPS`]. A signal handler that exits may have interrupted the holder.
@@ -107,7 +107,7 @@ pub fn record_node(context: &Context, name: &str, namespace: &str) {
     reports.truncate(MAX_REPORTS);
 }
 
-/// Notes that Python code shuts a context down.
+/// Records that Python code shuts a context down.
 pub fn on_python_shutdown() {
     if handles_keyboard_interrupt() {
         WAS_INTERRUPTED.store(true, Ordering::Relaxed);

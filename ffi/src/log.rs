@@ -1,5 +1,5 @@
-//! Warnings and notes that no return code can carry. They go to the ROS logger `rmw_shoal`, whose level `rmw_set_log_severity`
-//! sets.
+//! Warnings and information that no return code can carry. They go to the ROS logger `rmw_shoal`, whose level
+//! `rmw_set_log_severity` sets.
 
 use std::ffi::{c_int, CString};
 
@@ -22,7 +22,7 @@ impl ::log::Log for RosLogger {
     fn flush(&self) {}
 }
 
-/// Makes the warnings and notes of the other crates appear in the log of ROS. Does nothing when the process has another logger.
+/// Sends the log messages of the other crates to the log of ROS. Does nothing if the process has another logger.
 pub fn install_logger() {
     if ::log::set_logger(&RosLogger).is_ok() {
         ::log::set_max_level(::log::LevelFilter::Info);

@@ -1,4 +1,4 @@
-//! What processes tell each other about buffers on devices, such as images on a GPU. All of it is encoded with
+//! What processes exchange about buffers on devices, such as images on a GPU. All of it is encoded with
 //! `postcard`, so a later release may only append fields to the three outer structures.
 
 use serde::de::DeserializeOwned;
@@ -28,7 +28,7 @@ impl SubscriptionNote {
     }
 }
 
-/// The note in which a publisher tells `shoal why` how it has sent its last message with buffers on devices.
+/// The note in which a publisher reports to `shoal why` how it has sent its last message with buffers on devices.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct PublisherNote {
     /// For each subscription: why it got a copy, or `None` if it got descriptors.
@@ -37,7 +37,7 @@ pub struct PublisherNote {
     pub copy: Option<String>,
 }
 
-/// What a sample says about the buffers that its message has on devices.
+/// Describes the buffers that the message of a sample has on devices.
 #[derive(Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Manifest {
     /// The publisher's process.

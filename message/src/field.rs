@@ -105,7 +105,7 @@ pub enum Container {
     Single,
     /// Always this many elements.
     Array(usize),
-    /// Each message says how many.
+    /// Each message contains the number of its elements.
     Sequence {
         /// The largest number of elements, if there is one.
         bound: Option<usize>,

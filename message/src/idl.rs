@@ -209,7 +209,9 @@ impl IdlParser<'_> {
     /// Consumes the next token if it is `token`.
     fn accept(&mut self, token: &str) -> bool {
         let is_next = self.tokens.last() == Some(&token);
-        self.tokens.truncate(self.tokens.len() - usize::from(is_next));
+        if is_next {
+            self.tokens.pop();
+        }
         is_next
     }
 

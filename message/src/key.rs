@@ -10,7 +10,7 @@ use crate::cursor::{ByteOrder, CdrCursor, MAX_NESTING};
 use crate::field::{Container, Element, Field};
 use crate::model::TypeModel;
 
-/// A digest of the key fields of a message. Messages with equal keys belong to one *instance*.
+/// A digest of the key fields of a message. Messages with equal keys belong to one instance.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key(pub [u8; 16]);
 
@@ -50,8 +50,8 @@ impl KeyFields {
         Key(std::array::from_fn(|index| digest[index]))
     }
 
-    /// The key fields of a message in CDR without a header, from which DDS computes its key hash. `None`: the message is
-    /// not valid.
+    /// The key fields of a message in CDR without a header, from which DDS computes its key hash. `None`: the message
+    /// is not valid.
     pub fn serialize(&self, message: &[u8], encoding: KeyEncoding) -> Option<Vec<u8>> {
         let mut copy = KeyCopy { model: &self.0, from: CdrCursor::of_message(message)?, to: Vec::new(), encoding };
         let fields = self.0.fields(self.0.name());

@@ -1,20 +1,11 @@
 //! ROS 2 message types and their serialized form, without ROS headers.
 //!
-//! **Types**
-//! - `field`: the type of one field, with the numbers of REP 2011
-//! - `model`: a type with all types that it uses, and its hash
-//! - [`msg`], [`idl`]: read a model from `.msg` files and from IDL
-//! - `versions`: what differs between two versions of a type
-//! - `path`: names one field of a message, such as `poses[0].position`
+//! Start at [`TypeModel`], which describes a type with all types that it uses, and computes its hash. [`msg`] and
+//! [`idl`] read a model from a definition. With a model, [`CdrCursor`] reads serialized messages safely; tools,
+//! bridges, [`KeyFields`] and the portable content filters of [`filter`] do that.
 //!
-//! **Serialized messages**
-//! - `incoming`: a serialized message in the memory of its publisher
-//! - `cursor`: checked reading of plain CDR in both byte orders, for all code that has no type support
-//! - `key`: the key of a message, for types with `@key` fields
-//! - [`cdr`]: compiled plans that convert between C or C++ messages and CDR. This is the fast path of nodes, and the
-//!   only unsafe code
-//! - [`devices`]: descriptors of buffers that stay on a device
-//! - [`filter`]: content filters
+//! Nodes take a faster path: [`cdr`] compiles a plan that converts between C or C++ messages and CDR. It is the only
+//! unsafe code. [`devices`] has the formats that describe buffers on a device, such as a GPU.
 #![deny(unsafe_code)]
 
 #[allow(unsafe_code)]

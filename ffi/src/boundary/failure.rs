@@ -72,8 +72,8 @@ impl Failure {
     }
 
     /// For the two functions where header and conformance suite disagree: the header requires
-    /// `RMW_RET_INVALID_ARGUMENT`, and the suites of Humble and Jazzy `RMW_RET_ERROR`. The plugin returns what the suite
-    /// expects in the distribution that the plugin was built for.
+    /// `RMW_RET_INVALID_ARGUMENT`, and the suites of Humble and Jazzy `RMW_RET_ERROR`. The plugin returns what the
+    /// suite expects in the distribution that the plugin was built for.
     pub fn with_conformance_code(mut self) -> Failure {
         if let Some(details) = &mut self.0 {
             if IS_BEFORE_KILTED && details.code == sys::RMW_RET_INVALID_ARGUMENT {

@@ -1,4 +1,4 @@
-//! The boundary between C and Rust. One macro defines every exported function.
+//! The boundary between C and Rust. Start at the macro `exports!`, which defines every exported function.
 //!
 //! No panic unwinds into C. A function that fails returns an error code, NULL or false, whatever its return type has,
 //! and sets the rcutils error state once: to the name of the function, what was wrong, and what to do about it.

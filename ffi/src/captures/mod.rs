@@ -1,7 +1,8 @@
-//! Recorders, which write bags, and followers, which read a bag while it is being recorded, for C and C++.
+//! Records bags, and reads a bag while it is being recorded, for C and C++.
 //!
-//! The program `shoal` does their work, in a process of its own. So the plugin, which every node loads, contains
-//! neither MCAP nor compression, and a recorder closes its bag even if the program that started it crashes.
+//! The program `shoal` does the work, in a process of its own. So the plugin, which every node loads, contains neither
+//! MCAP nor compression, and a recorder closes its bag even if the program that started it crashes. Start at
+//! `program.rs`, which runs that process.
 
 mod program;
 mod recorder;

@@ -1,4 +1,4 @@
-//! Runs `shoal` as a child process. The child reads commands as lines, and answers in *frames*: a kind byte, a length
+//! Runs `shoal` as a child process. The child reads commands as lines, and answers in frames: a kind byte, a length
 //! and a body (see `tools/cli/src/frames.rs`).
 
 use std::ffi::{CStr, OsStr};
@@ -14,8 +14,7 @@ use std::time::{Duration, Instant};
 
 use shoal_rmw::{is_interrupted, Outcome};
 
-/// How often a wait checks the interruption flag, and how often a follower (the reader of a bag that is being recorded)
-/// polls a file that does not grow.
+/// How often a wait checks the interruption flag, and how often `TailReader` polls a file that does not grow.
 const POLL_PERIOD: Duration = Duration::from_millis(10);
 
 /// The error is the text for the user.
@@ -46,8 +45,8 @@ pub struct Program {
     child: Child,
     /// The process that started the child. A forked copy of that process must not end the child.
     parent: u32,
-    /// The child's standard input and output. Unlike a pipe, a socket can be written without SIGPIPE, and can be closed while
-    /// a forked process has a copy.
+    /// The child's standard input and output. Unlike a pipe, a socket can be written without SIGPIPE, and can be closed
+    /// while a forked process has a copy.
     socket: BufReader<UnixStream>,
     /// The content of the child's last frame, once that frame was read: its warnings, or why it failed.
     result: Option<Result<String>>,
@@ -90,7 +89,10 @@ impl Program {
         let (line, socket) = (format!("{command}\n"), self.socket.get_ref().as_raw_fd());
         // SAFETY: the socket is open, and the line has this length and outlives the call.
         let sent = unsafe { libc::send(socket, line.as_ptr().cast(), line.len(), libc::MSG_NOSIGNAL) };
-        (usize::try_from(sent) == Ok(line.len())).then_some(()).ok_or_else(|| self.failure())
+        if usize::try_from(sent) != Ok(line.len()) {
+            return Err(self.failure());
+        }
+        Ok(())
     }
 
     /// Waits until a frame begins or the process ends ([`Outcome::Ready`]), at most until `deadline`.
@@ -145,7 +147,7 @@ impl Program {
         Some(kind)
     }
 
-    /// Why the child answers no more.
+    /// Why the child no longer answers.
     fn failure(&mut self) -> String {
         match self.end() {
             Ok(Ending::Finished(_)) => "the program shoal has ended, and takes no more commands".into(),
@@ -154,7 +156,7 @@ impl Program {
     }
 
     /// Closes the child's input, reads its remaining frames, and waits for its end. An error is the failure that the
-    /// child has reported, or says that this is a forked process.
+    /// child has reported, or that this is a forked process.
     pub fn end(&mut self) -> Result<Ending> {
         self.check_process()?;
         let _ = self.socket.get_ref().shutdown(Shutdown::Write);
@@ -172,7 +174,7 @@ impl Program {
 impl Drop for Program {
     fn drop(&mut self) {
         if self.check_process().is_ok() {
-            // Closing both directions also stops a follower in the middle of a long answer.
+            // Closing both directions also stops `shoal tail` in the middle of a long answer.
             let _ = self.socket.get_ref().shutdown(Shutdown::Both);
             let _ = self.child.wait();
         }

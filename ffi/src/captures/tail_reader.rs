@@ -1,5 +1,5 @@
-//! A *follower* reads a bag file that is still being recorded. It runs `shoal tail` as a child process, which answers
-//! each request with the messages that are in the file by then.
+//! Reads a bag file that is still being recorded, for `shoal_follower_t`. This runs `shoal tail` as a child process,
+//! which answers each request with the messages that are in the file by then.
 
 use std::ffi::{CStr, OsStr};
 use std::time::Instant;
@@ -8,7 +8,7 @@ use shoal_rmw::{is_interrupted, Outcome};
 
 use super::program::{until_next_poll, Frame, Program, Result};
 
-/// A message in the follower's buffer.
+/// A message in the reader's buffer.
 pub struct Message<'a> {
     pub topic: &'a CStr,
     pub type_name: &'a CStr,

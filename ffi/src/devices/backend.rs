@@ -97,7 +97,7 @@ unsafe impl Send for Backend {}
 unsafe impl Sync for Backend {}
 
 impl Backend {
-    /// Tells the installed back ends whose names are `wanted` of a new endpoint, and returns those that work.
+    /// Announces a new endpoint to the installed back ends whose names are `wanted`, and returns those that work.
     pub fn for_endpoint(own: &Endpoint, wanted: impl Fn(&str) -> bool) -> Vec<&'static Backend> {
         static INSTALLED: OnceLock<Vec<Backend>> = OnceLock::new();
         let works = |backend: &&Backend| {
@@ -109,12 +109,12 @@ impl Backend {
         INSTALLED.get_or_init(load).iter().filter(|backend| wanted(&backend.name)).filter(works).collect()
     }
 
-    /// What peers learn of these back ends.
+    /// The names and metadata of these back ends, for peers.
     pub fn announce(backends: &[&Backend]) -> Backends {
         backends.iter().map(|backend| (backend.name.clone(), backend.metadata.clone())).collect()
     }
 
-    /// Tells the back end of a peer. Returns whether it can share buffers with that peer.
+    /// Announces a peer to the back end. Returns whether the back end can share buffers with that peer.
     pub fn discover(&self, peer: &Endpoint, backends: &Backends) -> bool {
         let texts: Vec<_> = backends.iter().flat_map(|(name, metadata)| [to_c(name), to_c(metadata)]).collect();
         let list: Vec<_> = texts.iter().map(|text| text.as_ptr()).chain([std::ptr::null()]).collect();
@@ -122,7 +122,7 @@ impl Backend {
         unsafe { self.functions.discovered.expect(NO_NULL_FUNCTIONS)(self.object, &peer.info(), list.as_ptr()) }
     }
 
-    /// The one among `backends` that has a buffer.
+    /// The one among `backends` that owns the buffer.
     pub fn of(backends: &[&'static Backend], buffer: &DeviceField<'_>) -> Option<&'static Backend> {
         // SAFETY: the back end's own object, and a field of a message that outlives `buffer`.
         backends

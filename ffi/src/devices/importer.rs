@@ -1,6 +1,6 @@
 //! Imports buffers in a separate thread. A back end may ask the publisher's process for a file descriptor, and wait for
 //! ever if that process is stopped. The user's thread gives up instead, and leaves the other thread behind.
-//! Only a publisher imports its own buffers directly, as long as nothing can hold that up.
+//! Only a publisher imports its own buffers directly, if nothing can block that import.
 
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixDatagram;

@@ -1,13 +1,9 @@
-//! Buffers that stay on their device, such as images on a GPU. `docs/internals/device-buffer-protocol.md` has the
-//! argument.
+//! Buffers that stay on their device, such as images on a GPU. `docs/internals/device-buffer-protocol.md` explains the
+//! protocol.
 //!
-//! A sample carries a *descriptor* of each such buffer for each subscription that accepts the buffer's *back end*, and
-//! the bytes only if some reader needs them.
-//!
-//! - `backend`: ROS's back ends, behind the functions of `backends.h`
-//! - `importer`: the thread that turns descriptors into buffers, because a back end may block
-//! - `kept`: the buffers that a publisher keeps for unread samples
-//! - `sender`, `receiver`: what a publish and a take do
+//! ROS has a plugin, called a back end, for each kind of device. A sample carries a descriptor of each such buffer for
+//! each subscription that accepts the buffer's back end, and the bytes only if some reader needs them. Start at
+//! `sender.rs` for a publish, and at `receiver.rs` for a take.
 
 mod backend;
 mod importer;

@@ -196,7 +196,7 @@ impl State {
         }
     }
 
-    /// Asks the publishers that answer again for descriptors.
+    /// Accepts descriptors again from the publishers whose overdue import has ended.
     fn recover(&mut self) {
         while let Some(publisher) = self.importer.recover() {
             self.note.imports.retain(|(known, _)| *known != publisher);

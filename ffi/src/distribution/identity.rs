@@ -42,7 +42,7 @@ struct Identity {
     no_event: sys::rmw_event_type_t,
     /// Whether librmw has structs for the endpoints of services.
     describes_services: bool,
-    /// `None` if the `package.xml` of `rmw` is not installed. Only this tells Lyrical from later distributions.
+    /// `None` if the `package.xml` of `rmw` is not installed. Only this distinguishes Lyrical from later distributions.
     release: Option<Release>,
 }
 

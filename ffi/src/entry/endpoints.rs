@@ -21,7 +21,7 @@ exports! {
 }
 
 /// Fails if the options of the function `name` require a unique network flow, which shared memory does not have. Warns
-/// if they only wish for one, or have a `payload`: settings for one certain middleware.
+/// if they ask for one optionally, or have a `payload`: settings for a particular middleware.
 pub(super) fn check_options(
     name: &str,
     topic: &str,

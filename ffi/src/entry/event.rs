@@ -1,8 +1,8 @@
 //! rmw/event.h and rmw/events_statuses: events of publishers and subscriptions.
 //!
 //! An event is a view of a publisher or subscription, which rcl keeps as long as the event. `data` points to the Rust
-//! value behind that publisher or subscription, and the event type tells which of the two it is. So finalizing an event
-//! frees nothing.
+//! value behind that publisher or subscription, and the event type determines which of the two it is. So finalizing an
+//! event frees nothing.
 
 use std::ffi::c_void;
 use std::sync::Arc;

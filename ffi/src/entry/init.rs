@@ -30,7 +30,7 @@ fn init(options: In<sys::rmw_init_options_t>, context: InOut<sys::rmw_context_t>
     log::install_logger();
     trace::prepare();
     fork::prepare_for_forks();
-    // Looking for Python takes a lock, which a shutdown must not.
+    // Search for the Python interpreter now: the search takes a lock, and a shutdown must not take one.
     rclpy::is_python_thread();
     describe_process(distribution::NAME, find_type);
     let joined = Context::new(context_options(options, domain_id)?)?;

@@ -119,7 +119,7 @@ fn resolve_qos(node: &NodeData, topic: &str, mut profile: sys::rmw_qos_profile_t
     if qos::wants_best_available(&profile) {
         qos::for_subscription(&mut profile, &endpoints::profiles_of(node, Kind::Publisher, topic)?);
     }
-    // On Fast DDS such a subscription is best effort, so it hears every publisher.
+    // On Fast DDS such a subscription is best effort, so it matches every publisher.
     let is_lenient = profile.reliability == sys::RMW_QOS_POLICY_RELIABILITY_SYSTEM_DEFAULT;
     Ok(node.overridden(Kind::Subscription, topic, Qos { is_lenient, ..qos::resolve(&profile)? }))
 }

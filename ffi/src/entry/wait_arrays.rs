@@ -14,7 +14,7 @@ use crate::sys;
 /// The `data` pointer of a handle, or a pointer to an event.
 type Entry = Cell<*mut c_void>;
 
-/// All arrays of a wait. The *position* of an entry counts through the arrays, in this order.
+/// All arrays of a wait. The position of an entry counts through the arrays, in this order.
 pub(super) struct Arrays<'call> {
     subscriptions: &'call [Entry],
     services: &'call [Entry],
@@ -72,8 +72,8 @@ impl<'call> Arrays<'call> {
             .find(|context| !context.is_shut_down())
     }
 
-    /// Sets the entries of a wait, and checks those that its cache does not know. The wait reads no handle later, because
-    /// another thread may destroy it.
+    /// Sets the entries of a wait, and checks those that its cache does not know. The wait reads no handle later,
+    /// because another thread may destroy it.
     #[inline(always)]
     pub(super) fn add_to(&self, wait: &mut CachedWait<'_>) -> Result<(), Failure> {
         let Arrays { subscriptions, services, clients, guards, events } = *self;
@@ -132,7 +132,7 @@ fn keys(array: &[Entry]) -> &[usize] {
     unsafe { std::slice::from_raw_parts(array.as_ptr().cast(), array.len()) }
 }
 
-/// The address of an event is no key: the caller owns the struct, and may initialize it again.
+/// The address of an event cannot be its cache key: the caller owns the struct, and may initialize it again.
 #[inline]
 fn key_of_event(entry: &Entry) -> (usize, u32) {
     value::<sys::rmw_event_t>(entry).map_or((0, 0), |event| (event.data.addr(), event.event_type))

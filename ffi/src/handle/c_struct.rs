@@ -1,5 +1,4 @@
-//! What the C structs of all handles have in common: the identifier of their RMW, and a pointer to a Rust value. A
-//! *handle* is a C struct of the RMW API, such as `rmw_publisher_t`.
+//! What all handles have in common: the identifier of their RMW, and a pointer to a Rust value.
 
 use std::ffi::{c_char, c_void, CStr};
 

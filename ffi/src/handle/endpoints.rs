@@ -123,8 +123,8 @@ pub struct ServiceData {
     pub types: Arc<ServiceType>,
     /// The service name, which `rmw_service_t` points to.
     pub name: CString,
-    /// Whether a shutdown gives the service's requests a [grace period](crate::programs::rclcpp::Grace): a short wait, in which an action
-    /// server can finish the request that it has taken.
+    /// Whether a shutdown gives the service's requests a [grace period](crate::programs::rclcpp::Grace): a short wait,
+    /// in which an action server can finish the request that it has taken.
     pub has_grace: bool,
 }
 

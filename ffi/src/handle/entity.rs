@@ -1,5 +1,4 @@
-//! The entities behind the C structs (*handles*) of the RMW API: nodes, publishers, subscriptions, services, clients
-//! and streams.
+//! The entities behind the handles: nodes, publishers, subscriptions, services, clients and streams.
 //!
 //! The context owns these entities. So an entity ends when its handle is destroyed or when its context is finalized,
 //! whichever comes first. Wait sets and users' guard conditions are different: executors keep them from one context to
@@ -79,7 +78,8 @@ pub struct Entities {
 }
 
 impl Entities {
-    /// Creates the entities of a new context. The first is the context itself, which so ends with the last of them.
+    /// Creates the entities of a new context. The first is the context itself, which therefore ends with the last of
+    /// them.
     pub fn new(context: Arc<Context>) -> Arc<Entities> {
         let first: (usize, Arc<dyn ContextOwned>) = (Arc::as_ptr(&context).addr(), context);
         Arc::new(Entities { by_address: ForkSafe::new(BTreeMap::from([first])), grace: Grace::new() })

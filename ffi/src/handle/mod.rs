@@ -1,7 +1,8 @@
-//! The Rust values behind the C structs that rcl holds: one file for each C type.
+//! The Rust values behind the handles: the C structs that rcl holds, such as `rmw_publisher_t`.
 //!
-//! The plugin allocates each `rmw_*_t` as a box. A field of it (`data`, of a context `impl`) points to a second box
-//! with the Rust value. Every call compares the struct's identifier before it uses any other field.
+//! The plugin allocates each handle as a box. A field of it (`data`, or `impl` in a context) points to a second box
+//! with the Rust value. Every call compares the handle's identifier before it uses any other field. Start at
+//! `c_struct.rs`, which does that, and then read in `entity.rs` how long an entity lives.
 
 mod c_struct;
 mod context;

@@ -14,8 +14,8 @@ use crate::sys;
 
 /// The Rust value that the `data` field of a `rmw_wait_set_t` points to.
 pub struct WaitSetData {
-    /// Locked by the thread that waits; no thread blocks on it. Weak, so that a wait set which outlives its context does
-    /// not keep that context's memory.
+    /// Locked by the thread that waits; no thread blocks on it. Weak, so that a wait set which outlives its context
+    /// does not keep that context's memory.
     context: TryLock<Weak<Context>>,
     /// The [code](Outcome::code) of the last wait's outcome.
     last: AtomicU32,
@@ -25,7 +25,7 @@ pub struct WaitSetData {
     /// call, while the woken thread frees the list. Only the wait sets of Python threads do this, because the delay
     /// depends on the priority of the triggering thread.
     pub outlasts_triggers: bool,
-    /// Whether an interruption may end its waits as time-outs.
+    /// Detects rclcpp's graph listener, whose waits an interruption must not end as time-outs.
     pub listener: GraphListener,
 }
 

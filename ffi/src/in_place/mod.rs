@@ -5,7 +5,8 @@
 //! message. For any other message, the check costs a few loads and no lock.
 //!
 //! The arrays must be taken out of a message before anything else writes to it, because its sequences and vectors would
-//! free or overwrite shared memory. `crate::message::Target` does that for every message that the plugin fills.
+//! free or overwrite shared memory. `crate::message::Target` does that for every message that the plugin fills. Start
+//! with the functions of this file; `room.rs` has the memory that a publisher lends.
 
 mod arrays;
 mod by_address;

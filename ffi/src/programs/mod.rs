@@ -1,4 +1,5 @@
-//! All that the plugin knows about particular programs. Each module names the versions that need it, and its test.
+//! Workarounds for particular programs and client libraries. Each file names the versions that need it, and its tests.
+//! The files do not depend on each other, so start with the program that you are interested in.
 
 pub mod rclcpp;
 pub mod rclpy;

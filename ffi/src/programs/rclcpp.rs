@@ -27,7 +27,7 @@ impl GraphListener {
     }
 
     /// Whether such a wait must not time out. A graph listener leaves out the graph while no node has asked for it, so
-    /// it may never have watched it yet. Only the library shows that case.
+    /// its waits may not have had a graph guard condition yet. Then the only sign is that librclcpp is loaded.
     pub fn is_likely(&self) -> bool {
         self.has_watched_graph.load(Ordering::Relaxed) || is_rclcpp_loaded()
     }

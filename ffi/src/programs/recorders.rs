@@ -1,8 +1,8 @@
 //! Recorders that subscribe with the depth that they find in the graph, as rosbag2 0.26.9 and its library do. Fast DDS
 //! shows 0 there, for which they choose KEEP_ALL. With a publisher's true depth they would miss much of a burst.
 //!
-//! The plugin shows 0 to the recorder of rosbag2, too. It cannot tell any other recorder from an ordinary node, so it
-//! warns once when a subscription skips messages whose node has first asked for the topic's publishers.
+//! The plugin shows 0 to the recorder of rosbag2, too. Any other recorder looks like an ordinary node. So if a
+//! node asks for a topic's publishers and then subscribes, the plugin warns once when that subscription skips messages.
 //!
 //! Tests: `tests/ros/cases/other_programs.py`, and the depths in `tests/ros/cases/graph.py`.
 
@@ -21,7 +21,7 @@ const ROSBAG2_SERVICE: &str = "rosbag2_interfaces/srv/SplitBagfile";
 /// A node forgets the topics that it has asked for beyond this many. A recorder subscribes right after its query.
 const MAX_TOPICS: usize = 1024;
 
-/// What a node has shown of being a recorder.
+/// Detects from its name and its calls whether a node is a recorder.
 pub struct RecorderDetector {
     is_rosbag2: AtomicBool,
     /// `ros2 topic echo` reads the graph too, but is no recorder.
@@ -36,12 +36,12 @@ impl RecorderDetector {
         Self { is_rosbag2: AtomicBool::new(node_name == ROSBAG2_NAME), is_hidden, read_topics: Mutex::default() }
     }
 
-    /// Notes that the node offers a service of this type.
+    /// Records that the node offers a service of this type.
     pub fn on_service(&self, type_name: &str) {
         self.is_rosbag2.fetch_or(type_name == ROSBAG2_SERVICE, Ordering::Relaxed);
     }
 
-    /// Prepares the endpoints of a topic that the node has asked for.
+    /// Call this with the result of the node's query for a topic's endpoints. For rosbag2, this changes their depths.
     pub fn on_graph_query(&self, topic: &str, kind: Kind, endpoints: &mut [EndpointInfo]) {
         if self.is_rosbag2.load(Ordering::Relaxed) {
             for EndpointInfo { qos, .. } in endpoints {

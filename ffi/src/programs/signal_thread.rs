@@ -4,7 +4,7 @@
 //! `rclcpp::shutdown()`.
 //!
 //! Other threads can overtake it. A wait would then time out while `rclcpp::ok()` is true, or `exit` would destroy the
-//! logger that the thread is ending. No call tells the plugin that the thread is done, so it gets a fixed head start.
+//! logger that the thread is ending. The plugin cannot detect when the thread is done, so it gets a fixed head start.
 //!
 //! Tests: `ffi/tests/api/shutdown.rs`, and the ends in `tests/ros/cases/black_box.py`.
 
@@ -36,7 +36,7 @@ impl Shutdown {
         end
     }
 
-    /// Makes the shutdown say nothing about the end of the process, which goes on with another context.
+    /// Forgets the thread. The process continues with another context, so this shutdown does not explain its exit.
     pub fn forget(&self) {
         self.thread.store(0, Ordering::Relaxed);
     }
@@ -56,8 +56,8 @@ impl Shutdown {
     }
 }
 
-/// Keeps a second Ctrl-C from waking the signal thread amid destroyed static objects. Returns false, and changes nothing,
-/// if SIGINT has its default action: the client library has then joined its thread.
+/// Keeps a second Ctrl-C from waking the signal thread amid destroyed static objects. Returns false, and changes
+/// nothing, if SIGINT has its default action: the client library has then joined its thread.
 fn ignore_ctrl_c() -> bool {
     // SAFETY: neither call takes a pointer.
     unsafe {

@@ -3,7 +3,7 @@
 //! rclpy takes a message through three C functions of its type: one creates a C message, one converts it to a Python
 //! object, and one destroys it. `python/shoal` derives a type that uses the functions of this module. These functions
 //! are not written in Python. The CPU caches are cold when the next camera image arrives, so Python code would cost
-//! several times as much as the take.
+//! several times as much as the take. Start at [`in_place`](fn@in_place), which creates the functions of a type.
 
 pub(crate) mod api;
 mod conversion;

@@ -47,7 +47,7 @@ enum Level {
     Strong,
     /// The policy adapts to the other side.
     BestAvailable,
-    /// The policy is unknown or a system default; the text says which.
+    /// The policy is unknown or a system default; the text names which.
     Unspecified(&'static str),
 }
 

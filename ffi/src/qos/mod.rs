@@ -1,4 +1,5 @@
-//! Converts between `rmw_qos_profile_t` and the QoS profiles of `shoal_rmw`, which have no system defaults.
+//! Converts between `rmw_qos_profile_t` and the QoS profiles of `shoal_rmw`, which have no system defaults. Start at
+//! [`resolve`], which every new endpoint calls.
 
 mod best_available;
 mod compatible;

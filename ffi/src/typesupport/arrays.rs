@@ -1,4 +1,5 @@
-//! Finds arrays of numbers in a message: from a path like `images[2].data` to the array, and from the array to its path.
+//! Finds arrays of numbers in a message: from a path like `images[2].data` to the array, and from the array to its
+//! path.
 
 use std::borrow::Cow;
 use std::ffi::{c_char, CString};
@@ -11,7 +12,7 @@ use super::introspection::{
 };
 use super::types::MessageType;
 
-/// A sequence of numbers in a message. Its *container* is the C or C++ object that points to the elements.
+/// A sequence of numbers in a message. Its container is the C or C++ object that points to the elements.
 pub struct Array {
     /// The address of the sequence's container: a C sequence, a `std::vector` or a `rosidl::Buffer`.
     pub container: *mut u8,

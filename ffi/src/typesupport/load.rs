@@ -1,4 +1,4 @@
-//! From the type support handle of an endpoint to its *compiled type*: a `MessageType` or `ServiceType`, with the steps
+//! From the type support handle of an endpoint to its compiled type: a `MessageType` or `ServiceType`, with the steps
 //! that serialize its messages.
 //!
 //! All endpoints of a process share one compiled type for each introspection type. The cache finds it by the address of

@@ -2,7 +2,7 @@
 //!
 //! rcl passes a type support handle of some kind. Each handle can find the other kinds for the same type. The plugin
 //! asks for introspection (C or C++), which describes where each field is. It compiles this once for each type and
-//! process.
+//! process. Start at `MessageType::of` in `load.rs`.
 
 mod arrays;
 #[cfg_attr(not(ros_has = "is_rosidl_buffer_"), path = "no_buffers.rs")]

@@ -15,7 +15,7 @@ fn loaded() -> Option<&'static (sys::shoal_test_device_t, BufferFunctions)> {
         // SAFETY: the name is a string. A variable of this name has the type that `backends.h` declares.
         let device = unsafe {
             let found = libc::dlsym(libc::RTLD_DEFAULT, c"shoal_test_device".as_ptr());
-            // Clear the error, which the next caller of `dlerror` would take for its own.
+            // Clear the error, which the next caller of `dlerror` would mistake for its own.
             libc::dlerror();
             *found.cast::<sys::shoal_test_device_t>().as_ref()?
         };

@@ -1,5 +1,5 @@
 //! How to read and write the strings and sequences of a message: C structs directly, all others through functions that
-//! the *binding* (the code for the message's language, C or C++) supplies.
+//! the language binding (the code for the message's language, C or C++) supplies.
 
 use std::ffi::{c_char, c_void};
 

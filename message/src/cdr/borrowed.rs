@@ -1,8 +1,8 @@
 //! Arrays whose elements are stored outside their message's own memory, for zero-copy.
 //!
-//! Each container (sequence or vector) of a message consists of three words. [`BorrowedArray`] makes these words point to an
-//! array that the container does not own, and later restores the container's own memory. That memory is neither used
-//! nor freed meanwhile.
+//! Each container (sequence or vector) of a message consists of three words. [`BorrowedArray`] makes these words point
+//! to an array that the container does not own, and later restores the container's own memory. That memory is neither
+//! used nor freed meanwhile.
 
 use std::ffi::c_void;
 
@@ -63,9 +63,10 @@ impl BorrowedArray {
     /// Makes a container point to `len` elements of `width` bytes that begin at `first`.
     ///
     /// # Safety
-    /// `container` is an initialised container of numbers of this width, which [has](Words::is_accessible) these words. Nobody
-    /// else uses it during the call. Until [`empty`](Self::empty) or [`restore`](Self::restore) nobody changes or
-    /// destroys it, and nobody uses its elements unless they are valid at `first`.
+    /// `container` is an initialised container of numbers of this width, whose words are
+    /// [accessible](Words::is_accessible). Nobody else uses it during the call. Until [`empty`](Self::empty) or
+    /// [`restore`](Self::restore) nobody changes or destroys it, and nobody uses its elements unless they are valid at
+    /// `first`.
     pub unsafe fn new(container: *mut u8, layout: Words, first: *mut u8, len: usize, width: usize) -> BorrowedArray {
         // SAFETY: the caller upholds the contract in this function's `# Safety` section.
         let (words, are_addresses) = unsafe { layout.find(container) };
@@ -121,7 +122,7 @@ impl BorrowedArray {
     }
 }
 
-/// A sequence of numbers that is being decoded, and whose container [has](Words::is_accessible) its words.
+/// A sequence of numbers that is being decoded, and whose container is [accessible](Words::is_accessible).
 pub(super) struct LongArray {
     pub(super) container: *mut u8,
     pub(super) layout: Words,
@@ -131,7 +132,7 @@ pub(super) struct LongArray {
     pub(super) width: usize,
 }
 
-/// Fills some sequences of numbers in another way than by a copy from the serialized message (*body*).
+/// Fills some sequences of numbers in another way than by a copy from the body.
 pub(super) trait ArrayFiller {
     /// Whether an array of this many bytes may be filled in another way.
     fn wants(&self, bytes: usize) -> bool;

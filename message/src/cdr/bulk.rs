@@ -73,7 +73,8 @@ mod x86 {
     mod tests {
         use super::*;
 
-        /// Tries all critical distances, and lengths on both sides of each limit. No byte outside the target may change.
+        /// Tries all critical distances, and lengths on both sides of each limit. No byte outside the target may
+        /// change.
         #[test]
         fn a_copy_is_the_same_whatever_the_distance_and_the_length() {
             let source: Vec<u8> = (0..MAX_CACHED_BYTES + 9000).map(|i| (i * 31 % 251) as u8).collect();

@@ -11,7 +11,7 @@ use super::program::{aligned, Element, FieldId, Op, Program, Run, Sequence};
 use super::read_ahead::{BLOCK_BYTES, MIN_ARRAY_BYTES};
 use super::Plan;
 
-/// Is told how far the first long array of numbers in a body is written, so that readers can read ahead.
+/// Receives reports on how far the first long array of numbers in a body is written, so that readers can read ahead.
 pub trait Progress {
     /// The array will be at these bytes of the body. Returns whether to report its progress.
     fn begin(&mut self, array: Range<usize>) -> bool;

@@ -121,7 +121,7 @@ pub enum EncodeError {
     },
 }
 
-/// A serialized message (*body*) cannot be decoded. The message stays valid, so that it can be finalised, with
+/// A serialized message cannot be decoded. The message stays valid, so that it can be finalised, with
 /// unspecified values.
 #[derive(Debug, Error, Eq, PartialEq)]
 pub enum DecodeError {

@@ -24,8 +24,8 @@ impl ArrayFiller for LongArrays {
 }
 
 impl Plan {
-    /// Like [`decode`](Self::decode), but leaves arrays of numbers of at least `min_bytes` bytes in the body, if they are
-    /// aligned there and have the native byte order. Returns those arrays, in the order of the fields.
+    /// Like [`decode`](Self::decode), but leaves arrays of numbers of at least `min_bytes` bytes in the body, if they
+    /// are aligned there and have the native byte order. Returns those arrays, in the order of the fields.
     ///
     /// # Errors
     /// As for [`decode`](Self::decode). Then no array stays in the body.

@@ -1,7 +1,7 @@
 //! Serialization: messages to plain CDR (XCDR1) and back, by a plan that is compiled for each type. This is the only
 //! part of the crate that touches raw memory.
 //!
-//! A [`Layout`] says where the fields of a message are in memory. [`Plan::compile`] turns it into a flat list of
+//! Start at [`Layout`], the place of each field of a message in memory. [`Plan::compile`] turns it into a flat list of
 //! operations, which [`Plan::encode`] and [`Plan::decode`] run. Neighbouring fields whose bytes in memory equal their
 //! CDR become one copy. Alignment counts from the start of the [body](crate::Incoming::body).
 //!
@@ -109,9 +109,9 @@ impl Plan {
         self.has_cdr_layout
     }
 
-    /// Whether [`has_cdr_layout`](Self::has_cdr_layout) holds and any bytes that a peer writes are a valid message. Then a
-    /// subscription may read it directly in shared memory. A type with a boolean is excluded: a value other than 0 and
-    /// 1 is undefined behaviour in the reader.
+    /// Whether [`has_cdr_layout`](Self::has_cdr_layout) holds and any bytes that a peer writes are a valid message.
+    /// Then a subscription may read it directly in shared memory. A type with a boolean is excluded: a value other than
+    /// 0 and 1 is undefined behaviour in the reader.
     #[inline]
     pub fn readable_in_place(&self) -> bool {
         self.readable_in_place

@@ -1,4 +1,5 @@
-//! Content filters: the filter expressions of DDS 1.4 (Annex B), compiled for one message type.
+//! Content filters: the filter expressions of DDS 1.4 (Annex B), compiled for one message type. Start at
+//! [`Filter::compile`]: an expression goes through `lexer.rs`, `parser.rs` and `compile.rs`, and `evaluate.rs` runs it.
 //!
 //! ```text
 //! condition := condition OR condition | condition AND condition | NOT condition | ( condition ) | predicate

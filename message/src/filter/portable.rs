@@ -2,7 +2,7 @@
 //! serialized messages. A bridge on the publisher's computer does that, so that unwanted messages do not cross the
 //! network.
 //!
-//! The description comes from another computer. [`CdrCursor`] bounds the work for a message whatever it says.
+//! The description comes from another computer. [`CdrCursor`] bounds the work for a message whatever it contains.
 //! [`Portable`], [`Member`] and [`Element`] are a format that nodes and bridges of all releases exchange, so they stay
 //! as they are. They are converted to a [`TypeModel`] for reading.
 

@@ -1,4 +1,5 @@
-//! The functions of shoal.h, which go beyond the RMW API. The header describes them for their users.
+//! The functions of shoal.h and shoal_captures.h, which go beyond the RMW API. Read the headers first: they describe
+//! the functions for their users. `counters.rs` is the shortest example.
 
 pub(super) mod bounds;
 pub(super) mod captures;

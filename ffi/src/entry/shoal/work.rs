@@ -1,4 +1,4 @@
-//! shoal.h: work queues, which give each message (*item*) of a publisher to the one subscription that claims it.
+//! shoal.h: work queues, which give each message (item) of a publisher to the one subscription that claims it.
 
 use std::ffi::c_void;
 
