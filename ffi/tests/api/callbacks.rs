@@ -1,4 +1,4 @@
-//! Callbacks through the C API: nobody waits, and everything is counted.
+//! What `tests/c/rmw/callbacks.c` does not check of callbacks: repeated calls, and the end of their entities.
 
 use std::ffi::c_void;
 use std::ptr::{null, null_mut};

@@ -1,65 +1,28 @@
-//! Events through the C API: which there are, what a take writes, and that a wait reports them.
+//! What `tests/c/rmw/events.c` does not check of events: unchanged statuses, several events in one wait, and invalid
+//! events.
 
 use std::ffi::c_void;
 use std::ptr::{null_mut, NonNull};
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
-use crate::common::{a_day, default_profile, string_type, take_error, Text, World};
+use crate::common::{a_day, default_profile, take_error, Pair, Text};
 use rmw_shoal::sys;
 use shoal_test_support::patience;
 
 const NOW: sys::rmw_time_t = sys::rmw_time_t { sec: 0, nsec: 0 };
-
-const OF_PUBLISHERS: [sys::rmw_event_type_t; 5] = [
-    sys::RMW_EVENT_LIVELINESS_LOST,
-    sys::RMW_EVENT_OFFERED_DEADLINE_MISSED,
-    sys::RMW_EVENT_OFFERED_QOS_INCOMPATIBLE,
-    sys::RMW_EVENT_PUBLISHER_INCOMPATIBLE_TYPE,
-    sys::RMW_EVENT_PUBLICATION_MATCHED,
-];
-
-const OF_SUBSCRIPTIONS: [sys::rmw_event_type_t; 6] = [
-    sys::RMW_EVENT_LIVELINESS_CHANGED,
-    sys::RMW_EVENT_REQUESTED_DEADLINE_MISSED,
-    sys::RMW_EVENT_REQUESTED_QOS_INCOMPATIBLE,
-    sys::RMW_EVENT_MESSAGE_LOST,
-    sys::RMW_EVENT_SUBSCRIPTION_INCOMPATIBLE_TYPE,
-    sys::RMW_EVENT_SUBSCRIPTION_MATCHED,
-];
 
 fn zero_event() -> sys::rmw_event_t {
     // SAFETY: returns a struct by value.
     unsafe { sys::rmw_get_zero_initialized_event() }
 }
 
-/// Endpoints of one topic with a profile each.
-struct Pair {
-    world: World,
-    publisher: *mut sys::rmw_publisher_t,
-    subscription: *mut sys::rmw_subscription_t,
-}
-
 impl Pair {
-    fn new(offered: &sys::rmw_qos_profile_t, requested: &sys::rmw_qos_profile_t) -> Pair {
-        let world = World::new();
-        // SAFETY: handles and arguments that live across the calls.
-        let (publisher, subscription) = unsafe {
-            let (p, s) = (sys::rmw_get_default_publisher_options(), sys::rmw_get_default_subscription_options());
-            (
-                sys::rmw_create_publisher(world.node, string_type(), c"/t".as_ptr(), offered, &p),
-                sys::rmw_create_subscription(world.node, string_type(), c"/t".as_ptr(), requested, &s),
-            )
-        };
-        assert!(!publisher.is_null() && !subscription.is_null(), "{}", take_error());
-        Pair { world, publisher, subscription }
-    }
-
     fn publisher_event(&self, event_type: sys::rmw_event_type_t) -> sys::rmw_event_t {
         let mut event = zero_event();
         // SAFETY: a publisher that outlives the event.
         let code = unsafe { sys::rmw_publisher_event_init(&mut event, self.publisher, event_type) };
-        assert_eq!(code, sys::RMW_RET_OK, "{event_type}: {}", take_error());
+        assert_eq!((code, event.event_type), (sys::RMW_RET_OK, event_type), "{}", take_error());
         event
     }
 
@@ -90,16 +53,6 @@ impl Pair {
     }
 }
 
-impl Drop for Pair {
-    fn drop(&mut self) {
-        // SAFETY: what `new` made.
-        unsafe {
-            assert_eq!(sys::rmw_destroy_subscription(self.world.node, self.subscription), sys::RMW_RET_OK);
-            assert_eq!(sys::rmw_destroy_publisher(self.world.node, self.publisher), sys::RMW_RET_OK);
-        }
-    }
-}
-
 /// A take into memory that is full of ones, so that every field must have been written.
 fn take<T: Copy>(event: &sys::rmw_event_t) -> T {
     let mut status = std::mem::MaybeUninit::<T>::uninit();
@@ -121,22 +74,11 @@ fn counts(event: &sys::rmw_event_t) -> (i32, i32) {
 }
 
 #[test]
-fn every_event_of_the_header_is_there_for_its_side() {
-    let pair = Pair::new(&default_profile(), &default_profile());
-    for event_type in OF_PUBLISHERS {
-        let event = pair.publisher_event(event_type);
-        assert_eq!(event.event_type, event_type);
-        // SAFETY: no pointers.
-        assert!(unsafe { sys::rmw_event_type_is_supported(event_type) }, "{event_type}");
-    }
-    for event_type in OF_SUBSCRIPTIONS {
-        pair.subscription_event(event_type);
-        // SAFETY: as above.
-        assert!(unsafe { sys::rmw_event_type_is_supported(event_type) }, "{event_type}");
-    }
+fn an_unknown_event_type_is_refused_and_leaves_the_event_untouched() {
+    let pair = Pair::new();
     for event_type in [sys::RMW_EVENT_INVALID, 12, 99, u32::MAX] {
         let mut event = zero_event();
-        // SAFETY: as above.
+        // SAFETY: endpoints that outlive the event.
         unsafe {
             assert!(!sys::rmw_event_type_is_supported(event_type), "{event_type}");
             let codes = [
@@ -152,7 +94,7 @@ fn every_event_of_the_header_is_there_for_its_side() {
 
 #[test]
 fn a_match_is_reported_by_a_wait_until_it_is_taken() {
-    let pair = Pair::new(&default_profile(), &default_profile());
+    let pair = Pair::new();
     let mut events = [
         pair.publisher_event(sys::RMW_EVENT_PUBLICATION_MATCHED),
         pair.subscription_event(sys::RMW_EVENT_SUBSCRIPTION_MATCHED),
@@ -176,29 +118,22 @@ fn a_match_is_reported_by_a_wait_until_it_is_taken() {
 }
 
 #[test]
-fn a_mismatch_names_its_policy_on_both_sides() {
-    let offered = sys::rmw_qos_profile_t { durability: sys::RMW_QOS_POLICY_DURABILITY_VOLATILE, ..default_profile() };
+fn a_mismatch_is_a_change_for_the_subscription_and_a_match_names_no_policy() {
     let requested =
         sys::rmw_qos_profile_t { durability: sys::RMW_QOS_POLICY_DURABILITY_TRANSIENT_LOCAL, ..default_profile() };
-    let pair = Pair::new(&offered, &requested);
-    let mut events = [
-        pair.publisher_event(sys::RMW_EVENT_OFFERED_QOS_INCOMPATIBLE),
-        pair.subscription_event(sys::RMW_EVENT_REQUESTED_QOS_INCOMPATIBLE),
-    ];
-    assert_eq!(pair.wait(&mut events, a_day()), [true, true]);
-    for event in &events {
-        let status: sys::rmw_qos_incompatible_event_status_t = take(event);
-        assert_eq!((status.total_count, status.total_count_change), (1, 1));
-        assert_eq!(status.last_policy_kind, sys::RMW_QOS_POLICY_DURABILITY);
-    }
-    let fitting = Pair::new(&default_profile(), &default_profile());
+    let pair = Pair::with(&default_profile(), &requested);
+    let mut events = [pair.subscription_event(sys::RMW_EVENT_REQUESTED_QOS_INCOMPATIBLE)];
+    assert_eq!(pair.wait(&mut events, a_day()), [true]);
+    let status: sys::rmw_qos_incompatible_event_status_t = take(&events[0]);
+    assert_eq!(status.total_count_change, 1);
+    let fitting = Pair::new();
     let event = fitting.publisher_event(sys::RMW_EVENT_OFFERED_QOS_INCOMPATIBLE);
     let status: sys::rmw_qos_incompatible_event_status_t = take(&event);
     assert_eq!((status.total_count, status.last_policy_kind), (0, sys::RMW_QOS_POLICY_INVALID));
 }
 
 #[test]
-fn silence_of_a_manual_publisher_is_told_to_both_sides() {
+fn silence_of_a_manual_publisher_is_reported_to_both_sides() {
     let time = |ms: u64| sys::rmw_time_t { sec: 0, nsec: ms * 1_000_000 };
     let profile = sys::rmw_qos_profile_t {
         deadline: time(50),
@@ -206,7 +141,7 @@ fn silence_of_a_manual_publisher_is_told_to_both_sides() {
         liveliness_lease_duration: time(125),
         ..default_profile()
     };
-    let pair = Pair::new(&profile, &profile);
+    let pair = Pair::with(&profile, &profile);
     let mut events = [
         pair.publisher_event(sys::RMW_EVENT_LIVELINESS_LOST),
         pair.publisher_event(sys::RMW_EVENT_OFFERED_DEADLINE_MISSED),
@@ -214,7 +149,7 @@ fn silence_of_a_manual_publisher_is_told_to_both_sides() {
     ];
     let changed = pair.subscription_event(sys::RMW_EVENT_LIVELINESS_CHANGED);
     let before: sys::rmw_liveliness_changed_status_t = take(&changed);
-    assert_eq!((before.alive_count, before.not_alive_count), (0, 0), "it has not said anything");
+    assert_eq!((before.alive_count, before.not_alive_count), (0, 0), "it has not published anything");
     assert_eq!(pair.wait(&mut events, time(200)), [false; 3]);
     let message = Text::new("x");
     // SAFETY: a handle and a message that live across the call.
@@ -245,7 +180,7 @@ unsafe extern "C" fn add(user_data: *const c_void, number_of_events: usize) {
 
 #[test]
 fn callbacks_count_events_though_nobody_waits() {
-    let pair = Pair::new(&default_profile(), &default_profile());
+    let pair = Pair::new();
     let mut event = pair.publisher_event(sys::RMW_EVENT_PUBLICATION_MATCHED);
     let sum = AtomicUsize::new(0);
     let reaches = |wanted| {
@@ -276,7 +211,7 @@ fn callbacks_count_events_though_nobody_waits() {
 
 #[test]
 fn what_is_no_event_of_ours_is_refused() {
-    let pair = Pair::new(&default_profile(), &default_profile());
+    let pair = Pair::new();
     let good = pair.publisher_event(sys::RMW_EVENT_PUBLICATION_MATCHED);
     let finalized = sys::rmw_event_t { data: null_mut(), ..good };
     let odd = sys::rmw_event_t { event_type: 99, ..good };
@@ -304,11 +239,8 @@ fn what_is_no_event_of_ours_is_refused() {
         assert!(!taken);
     }
     let (mut good, mut taken) = (good, false);
-    // SAFETY: as above; NULL where the header allows none.
+    // SAFETY: as above.
     unsafe {
-        assert_eq!(sys::rmw_take_event(&good, null_mut(), &mut taken), sys::RMW_RET_INVALID_ARGUMENT);
-        assert_eq!(sys::rmw_take_event(&good, room, null_mut()), sys::RMW_RET_INVALID_ARGUMENT);
-        take_error();
         assert_eq!(sys::rmw_event_set_callback(&mut good, None, null_mut()), sys::RMW_RET_OK, "{}", take_error());
         assert_eq!(sys::rmw_event_fini(&mut good), sys::RMW_RET_OK);
         assert_eq!(sys::rmw_take_event(&good, room, &mut taken), sys::RMW_RET_INCORRECT_RMW_IMPLEMENTATION);

@@ -1,6 +1,6 @@
-//! Options, contexts, nodes and their errors, as rmw/init_options.h, rmw/init.h and rmw/rmw.h promise them.
+//! What `init.c` and `node.c` in `tests/c/rmw` do not check of options, contexts and nodes: the texts of errors, and
+//! calls during a shutdown.
 
-use std::ffi::CStr;
 use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicBool, AtomicPtr, Ordering};
 
@@ -19,42 +19,17 @@ fn zero_context() -> sys::rmw_context_t {
 }
 
 #[test]
-fn options_are_copied_with_all_they_own() {
-    let mut source = options(Some(c"/enclave"));
-    let mut copy = zero_options();
-    // SAFETY: initialized options and places that live across the calls.
+fn finalized_options_and_an_incomplete_allocator_are_refused_with_a_reason() {
+    let mut options = options(Some(c"/enclave"));
+    // SAFETY: options and an allocator that live across the calls.
     unsafe {
-        assert_eq!(sys::rmw_init_options_copy(&source, &mut copy), sys::RMW_RET_OK, "{}", take_error());
-        assert_ne!(copy.enclave, source.enclave);
-        assert_eq!(copy.domain_id, source.domain_id);
-        assert_eq!(sys::rmw_init_options_fini(&mut source), sys::RMW_RET_OK, "{}", take_error());
-        assert_eq!(CStr::from_ptr(copy.enclave), c"/enclave");
-        assert!(source.implementation_identifier.is_null() && source.enclave.is_null());
-        assert_eq!(sys::rmw_init_options_fini(&mut source), sys::RMW_RET_INVALID_ARGUMENT);
+        assert_eq!(sys::rmw_init_options_fini(&mut options), sys::RMW_RET_OK, "{}", take_error());
+        assert!(options.enclave.is_null());
+        assert_eq!(sys::rmw_init_options_fini(&mut options), sys::RMW_RET_INVALID_ARGUMENT);
         assert!(take_error().contains("zero-initialized"));
-        assert_eq!(sys::rmw_init_options_fini(&mut copy), sys::RMW_RET_OK, "{}", take_error());
-    }
-}
-
-#[test]
-fn options_in_use_are_not_overwritten() {
-    let mut first = options(None);
-    let mut second = options(None);
-    // SAFETY: as above.
-    unsafe {
-        let allocator = sys::rcutils_get_default_allocator();
-        assert_eq!(sys::rmw_init_options_init(&mut first, allocator), sys::RMW_RET_INVALID_ARGUMENT);
-        take_error();
-        assert_eq!(sys::rmw_init_options_copy(&first, &mut second), sys::RMW_RET_INVALID_ARGUMENT);
-        take_error();
-        assert_eq!(sys::rmw_init_options_copy(&zero_options(), &mut second), sys::RMW_RET_INVALID_ARGUMENT);
-        take_error();
-        let mut broken = allocator;
-        broken.reallocate = None;
+        let broken = sys::rcutils_allocator_t { reallocate: None, ..sys::rcutils_get_default_allocator() };
         assert_eq!(sys::rmw_init_options_init(&mut zero_options(), broken), sys::RMW_RET_INVALID_ARGUMENT);
         assert!(take_error().contains("allocator"));
-        assert_eq!(sys::rmw_init_options_fini(&mut first), sys::RMW_RET_OK);
-        assert_eq!(sys::rmw_init_options_fini(&mut second), sys::RMW_RET_OK);
     }
 }
 
@@ -96,8 +71,6 @@ fn a_context_is_finalized_only_after_shutdown_and_shut_down_as_often_as_asked() 
     unsafe {
         assert_eq!(sys::rmw_context_fini(context), sys::RMW_RET_INVALID_ARGUMENT);
         assert!(take_error().contains("rmw_shutdown"));
-        assert_eq!(sys::rmw_init(&world.context.options, context), sys::RMW_RET_INVALID_ARGUMENT);
-        take_error();
         assert_eq!(sys::rmw_shutdown(context), sys::RMW_RET_OK);
         assert_eq!(sys::rmw_shutdown(context), sys::RMW_RET_OK);
         assert!(sys::rmw_create_node(context, c"late".as_ptr(), c"/".as_ptr()).is_null());
@@ -105,8 +78,6 @@ fn a_context_is_finalized_only_after_shutdown_and_shut_down_as_often_as_asked() 
         let wait_set = sys::rmw_create_wait_set(context, 0);
         assert!(!wait_set.is_null(), "a thread about to wait is not to fail because another one shut down");
         assert_eq!(sys::rmw_destroy_wait_set(wait_set), sys::RMW_RET_OK);
-        assert_eq!(sys::rmw_shutdown(&mut zero_context()), sys::RMW_RET_INVALID_ARGUMENT);
-        take_error();
     }
 }
 
@@ -137,8 +108,6 @@ fn the_graph_guard_condition_ends_with_its_node_only() {
     // SAFETY: as above.
     unsafe {
         let guard = sys::rmw_node_get_graph_guard_condition(world.node);
-        assert!(!guard.is_null());
-        assert_eq!(guard, sys::rmw_node_get_graph_guard_condition(world.node));
         assert_eq!(sys::rmw_destroy_guard_condition(guard.cast_mut()), sys::RMW_RET_INVALID_ARGUMENT);
         assert!(take_error().contains("graph guard condition"));
     }

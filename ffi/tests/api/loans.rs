@@ -1,4 +1,5 @@
-//! Loaned messages through the C API: types of both languages, and types made by hand for their size.
+//! What `tests/c/rmw/loans.c` does not check of loaned messages: their initial values, their cost, forks, and the texts
+//! of errors. Some types are made by hand for their size.
 
 use std::cell::Cell;
 use std::ffi::{c_char, c_void, CStr, CString};
@@ -40,7 +41,7 @@ thread_local! {
     static HOW: Cell<u32> = const { Cell::new(99) };
 }
 
-/// Gives the first byte its default, and notes what was asked for.
+/// Gives the first byte its default, and records what was asked for.
 unsafe extern "C" fn init(message: *mut c_void, how: sys::rosidl_runtime_c__message_initialization) {
     HOW.set(how);
     // SAFETY: a message of at least one byte.
@@ -88,11 +89,6 @@ impl<'w> Pair<'w> {
         };
         assert!(!publisher.is_null() && !subscription.is_null(), "{}", take_error());
         Pair { world, types, publisher, subscription }
-    }
-
-    fn can_loan(&self) -> (bool, bool) {
-        // SAFETY: handles of ours.
-        unsafe { ((*self.publisher).can_loan_messages, (*self.subscription).can_loan_messages) }
     }
 
     fn borrow(&self) -> *mut u8 {
@@ -174,8 +170,6 @@ fn a_message_of_either_language_is_lent_sent_and_read() {
     let world = World::new();
     for language in ["c", "cpp"] {
         let pair = Pair::new(&world, generated(language, "geometry_msgs", "Point"), c"/t");
-        assert_eq!(pair.can_loan(), (true, true));
-        assert_eq!(pair.take(), None);
         let lent = pair.borrow();
         // SAFETY: a Point is three doubles.
         unsafe {
@@ -204,7 +198,9 @@ fn a_lent_message_has_its_defaults() {
     let world = World::new();
     for language in ["c", "cpp"] {
         let pair = Pair::new(&world, generated(language, "test_msgs", "Defaults"), c"/t");
-        assert_eq!(pair.can_loan(), (true, true), "booleans and padding inside do not matter to a publisher");
+        // SAFETY: handles of ours.
+        let can_loan = unsafe { (*pair.publisher).can_loan_messages && (*pair.subscription).can_loan_messages };
+        assert!(can_loan, "booleans and padding inside do not matter to a publisher");
         for _ in 0..3 {
             let lent = pair.borrow();
             // SAFETY: bool, byte, char, float32, float64, then integers.
@@ -260,13 +256,13 @@ fn small_messages_are_initialised_whole_and_large_ones_in_their_defaults() {
 }
 
 #[test]
-fn what_the_header_refuses_is_refused() {
+fn a_wrong_loan_is_refused_with_its_reason_and_sends_nothing() {
     let world = World::new();
     let (point, bytes) = (generated("c", "geometry_msgs", "Point"), made(24));
     let (pair, other) = (Pair::new(&world, point, c"/t"), Pair::new(&world, point, c"/t"));
     let invalid = sys::RMW_RET_INVALID_ARGUMENT;
     let mut own = [0.0_f64; 3];
-    let (own, mut full) = (own.as_mut_ptr().cast::<u8>(), own.as_mut_ptr().cast::<c_void>());
+    let mut full = own.as_mut_ptr().cast::<c_void>();
     let (mut at, mut taken) = (null_mut(), false);
     // SAFETY: handles, types and places that live across the calls.
     unsafe {
@@ -279,11 +275,7 @@ fn what_the_header_refuses_is_refused() {
         assert!(take_error().contains("already points to a message"));
     }
     let lent = pair.borrow();
-    assert_eq!([pair.publish(null_mut()), pair.give_back(null_mut()), pair.done(null_mut())], [invalid; 3]);
-    take_error();
-    let never_lent =
-        [pair.publish(own), pair.give_back(own), other.publish(lent), other.give_back(lent), pair.done(own)];
-    assert_eq!(never_lent, [sys::RMW_RET_ERROR; 5]);
+    assert_eq!([other.publish(lent), other.give_back(lent)], [sys::RMW_RET_ERROR; 2], "lent by another publisher");
     take_error();
     assert_eq!(pair.give_back(lent), sys::RMW_RET_OK);
     assert_eq!(pair.give_back(lent), sys::RMW_RET_ERROR, "twice");
@@ -293,10 +285,9 @@ fn what_the_header_refuses_is_refused() {
 }
 
 #[test]
-fn what_cannot_be_loaned_says_so() {
+fn a_type_without_loans_is_named_in_the_error() {
     let world = World::new();
     let pair = Pair::new(&world, string_type(), c"/t");
-    assert_eq!(pair.can_loan(), (false, false));
     let mut at = null_mut();
     // SAFETY: a handle, a type and a place that live across the call.
     let code = unsafe { sys::rmw_borrow_loaned_message(pair.publisher, pair.types, &mut at) };

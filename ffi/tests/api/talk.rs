@@ -1,9 +1,9 @@
-//! Messages, requests and waits through the C API.
+//! What `take.c`, `waits.c` and `services.c` in `tests/c/rmw` do not check of messages, waits and requests.
 
 use std::ffi::c_void;
 use std::ptr::{null, null_mut};
 
-use crate::common::{a_day, default_profile, set_bool_type, string_type, take_error, Text, World};
+use crate::common::{a_day, default_profile, set_bool_type, take_error, Pair, Text, World};
 use rmw_shoal::sys;
 
 const NOW: sys::rmw_time_t = sys::rmw_time_t { sec: 0, nsec: 0 };
@@ -20,69 +20,20 @@ fn publish(publisher: *const sys::rmw_publisher_t, text: &str) {
     assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
 }
 
-fn take(subscription: *const sys::rmw_subscription_t) -> Option<(String, sys::rmw_message_info_t)> {
+fn take(subscription: *const sys::rmw_subscription_t) -> Option<String> {
     let (mut message, mut taken, mut info) = (Text::new("untouched"), true, zero_info());
     // SAFETY: as above.
     let code =
         unsafe { sys::rmw_take_with_info(subscription, message.as_mut_ptr(), &mut taken, &mut info, null_mut()) };
     assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
     assert!(taken || message.text() == "untouched");
-    taken.then(|| (message.text(), info))
-}
-
-/// A publisher and a subscription of one topic.
-pub(super) struct Pair {
-    pub(super) world: World,
-    pub(super) publisher: *mut sys::rmw_publisher_t,
-    pub(super) subscription: *mut sys::rmw_subscription_t,
-}
-
-impl Pair {
-    pub(super) fn new() -> Pair {
-        let world = World::new();
-        let (publisher, subscription) = (world.publisher(c"/t"), world.subscription(c"/t"));
-        Pair { world, publisher, subscription }
-    }
-}
-
-impl Drop for Pair {
-    fn drop(&mut self) {
-        // SAFETY: what `new` made.
-        unsafe {
-            let code = sys::rmw_destroy_subscription(self.world.node, self.subscription);
-            assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
-            let code = sys::rmw_destroy_publisher(self.world.node, self.publisher);
-            assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
-        }
-    }
+    taken.then(|| message.text())
 }
 
 #[test]
-fn messages_arrive_once_in_order_with_what_is_known_about_them() {
+fn a_take_leaves_the_messages_untouched_that_it_does_not_fill() {
     let pair = Pair::new();
     assert!(take(pair.subscription).is_none());
-    publish(pair.publisher, "one");
-    publish(pair.publisher, "two");
-    let (first, info) = take(pair.subscription).expect("a message");
-    let (second, later) = take(pair.subscription).expect("a message");
-    assert_eq!((first.as_str(), second.as_str()), ("one", "two"));
-    assert_eq!((info.publication_sequence_number, later.publication_sequence_number), (1, 2));
-    assert_eq!((info.reception_sequence_number, later.reception_sequence_number), (1, 2));
-    assert!(0 < info.source_timestamp && info.source_timestamp <= info.received_timestamp);
-    assert!(!info.from_intra_process);
-    let (mut gid, mut equal) = (info.publisher_gid, false);
-    // SAFETY: as above.
-    unsafe {
-        assert_eq!(sys::rmw_get_gid_for_publisher(pair.publisher, &mut gid), sys::RMW_RET_OK);
-        assert_eq!(sys::rmw_compare_gids_equal(&gid, &info.publisher_gid, &mut equal), sys::RMW_RET_OK);
-    }
-    assert!(equal);
-    assert!(take(pair.subscription).is_none());
-}
-
-#[test]
-fn a_sequence_takes_what_is_there_and_says_how_much() {
-    let pair = Pair::new();
     for text in ["a", "b", "c"] {
         publish(pair.publisher, text);
     }
@@ -102,50 +53,26 @@ fn a_sequence_takes_what_is_there_and_says_how_much() {
             let (m, i) = (&raw mut sequence, &raw mut info_sequence);
             sys::rmw_take_sequence(pair.subscription, count, m, i, &mut taken, null_mut())
         };
-        assert_eq!(call(0), sys::RMW_RET_INVALID_ARGUMENT);
-        take_error();
         assert_eq!(call(5), sys::RMW_RET_INVALID_ARGUMENT);
         assert!(take_error().contains("holds 4 entries"));
         assert_eq!(call(4), sys::RMW_RET_OK, "{}", take_error());
-        assert_eq!((taken, sequence.size, info_sequence.size), (3, 3, 3));
     }
     assert_eq!(messages.iter().map(Text::text).collect::<Vec<_>>(), ["a", "b", "c", ""]);
-    assert_eq!(infos[2].publication_sequence_number, 3);
 }
 
 #[test]
-fn serialized_messages_go_every_way() {
+fn a_serialized_message_without_a_whole_header_is_refused_with_its_length() {
     let pair = Pair::new();
-    let message = Text::new("abc");
-    // SAFETY: as above; the arrays are initialized and finalized here.
-    unsafe {
-        let allocator = sys::rcutils_get_default_allocator();
-        let mut written = sys::rcutils_get_zero_initialized_uint8_array();
-        assert_eq!(sys::rcutils_uint8_array_init(&mut written, 0, &allocator), 0);
-        let code = sys::rmw_serialize(message.as_ptr(), string_type(), &mut written);
-        assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
-        let bytes = std::slice::from_raw_parts(written.buffer, written.buffer_length).to_vec();
-        assert_eq!(bytes, b"\0\x01\0\0\x04\0\0\0abc\0");
-        assert_eq!(sys::rmw_publish_serialized_message(pair.publisher, &written, null_mut()), sys::RMW_RET_OK);
-        assert_eq!(take(pair.subscription).expect("a message").0, "abc");
-        publish(pair.publisher, "xyz");
-        let mut taken = false;
-        let code = sys::rmw_take_serialized_message(pair.subscription, &mut written, &mut taken, null_mut());
-        assert_eq!((code, taken), (sys::RMW_RET_OK, true), "{}", take_error());
-        let mut back = Text::new("");
-        assert_eq!(sys::rmw_deserialize(&written, string_type(), back.as_mut_ptr()), sys::RMW_RET_OK);
-        assert_eq!(back.text(), "xyz");
-        written.buffer_length = 3;
-        assert_eq!(
-            sys::rmw_publish_serialized_message(pair.publisher, &written, null_mut()),
-            sys::RMW_RET_INVALID_ARGUMENT
-        );
-        assert!(take_error().contains("3 bytes"));
-        written.buffer_length = 10;
-        assert_ne!(sys::rmw_deserialize(&written, string_type(), back.as_mut_ptr()), sys::RMW_RET_OK);
-        assert!(take_error().contains("deserialize"));
-        assert_eq!(sys::rcutils_uint8_array_fini(&mut written), 0);
-    }
+    let mut bytes = [0, 1, 0];
+    // SAFETY: a live publisher, and an array over bytes that outlive the call.
+    let code = unsafe {
+        let mut array = sys::rcutils_get_zero_initialized_uint8_array();
+        array.buffer = bytes.as_mut_ptr();
+        array.buffer_length = bytes.len();
+        sys::rmw_publish_serialized_message(pair.publisher, &array, null_mut())
+    };
+    assert_eq!(code, sys::RMW_RET_INVALID_ARGUMENT);
+    assert!(take_error().contains("3 bytes"));
 }
 
 /// Takes a message as bytes, into an array that contained something longer before.
@@ -185,7 +112,7 @@ fn taken_bytes_are_padded_with_zeros_to_four_and_can_be_published_again() {
             assert_eq!(sys::rmw_publish_serialized_message(pair.publisher, &again, null_mut()), sys::RMW_RET_OK);
             assert_eq!(sys::rmw_publish_serialized_message(pair.publisher, &again, null_mut()), sys::RMW_RET_OK);
         }
-        assert_eq!(take(pair.subscription).expect("a message").0, text);
+        assert_eq!(take(pair.subscription).expect("a message"), text);
         assert_eq!(take_bytes(pair.subscription), bytes, "{text} again");
     }
 }
@@ -212,14 +139,12 @@ fn wait(
 }
 
 #[test]
-fn a_wait_keeps_only_the_entries_that_are_ready() {
+fn a_message_is_reported_until_it_is_taken_and_any_timeout_is_accepted() {
     let pair = Pair::new();
     let context = (&raw const *pair.world.context).cast_mut();
     // SAFETY: as above.
     let guard = unsafe { sys::rmw_create_guard_condition(context) };
     assert!(!guard.is_null(), "{}", take_error());
-    assert_eq!(wait(&pair.world, pair.subscription, guard, &NOW), (sys::RMW_RET_TIMEOUT, false, false));
-    assert_eq!(take_error(), "", "the end of the time is no error");
     publish(pair.publisher, "x");
     assert_eq!(wait(&pair.world, pair.subscription, guard, &a_day()), (sys::RMW_RET_OK, true, false));
     assert_eq!(wait(&pair.world, pair.subscription, guard, null()), (sys::RMW_RET_OK, true, false));
@@ -234,26 +159,7 @@ fn a_wait_keeps_only_the_entries_that_are_ready() {
 }
 
 #[test]
-fn a_guard_condition_wakes_a_waiter_in_another_thread() {
-    let pair = Pair::new();
-    let context = (&raw const *pair.world.context).cast_mut();
-    // SAFETY: as above; a guard condition may be triggered from any thread.
-    let guard = unsafe { sys::rmw_create_guard_condition(context) };
-    let address = guard as usize;
-    std::thread::scope(|scope| {
-        scope.spawn(move || {
-            // SAFETY: destroyed only after this thread has ended.
-            let code = unsafe { sys::rmw_trigger_guard_condition(address as *const _) };
-            assert_eq!(code, sys::RMW_RET_OK);
-        });
-        assert_eq!(wait(&pair.world, pair.subscription, guard, &a_day()), (sys::RMW_RET_OK, false, true));
-    });
-    // SAFETY: as above.
-    assert_eq!(unsafe { sys::rmw_destroy_guard_condition(guard) }, sys::RMW_RET_OK);
-}
-
-#[test]
-fn a_null_entry_is_an_invalid_argument_of_wait() {
+fn the_error_of_a_wait_names_the_null_entry() {
     let world = World::new();
     let mut entries = [null_mut()];
     // SAFETY: as above.
@@ -263,8 +169,6 @@ fn a_null_entry_is_an_invalid_argument_of_wait() {
         let code = sys::rmw_wait(null_mut(), null_mut(), null_mut(), &mut clients, null_mut(), set, &NOW);
         assert_eq!(code, sys::RMW_RET_INVALID_ARGUMENT);
         assert!(take_error().contains("entry 0 of clients is NULL"));
-        let code = sys::rmw_wait(null_mut(), null_mut(), null_mut(), null_mut(), null_mut(), set, &NOW);
-        assert_eq!((code, take_error()), (sys::RMW_RET_TIMEOUT, String::new()));
         assert_eq!(sys::rmw_destroy_wait_set(set), sys::RMW_RET_OK);
     }
 }
@@ -282,19 +186,13 @@ struct Response {
 }
 
 #[test]
-fn a_request_is_answered_to_the_client_that_asked() {
+fn a_request_names_its_client_and_a_response_arrives_whole() {
     let world = World::new();
     let (types, profile) = (set_bool_type(), default_profile());
     // SAFETY: as above; the messages have the layout that rosidl generates for SetBool.
     unsafe {
         let client = sys::rmw_create_client(world.node, types, c"/s".as_ptr(), &profile);
-        let mut available = true;
-        assert_eq!(sys::rmw_service_server_is_available(world.node, client, &mut available), sys::RMW_RET_OK);
-        assert!(!available);
         let service = sys::rmw_create_service(world.node, types, c"/s".as_ptr(), &profile);
-        assert_eq!(sys::rmw_service_server_is_available(world.node, client, &mut available), sys::RMW_RET_OK);
-        assert!(available);
-
         let (request, mut sequence) = (Request { data: true }, 0);
         let code = sys::rmw_send_request(client, (&raw const request).cast(), &mut sequence);
         assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
@@ -314,7 +212,6 @@ fn a_request_is_answered_to_the_client_that_asked() {
         let code = sys::rmw_take_response(client, &mut info, (&raw mut got).cast(), &mut taken);
         assert_eq!((code, taken), (sys::RMW_RET_OK, true), "{}", take_error());
         assert_eq!((got.success, got.message.text().as_str()), (true, "done"));
-        assert_eq!(info.request_id.sequence_number, sequence);
         assert_eq!(sys::rmw_destroy_service(world.node, service), sys::RMW_RET_OK);
         assert_eq!(sys::rmw_destroy_client(world.node, client), sys::RMW_RET_OK);
     }

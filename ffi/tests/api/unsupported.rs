@@ -1,10 +1,10 @@
-//! The plugin refuses what `refusals.txt` lists, and gives the reason that stands there.
+//! The plugin refuses what `refusals.txt` lists, and gives the reason that is listed there.
 
 use std::collections::BTreeMap;
 use std::ffi::c_void;
 use std::ptr::null_mut;
 
-use crate::common::{self, set_bool_type, string_type, take_error, World};
+use crate::common::{self, string_type, take_error, Pair, World};
 use rmw_shoal::entry::unsupported::{always, partly};
 use rmw_shoal::sys;
 
@@ -19,55 +19,13 @@ fn each_line_of_the_list_has_another_exported_function_and_a_reason() {
     }
 }
 
-/// Handles of every kind.
-struct Handles {
-    world: World,
-    publisher: *mut sys::rmw_publisher_t,
-    subscription: *mut sys::rmw_subscription_t,
-    service: *mut sys::rmw_service_t,
-    client: *mut sys::rmw_client_t,
-}
-
-impl Handles {
-    fn new() -> Handles {
-        let world = World::new();
-        let (publisher, subscription) = (world.publisher(c"/t"), world.subscription(c"/t"));
-        let (types, profile) = (set_bool_type(), common::default_profile());
-        // SAFETY: arguments that live across the calls.
-        let (service, client) = unsafe {
-            (
-                sys::rmw_create_service(world.node, types, c"/s".as_ptr(), &profile),
-                sys::rmw_create_client(world.node, types, c"/s".as_ptr(), &profile),
-            )
-        };
-        assert!(!service.is_null() && !client.is_null(), "{}", take_error());
-        Handles { world, publisher, subscription, service, client }
-    }
-}
-
-impl Drop for Handles {
-    fn drop(&mut self) {
-        let node = self.world.node;
-        // SAFETY: what `new` made.
-        let codes = unsafe {
-            [
-                sys::rmw_destroy_client(node, self.client),
-                sys::rmw_destroy_service(node, self.service),
-                sys::rmw_destroy_subscription(node, self.subscription),
-                sys::rmw_destroy_publisher(node, self.publisher),
-            ]
-        };
-        assert_eq!(codes, [sys::RMW_RET_OK; 4], "{}", take_error());
-    }
-}
-
 /// Calls a function of the list with arguments that are right.
-fn call(name: &str, h: &Handles) -> sys::rmw_ret_t {
+fn call(name: &str, pair: &Pair) -> sys::rmw_ret_t {
     let mut room = [0_u64; 64];
     let out: *mut c_void = room.as_mut_ptr().cast();
     let mut taken = false;
     let taken = &raw mut taken;
-    let (p, s) = (h.publisher, h.subscription);
+    let (p, s) = (pair.publisher, pair.subscription);
     // SAFETY: handles of ours; `room` is larger than any struct of the headers that a call might write to.
     unsafe {
         let mut allocator = sys::rcutils_get_default_allocator();
@@ -95,7 +53,7 @@ fn call(name: &str, h: &Handles) -> sys::rmw_ret_t {
             "rmw_take_dynamic_message_with_info" => {
                 sys::rmw_take_dynamic_message_with_info(s, out.cast(), taken, out.cast(), null_mut())
             }
-            other => panic!("{other} stands in the list; say here how to call it"),
+            other => panic!("{other} is in the list; add here how to call it"),
         }
     }
 }
@@ -121,8 +79,8 @@ fn endpoint_with_strict_flows(name: &str, world: &World) -> String {
 }
 
 /// The error of asking one side for an event of the other.
-fn event_of_the_other_side(name: &str, world: &World) -> String {
-    let (publisher, subscription) = (world.publisher(c"/t"), world.subscription(c"/t"));
+fn event_of_the_other_side(name: &str, pair: &Pair) -> String {
+    let (publisher, subscription) = (pair.publisher, pair.subscription);
     // SAFETY: handles that outlive the calls, and an event by pointer.
     unsafe {
         let mut event = sys::rmw_get_zero_initialized_event();
@@ -134,16 +92,13 @@ fn event_of_the_other_side(name: &str, world: &World) -> String {
         };
         assert_eq!(code, sys::RMW_RET_UNSUPPORTED);
         assert!(event.data.is_null(), "untouched");
-        let error = take_error();
-        assert_eq!(sys::rmw_destroy_subscription(world.node, subscription), sys::RMW_RET_OK);
-        assert_eq!(sys::rmw_destroy_publisher(world.node, publisher), sys::RMW_RET_OK);
-        error
     }
+    take_error()
 }
 
 /// The error of asking for loans of a type that has none.
-fn loan_of_a_string(name: &str, world: &World) -> String {
-    let (p, s) = (world.publisher(c"/t"), world.subscription(c"/t"));
+fn loan_of_a_string(name: &str, pair: &Pair) -> String {
+    let (p, s) = (pair.publisher, pair.subscription);
     let mut room = [0_u64; 64];
     let out: *mut c_void = room.as_mut_ptr().cast();
     let (mut taken, mut loan) = (false, null_mut::<c_void>());
@@ -160,22 +115,19 @@ fn loan_of_a_string(name: &str, world: &World) -> String {
             _ => sys::rmw_return_loaned_message_from_subscription(s, out),
         };
         assert_eq!(code, sys::RMW_RET_UNSUPPORTED);
-        let error = take_error();
-        assert_eq!(sys::rmw_destroy_subscription(world.node, s), sys::RMW_RET_OK);
-        assert_eq!(sys::rmw_destroy_publisher(world.node, p), sys::RMW_RET_OK);
-        error
     }
+    take_error()
 }
 
 #[test]
 fn what_is_refused_in_part_is_refused_with_its_reason() {
-    let world = World::new();
+    let pair = Pair::new();
     for (name, reason) in partly() {
         let error = match name {
-            "rmw_create_publisher" | "rmw_create_subscription" => endpoint_with_strict_flows(name, &world),
-            "rmw_publisher_event_init" | "rmw_subscription_event_init" => event_of_the_other_side(name, &world),
-            loans if loans.contains("_loaned_message") => loan_of_a_string(loans, &world),
-            other => panic!("{other} stands in the list; say here how to ask for what it refuses"),
+            "rmw_create_publisher" | "rmw_create_subscription" => endpoint_with_strict_flows(name, &pair.world),
+            "rmw_publisher_event_init" | "rmw_subscription_event_init" => event_of_the_other_side(name, &pair),
+            loans if loans.contains("_loaned_message") => loan_of_a_string(loans, &pair),
+            other => panic!("{other} is in the list; add here how to ask for what it refuses"),
         };
         assert!(error.starts_with(&format!("{name}: {reason}")), "{name}: {error}");
     }
@@ -183,9 +135,9 @@ fn what_is_refused_in_part_is_refused_with_its_reason() {
 
 #[test]
 fn what_the_list_names_is_refused_with_its_reason() {
-    let handles = Handles::new();
+    let pair = Pair::new();
     for (name, reason) in always() {
-        assert_eq!(call(name, &handles), sys::RMW_RET_UNSUPPORTED, "{name}: {}", take_error());
+        assert_eq!(call(name, &pair), sys::RMW_RET_UNSUPPORTED, "{name}: {}", take_error());
         let error = take_error();
         assert!(error.starts_with(&format!("{name}: {reason}")), "{name}: {error}");
     }

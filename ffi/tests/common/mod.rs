@@ -142,6 +142,43 @@ impl Drop for World {
     }
 }
 
+/// A publisher and a subscription of the topic `/t`.
+pub struct Pair {
+    pub world: World,
+    pub publisher: *mut sys::rmw_publisher_t,
+    pub subscription: *mut sys::rmw_subscription_t,
+}
+
+impl Pair {
+    pub fn new() -> Pair {
+        Pair::with(&default_profile(), &default_profile())
+    }
+
+    pub fn with(offered: &sys::rmw_qos_profile_t, requested: &sys::rmw_qos_profile_t) -> Pair {
+        let world = World::new();
+        // SAFETY: handles and arguments that live across the calls.
+        let (publisher, subscription) = unsafe {
+            let (p, s) = (sys::rmw_get_default_publisher_options(), sys::rmw_get_default_subscription_options());
+            (
+                sys::rmw_create_publisher(world.node, string_type(), c"/t".as_ptr(), offered, &p),
+                sys::rmw_create_subscription(world.node, string_type(), c"/t".as_ptr(), requested, &s),
+            )
+        };
+        assert!(!publisher.is_null() && !subscription.is_null(), "{}", take_error());
+        Pair { world, publisher, subscription }
+    }
+}
+
+impl Drop for Pair {
+    fn drop(&mut self) {
+        // SAFETY: what `new` made.
+        unsafe {
+            assert_eq!(sys::rmw_destroy_subscription(self.world.node, self.subscription), sys::RMW_RET_OK);
+            assert_eq!(sys::rmw_destroy_publisher(self.world.node, self.publisher), sys::RMW_RET_OK);
+        }
+    }
+}
+
 /// Keep last 10, everything else left to the system.
 pub fn default_profile() -> sys::rmw_qos_profile_t {
     // SAFETY: integers and a bool.
