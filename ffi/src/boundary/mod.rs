@@ -59,10 +59,10 @@ pub fn run<R: Returned>(name: &'static str, body: impl FnOnce(&Call) -> Result<R
 #[cold]
 #[inline(never)]
 fn fail<R: Returned>(name: &str, failure: Failure) -> R {
-    if let Some(success) =
-        R::after_shutdown().filter(|_| failure.is_after_shutdown() && !FAIL_AFTER_SHUTDOWN.contains(&name))
-    {
-        return success;
+    if failure.is_after_shutdown() && !FAIL_AFTER_SHUTDOWN.contains(&name) {
+        if let Some(success) = R::after_shutdown() {
+            return success;
+        }
     }
     failure.record(name);
     R::failure(failure.code())

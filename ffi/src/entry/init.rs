@@ -47,7 +47,7 @@ fn init(options: In<sys::rmw_init_options_t>, context: InOut<sys::rmw_context_t>
     })
 }
 
-/// Warns of all that the options or the environment ask for, and that this middleware does not do.
+/// Warns of everything that the options or the environment ask for, and that this middleware does not do.
 fn warn_of_ignored(options: &sys::rmw_init_options_t) {
     // rcl passes a folder only if it has found the enclave's keys.
     if !options.security_options.security_root_path.is_null() || ignored::asks_for_security() {

@@ -84,7 +84,7 @@ pub unsafe fn in_place(layout: &Layout, description: *mut c_void, ordinary: Func
     let (Some(create), Some(destroy)) = (ordinary.create, ordinary.destroy) else {
         return Err(Failure::invalid("a function is NULL"));
     };
-    // SAFETY: the thread holds the GIL. `description` outlives the recipe, because `Py_IncRef` below adds a reference
+    // SAFETY: the thread holds the GIL. `description` outlives the mapping, because `Py_IncRef` below adds a reference
     // that is never released.
     let mapping = unsafe { DescriptionParser::read(api, description, layout) }.ok_or_else(|| {
         Failure::invalid(format!("the class of {name} has other fields than its type support: build its package again"))
@@ -92,7 +92,7 @@ pub unsafe fn in_place(layout: &Layout, description: *mut c_void, ordinary: Func
     // SAFETY: the caller guarantees what `# Safety` of this function requires.
     let memory = unsafe { memory::Class::new(api) }.ok_or_else(|| Failure::bad_alloc("Python cannot make a class"))?;
     // The GIL keeps other threads from choosing the same index.
-    let index = TYPES.iter().position(|index| index.get().is_none()).ok_or_else(|| {
+    let index = TYPES.iter().position(|entry| entry.get().is_none()).ok_or_else(|| {
         let max_types = TYPES.len();
         Failure::error(format!(
             "a process can have {max_types} zero-copy types: use node.create_subscription() for {name}"
@@ -117,7 +117,7 @@ fn create(index: usize) -> *mut c_void {
 /// Converts a C message to an rclpy message. Returns a new reference, or NULL if a Python exception is set.
 ///
 /// # Safety
-/// The thread holds the GIL. `message` is a C message of the type at the index `index`.
+/// The thread holds the GIL. `message` is a C message of the type at `index`.
 #[inline(never)]
 unsafe fn convert(index: usize, message: *mut c_void) -> *mut c_void {
     let Some(&Type { api, memory, ref mapping, .. }) = TYPES[index].get().map(Box::as_ref) else { return null_mut() };
@@ -129,7 +129,7 @@ unsafe fn convert(index: usize, message: *mut c_void) -> *mut c_void {
 /// Destroys a C message. The Python objects of its zero-copy arrays keep their shared memory alive.
 ///
 /// # Safety
-/// `message` is a result of [`create`] for the index `index`, and nothing uses it any more.
+/// `message` is a result of [`create`] for `index`, and nothing uses it any more.
 #[inline(never)]
 unsafe fn destroy(index: usize, message: *mut c_void) {
     let Some(ty) = TYPES[index].get() else { return };

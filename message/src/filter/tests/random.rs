@@ -43,7 +43,7 @@ fn integer() -> impl Strategy<Value = (usize, i64)> {
 fn predicate() -> impl Strategy<Value = Known> {
     let integers = (integer(), comparison())
         .prop_map(|((at, with), (sign, holds))| known(format!("i{at}{sign}{with}"), holds(INTEGERS[at].cmp(&with))));
-    let is_reversed = (integer(), comparison())
+    let reversed = (integer(), comparison())
         .prop_map(|((at, with), (sign, holds))| known(format!("{with} {sign} i{at}"), holds(with.cmp(&INTEGERS[at]))));
     let halves = (integer(), comparison()).prop_map(|((at, with), (sign, holds))| {
         let half = with as f64 / 2.0;
@@ -63,7 +63,7 @@ fn predicate() -> impl Strategy<Value = Known> {
         let members = list.iter().map(i64::to_string).collect::<Vec<_>>().join(",");
         known(format!("i{at} {}IN ({members})", if not { "NOT " } else { "" }), list.contains(&INTEGERS[at]) != not)
     });
-    prop_oneof![integers, is_reversed, halves, fields, texts, between, list]
+    prop_oneof![integers, reversed, halves, fields, texts, between, list]
 }
 
 fn expression() -> impl Strategy<Value = Known> {
