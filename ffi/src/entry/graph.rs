@@ -103,7 +103,9 @@ exports! {
         topic_name: *const c_char,
         no_mangle: bool,
         publishers_info: *mut sys::rmw_topic_endpoint_info_array_t,
-    ) -> sys::rmw_ret_t = |node, memory, topic, _no_mangle, out| query_endpoints(node, memory, topic, out, Kind::Publisher);
+    ) -> sys::rmw_ret_t = |node, memory, topic, _no_mangle, out| {
+        query_endpoints(node, memory, topic, out, Kind::Publisher)
+    };
     /// The subscriptions of a topic.
     fn rmw_get_subscriptions_info_by_topic(
         node: *const sys::rmw_node_t,
@@ -111,7 +113,9 @@ exports! {
         topic_name: *const c_char,
         no_mangle: bool,
         subscriptions_info: *mut sys::rmw_topic_endpoint_info_array_t,
-    ) -> sys::rmw_ret_t = |node, memory, topic, _no_mangle, out| query_endpoints(node, memory, topic, out, Kind::Subscription);
+    ) -> sys::rmw_ret_t = |node, memory, topic, _no_mangle, out| {
+        query_endpoints(node, memory, topic, out, Kind::Subscription)
+    };
 }
 
 fn list_nodes(

@@ -1,6 +1,6 @@
 //! The exported functions: one file for each group of the rmw headers, and `shoal/` for those of shoal.h.
 //!
-//! Each file begins with an `exports!` block, which names the Rust function behind each C function. To follow a
+//! The `exports!` block at the top of a file names the Rust function behind each C function. To follow a
 //! message, start at `publish.rs` and `take.rs`.
 
 mod callbacks;

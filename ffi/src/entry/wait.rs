@@ -18,7 +18,8 @@ exports! {
     /// Wakes the threads that wait for a guard condition. Async-signal-safe: it takes no lock, allocates nothing, and
     /// makes no system call but futex. Calling it is safe even when the guard condition and its context no longer
     /// exist.
-    fn rmw_trigger_guard_condition(guard_condition: *const sys::rmw_guard_condition_t) -> sys::rmw_ret_t = trigger_guard;
+    fn rmw_trigger_guard_condition(guard_condition: *const sys::rmw_guard_condition_t) -> sys::rmw_ret_t
+        = trigger_guard;
     /// Creates a wait set, which can wait for any number of conditions.
     fn rmw_create_wait_set(context: *mut sys::rmw_context_t, max_conditions: usize) -> *mut sys::rmw_wait_set_t
         = create_wait_set;

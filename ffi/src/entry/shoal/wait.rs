@@ -26,7 +26,8 @@ exports! {
     fn shoal_wait_outcome(wait_set: *const sys::rmw_wait_set_t, outcome: *mut sys::shoal_outcome_t) -> sys::rmw_ret_t
         = last_outcome;
     /// Creates a guard, which catches signals until it is destroyed.
-    fn shoal_interrupt_guard_create(signals: *const c_int, count: usize) -> *mut sys::shoal_interrupt_guard_t = create_guard;
+    fn shoal_interrupt_guard_create(signals: *const c_int, count: usize) -> *mut sys::shoal_interrupt_guard_t
+        = create_guard;
     /// Destroys a guard, and restores the earlier handlers of its signals.
     fn shoal_interrupt_guard_destroy(guard: *mut sys::shoal_interrupt_guard_t) -> sys::rmw_ret_t = destroy_guard;
     /// Sets the interrupt flag of the process and wakes its waiting threads. Async-signal-safe.
