@@ -7,6 +7,7 @@ on:
       - .ci/expected-failures.txt
       - Cargo.lock
       - bench/rclpy/**
+      - bench/harness/**
       - bench/src/**
       - packaging/systemd/**
       - tests/ros/combinations/**

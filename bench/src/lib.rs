@@ -3,10 +3,8 @@
 //! [`rmw_api`] loads an RMW by path. [`node`] is one process that produces load. [`scale`] starts many of them and
 //! measures. [`peer`] configures and isolates the other middlewares.
 
-pub mod child;
 pub mod node;
 pub mod peer;
 #[allow(unsafe_code)]
 pub mod rmw_api;
 pub mod scale;
-pub mod target;

@@ -17,10 +17,11 @@ pub struct Extra {
 }
 
 /// The Zenoh bridge takes long to compile, and users do not install the tools.
-pub const EXTRAS: [Extra; 6] = [
+pub const EXTRAS: [Extra; 7] = [
     Extra { package: "shoal-bridge", folder: "tools/bridges/zenoh", stage: "zenoh" },
     Extra { package: "shoal-bridge-feed", folder: "tools/bridges/feed", stage: "zenoh" },
     Extra { package: "shoal-bench", folder: "bench", stage: "tools" },
+    Extra { package: "shoal-bench-harness", folder: "bench/harness", stage: "tools" },
     Extra { package: "shoal-bench-native", folder: "bench/native", stage: "tools" },
     Extra { package: "shoal-containers", folder: "docker", stage: "tools" },
     Extra { package: "xtask", folder: "xtask", stage: "tools" },

@@ -1,7 +1,17 @@
 //! One process of a headline row of `cargo xtask bench`, on iceoryx2's own API. Its only argument is its task as JSON.
 
+// The shared loops import `clock` and `percentile` from this crate name. A real dependency would put the workspace's
+// version into this package's Cargo.lock, which each release would then have to update.
+extern crate self as shoal_bench_harness;
+
+#[allow(dead_code)]
+#[path = "../../harness/src/clock.rs"]
+mod clock;
 #[path = "../../src/bin/compare/headline/harness.rs"]
 mod harness;
+#[allow(dead_code)]
+#[path = "../../harness/src/percentile.rs"]
+mod percentile;
 #[path = "../../src/bin/compare/headline/tail.rs"]
 mod tail;
 

@@ -10,11 +10,5 @@ struct Cli {
 }
 
 fn main() -> std::process::ExitCode {
-    match shoal_bench::node::run(&Cli::parse().options) {
-        Ok(()) => std::process::ExitCode::SUCCESS,
-        Err(e) => {
-            eprintln!("load_node: {e}");
-            std::process::ExitCode::FAILURE
-        }
-    }
+    shoal_bench_harness::exit_code("load_node", shoal_bench::node::run(&Cli::parse().options).map_err(Into::into))
 }

@@ -10,11 +10,5 @@ struct Cli {
 }
 
 fn main() -> std::process::ExitCode {
-    match shoal_bench::scale::run(&Cli::parse().options) {
-        Ok(()) => std::process::ExitCode::SUCCESS,
-        Err(e) => {
-            eprintln!("scale: {e}");
-            std::process::ExitCode::FAILURE
-        }
-    }
+    shoal_bench_harness::exit_code("scale", shoal_bench::scale::run(&Cli::parse().options))
 }

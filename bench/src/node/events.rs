@@ -4,9 +4,9 @@
 //! receive it. Earlier events do not count: whether they arrive is a matter of chance.
 
 use super::entities::Entities;
-use super::latency::now;
 use super::report::{say, Counts};
 use crate::rmw_api::{Message, Result};
+use shoal_bench_harness::clock::now;
 
 /// The parameter events of one node.
 pub struct Events {

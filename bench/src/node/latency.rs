@@ -1,17 +1,11 @@
 //! Measures how long messages take. Each message contains the time at which it was sent.
 
-use nix::time::{clock_gettime, ClockId};
+use shoal_bench_harness::clock::now;
 use std::io::Write;
 use std::path::Path;
 
 /// How many digits the time at the beginning of a text has.
 const DIGITS: usize = 20;
-
-/// The current time in ns, on a clock that all processes share.
-pub fn now() -> u64 {
-    let time = clock_gettime(ClockId::CLOCK_MONOTONIC);
-    time.map_or(0, |t| t.tv_sec().unsigned_abs() * 1_000_000_000 + t.tv_nsec().unsigned_abs())
-}
 
 /// A text of `size` bytes that begins with the current time.
 pub fn stamped(size: usize) -> Vec<u8> {

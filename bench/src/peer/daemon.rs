@@ -1,16 +1,16 @@
 //! The daemons that some setups need.
 
 use std::fs::File;
-use std::io;
 use std::net::{Ipv4Addr, SocketAddrV4};
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use super::error::cannot;
-use super::evidence::has_port;
+use anyhow::{bail, Context as _, Result};
+use shoal_bench_harness::child::ChildProcess;
+
+use super::evidence::{has_udp_port, tcp_sockets};
 use super::namespace;
-use crate::child::ChildProcess;
 
 /// The address of Fast DDS's discovery server, in the network namespace of a run.
 pub const DISCOVERY_SERVER: SocketAddrV4 = SocketAddrV4::new(Ipv4Addr::LOCALHOST, 11811);
@@ -32,7 +32,7 @@ pub enum Daemon {
 
 impl Daemon {
     /// Starts the daemon for an RMW, and waits until it listens. The calling thread must be [`namespace::isolated`].
-    pub fn start(&self, library: &Path) -> io::Result<ChildProcess> {
+    pub fn start(&self, library: &Path) -> Result<ChildProcess> {
         if let Daemon::RouDi { .. } = self {
             // RouDi and its clients have their sockets and locks at fixed paths there.
             namespace::mount(c"tmpfs", c"/tmp", 0)?;
@@ -40,15 +40,12 @@ impl Daemon {
         let mut command = self.command(library);
         let name = command.get_program().to_string_lossy().into_owned();
         namespace::end_with_this_thread(command.stdout(Stdio::null()).stderr(File::create(LOG)?));
-        let mut daemon = ChildProcess::start(&mut command).map_err(cannot(format!("start {name}")))?;
+        let mut daemon = ChildProcess::start(&mut command).with_context(|| format!("cannot start {name}"))?;
         let end = Instant::now() + PATIENCE;
         while !self.is_listening() {
             if daemon.has_ended() || Instant::now() > end {
                 let log = std::fs::read_to_string(LOG).unwrap_or_default();
-                return Err(io::Error::other(format!(
-                    "{name} has ended, or does not listen. Its log: {:?}",
-                    log.trim()
-                )));
+                bail!("{name} has ended, or does not listen. Its log: {:?}", log.trim());
             }
             std::thread::sleep(Duration::from_millis(10));
         }
@@ -74,14 +71,14 @@ impl Daemon {
     }
 
     fn is_listening(&self) -> bool {
-        let is_bound = |table: &str, port: u16| {
-            let sockets = std::fs::read_to_string(format!("/proc/thread-self/net/{table}"));
-            sockets.is_ok_and(|sockets| has_port(&sockets, port.into()))
-        };
+        let Ok(thread) = namespace::this_thread() else { return false };
         match self {
             Daemon::RouDi { .. } => Path::new("/tmp/roudi").exists(),
-            Daemon::DiscoveryServer => is_bound("udp", DISCOVERY_SERVER.port()),
-            Daemon::ZenohRouter { .. } => is_bound("tcp", ZENOH_PORT) || is_bound("tcp6", ZENOH_PORT),
+            Daemon::DiscoveryServer => has_udp_port(&thread, DISCOVERY_SERVER.port().into()).unwrap_or(false),
+            Daemon::ZenohRouter { .. } => {
+                let sockets = tcp_sockets(&thread).unwrap_or_default();
+                sockets.iter().any(|socket| socket.local_address.port() == ZENOH_PORT)
+            }
         }
     }
 }

@@ -2,7 +2,6 @@
 //! their own, and with their daemons.
 
 mod daemon;
-mod error;
 mod evidence;
 pub mod namespace;
 mod setup;

@@ -7,14 +7,19 @@ use std::os::fd::AsRawFd;
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
+use anyhow::{Context as _, Result};
 use nix::sys::prctl::set_pdeathsig;
 use nix::sys::signal::Signal;
+use nix::unistd::gettid;
+use procfs::process::Process;
 
-use super::error::cannot;
-
-fn check(what: &str, result: libc::c_int) -> io::Result<()> {
-    if result < 0 {
-        return Err(cannot(what)(io::Error::last_os_error()));
+/// Turns the result of a system call into an error that says what was tried.
+///
+/// # Errors
+/// The result is negative.
+pub fn check(what: &str, result: impl Into<i64>) -> Result<()> {
+    if result.into() < 0 {
+        return Err(io::Error::last_os_error()).context(format!("cannot {what}"));
     }
     Ok(())
 }
@@ -24,7 +29,7 @@ fn check(what: &str, result: libc::c_int) -> io::Result<()> {
 ///
 /// # Errors
 /// The system allows user namespaces, but this process could not enter one.
-pub fn acquire_permission() -> io::Result<()> {
+pub fn acquire_permission() -> Result<()> {
     // SAFETY: these calls take no argument and cannot fail.
     let (user, group) = unsafe { (libc::geteuid(), libc::getegid()) };
     // Try in another process first: a system may grant the namespace but no rights in it, and there is no way back.
@@ -37,7 +42,7 @@ pub fn acquire_permission() -> io::Result<()> {
     check("create a user namespace", unsafe { libc::unshare(libc::CLONE_NEWUSER) })?;
     std::fs::write("/proc/self/setgroups", "deny")?;
     std::fs::write("/proc/self/uid_map", format!("{user} {user} 1"))?;
-    std::fs::write("/proc/self/gid_map", format!("{group} {group} 1"))
+    Ok(std::fs::write("/proc/self/gid_map", format!("{group} {group} 1"))?)
 }
 
 /// Calls `run` in a thread whose network has only a loopback device, and whose `/dev/shm` is empty. The processes that
@@ -45,12 +50,12 @@ pub fn acquire_permission() -> io::Result<()> {
 ///
 /// # Errors
 /// The namespaces cannot be created. Then `run` is not called.
-pub fn isolated<T: Send>(run: impl FnOnce() -> T + Send) -> io::Result<T> {
+pub fn isolated<T: Send>(run: impl FnOnce() -> T + Send) -> Result<T> {
     let outcome = std::thread::scope(|scope| scope.spawn(|| isolate().map(|()| run())).join());
     outcome.unwrap_or_else(|panic| std::panic::resume_unwind(panic))
 }
 
-fn isolate() -> io::Result<()> {
+fn isolate() -> Result<()> {
     // SAFETY: takes no pointer.
     check("make namespaces (run this as root)", unsafe { libc::unshare(libc::CLONE_NEWNET | libc::CLONE_NEWNS) })?;
     mount(c"none", c"/", libc::MS_REC | libc::MS_PRIVATE)?;
@@ -62,13 +67,13 @@ fn isolate() -> io::Result<()> {
 ///
 /// # Errors
 /// The error of the system.
-pub fn mount(kind: &CStr, at: &CStr, flags: libc::c_ulong) -> io::Result<()> {
+pub fn mount(kind: &CStr, at: &CStr, flags: libc::c_ulong) -> Result<()> {
     let what = format!("mount {}", at.to_string_lossy());
     // SAFETY: all strings end with NUL and outlive the call.
     check(&what, unsafe { libc::mount(kind.as_ptr(), at.as_ptr(), kind.as_ptr(), flags, std::ptr::null()) })
 }
 
-fn start_loopback() -> io::Result<()> {
+fn start_loopback() -> Result<()> {
     let socket = UdpSocket::bind("0.0.0.0:0")?;
     // SAFETY: a plain structure, for which zeros are valid. It lives through the call, as the socket does.
     unsafe {
@@ -83,11 +88,13 @@ fn start_loopback() -> io::Result<()> {
 ///
 /// # Errors
 /// The kernel does not report the number.
-pub fn loopback_bytes() -> io::Result<u64> {
-    let devices = std::fs::read_to_string("/proc/thread-self/net/dev")?;
-    let counters = devices.lines().find_map(|line| line.trim_start().strip_prefix("lo:"));
-    let bytes = counters.and_then(|counters| counters.split_whitespace().next()?.parse().ok());
-    bytes.ok_or_else(|| io::Error::other("the loopback device has no counters"))
+pub fn loopback_bytes() -> Result<u64> {
+    Ok(this_thread()?.dev_status()?.get("lo").context("the loopback device has no counters")?.recv_bytes)
+}
+
+/// The calling thread in /proc. It shows the thread's network, which can differ from that of its process.
+pub(super) fn this_thread() -> Result<Process> {
+    Ok(Process::new(gettid().as_raw())?)
 }
 
 /// Makes the kernel kill the command's process when the thread that starts it ends, also if the benchmark is killed.

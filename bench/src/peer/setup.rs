@@ -1,14 +1,14 @@
 //! An RMW with a configuration.
 
-use std::io;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
+use anyhow::{Context as _, Result};
+use shoal_bench_harness::child::ChildProcess;
+
 use super::daemon::{Daemon, DISCOVERY_SERVER};
-use super::error::cannot;
 use super::evidence::Evidence;
 use super::namespace;
-use crate::child::ChildProcess;
 
 /// The folder of the configuration files.
 const FILES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/peers");
@@ -158,10 +158,10 @@ impl Setup {
     ///
     /// # Errors
     /// The folder cannot be created.
-    pub fn numbered(mut self, build: usize, parent: &Path) -> io::Result<Setup> {
+    pub fn numbered(mut self, build: usize, parent: &Path) -> Result<Setup> {
         self.build = Some(build);
         let folder = parent.join(self.name());
-        std::fs::create_dir(&folder).map_err(cannot(format!("make {}", folder.display())))?;
+        std::fs::create_dir(&folder).with_context(|| format!("cannot make {}", folder.display()))?;
         self.variables.push(("SHOAL_DIR", folder.display().to_string()));
         Ok(self)
     }
@@ -196,13 +196,13 @@ impl Setup {
     ///
     /// # Errors
     /// The library does not exist, or its folder cannot be part of a search path.
-    pub fn configure_rcl(&self, command: &mut Command) -> io::Result<()> {
+    pub fn configure_rcl(&self, command: &mut Command) -> Result<()> {
         // The rcl of the wheels is linked to one RMW, so the library is preloaded. The loader has to search for it,
         // because it splits `LD_PRELOAD` at spaces.
-        std::fs::metadata(&self.library).map_err(cannot(format!("find {}", self.library.display())))?;
+        std::fs::metadata(&self.library).with_context(|| format!("cannot find {}", self.library.display()))?;
         let inherited = std::env::var_os("LD_LIBRARY_PATH").unwrap_or_default();
         let folders = self.library.parent().map(Path::to_owned).into_iter().chain(std::env::split_paths(&inherited));
-        command.env("LD_LIBRARY_PATH", std::env::join_paths(folders).map_err(io::Error::other)?);
+        command.env("LD_LIBRARY_PATH", std::env::join_paths(folders)?);
         command.env("LD_PRELOAD", self.library.file_name().unwrap_or_default());
         command.env("RMW_IMPLEMENTATION", self.implementation());
         let range = std::env::var_os("SHOAL_BENCH_DISCOVERY_RANGE").unwrap_or("LOCALHOST".into());
@@ -214,7 +214,7 @@ impl Setup {
     ///
     /// # Errors
     /// The configuration has not taken effect, or the process has ended.
-    pub fn verify(&self, process: u32, domain: usize) -> io::Result<()> {
+    pub fn verify(&self, process: u32, domain: usize) -> Result<()> {
         self.evidence.map_or(Ok(()), |evidence| evidence.check(process, domain))
     }
 
@@ -222,7 +222,7 @@ impl Setup {
     ///
     /// # Errors
     /// The namespaces cannot be created, or the daemon does not start.
-    pub fn run_isolated<T: Send>(&self, measure: impl FnOnce(Option<u32>) -> T + Send) -> io::Result<T> {
+    pub fn run_isolated<T: Send>(&self, measure: impl FnOnce(Option<u32>) -> T + Send) -> Result<T> {
         namespace::isolated(|| {
             let daemon = self.daemon.as_ref().map(|daemon| daemon.start(&self.library)).transpose()?;
             Ok(measure(daemon.as_ref().map(ChildProcess::id)))
@@ -234,7 +234,7 @@ impl Setup {
     ///
     /// # Errors
     /// As for [`run_isolated`](Self::run_isolated).
-    pub fn run<T: Send>(&self, measure: impl FnOnce(Option<u32>) -> T + Send) -> io::Result<T> {
+    pub fn run<T: Send>(&self, measure: impl FnOnce(Option<u32>) -> T + Send) -> Result<T> {
         if self.is_shoal() {
             return Ok(measure(None));
         }

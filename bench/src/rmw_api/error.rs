@@ -7,12 +7,12 @@ use std::ffi::CStr;
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     /// A library or symbol is missing.
-    #[error("{what}: {source}")]
+    #[error("{what}: {reason}")]
     Load {
         /// The library or symbol.
         what: String,
         /// The error of the loader.
-        source: libloading::Error,
+        reason: libloading::Error,
     },
     /// A call of the RMW failed.
     #[error("{call} failed: {said}")]

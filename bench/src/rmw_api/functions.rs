@@ -20,7 +20,7 @@ macro_rules! functions {
                         let name = stringify!($name);
                         // SAFETY: the signature is the one that the headers give this name.
                         let symbol = unsafe { library.get(name.as_bytes()) };
-                        *symbol.map_err(|source| Error::Load { what: name.to_owned(), source })?
+                        *symbol.map_err(|reason| Error::Load { what: name.to_owned(), reason })?
                     },)*
                 })
             }

@@ -29,5 +29,5 @@ impl Rmw {
 pub(super) fn open(path: &Path) -> Result<Library> {
     let what = path.display().to_string();
     // SAFETY: the constructors of ROS libraries have no preconditions.
-    unsafe { Library::new(path) }.map_err(|source| Error::Load { what, source })
+    unsafe { Library::new(path) }.map_err(|reason| Error::Load { what, reason })
 }

@@ -138,7 +138,7 @@ fn call_getter<T>(package: &str, language: &str, symbol: &str) -> Result<*const 
     let library = open(Path::new(&format!("lib{package}__rosidl_typesupport_{language}.so")))?;
     // SAFETY: the getter of a type support takes no argument and returns a static handle.
     let getter = unsafe { library.get::<unsafe extern "C" fn() -> *const T>(symbol.as_bytes()) };
-    let getter = *getter.map_err(|source| Error::Load { what: symbol.to_owned(), source })?;
+    let getter = *getter.map_err(|reason| Error::Load { what: symbol.to_owned(), reason })?;
     std::mem::forget(library);
     // SAFETY: the getter takes no argument, and its library stays loaded.
     Ok(unsafe { getter() })

@@ -1,10 +1,10 @@
 //! Starts and ends the processes that produce load, sends them commands and reads their answers.
 
-use super::error::{at, Error};
 use super::options::Client;
 use super::trial::Trial;
-use crate::child::{lines, ChildProcess};
+use anyhow::{Context as _, Result};
 use clap::ValueEnum;
+use shoal_bench_harness::child::{self, lines, ChildProcess};
 use std::fs::File;
 use std::os::fd::OwnedFd;
 use std::process::Command;
@@ -28,10 +28,10 @@ pub struct Fleet<'t> {
 
 impl<'t> Fleet<'t> {
     /// Starts all nodes at once.
-    pub fn start(trial: &'t Trial<'t>) -> Result<Fleet<'t>, Error> {
-        let (read, line) = at("a pipe", nix::unistd::pipe().map_err(Into::into))?;
+    pub fn start(trial: &'t Trial<'t>) -> Result<Fleet<'t>> {
+        let (read, line) = nix::unistd::pipe().context("a pipe")?;
         let path = trial.log();
-        let log = at(path.display(), File::create(&path))?;
+        let log = File::create(&path).context(path.display().to_string())?;
         let mut fleet = Fleet { trial, nodes: Vec::new(), said: lines(File::from(read)), line, log };
         for index in 0..trial.nodes {
             let node = fleet.spawn(index)?;
@@ -40,7 +40,7 @@ impl<'t> Fleet<'t> {
         Ok(fleet)
     }
 
-    fn spawn(&self, index: usize) -> Result<ChildProcess, Error> {
+    fn spawn(&self, index: usize) -> Result<ChildProcess> {
         let Trial { options, events, .. } = self.trial;
         let mut command = self.program()?;
         self.trial.setup.configure(&mut command);
@@ -52,19 +52,19 @@ impl<'t> Fleet<'t> {
         if self.trial.is_baseline() {
             command.arg("--floor");
         }
-        let line = at("a pipe", self.line.try_clone())?;
-        let log = at("the log", self.log.try_clone())?;
+        let line = self.line.try_clone().context("a pipe")?;
+        let log = self.log.try_clone().context("the log")?;
         let started = ChildProcess::start(command.stdout(line).stderr(log));
-        at(command.get_program().to_string_lossy(), started)
+        started.with_context(|| command.get_program().to_string_lossy().into_owned())
     }
 
     /// The command that starts a node, without the arguments that differ between nodes.
-    fn program(&self) -> Result<Command, Error> {
+    fn program(&self) -> Result<Command> {
         let Trial { options, setup, client, .. } = self.trial;
         let library = &setup.library;
         Ok(match client {
             Client::Native => {
-                let program = at("this program's path", std::env::current_exe())?.with_file_name("load_node");
+                let program = std::env::current_exe().context("this program's path")?.with_file_name("load_node");
                 let mut command = Command::new(program);
                 command.arg("--rmw").arg(library);
                 command
@@ -105,7 +105,7 @@ impl<'t> Fleet<'t> {
     }
 
     /// Ends or kills a node, starts it again, and waits until it is up.
-    pub fn replace(&mut self, index: usize, kill: bool, end: Instant) -> Result<bool, Error> {
+    pub fn replace(&mut self, index: usize, kill: bool, end: Instant) -> Result<bool> {
         if let Some(mut node) = self.nodes.get_mut(index).and_then(Option::take) {
             if kill {
                 node.kill();
@@ -123,13 +123,6 @@ impl<'t> Fleet<'t> {
 
 impl Drop for Fleet<'_> {
     fn drop(&mut self) {
-        // Tell all nodes first, so that they end at the same time.
-        for node in self.nodes.iter_mut().flatten() {
-            node.dismiss();
-        }
-        let end = Instant::now() + Duration::from_secs(30);
-        for node in self.nodes.iter_mut().flatten() {
-            node.wait_until(end);
-        }
+        child::end_all(self.nodes.drain(..).flatten().collect(), Duration::from_secs(30));
     }
 }

@@ -1,16 +1,21 @@
 //! Runs a trial and measures it.
 
-use super::error::{at, Error};
 use super::fleet::Fleet;
 use super::options::Client;
 use super::outcome::{EventDelivery, Outcome, Quantiles, Steady};
-use super::process::{self, MemoryUsage};
 use super::trial::Trial;
+use anyhow::{Context as _, Result};
 use indicatif::ProgressBar;
+use shoal_bench_harness::usage::{self, MemoryUsage};
 use shoal_registry::Observer;
 use shoal_rmw::tools::Place;
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
+
+/// An RMW cannot run, or its configuration has not taken effect. Unlike other errors, this ends only one trial.
+#[derive(Debug, thiserror::Error)]
+#[error("{0:#}")]
+pub struct SetupFailed(anyhow::Error);
 
 /// CPU time and wake-ups of all nodes together.
 struct Used {
@@ -21,25 +26,25 @@ struct Used {
 }
 
 impl Trial<'_> {
-    pub fn run(&self, progress: &ProgressBar) -> Result<Outcome, Error> {
-        self.setup.run(|daemon| Trial { daemon, ..self.clone() }.measure(progress)).map_err(Error::Setup)?
+    pub fn run(&self, progress: &ProgressBar) -> Result<Outcome> {
+        self.setup.run(|daemon| Trial { daemon, ..self.clone() }.measure(progress)).map_err(SetupFailed)?
     }
 
-    fn measure(&self, progress: &ProgressBar) -> Result<Outcome, Error> {
+    fn measure(&self, progress: &ProgressBar) -> Result<Outcome> {
         let doing = |what: &str| {
             progress.set_message(format!("{} nodes on {}: {what}", self.nodes, self.name));
             progress.tick();
         };
         let mut out = Outcome::new(&self.name, self.client, self.nodes, self.events);
-        let shared = process::shared_memory(&self.root());
+        let shared = usage::file_system(&self.root());
         doing("starting");
         let mut fleet = self.bring_up(&mut out, doing)?;
         let pids: Vec<u32> = fleet.pids().into_iter().chain(self.daemon).collect();
-        out.cpu_matched = seconds(pids.iter().map(|&pid| process::cpu(pid)).sum());
-        out.wakeups_matched = pids.iter().map(|&pid| process::wakeups(pid)).sum();
+        out.cpu_matched = seconds(pids.iter().map(|&pid| usage::cpu_time(pid)).sum());
+        out.wakeups_matched = pids.iter().map(|&pid| usage::wakeups(pid)).sum();
         out.rings_matched = self.rings();
         if let Some(&node) = pids.first() {
-            self.setup.verify(node, self.options.domain).map_err(Error::Setup)?;
+            self.setup.verify(node, self.options.domain).map_err(SetupFailed)?;
         }
         if self.events > 0 && out.matched {
             doing("parameter events");
@@ -49,8 +54,8 @@ impl Trial<'_> {
             out.memory += MemoryUsage::of(pid);
         }
         out.shared = match self.domain() {
-            Some(domain) => process::files(domain.dir().path()),
-            None => process::shared_memory(&self.root()).saturating_sub(shared),
+            Some(domain) => usage::files(domain.dir().path()),
+            None => usage::file_system(&self.root()).saturating_sub(shared),
         };
         if out.up > 0 && !self.is_baseline() {
             doing("load");
@@ -70,7 +75,7 @@ impl Trial<'_> {
     }
 
     /// Starts all nodes, and waits until all have matched or the time is over.
-    fn bring_up(&self, out: &mut Outcome, doing: impl Fn(&str)) -> Result<Fleet<'_>, Error> {
+    fn bring_up(&self, out: &mut Outcome, doing: impl Fn(&str)) -> Result<Fleet<'_>> {
         let mut begin = Instant::now();
         let end = begin + Duration::from_secs_f64(self.options.patience);
         let mut fleet = Fleet::start(self)?;
@@ -127,7 +132,7 @@ impl Trial<'_> {
 
     /// Produces load, waits until traffic stops, then counts messages. If some nodes restart, only the permanent nodes
     /// count.
-    fn load(&self, fleet: &mut Fleet<'_>, out: &mut Outcome) -> Result<(), Error> {
+    fn load(&self, fleet: &mut Fleet<'_>, out: &mut Outcome) -> Result<()> {
         let stay = self.options.workload.stay(self.nodes);
         fleet.tell(&format!("run {}", self.options.rate));
         std::thread::sleep(Duration::from_secs(1));
@@ -176,10 +181,10 @@ impl Trial<'_> {
     }
 
     /// How many wake-ups all other nodes together have for each node that leaves or joins.
-    fn changes(&self, fleet: &mut Fleet<'_>) -> Result<Option<f64>, Error> {
+    fn changes(&self, fleet: &mut Fleet<'_>) -> Result<Option<f64>> {
         let last = self.nodes - 1;
         let others: Vec<u32> = fleet.pids()[..last].to_vec();
-        let count = || others.iter().map(|&pid| process::wakeups(pid)).sum::<u64>();
+        let count = || others.iter().map(|&pid| usage::wakeups(pid)).sum::<u64>();
         let before = count();
         for i in 0..self.options.changes {
             if !fleet.replace(last, i % 2 == 1, Instant::now() + Duration::from_secs(30))? {
@@ -195,8 +200,8 @@ impl Trial<'_> {
         pids.truncate(self.options.workload.stay(self.nodes));
         pids.extend(self.daemon);
         Used {
-            cpu: pids.iter().map(|&pid| process::cpu(pid)).sum(),
-            wakeups: pids.iter().map(|&pid| process::wakeups(pid)).sum(),
+            cpu: pids.iter().map(|&pid| usage::cpu_time(pid)).sum(),
+            wakeups: pids.iter().map(|&pid| usage::wakeups(pid)).sum(),
             rings: self.rings().unwrap_or(0),
             at: Instant::now(),
         }
@@ -221,7 +226,7 @@ impl Trial<'_> {
     }
 
     /// The latencies that the first `nodes` nodes have recorded.
-    fn latency(&self, nodes: usize) -> Result<Option<Quantiles>, Error> {
+    fn latency(&self, nodes: usize) -> Result<Option<Quantiles>> {
         let mut all = Vec::new();
         for index in 0..self.nodes {
             let path = self.latencies(index);
@@ -229,7 +234,7 @@ impl Trial<'_> {
             if index < nodes {
                 all.extend(bytes.chunks_exact(8).map(|b| u64::from_le_bytes(b.try_into().unwrap_or_default())));
             }
-            at(path.display(), std::fs::remove_file(&path))?;
+            std::fs::remove_file(&path).context(path.display().to_string())?;
         }
         Ok(Quantiles::of(all))
     }

@@ -1,37 +1,36 @@
 //! Starts many nodes on several RMWs in turn. Compares each run with the baseline: processes that load the same
 //! libraries, but use no middleware.
 
-mod error;
 mod fleet;
 mod measure;
 mod options;
 mod outcome;
 mod plot;
-pub mod process;
 mod targets;
 mod trial;
 
-pub use error::Error;
 pub use options::{Client, Options};
 
 use crate::peer::{namespace, Goal};
-use crate::target::Target;
-use error::at;
+use anyhow::{bail, Context as _, Result};
 use indicatif::{ProgressBar, ProgressStyle};
+use measure::SetupFailed;
+use nix::sys::resource::{getrlimit, setrlimit, Resource};
 use options::BASELINE;
 use outcome::Outcome;
+use shoal_bench_harness::target::Target;
 use trial::Trial;
 
 /// Makes all runs, prints a line for each, and writes `results.json` and the plots.
 ///
 /// # Errors
 /// A process cannot be started, or the results cannot be written. With `strict`, an incomplete run is an error, too.
-pub fn run(options: &Options) -> Result<(), Error> {
-    at(options.out.display(), std::fs::create_dir_all(&options.out))?;
-    process::raise_limits();
+pub fn run(options: &Options) -> Result<()> {
+    std::fs::create_dir_all(&options.out).context(options.out.display().to_string())?;
+    raise_limits();
     let trials = trials(options);
     if trials.iter().any(|trial| !trial.setup.is_shoal()) {
-        namespace::acquire_permission().map_err(Error::Setup)?;
+        namespace::acquire_permission()?;
     }
     let progress = ProgressBar::new(trials.len() as u64);
     progress.set_style(
@@ -43,7 +42,7 @@ pub fn run(options: &Options) -> Result<(), Error> {
     println!("{}", Outcome::heading());
     for trial in trials {
         let mut outcome = match trial.run(&progress) {
-            Err(Error::Setup(why)) => {
+            Err(why) if why.is::<SetupFailed>() => {
                 let line = format!("{:27} {:5} failed: {why}", trial.name, trial.nodes);
                 progress.suspend(|| println!("{line}"));
                 progress.inc(1);
@@ -65,10 +64,11 @@ pub fn run(options: &Options) -> Result<(), Error> {
     outcome::write(&options.out.join("results.json"), options, &outcomes, &targets, &failures)?;
     plot::draw_all(&options.out, &outcomes)?;
     println!("results.json, the plots and the logs of the nodes are in {}", options.out.display());
-    match failures.len() + outcomes.iter().filter(|outcome| !outcome.is_whole()).count() {
-        failed if failed > 0 && options.strict => Err(Error::NotWhole(failed, options.out.display().to_string())),
-        _ => Ok(()),
+    let failed = failures.len() + outcomes.iter().filter(|outcome| !outcome.is_whole()).count();
+    if failed > 0 && options.strict {
+        bail!("{failed} of the runs are incomplete: see above, and the logs in {}", options.out.display());
     }
+    Ok(())
 }
 
 /// The runs for each number and kind of nodes: the baseline, then every RMW.
@@ -86,4 +86,12 @@ fn trials(options: &Options) -> Vec<Trial<'_>> {
         }
     }
     trials
+}
+
+/// Raises the limit of open files as far as possible, because each node has a pipe.
+fn raise_limits() {
+    if let Ok((_, hard)) = getrlimit(Resource::RLIMIT_NOFILE) {
+        // If this fails, the start of many nodes fails later with an error message.
+        let _ = setrlimit(Resource::RLIMIT_NOFILE, hard, hard);
+    }
 }

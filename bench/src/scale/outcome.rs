@@ -1,10 +1,11 @@
 //! The results of a run.
 
-use super::error::{at, Error};
 use super::options::{Client, Options, BASELINE};
-use super::process::MemoryUsage;
-use crate::target::Target;
+use anyhow::{Context as _, Result};
 use serde_json::{json, Value};
+use shoal_bench_harness::percentile::nearest_quantile;
+use shoal_bench_harness::target::Target;
+use shoal_bench_harness::usage::MemoryUsage;
 use std::path::Path;
 
 /// Latencies in microseconds.
@@ -19,9 +20,8 @@ impl Quantiles {
     /// The percentiles of times in ns; `None` if there are none.
     pub fn of(mut times: Vec<u64>) -> Option<Quantiles> {
         times.sort_unstable();
-        let last = times.len().checked_sub(1)?;
-        let at = |share: f64| times[(last as f64 * share).round() as usize] as f64 / 1000.0;
-        Some(Quantiles { p50: at(0.5), p99: at(0.99), p999: at(0.999) })
+        let at = |share| nearest_quantile(&times, share).map(|ns| ns as f64 / 1000.0);
+        Some(Quantiles { p50: at(0.5)?, p99: at(0.99)?, p999: at(0.999)? })
     }
 }
 
@@ -219,7 +219,7 @@ pub fn write(
     outcomes: &[Outcome],
     targets: &[Target],
     failures: &[String],
-) -> Result<(), Error> {
+) -> Result<()> {
     let all = json!({
         "workload": format!("{:?}", options.workload).to_lowercase(),
         "rate": options.rate, "seconds": options.seconds, "idle_seconds": options.idle,
@@ -227,7 +227,7 @@ pub fn write(
         "failed": failures,
         "runs": outcomes.iter().map(Outcome::json).collect::<Vec<_>>(),
     });
-    at(path.display(), std::fs::write(path, format!("{all:#}\n")))
+    std::fs::write(path, format!("{all:#}\n")).context(path.display().to_string())
 }
 
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! Plots each figure over the number of nodes.
 
-use super::error::Error;
 use super::outcome::Outcome;
+use anyhow::{Context as _, Result};
 use plotters::prelude::*;
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -19,7 +19,7 @@ const FIGURES: [(&str, &str, Figure); 6] = [
 ];
 
 /// Draws `<figure>.svg` for each figure that has at least two points.
-pub fn draw_all(dir: &Path, outcomes: &[Outcome]) -> Result<(), Error> {
+pub fn draw_all(dir: &Path, outcomes: &[Outcome]) -> Result<()> {
     for (name, label, figure) in FIGURES {
         let mut curves: BTreeMap<&str, Vec<(f64, f64)>> = BTreeMap::new();
         for outcome in outcomes {
@@ -29,13 +29,13 @@ pub fn draw_all(dir: &Path, outcomes: &[Outcome]) -> Result<(), Error> {
         }
         if curves.values().any(|curve| curve.len() > 1) {
             let path = dir.join(format!("{name}.svg"));
-            draw(&path, label, &curves).map_err(|e| Error::Plot(format!("{}: {e}", path.display())))?;
+            draw(&path, label, &curves).with_context(|| format!("cannot draw {}", path.display()))?;
         }
     }
     Ok(())
 }
 
-fn draw(path: &Path, label: &str, curves: &BTreeMap<&str, Vec<(f64, f64)>>) -> Result<(), Box<dyn std::error::Error>> {
+fn draw(path: &Path, label: &str, curves: &BTreeMap<&str, Vec<(f64, f64)>>) -> Result<()> {
     let points = || curves.values().flatten();
     let (right, top) = points().fold((1.0_f64, 1e-3_f64), |(x, y), p| (x.max(p.0), y.max(p.1)));
     let root = SVGBackend::new(path, (720, 440)).into_drawing_area();

@@ -2,7 +2,7 @@
 
 use super::options::Client;
 use super::outcome::Outcome;
-use crate::target::Target;
+use shoal_bench_harness::target::Target;
 
 /// Up to this many nodes, the start-up cost per node must stay nearly constant.
 const FEW: usize = 100;

@@ -3,7 +3,7 @@
 
 use std::fmt::Write;
 
-use shoal_bench::target::short;
+use shoal_bench_harness::target::short;
 
 use crate::executors::ROBOT_CPU;
 use crate::figures::{Figures, DELIVERED, LATENCY};

@@ -2,16 +2,15 @@
 
 use std::process::Command;
 
-use shoal_bench::child::ChildProcess;
+use anyhow::{Context as _, Result};
 use shoal_bench::peer::namespace;
-
-use crate::error::{io, Result};
+use shoal_bench_harness::child::ChildProcess;
 
 /// Starts a busy process. It runs until the result is dropped.
 pub fn start() -> Result<ChildProcess> {
-    let mut command = Command::new(std::env::current_exe().map_err(io("find this program"))?);
+    let mut command = Command::new(std::env::current_exe().context("find this program")?);
     namespace::end_with_this_thread(command.arg("busy"));
-    ChildProcess::start(&mut command).map_err(io("start a busy process"))
+    ChildProcess::start(&mut command).context("start a busy process")
 }
 
 /// The loop of a busy process. It has no `spin_loop` hint, at which a hypervisor may take the core away.

@@ -1,13 +1,12 @@
 //! How the driver starts a process of a measurement and talks to it.
 
 use std::process::{Command, Stdio};
-use std::sync::mpsc::Receiver;
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
+use anyhow::{Context as _, Result};
 use serde_json::Value;
-use shoal_bench::child::ChildProcess;
+use shoal_bench_harness::child::{self, ChildProcess};
 
-use crate::error::{io, Error, Result};
 use crate::job::Job;
 use crate::role::Role;
 
@@ -23,14 +22,13 @@ pub struct Process {
     /// The job, if the process has one of the [`Role`]s.
     job: Option<Job>,
     child: ChildProcess,
-    lines: Receiver<String>,
 }
 
 impl Process {
     /// Starts a process in a role.
     pub fn start(role: Role, job: &Job) -> Result<Process> {
-        let program = std::env::current_exe().map_err(io("find this program"))?;
-        let text = serde_json::to_string(job).map_err(|e| Error::Other(e.to_string()))?;
+        let program = std::env::current_exe().context("find this program")?;
+        let text = serde_json::to_string(job)?;
         let mut command = Command::new(program);
         job.setup.configure(command.arg("role").arg(role.name()).arg(text));
         Ok(Process { job: Some(job.clone()), ..Process::spawn(role.name(), &mut command)? })
@@ -39,9 +37,9 @@ impl Process {
     /// Starts any program that answers in lines of JSON.
     pub fn spawn(role: &'static str, command: &mut Command) -> Result<Process> {
         let started = ChildProcess::start(command.stdout(Stdio::piped()));
-        let mut child = started.map_err(io(format!("start {}", command.get_program().to_string_lossy())))?;
-        let lines = child.lines().ok_or_else(|| Error::Other("a process without output".into()))?;
-        Ok(Process { role, job: None, child, lines })
+        let mut child = started.with_context(|| format!("start {}", command.get_program().to_string_lossy()))?;
+        child.read_output();
+        Ok(Process { role, job: None, child })
     }
 
     /// Starts several processes with the same role at once, and waits until all are ready. Each gets a number.
@@ -52,6 +50,16 @@ impl Process {
             process.ready()?;
         }
         Ok(processes)
+    }
+
+    /// Runs one process in a role from its start to its end, and returns its result.
+    pub fn run(role: Role, job: &Job) -> Result<Value> {
+        let mut process = Process::start(role, job)?;
+        process.ready()?;
+        process.tell()?;
+        let result = process.answer()?;
+        process.end()?;
+        Ok(result)
     }
 
     /// The PID.
@@ -69,21 +77,11 @@ impl Process {
         self.answer_within(PATIENCE)
     }
 
-    /// Waits for the next answer for a limited time. Ignores lines that are not JSON, which the middleware may have
-    /// logged.
+    /// Waits for the next answer for a limited time.
     pub fn answer_within(&mut self, patience: Duration) -> Result<Value> {
-        loop {
-            let line = self.lines.recv_timeout(patience).map_err(|_| {
-                let name = self.role;
-                Error::Other(format!(
-                    "a process in the role {name} has ended, or has not answered for {} s",
-                    patience.as_secs()
-                ))
-            })?;
-            if let Ok(value) = serde_json::from_str(&line) {
-                return Ok(value);
-            }
-        }
+        let (name, seconds) = (self.role, patience.as_secs());
+        let answer = self.child.receive(|| patience);
+        answer.with_context(|| format!("a process in the role {name} has ended, or has not answered for {seconds} s"))
     }
 
     /// Waits until the process is ready, and checks that its configuration has taken effect.
@@ -97,7 +95,7 @@ impl Process {
 
     /// Tells the process to begin. The second call tells it to stop.
     pub fn tell(&mut self) -> Result<()> {
-        self.child.tell("").map_err(io("tell a process"))
+        self.child.tell("").context("tell a process")
     }
 
     /// Tells the process to stop, and returns its result.
@@ -109,19 +107,13 @@ impl Process {
     }
 
     /// Lets the processes end at the same time, and kills those that hang.
-    pub fn end_all(mut processes: Vec<Process>) {
-        for process in &mut processes {
-            process.child.dismiss();
-        }
-        let end = Instant::now() + ENDING;
-        for process in &mut processes {
-            process.child.wait_until(end);
-        }
+    pub fn end_all(processes: Vec<Process>) {
+        child::end_all(processes.into_iter().map(|process| process.child).collect(), ENDING);
     }
 
     /// Lets the process end, and waits for it.
     pub fn end(mut self) -> Result<()> {
         self.child.dismiss();
-        self.child.wait().map_err(io("wait for a process"))
+        self.child.wait().context("wait for a process")
     }
 }

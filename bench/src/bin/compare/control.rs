@@ -7,9 +7,8 @@ use std::sync::mpsc::{channel, Receiver};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use anyhow::{Context as _, Result};
 use serde_json::Value;
-
-use crate::error::{io, Error, Result};
 
 /// How long to wait for the signal to begin.
 const PATIENCE: Duration = Duration::from_secs(120);
@@ -47,7 +46,7 @@ impl Control {
     /// Reports that this process is ready, and waits until it has to begin.
     pub fn ready(&self) -> Result<()> {
         say(&Value::from("ready"))?;
-        self.go.recv_timeout(PATIENCE).map_err(|_| Error::Other("the driver has not sent the signal to begin".into()))
+        self.go.recv_timeout(PATIENCE).ok().context("the driver has not sent the signal to begin")
     }
 
     /// Whether this process has to stop.
@@ -74,5 +73,5 @@ impl Control {
 /// Sends a line of JSON to the driver.
 pub fn say(value: &Value) -> Result<()> {
     let mut out = std::io::stdout().lock();
-    writeln!(out, "{value}").and_then(|()| out.flush()).map_err(io("tell the driver"))
+    writeln!(out, "{value}").and_then(|()| out.flush()).context("tell the driver")
 }

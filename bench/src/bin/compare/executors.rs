@@ -1,12 +1,12 @@
 //! The rows whose nodes wait as executors do.
 
 use crate::child::Process;
-use crate::error::{Error, Result};
 use crate::figures::{Figure, CPU, DELIVERED, LATENCY};
 use crate::job::Job;
 use crate::role::executor::Report;
 use crate::role::Role;
 use crate::topology;
+use anyhow::{Context as _, Result};
 
 /// The rates of the rows that forward, in Hz.
 pub const RATES: [u32; 7] = [10, 100, 1_000, 4_500, 10_000, 20_000, 50_000];
@@ -71,7 +71,7 @@ pub fn collect_reports(mut nodes: Vec<Process>) -> Result<Vec<Report>> {
     for node in &mut nodes {
         node.tell()?;
     }
-    let read = |node: &mut Process| serde_json::from_value(node.answer()?).map_err(|e| Error::Other(e.to_string()));
+    let read = |node: &mut Process| Ok(serde_json::from_value(node.answer()?)?);
     let reports = nodes.iter_mut().map(read).collect();
     Process::end_all(nodes);
     reports
@@ -80,7 +80,7 @@ pub fn collect_reports(mut nodes: Vec<Process>) -> Result<Vec<Report>> {
 /// The age of the messages at the last node, and the share of all messages that have arrived.
 pub fn shared_figures(reports: &[Report]) -> Result<Vec<Figure>> {
     let last = reports.last().filter(|last| last.measured > 0);
-    let last = last.ok_or_else(|| Error::Other("no measured message has reached the last node".into()))?;
+    let last = last.context("no measured message has reached the last node")?;
     Ok(vec![(LATENCY.into(), last.age / 1000.0), (DELIVERED.into(), delivered(reports))])
 }
 

@@ -2,11 +2,10 @@
 
 use std::path::PathBuf;
 
+use anyhow::Result;
 use serde::{Deserialize, Serialize};
 use shoal_bench::peer::Setup;
 use shoal_bench::rmw_api::{MessageType, Profile, Rmw, Session};
-
-use crate::error::Result;
 
 /// The task of one process.
 #[derive(Clone, Debug, Serialize, Deserialize)]

@@ -4,14 +4,11 @@
 mod best;
 mod busy;
 mod child;
-mod clock;
 mod contender;
 mod control;
-mod error;
 mod executors;
 mod figures;
 mod headline;
-mod histogram;
 mod job;
 mod measure;
 mod plot;
@@ -25,6 +22,7 @@ mod work;
 
 use std::path::{Path, PathBuf};
 
+use anyhow::{anyhow, Context as _, Result};
 use clap::{Parser, Subcommand};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
@@ -32,7 +30,6 @@ use shoal_bench::peer::{self, namespace, Goal};
 use shoal_test_support::TempDir;
 
 use contender::Contender;
-use error::{io, Error, Result};
 use figures::{Figure, Figures, BASELINE};
 use work::{Pace, Row, Runner};
 
@@ -106,24 +103,18 @@ fn main() -> std::process::ExitCode {
     let outcome = match Cli::parse().task {
         Task::Run(choice) => run(&choice),
         Task::Role { name, job } => play(&name, &job),
-        Task::Headline(arguments) => headline::play(&arguments).map_err(|e| Error::Other(e.to_string())),
+        Task::Headline(arguments) => headline::play(&arguments).map_err(|error| anyhow!("{error}")),
         Task::Busy => busy::work(),
     };
-    match outcome {
-        Ok(()) => std::process::ExitCode::SUCCESS,
-        Err(error) => {
-            eprintln!("bench: {error}");
-            std::process::ExitCode::FAILURE
-        }
-    }
+    shoal_bench_harness::exit_code("bench", outcome)
 }
 
 fn play(name: &str, job: &str) -> Result<()> {
-    let job = serde_json::from_str(job).map_err(|e| Error::Other(format!("{job}: {e}")))?;
+    let job = serde_json::from_str(job).with_context(|| job.to_owned())?;
     role::Role::find(name)?.run(&job)
 }
 
-fn parse_seconds(text: &str) -> std::result::Result<f64, &'static str> {
+fn parse_seconds(text: &str) -> Result<f64, &'static str> {
     text.parse().ok().filter(|seconds| (0.01..=60.0).contains(seconds)).ok_or("give a number from 0.01 to 60")
 }
 
@@ -166,7 +157,7 @@ fn run(choice: &Choice) -> Result<()> {
     let pace = if choice.quick { Pace { seconds: 0.5, idle: 10.0 } } else { Pace { seconds: 2.0, idle: 60.0 } };
     let pace = Pace { seconds: choice.seconds.unwrap_or(pace.seconds), ..pace };
     let domain = shoal_rmw::tools::domain_id(&std::env::var("ROS_DOMAIN_ID").unwrap_or_default());
-    let domain = domain.map_err(|e| Error::Other(e.to_string()))?;
+    let domain = domain.map_err(|error| anyhow!("{error}"))?;
     let setup = choice.peers.defaults(&choice.rmws[0]);
     let (python, rclcpp) = (choice.python.clone(), choice.rclcpp.clone());
     let runner = Runner { setup, pace, domain, dir: folder.path().into(), python, rclcpp, round: 0 };
@@ -214,10 +205,10 @@ fn note(figures: &mut Figures, row: &Row, who: &str, outcome: Result<Vec<Figure>
             }
         }
         Err(why) => {
-            if matches!(why, Error::DidNotStart(_)) {
+            if why.is::<rclcpp::DidNotStart>() {
                 figures.mark_not_started(&row.name, who);
             }
-            figures.fail(&row.name, who, why.to_string());
+            figures.fail(&row.name, who, format!("{why:#}"));
         }
     }
 }
@@ -237,7 +228,7 @@ const COMPARED: [(&str, &str); 9] = [
 
 fn report(choice: &Choice, rows: &[Row], names: &[String], figures: &Figures) -> Result<()> {
     let out = &choice.out;
-    std::fs::create_dir_all(out).map_err(io(format!("make {}", out.display())))?;
+    std::fs::create_dir_all(out).with_context(|| format!("make {}", out.display()))?;
     let targets = targets::check(figures);
     let parts = [
         if choice.busy > 0 {
@@ -256,7 +247,7 @@ fn report(choice: &Choice, rows: &[Row], names: &[String], figures: &Figures) ->
         "bars": report::targets_json(&targets), "figures": figures.to_json() });
     let write = |name: &str, text: &str| {
         let path = out.join(name);
-        std::fs::write(&path, text).map_err(io(format!("write {}", path.display())))
+        std::fs::write(&path, text).with_context(|| format!("write {}", path.display()))
     };
     write("results.json", &format!("{all:#}"))?;
     write("table.txt", &text)?;

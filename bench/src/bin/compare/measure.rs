@@ -1,13 +1,12 @@
 //! Measures one row for one contender.
 
+use anyhow::Result;
 use shoal_bench::peer::namespace;
 
 use crate::contender::Contender;
-use crate::error::Result;
 use crate::figures::Figure;
-use crate::headline;
-use crate::rclcpp;
 use crate::work::{Runner, Work};
+use crate::{headline, rclcpp};
 
 /// Measures the work once. The baselines that need an RMW use the one of `runner`.
 pub fn measure(contender: &Contender, work: Work, runner: &Runner) -> Result<Vec<Figure>> {

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
+use anyhow::{Context as _, Result};
 use plotters::prelude::*;
 
-use crate::error::{Error, Result};
 use crate::executors::RATES;
 use crate::figures::{Figures, BASELINE, CPU};
 use crate::work::SIZES;
@@ -21,15 +21,8 @@ const COLOURS: [RGBColor; 8] = [
     RGBColor(240, 228, 66),
 ];
 
-fn failed(path: &Path) -> impl Fn(&dyn std::fmt::Display) -> Error + '_ {
-    move |error| Error::Other(format!("{}: {error}", path.display()))
-}
-
 /// Draws the median round-trip latency in µs over the payload size, on logarithmic axes. The baseline is a futex round
 /// trip plus four memcpys. `family` is "rtt" or "loan".
-///
-/// # Errors
-/// The file cannot be written.
 pub fn round_trips(path: &Path, figures: &Figures, family: &str, names: &[String]) -> Result<()> {
     let baseline = |name: &str| {
         let of = |figure| figures.median(&format!("{family}-{name}"), BASELINE, figure);
@@ -42,9 +35,6 @@ pub fn round_trips(path: &Path, figures: &Figures, family: &str, names: &[String
 
 /// Draws the plot of docs/reference/benchmarks.md: the round-trip latency of each RMW, and of the first RMW's zero-copy
 /// images.
-///
-/// # Errors
-/// The file cannot be written.
 pub fn headline(path: &Path, figures: &Figures, names: &[String]) -> Result<()> {
     let mut curves: Vec<_> = names.iter().map(|who| Curve::of_rows(figures, "rtt", who, product(who))).collect();
     curves.extend(names.first().map(|who| Curve::of_rows(figures, "image", who, product(who) + ", zero-copy")));
@@ -52,9 +42,6 @@ pub fn headline(path: &Path, figures: &Figures, names: &[String]) -> Result<()> 
 }
 
 /// Draws the CPU time that a node of each RMW needs to forward a message, over the rate.
-///
-/// # Errors
-/// The file cannot be written.
 pub fn forwarding(path: &Path, figures: &Figures, names: &[String]) -> Result<()> {
     let curve = |who: &String| {
         let point = |rate: &u32| Some((f64::from(*rate), figures.median(&format!("forward-{rate}hz"), who, CPU)?));
@@ -125,34 +112,32 @@ impl Curve {
 
 /// Writes no file if nothing was measured.
 fn draw_curves(path: &Path, curves: &[Curve], layout: &Layout) -> Result<()> {
-    let fail = failed(path);
     let all = || curves.iter().flat_map(|curve| curve.points.iter().map(|point| point.1));
     let (Some(least), Some(most)) = (all().min_by(f64::total_cmp), all().max_by(f64::total_cmp)) else { return Ok(()) };
     let area = SVGBackend::new(path, (640, 360)).into_drawing_area();
-    area.fill(&WHITE).map_err(|e| fail(&e))?;
+    area.fill(&WHITE)?;
     let x_axis = layout.range.clone().log_scale().with_key_points(layout.ticks.into());
     let mut chart = ChartBuilder::on(&area)
         .caption(layout.caption, ("sans-serif", 20))
         .margin(10)
         .x_label_area_size(25)
         .y_label_area_size(60)
-        .build_cartesian_2d(x_axis, (least * 0.4..most * 1.5).log_scale())
-        .map_err(|e| fail(&e))?;
+        .build_cartesian_2d(x_axis, (least * 0.4..most * 1.5).log_scale())?;
     let x_label = |value: &f64| with_unit(*value, layout.step, layout.units);
     let time = |micros: &f64| with_unit(*micros, 1000.0, ["µs", "ms", "s"]);
     let mut mesh = chart.configure_mesh();
     mesh.max_light_lines(0).label_style(("sans-serif", 15)).x_label_formatter(&x_label).y_label_formatter(&time);
-    mesh.y_labels(8).bold_line_style(BLACK.mix(0.1)).draw().map_err(|e| fail(&e))?;
+    mesh.y_labels(8).bold_line_style(BLACK.mix(0.1)).draw()?;
     for (curve, colour) in curves.iter().filter(|curve| !curve.points.is_empty()).zip(COLOURS.iter().cycle()) {
         let style = colour.stroke_width(2);
         let series = LineSeries::new(curve.points.iter().copied(), style.filled()).point_size(3);
-        let drawn = chart.draw_series(series).map_err(|e| fail(&e))?;
+        let drawn = chart.draw_series(series)?;
         drawn.label(&curve.label).legend(move |(x, y)| PathElement::new([(x, y), (x + 20, y)], style));
     }
     let mut labels = chart.configure_series_labels();
     labels.position(layout.legend.clone()).label_font(("sans-serif", 16));
-    labels.draw().map_err(|e| fail(&e))?;
-    area.present().map_err(|e| fail(&e))
+    labels.draw()?;
+    area.present().context(path.display().to_string())
 }
 
 /// The value in the largest of the units that fits. Each unit is `step` times the one before it.
@@ -162,11 +147,7 @@ fn with_unit(value: f64, step: f64, units: [&str; 3]) -> String {
 }
 
 /// Draws each RMW's median divided by that of the first RMW, for one figure of several rows.
-///
-/// # Errors
-/// The file cannot be written.
 pub fn ratios(path: &Path, figures: &Figures, pairs: &[(&str, &str)], names: &[String]) -> Result<()> {
-    let fail = failed(path);
     let Some((first, others)) = names.split_first() else { return Ok(()) };
     let ratio = |who: &str, row: &str, figure: &str| {
         Some(figures.median(row, who, figure)? / figures.median(row, first, figure)?)
@@ -181,19 +162,19 @@ pub fn ratios(path: &Path, figures: &Figures, pairs: &[(&str, &str)], names: &[S
     let Some(most) = targets.iter().map(|target| target.1).max_by(f64::total_cmp) else { return Ok(()) };
     let height = 60 + 22 * targets.len() as u32;
     let area = SVGBackend::new(path, (900, height)).into_drawing_area();
-    area.fill(&WHITE).map_err(|e| fail(&e))?;
+    area.fill(&WHITE)?;
     let caption = format!("times the figure of {first}");
-    area.draw_text(&caption, &("sans-serif", 18).into_text_style(&area), (10, 8)).map_err(|e| fail(&e))?;
+    area.draw_text(&caption, &("sans-serif", 18).into_text_style(&area), (10, 8))?;
     let longest = most.max(1.0).ln_1p();
     for (i, (text, ratio, colour)) in targets.iter().enumerate() {
         let top = 40 + 22 * i as i32;
         let end = 420 + (ratio.ln_1p() / longest * 380.0) as i32;
-        area.draw(&Rectangle::new([(420, top), (end, top + 16)], colour.filled())).map_err(|e| fail(&e))?;
+        area.draw(&Rectangle::new([(420, top), (end, top + 16)], colour.filled()))?;
         let style = ("sans-serif", 13).into_text_style(&area);
-        area.draw_text(text, &style, (10, top + 2)).map_err(|e| fail(&e))?;
-        area.draw_text(&format!("{ratio:.1}"), &style, (end + 6, top + 2)).map_err(|e| fail(&e))?;
+        area.draw_text(text, &style, (10, top + 2))?;
+        area.draw_text(&format!("{ratio:.1}"), &style, (end + 6, top + 2))?;
     }
-    area.present().map_err(|e| fail(&e))
+    area.present().context(path.display().to_string())
 }
 
 #[cfg(test)]

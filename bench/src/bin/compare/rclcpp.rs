@@ -3,15 +3,15 @@
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use anyhow::{bail, Context as _, Result};
 use shoal_bench::peer::namespace;
+use shoal_bench_harness::usage;
 
 use crate::child::Process;
-use crate::error::{Error, Result};
 use crate::executors::{self, RECORDER_CPU, ROBOT_CPU};
 use crate::figures::{Figure, CPU, DELIVERED, MEMORY, WALL_TIME};
 use crate::headline;
 use crate::role::executor::Report;
-use crate::system;
 use crate::topology::{self, Node, Output, AUTOWARE_PROCESSES};
 use crate::work::Runner;
 
@@ -23,6 +23,11 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Leaves time to discover the services and rclcpp's own topics, for which no node waits.
 const SETTLING_TIME: Duration = Duration::from_secs(5);
+
+/// The nodes of a row have not all started and matched. The tables show this differently from other errors.
+#[derive(Debug, thiserror::Error)]
+#[error("did not start: {0}")]
+pub struct DidNotStart(String);
 
 /// Measures [`topology::robot`].
 pub fn robot(runner: &Runner) -> Result<Vec<Figure>> {
@@ -48,7 +53,7 @@ pub fn start_up(runner: &Runner, count: usize) -> Result<Vec<Figure>> {
         command(runner, "copied", &format!("node node_{number} {endpoints}"))
     };
     let (processes, seconds) = start_together(runner, (0..count).map(node).collect::<Result<_>>()?)?;
-    let memory: u64 = processes.iter().map(|process| system::pss(process.id())).sum();
+    let memory: u64 = processes.iter().map(|process| usage::pss(process.id())).sum();
     Process::end_all(processes);
     Ok(vec![(WALL_TIME.into(), seconds), (MEMORY.into(), memory as f64 / f64::from(1 << 20))])
 }
@@ -84,11 +89,11 @@ fn start_together(runner: &Runner, mut commands: Vec<Command>) -> Result<(Vec<Pr
     for index in 0..processes.len() {
         while processes[index].answer_within(CHECK_INTERVAL).is_err() {
             if processes.iter_mut().any(Process::has_ended) {
-                return Err(Error::DidNotStart("a process has ended with an error".into()));
+                bail!(DidNotStart("a process has ended with an error".into()));
             }
             if begin.elapsed() > START_LIMIT {
                 let limit = START_LIMIT.as_secs();
-                return Err(Error::DidNotStart(format!("not all endpoints had matched after {limit} s")));
+                bail!(DidNotStart(format!("not all endpoints had matched after {limit} s")));
             }
         }
     }
@@ -115,7 +120,7 @@ fn start(command: &mut Command) -> Result<Process> {
 
 /// The command for a process with the described nodes. `messages` is "copied" or "loaned".
 fn command(runner: &Runner, messages: &str, nodes: &str) -> Result<Command> {
-    let program = runner.rclcpp.as_ref().ok_or_else(|| Error::Other("the option --rclcpp is missing".into()))?;
+    let program = runner.rclcpp.as_ref().context("the option --rclcpp is missing")?;
     let mut command = Command::new(program);
     command.arg(format!("{messages} {} {nodes}", runner.pace.seconds));
     command.args(["--ros-args", "--disable-external-lib-logs"]);

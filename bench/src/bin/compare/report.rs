@@ -3,7 +3,7 @@
 use std::fmt::Write;
 
 use serde_json::Value;
-use shoal_bench::target::{short, Target};
+use shoal_bench_harness::target::{short, Target};
 
 use crate::executors::{RECORDER_CPU, ROBOT_CPU, SLEEPING_CPU};
 use crate::figures::{Figures, BASELINE, CPU, DELIVERED, LATENCY, MEMORY, TAIL, WALL_TIME};

@@ -1,38 +1,9 @@
-//! Reads from the kernel what processes and shared memory use, binds processes, and removes their files.
+//! Binds processes to CPUs, and measures and removes their files in /dev/shm.
 
-use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use crate::error::{io, Error, Result};
-
-/// How often the threads of a process have gone to sleep. Each time, something has to wake them.
-pub fn switches(process: u32) -> u64 {
-    let tasks = std::fs::read_dir(format!("/proc/{process}/task")).into_iter().flatten().flatten();
-    tasks.map(|task| field(&task.path().join("status"), "voluntary_ctxt_switches:")).sum()
-}
-
-/// The number of threads of a process.
-pub fn threads(process: u32) -> u64 {
-    field(Path::new(&format!("/proc/{process}/status")), "Threads:")
-}
-
-/// The proportional set size of a process in bytes.
-pub fn pss(process: u32) -> u64 {
-    field(Path::new(&format!("/proc/{process}/smaps_rollup")), "Pss:") * 1024
-}
-
-/// The part of [`pss`] that is heap or shared memory. The rest of the PSS varies when other programs load the same
-/// libraries.
-pub fn data(process: u32) -> u64 {
-    let path = PathBuf::from(format!("/proc/{process}/smaps_rollup"));
-    (field(&path, "Pss_Anon:") + field(&path, "Pss_Shmem:")) * 1024
-}
-
-fn field(path: &Path, name: &str) -> u64 {
-    let text = std::fs::read_to_string(path).unwrap_or_default();
-    let line = text.lines().find_map(|line| line.strip_prefix(name));
-    line.and_then(|rest| rest.split_whitespace().next()?.parse().ok()).unwrap_or(0)
-}
+use anyhow::{Context as _, Result};
+use shoal_bench_harness::usage;
 
 /// Binds a process to one of the CPUs that this process may use, counted from 0.
 pub fn bind_to_cpu(process: u32, number: usize) -> Result<()> {
@@ -41,13 +12,13 @@ pub fn bind_to_cpu(process: u32, number: usize) -> Result<()> {
         let mut cpus: libc::cpu_set_t = std::mem::zeroed();
         libc::sched_getaffinity(0, size_of_val(&cpus), &mut cpus);
         let cpu = (0..libc::CPU_SETSIZE as usize).filter(|&cpu| libc::CPU_ISSET(cpu, &cpus)).nth(number);
-        let cpu = cpu.ok_or_else(|| Error::Other("each polling process needs a CPU of its own".into()))?;
+        let cpu = cpu.context("each polling process needs a CPU of its own")?;
         libc::CPU_ZERO(&mut cpus);
         libc::CPU_SET(cpu, &mut cpus);
         libc::sched_setaffinity(process as libc::pid_t, size_of_val(&cpus), &cpus)
     };
     if result != 0 {
-        return Err(io("bind a process to a CPU")(std::io::Error::last_os_error()));
+        return Err(std::io::Error::last_os_error()).context("bind a process to a CPU");
     }
     Ok(())
 }
@@ -65,7 +36,7 @@ pub fn remove_shared_memory(prefix: &str) {
 
 /// The size of all files in /dev/shm in bytes.
 pub fn shared_memory() -> u64 {
-    occupied(Path::new(SHARED_MEMORY))
+    usage::files(Path::new(SHARED_MEMORY))
 }
 
 /// The domain IDs that every RMW supports.
@@ -80,9 +51,7 @@ impl FreshDomain {
     pub fn new(first: usize) -> Result<FreshDomain> {
         let mut others = (1..DOMAINS).map(|step| (first + step) % DOMAINS);
         let fresh = others.find(|domain| files_of(*domain).is_empty()).map(FreshDomain);
-        fresh.ok_or_else(|| {
-            Error::Other(format!("{SHARED_MEMORY} has files for every domain; remove those that no process uses"))
-        })
+        fresh.with_context(|| format!("{SHARED_MEMORY} has files for every domain; remove those that no process uses"))
     }
 
     /// The domain's `ROS_DOMAIN_ID`.
@@ -103,14 +72,4 @@ impl Drop for FreshDomain {
             let _ = std::fs::remove_file(file);
         }
     }
-}
-
-fn occupied(dir: &Path) -> u64 {
-    let entries = std::fs::read_dir(dir).into_iter().flatten().flatten();
-    let sizes = entries.map(|entry| match entry.metadata() {
-        Ok(found) if found.is_dir() => occupied(&entry.path()),
-        Ok(found) => found.blocks() * 512,
-        Err(_) => 0,
-    });
-    sizes.sum()
 }

@@ -1,6 +1,6 @@
 //! The targets that rmw_shoal has to meet. Most are ratios between medians of the same run.
 
-use shoal_bench::target::Target;
+use shoal_bench_harness::target::Target;
 
 use crate::contender::ICEORYX2;
 use crate::executors::{RATES, SLEEPING_CPU};

@@ -5,11 +5,12 @@ mod baselines;
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
+use anyhow::{bail, Result};
 use serde_json::Value;
 use shoal_bench::peer::Setup;
+use shoal_bench_harness::usage;
 
 use crate::child::Process;
-use crate::error::{Error, Result};
 use crate::executors;
 use crate::figures::{Figure, MEMORY, WALL_TIME};
 use crate::headline::{self, Traffic};
@@ -231,7 +232,9 @@ impl Runner {
         match work {
             Work::Robot => executors::robot(&self.job(rmw, 0)),
             Work::Forward(rate) => executors::forward(self.job(rmw, 0), rate, self.round),
-            Work::IdleWait(count) => self.idle_waits(&Job { count, ..self.job(rmw, 0) }),
+            Work::IdleWait(count) => {
+                Ok(figures(&Process::run(Role::IdleWaiter, &Job { count, ..self.job(rmw, 0) })?, ""))
+            }
             Work::Headline(_)
             | Work::NodeRobot
             | Work::NodeImages { .. }
@@ -302,11 +305,7 @@ impl Runner {
         let mut server = Process::start(Role::Server, job)?;
         server.ready()?;
         server.tell()?;
-        let mut caller = Process::start(Role::Caller, job)?;
-        caller.ready()?;
-        caller.tell()?;
-        let measured = caller.answer()?;
-        caller.end()?;
+        let measured = Process::run(Role::Caller, job)?;
         server.stop()?;
         Ok(figures(&measured, ""))
     }
@@ -346,7 +345,7 @@ impl Runner {
         // The source stops before a second message is due, so it publishes exactly one.
         let once = Job { peers: holders, rate: 2.0, seconds: 0.4, ..job.clone() };
         all.extend(Process::start_many(Role::Source, &once, 1)?);
-        let memory = |all: &[Process]| all.iter().map(|process| system::data(process.id())).sum::<u64>();
+        let memory = |all: &[Process]| all.iter().map(|process| usage::data_pss(process.id())).sum::<u64>();
         let before = memory(&all);
         for process in &mut all {
             process.tell()?;
@@ -364,11 +363,7 @@ impl Runner {
     fn late_join(&self, job: &Job) -> Result<Vec<Figure>> {
         let mut keeper = Process::start(Role::Keeper, job)?;
         keeper.ready()?;
-        let mut joiner = Process::start(Role::Joiner, job)?;
-        joiner.ready()?;
-        joiner.tell()?;
-        let measured = joiner.answer()?;
-        joiner.end()?;
+        let measured = Process::run(Role::Joiner, job)?;
         keeper.tell()?;
         keeper.end()?;
         Ok(figures(&measured, ""))
@@ -384,7 +379,7 @@ impl Runner {
         let patience = Duration::from_secs_f64(job.seconds * 2.0);
         let answers = members.iter_mut().map(|m| m.answer_within(patience)).collect::<Result<Vec<_>>>()?;
         let wall = start.elapsed().as_secs_f64();
-        let pss: u64 = members.iter().map(|member| system::pss(member.id())).sum();
+        let pss: u64 = members.iter().map(|member| usage::pss(member.id())).sum();
         let shared = system::shared_memory().saturating_sub(before);
         for member in members {
             member.end()?;
@@ -399,25 +394,16 @@ impl Runner {
         ])
     }
 
-    fn idle_waits(&self, job: &Job) -> Result<Vec<Figure>> {
-        let mut waiter = Process::start(Role::IdleWaiter, job)?;
-        waiter.ready()?;
-        waiter.tell()?;
-        let measured = waiter.answer()?;
-        waiter.end()?;
-        Ok(figures(&measured, ""))
-    }
-
     fn idle(&self, job: &Job) -> Result<Vec<Figure>> {
         let mut idler = Process::start(Role::Idler, job)?;
         idler.ready()?;
         idler.tell()?;
         // Let the start-up activity end before measuring.
         std::thread::sleep(Duration::from_secs(1));
-        let before = system::switches(idler.id());
+        let before = usage::wakeups(idler.id());
         std::thread::sleep(Duration::from_secs_f64(self.pace.idle));
-        let wakes = system::switches(idler.id()).saturating_sub(before);
-        let threads = system::threads(idler.id());
+        let wakes = usage::wakeups(idler.id()).saturating_sub(before);
+        let threads = usage::threads(idler.id());
         idler.stop()?;
         Ok(vec![
             ("wake-ups".into(), wakes as f64),
@@ -446,7 +432,7 @@ pub fn chosen(only: &[String]) -> Result<Vec<Row>> {
     let all = rows();
     if let Some(unknown) = only.iter().find(|word| !all.iter().any(|row| row.name.contains(*word))) {
         let names: Vec<&str> = all.iter().map(|row| row.name.as_str()).collect();
-        return Err(Error::Other(format!("there is no row {unknown:?}; the rows are {}", names.join(", "))));
+        bail!("there is no row {unknown:?}; the rows are {}", names.join(", "));
     }
     let is_chosen = |row: &Row| match only {
         [] => row.work.has_executors() && row.work != Work::NodeAutoware,

@@ -5,7 +5,7 @@
 use std::cell::Cell;
 use std::ffi::{c_int, c_void};
 
-use crate::system::Result;
+use anyhow::{ensure, Result};
 
 thread_local! {
     static COUNT: Cell<u64> = const { Cell::new(0) };
@@ -21,11 +21,8 @@ pub fn check_counting() -> Result<()> {
     let before = count();
     // SAFETY: the string ends with NUL, and the copy is freed once.
     unsafe { libc::free(std::hint::black_box(libc::strdup(std::hint::black_box(c"text".as_ptr()))).cast()) };
-    if count() > before {
-        Ok(())
-    } else {
-        Err("libraries do not call this program's malloc, so it cannot count allocations".into())
-    }
+    ensure!(count() > before, "libraries do not call this program's malloc, so it cannot count allocations");
+    Ok(())
 }
 
 macro_rules! counted {

@@ -4,10 +4,10 @@ use std::fs::File;
 use std::os::fd::AsRawFd;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use anyhow::Result;
 use shoal_shm::futex::{self, Deadline, WaitEnd};
 
 use crate::link::PATIENCE;
-use crate::system::Result;
 
 /// A channel between two threads: futex words with the numbers of the last request and the last answer.
 #[repr(C, align(64))]

@@ -4,12 +4,13 @@ use std::path::PathBuf;
 use std::process::{Command, Stdio};
 use std::time::{Duration, Instant};
 
-use shoal_bench::child::ChildProcess;
+use anyhow::{bail, ensure, Context as _, Result};
 use shoal_bench::peer::{self, Goal, Setup};
+use shoal_bench_harness::child::ChildProcess;
+use shoal_bench_harness::clock::{now, sleep_until};
 
 use crate::plan::{Plan, MS};
 use crate::roles::Measured;
-use crate::system::{self, now, Result};
 use crate::{report, system_calls};
 
 /// How long a peer process lives before it is killed, in ns.
@@ -44,7 +45,7 @@ pub struct Options {
 
 /// Measures the bare loop and each RMW. Fails if the first RMW misses a target.
 pub fn run(options: &Options) -> Result<()> {
-    let (own_rmw, others) = options.rmw.split_first().ok_or("name an RMW with --rmw")?;
+    let (own_rmw, others) = options.rmw.split_first().context("name an RMW with --rmw")?;
     let own_rmw = &options.peers.defaults(own_rmw);
     println!("{}", report::heading());
     let bare = measure(options, own_rmw, true)?;
@@ -54,7 +55,7 @@ pub fn run(options: &Options) -> Result<()> {
     for other in others.iter().flat_map(|library| options.peers.setups(library, Goal::ControlLoop)) {
         match measure(options, &other, false) {
             Ok(measured) => println!("{}", report::row(&other.name(), &measured)),
-            Err(error) => println!("{:24} failed: {error}", other.name()),
+            Err(error) => println!("{:24} failed: {error:#}", other.name()),
         }
     }
     let targets = report::targets(&own_rmw.name(), &own, &bare);
@@ -62,11 +63,8 @@ pub fn run(options: &Options) -> Result<()> {
     for line in targets.iter().filter_map(|target| target.line()) {
         println!("{line}");
     }
-    if targets.iter().all(|target| target.is_met() == Some(true)) {
-        Ok(())
-    } else {
-        Err("a target was not met".into())
-    }
+    ensure!(targets.iter().all(|target| target.is_met() == Some(true)), "a target was not met");
+    Ok(())
 }
 
 /// Makes one run, in namespaces of its own.
@@ -94,13 +92,13 @@ fn conduct(plan: &Plan, setup: &Setup) -> Result<Measured> {
         }
         // Dropping the process kills it.
         let _peer = if plan.steady_load { None } else { Some(Process::start("peer", plan, setup)?) };
-        system::sleep_until(now() + PEER_LIFE);
+        sleep_until(now() + PEER_LIFE);
     }
     let end = Instant::now() + ENDING;
     let (measured, of_plant) = (controller.result(end)?, plant.result(end)?);
     load.result(end)?;
     if setup.is_tuned() && !is_verified {
-        return Err("the run was too short to check the tuned configuration".into());
+        bail!("the run was too short to check the tuned configuration");
     }
     let raised_threads = measured.raised_threads + of_plant.raised_threads;
     Ok(Measured { costs: measured.costs.plus(of_plant.costs), raised_threads, ..measured })
@@ -119,11 +117,9 @@ impl Process {
         Ok(Process { role, child: ChildProcess::start(&mut command)? })
     }
 
-    /// Reads what the process has measured. Skips lines that are not JSON, which are the RMW's log.
+    /// Reads what the process has measured.
     fn result(&mut self, end: Instant) -> Result<Measured> {
-        let lines = self.child.lines().ok_or("a process without output")?;
-        let next = || lines.recv_timeout(end.saturating_duration_since(Instant::now())).ok();
-        let result = std::iter::from_fn(next).find_map(|line| serde_json::from_str(&line).ok());
-        result.ok_or_else(|| format!("the {} has failed, or has not ended in time", self.role).into())
+        let result = self.child.receive(|| end.saturating_duration_since(Instant::now()));
+        result.with_context(|| format!("the {} has failed, or has not ended in time", self.role))
     }
 }

@@ -2,11 +2,10 @@
 
 use std::time::Duration;
 
+use anyhow::Result;
 use shoal_bench::rmw_api::{
     Client, Guard, Message, MessageType, Profile, Publisher, Service, ServiceType, Session, Subscription,
 };
-
-use crate::system::Result;
 
 /// How long a thread waits for the other side of a round trip.
 pub const PATIENCE: Duration = Duration::from_millis(100);

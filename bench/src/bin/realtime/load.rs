@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use anyhow::{anyhow, Result};
 use shoal_bench::rmw_api::{Client, Context, Message, MessageType, Publisher, ServiceType, Session, Subscription};
+use shoal_bench_harness::clock::{now, sleep_until};
 
 use crate::link::{default_qos, small, COMMAND, PATIENCE, STATE};
 use crate::plan::{Plan, MS};
-use crate::system::{now, sleep_until, Result};
 use crate::threads;
 
 /// The size of a 1080p image in bytes.
@@ -49,7 +50,7 @@ pub fn run(plan: &Plan, context: &Arc<Context>, [own, other]: [&str; 2]) -> Resu
             threads::spawn(scope, || viewer(plan, &Session::in_context(context, "viewer")?, other)),
             threads::spawn(scope, || churn(plan, &Session::in_context(context, "churn")?)),
         ];
-        threads.into_iter().try_for_each(|thread| thread.join().map_err(|_| "a thread has panicked")?)
+        threads.into_iter().try_for_each(|thread| thread.join().map_err(|_| anyhow!("a thread has panicked"))?)
     })
 }
 

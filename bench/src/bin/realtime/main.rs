@@ -42,11 +42,5 @@ fn main() -> ExitCode {
         (Some(role), Some(plan)) => roles::play(role, &plan),
         _ => driver::run(&options),
     };
-    result.map_or_else(
-        |error| {
-            eprintln!("realtime: {error}");
-            ExitCode::FAILURE
-        },
-        |()| ExitCode::SUCCESS,
-    )
+    shoal_bench_harness::exit_code("realtime", result)
 }

@@ -1,10 +1,12 @@
 //! What a real-time thread costs between the end of the warm-up and the end of the run.
 
+use anyhow::{ensure, Context as _, Result};
 use serde::{Deserialize, Serialize};
+use shoal_bench_harness::clock::now;
+use shoal_bench_harness::usage::thread_faults;
 
 use crate::allocations;
 use crate::plan::Plan;
-use crate::system::{now, page_faults, Result};
 use crate::system_calls::Counter;
 
 /// Counts of one thread, or the sum of several.
@@ -54,17 +56,15 @@ impl<'a> Meter<'a> {
         let mut meter = Meter { plan, futex_calls, other_calls, own_calls: 0, start: None };
         let (first, second) = (meter.read()?, meter.read()?);
         meter.own_calls = second.minus(first).other_calls;
-        match meter.own_calls {
-            0 => Err("the kernel does not count system calls".into()),
-            _ => Ok(meter),
-        }
+        ensure!(meter.own_calls > 0, "the kernel does not count system calls");
+        Ok(meter)
     }
 
     fn read(&self) -> Result<Costs> {
         Ok(Costs {
             futex_calls: self.futex_calls.read()?,
             other_calls: self.other_calls.read()?,
-            page_faults: page_faults(),
+            page_faults: thread_faults(),
             allocations: allocations::count(),
         })
     }
@@ -80,6 +80,6 @@ impl<'a> Meter<'a> {
     /// The costs since counting started, minus `own_calls` system calls that the benchmark itself has made.
     pub fn finish(self, own_calls: u64) -> Result<Costs> {
         let own = Costs { other_calls: self.own_calls + own_calls, ..Costs::default() };
-        Ok(self.read()?.minus(self.start.ok_or("the run ended during its warm-up")?).minus(own))
+        Ok(self.read()?.minus(self.start.context("the run ended during its warm-up")?).minus(own))
     }
 }

@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
+use anyhow::Result;
 use serde::{Deserialize, Serialize};
 use shoal_bench::rmw_api::{Context, Rmw};
-
-use crate::system::{now, Result};
+use shoal_bench_harness::clock::now;
 
 /// A millisecond in ns.
 pub const MS: u64 = 1_000_000;

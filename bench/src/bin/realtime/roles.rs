@@ -4,16 +4,18 @@ use std::sync::mpsc::channel;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hdrhistogram::Histogram;
+use anyhow::{anyhow, bail, Result};
 use serde::{Deserialize, Serialize};
 use shoal_bench::rmw_api::{Context, Session};
+use shoal_bench_harness::clock::{now, sleep_until};
+use shoal_bench_harness::histogram::Times;
 
 use crate::bare::Lines;
 use crate::link::{answer_trigger, Controller, Plant};
 use crate::load::{self, CAMERAS};
 use crate::meter::{Costs, Meter};
 use crate::plan::{Plan, MS};
-use crate::system::{self, now, Result};
+use crate::system;
 use crate::threads::{self, with_raised_middleware};
 
 /// The priority of the controller and of the plant.
@@ -42,17 +44,10 @@ pub enum Role {
 
 /// Percentiles of a time, in µs.
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
-pub struct Times {
+pub struct Percentiles {
     pub p50: f64,
     pub p999: f64,
     pub max: f64,
-}
-
-impl Times {
-    fn of(times: &Histogram<u64>) -> Times {
-        let at = |quantile| times.value_at_quantile(quantile) as f64 / 1000.0;
-        Times { p50: at(0.5), p999: at(0.999), max: at(1.0) }
-    }
 }
 
 #[derive(Default, Serialize, Deserialize)]
@@ -61,7 +56,7 @@ pub struct Measured {
     /// Cycles in which an answer did not come in time.
     pub unanswered: u64,
     /// From the wake-up of the loop to the end of its cycle.
-    pub cycle: Times,
+    pub cycle: Percentiles,
     pub costs: Costs,
     /// Periods in which no cycle began, because the loop was late.
     pub missed: u64,
@@ -94,7 +89,7 @@ fn controller(plan: &Plan) -> Result<Measured> {
     std::thread::scope(|scope| {
         let load = threads::spawn(scope, || load::run(plan, &context, CAMERAS));
         let measured = if plan.is_bare { bare_loop(plan) } else { rmw_loop(plan, &context) };
-        load.join().map_err(|_| "the load has panicked")?.and(measured)
+        load.join().map_err(|_| anyhow!("the load has panicked"))?.and(measured)
     })
 }
 
@@ -115,7 +110,7 @@ fn rmw_loop(plan: &Plan, context: &Arc<Context>) -> Result<Measured> {
     let (loop_runs, loop_ended) = channel::<()>();
     let worker = move || {
         let mut session = Session::in_context(context, "worker")?;
-        tell_guard.send(session.guard()?).map_err(|_| "the loop has ended")?;
+        tell_guard.send(session.guard()?).map_err(|_| anyhow!("the loop has ended"))?;
         let costs = respond(plan, WORKER_PRIORITY, || answer_trigger(&session, own_guard));
         // The session's guard condition has to stay for as long as the loop may trigger it.
         let _ = loop_ended.recv();
@@ -135,7 +130,7 @@ fn with_worker(
 ) -> Result<Measured> {
     std::thread::scope(|scope| {
         let (worker, measured) = (threads::spawn(scope, worker), control()?);
-        let costs = measured.costs.plus(worker.join().map_err(|_| "the worker has panicked")??);
+        let costs = measured.costs.plus(worker.join().map_err(|_| anyhow!("the worker has panicked"))??);
         Ok(Measured { costs, ..measured })
     })
 }
@@ -156,28 +151,29 @@ fn plant(plan: &Plan) -> Result<Costs> {
 
 /// Runs a cycle every millisecond. After a longer cycle, the loop skips the periods that it has missed.
 fn control(plan: &Plan, mut cycle: impl FnMut() -> Result<bool>) -> Result<Measured> {
-    let mut times = Histogram::new_with_bounds(1, 10_000 * MS, 3)?;
+    let mut times = Times::default();
     let (mut meter, mut warm, mut unanswered) = (Meter::new(plan)?, 0, 0);
     system::become_real_time(PRIORITY, plan.cpu)?;
     while now() < plan.until {
         let is_counting = meter.is_counting()?;
-        system::sleep_until(now().next_multiple_of(MS));
+        sleep_until(now().next_multiple_of(MS));
         let (start, is_answered) = (now(), cycle()?);
         if is_counting {
-            times.saturating_record(now() - start);
+            times.add(now() - start);
             unanswered += u64::from(!is_answered);
         } else {
             warm += u64::from(is_answered);
         }
     }
     // Subtract the loop's own sleep, which is one system call per cycle.
-    let costs = meter.finish(times.len())?;
+    let costs = meter.finish(times.count())?;
     if warm < WARM {
-        return Err(format!("only {warm} cycles succeeded during the warm-up: give it more time with --warm-up").into());
+        bail!("only {warm} cycles succeeded during the warm-up: give it more time with --warm-up");
     }
     // The cycle that the loop was waiting for when the warm-up ended is not counted, but one after the end is.
-    let missed = ((plan.until - plan.from) / MS).saturating_sub(times.len());
-    Ok(Measured { cycles: times.len(), unanswered, cycle: Times::of(&times), costs, missed, raised_threads: 0 })
+    let missed = ((plan.until - plan.from) / MS).saturating_sub(times.count());
+    let cycle = Percentiles { p50: times.micros(0.5), p999: times.micros(0.999), max: times.micros(1.0) };
+    Ok(Measured { cycles: times.count(), unanswered, cycle, costs, missed, raised_threads: 0 })
 }
 
 /// Answers the loop at a real-time priority, until the run ends.

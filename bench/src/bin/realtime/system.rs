@@ -1,34 +1,12 @@
-//! What the benchmark asks of the kernel: the clock, scheduling and locked memory.
+//! What the benchmark asks of the kernel: scheduling, locked memory and limits.
 
 use std::time::Duration;
 
-use shoal_shm::futex::Deadline;
-
-/// Every failure ends the run, so an error only needs a message.
-pub type Result<T> = std::result::Result<T, Box<dyn std::error::Error + Send + Sync>>;
+use anyhow::Result;
+use shoal_bench::peer::namespace::check;
 
 /// A real-time thread that runs for this long without sleeping is killed, in µs.
 const RUNAWAY: libc::rlim_t = 500_000;
-
-/// Turns the result of a system call into an error that says what was tried.
-pub fn check(what: &str, result: impl Into<i64>) -> Result<()> {
-    match result.into() {
-        0.. => Ok(()),
-        _ => Err(format!("cannot {what}: {}", std::io::Error::last_os_error()).into()),
-    }
-}
-
-/// The time of CLOCK_MONOTONIC in ns.
-pub fn now() -> u64 {
-    Deadline::now().nanos()
-}
-
-/// Sleeps until a time of CLOCK_MONOTONIC.
-pub fn sleep_until(ns: u64) {
-    let end = libc::timespec { tv_sec: (ns / 1_000_000_000) as _, tv_nsec: (ns % 1_000_000_000) as _ };
-    // SAFETY: the time lives through the call.
-    unsafe { libc::clock_nanosleep(libc::CLOCK_MONOTONIC, libc::TIMER_ABSTIME, &end, std::ptr::null_mut()) };
-}
 
 /// Makes the kernel kill this process after the time `most`, when its parent exits, or when a real-time thread never
 /// sleeps.
@@ -61,15 +39,4 @@ pub fn become_real_time(priority: i32, cpu: Option<usize>) -> Result<()> {
         // With SCHED_RESET_ON_FORK, threads that the RMW starts from this thread get the ordinary policy.
         check("use SCHED_FIFO", libc::sched_setscheduler(0, libc::SCHED_FIFO | libc::SCHED_RESET_ON_FORK, &priority))
     }
-}
-
-/// How many page faults the calling thread has had.
-pub fn page_faults() -> u64 {
-    // SAFETY: `rusage` holds only integers, and it outlives the call.
-    let usage = unsafe {
-        let mut usage: libc::rusage = std::mem::zeroed();
-        libc::getrusage(libc::RUSAGE_THREAD, &mut usage);
-        usage
-    };
-    (usage.ru_minflt + usage.ru_majflt) as u64
 }

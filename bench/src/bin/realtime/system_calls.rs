@@ -6,9 +6,8 @@ use std::fs::File;
 use std::io::Read;
 use std::os::fd::{AsRawFd, FromRawFd};
 
-use shoal_bench::peer::namespace;
-
-use crate::system::{check, Result};
+use anyhow::{Context as _, Result};
+use shoal_bench::peer::namespace::{self, check};
 
 const TRACING: &CStr = c"/sys/kernel/tracing";
 
@@ -31,7 +30,7 @@ pub fn tracepoint() -> Result<u64> {
     if !std::fs::exists(&path)? {
         namespace::mount(c"tracefs", TRACING, 0)?;
     }
-    let text = std::fs::read_to_string(&path).map_err(|error| format!("cannot count system calls: {path}: {error}"))?;
+    let text = std::fs::read_to_string(&path).with_context(|| format!("cannot count system calls: {path}"))?;
     Ok(text.trim().parse()?)
 }
 

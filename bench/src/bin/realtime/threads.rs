@@ -3,10 +3,11 @@
 use std::sync::{Mutex, PoisonError};
 use std::thread::{Scope, ScopedJoinHandle};
 
+use anyhow::{anyhow, bail, Result};
 use nix::unistd::{getpid, gettid};
+use shoal_bench_harness::clock::{now, sleep_until};
 
 use crate::plan::{Plan, MS};
-use crate::system::{now, sleep_until, Result};
 
 /// The threads that the benchmark has started.
 static OWN: Mutex<Vec<libc::pid_t>> = Mutex::new(Vec::new());
@@ -39,7 +40,7 @@ pub fn with_raised_middleware<T>(plan: &Plan, run: impl FnOnce() -> Result<T>) -
             }
             Ok(count)
         });
-        Ok((run()?, raiser.join().map_err(|_| "a thread has panicked")??))
+        Ok((run()?, raiser.join().map_err(|_| anyhow!("a thread has panicked"))??))
     })
 }
 
@@ -54,7 +55,7 @@ fn raise(priority: i32) -> Result<usize> {
         match set_policy(thread, libc::SCHED_FIFO, priority) {
             Ok(()) => count += 1,
             Err(error) if error.raw_os_error() == Some(libc::ESRCH) => {}
-            Err(error) => return Err(format!("cannot use SCHED_FIFO for a thread of the RMW: {error}").into()),
+            Err(error) => bail!("cannot use SCHED_FIFO for a thread of the RMW: {error}"),
         }
     }
     Ok(count)

@@ -9,19 +9,26 @@ pub const RATE: u32 = 30;
 /// The size of an image in bytes.
 pub const IMAGE: usize = 6 << 20;
 
-/// What to record, and where.
+#[derive(clap::Parser)]
+#[command(about = "Record cameras to a bag and read it, compared with dd and rosbags")]
 pub struct Options {
-    /// How many cameras there are.
+    /// How many cameras send images of 6 MiB at 30 Hz
+    #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=1000))]
     pub cameras: u32,
-    /// How many seconds the cameras send.
+    /// How many seconds the cameras send
+    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=86_400))]
     pub seconds: u32,
-    /// How many rounds of recording to run; at least one.
+    /// How often the recorder and dd take turns
+    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
     pub rounds: u32,
-    /// Where the bag is written.
+    /// The folder for the bag. It needs free space for twice the size of the bag
+    #[arg(long, default_value = "target/record")]
     pub folder: PathBuf,
-    /// Measure a follower instead of cameras.
+    /// Instead, follow a file while it is written: at full rate, at 1 Hz, and with large messages
+    #[arg(long)]
     pub follow: bool,
-    /// A Python that has rosbags and mcap.
+    /// A Python that has rosbags and mcap, such as target/readers/bin/python
+    #[arg(long)]
     pub python: Option<PathBuf>,
 }
 

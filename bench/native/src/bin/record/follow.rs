@@ -1,9 +1,9 @@
 //! A publisher, a recorder with the usual flush interval, and a follower, each in a process of its own.
 
 use super::board::{Board, Options};
-use super::cost::{end, start};
 use super::roles::{record, wait, with_publisher, PATIENCE};
 use shoal_bags::{Follower, Next, PollCounts};
+use shoal_bench_native::{exit_code, start};
 use shoal_rmw::{Outcome, Publisher, Result};
 use shoal_tests::payload::{Mark, Message};
 use shoal_tests::process::shared;
@@ -40,7 +40,7 @@ pub(super) fn measure(options: &Options, bag: &Path) -> bool {
             start(|| record(board, 1, bag)),
             start(|| follow(board, &bag.join("bag_0.mcap"))),
         ];
-        roles.map(|role| end(role).0) == [true; 3] && std::fs::remove_dir_all(bag).is_ok()
+        roles.map(exit_code) == [Some(0); 3] && std::fs::remove_dir_all(bag).is_ok()
     })
 }
 

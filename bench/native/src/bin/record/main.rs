@@ -9,10 +9,11 @@ mod roles;
 
 use board::{Board, Options, IMAGE, RATE};
 use clap::Parser;
-use cost::{cost, cost_of_program, end, start};
+use cost::{cost, cost_of_program};
+use shoal_bench_native::{exit_code, start};
 use shoal_tests::own::in_own_directory;
 use shoal_tests::process::shared;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::Ordering::Relaxed;
 
@@ -94,7 +95,7 @@ fn write(options: &Options, bag: &Path) -> Option<Round> {
     warm_memory(options);
     let cameras: Vec<_> = (0..options.cameras).map(|number| start(|| roles::send(board, options, number))).collect();
     let recorder = cost("record", || roles::record(board, options.cameras, bag));
-    let failed = cameras.into_iter().filter(|camera| !end(*camera).0).count();
+    let failed = cameras.into_iter().filter(|camera| exit_code(*camera) != Some(0)).count();
     let (sent, recorded) = (board.sent.load(Relaxed), board.recorded.load(Relaxed));
     let copy = bag.join("copy");
     let mut dd = Command::new("dd");
@@ -135,30 +136,7 @@ fn read(options: &Options, bag: &Path, images: u64) -> bool {
     is_small && costs.iter().chain(&small).all(|cost| cost.is_good)
 }
 
-#[derive(Parser)]
-#[command(about = "Record cameras to a bag and read it, compared with dd and rosbags")]
-struct Arguments {
-    /// How many cameras send images of 6 MiB at 30 Hz
-    #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=1000))]
-    cameras: u32,
-    /// How many seconds the cameras send
-    #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=86_400))]
-    seconds: u32,
-    /// How often the recorder and dd take turns
-    #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..))]
-    rounds: u32,
-    /// The folder for the bag. It needs free space for twice the size of the bag
-    #[arg(long, default_value = "target/record")]
-    folder: PathBuf,
-    /// Instead, follow a file while it is written: at full rate, at 1 Hz, and with large messages
-    #[arg(long)]
-    follow: bool,
-    /// A Python that has rosbags and mcap, such as target/readers/bin/python
-    #[arg(long)]
-    python: Option<PathBuf>,
-}
-
 fn main() -> std::process::ExitCode {
-    let Arguments { cameras, seconds, rounds, folder, follow, python } = Arguments::parse();
-    in_own_directory(|_| run(&Options { cameras, seconds, rounds, folder, follow, python }))
+    let options = Options::parse();
+    in_own_directory(|_| run(&options))
 }

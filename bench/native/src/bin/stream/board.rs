@@ -2,14 +2,17 @@
 
 use std::sync::atomic::AtomicU64;
 
-/// How much to send, and in which portions.
-#[derive(Clone, Copy, Debug)]
+#[derive(clap::Parser, Clone, Copy)]
+#[command(about = "Send bytes through a stream, and measure throughput, memory and what is left if a side is killed")]
 pub struct Options {
-    /// How many bytes to send. Runs with a kill end earlier.
+    /// How many bytes to send
+    #[arg(long, default_value_t = 10 << 30)]
     pub bytes: u64,
-    /// How many chunks may be in flight.
+    /// How many chunks may be in flight
+    #[arg(long, default_value_t = 8)]
     pub window: usize,
-    /// The size of a chunk in bytes.
+    /// The size of a chunk in bytes
+    #[arg(long, default_value_t = 64 << 10)]
     pub chunk: usize,
 }
 

@@ -1,15 +1,6 @@
 //! Measures memory and copying speed.
 
-use nix::unistd::Pid;
 use std::time::{Duration, Instant};
-
-/// The resident memory of a process in bytes; 0 if it has ended.
-pub fn rss(pid: Pid) -> u64 {
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let kib = line.and_then(|rest| rest.trim().strip_suffix(" kB")).and_then(|kib| kib.trim().parse::<u64>().ok());
-    kib.unwrap_or(0) * 1024
-}
 
 /// How many bytes per second memcpy copies between two buffers of this length.
 pub fn copy_rate(len: usize) -> f64 {

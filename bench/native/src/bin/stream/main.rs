@@ -9,12 +9,13 @@ mod roles;
 
 use board::{Board, Options, BROKEN, FINISHED, NOT_ENDED};
 use clap::Parser;
-use figures::{rss, Series};
+use figures::Series;
 use nix::sys::signal::Signal;
-use nix::sys::wait::{waitpid, WaitStatus};
 use nix::unistd::Pid;
+use shoal_bench_harness::usage::rss;
+use shoal_bench_native::{exit_code, start};
 use shoal_tests::own::{in_own_directory, join_and_leave, shared_memory};
-use shoal_tests::process::{die_with_parent, fork_into, shared, signal};
+use shoal_tests::process::{shared, signal};
 use std::path::Path;
 use std::sync::atomic::Ordering::Relaxed;
 use std::time::{Duration, Instant};
@@ -64,13 +65,7 @@ impl<'a> Run<'a> {
         let board: &'static Board = shared();
         // A process that will be killed must not finish before.
         let bytes = if killed == Killed::Nobody { options.bytes } else { u64::MAX / 2 };
-        let role = |body: fn(&Board, Options) -> i32| {
-            fork_into(|| {
-                die_with_parent();
-                body(board, Options { bytes, ..options })
-            })
-            .expect("a process")
-        };
+        let role = |body: fn(&Board, Options) -> i32| start(|| body(board, Options { bytes, ..options }));
         let consumer = role(roles::consume);
         let producer = role(roles::produce);
         Self { options, root, killed, board, consumer, producer, start: Instant::now() }
@@ -111,7 +106,8 @@ impl<'a> Run<'a> {
                 before = now;
             }
             if now > next && now < goal {
-                memory.add([rss(self.producer), rss(self.consumer), shared_memory(self.root)]);
+                let [producer, consumer] = [self.producer, self.consumer].map(|pid| rss(pid.as_raw() as u32));
+                memory.add([producer, consumer, shared_memory(self.root)]);
                 next = now + (goal / MEMORY_READINGS).max(1);
             }
             if now >= goal || moved.elapsed() > PATIENCE {
@@ -180,28 +176,7 @@ impl<'a> Run<'a> {
     }
 }
 
-fn exit_code(pid: Pid) -> Option<i32> {
-    match waitpid(pid, None) {
-        Ok(WaitStatus::Exited(_, code)) => Some(code),
-        _ => None,
-    }
-}
-
-#[derive(Parser)]
-#[command(about = "Send bytes through a stream, and measure throughput, memory and what is left if a side is killed")]
-struct Arguments {
-    /// How many bytes to send
-    #[arg(long, default_value_t = 10 << 30)]
-    bytes: u64,
-    /// How many chunks may be in flight
-    #[arg(long, default_value_t = 8)]
-    window: usize,
-    /// The size of a chunk in bytes
-    #[arg(long, default_value_t = 64 << 10)]
-    chunk: usize,
-}
-
 fn main() -> std::process::ExitCode {
-    let Arguments { bytes, window, chunk } = Arguments::parse();
-    in_own_directory(|root| run(Options { bytes, window, chunk: chunk.max(16) }, root))
+    let options = Options::parse();
+    in_own_directory(|root| run(Options { chunk: options.chunk.max(16), ..options }, root))
 }

@@ -2,12 +2,14 @@
 //! before it sleeps, the other sleeps at once. The comparison shows what spinning gains and what it costs.
 
 use super::peers::{profile, publisher, Child, TOPIC};
-use super::times::{cpu, now, Summary};
+use super::times::Summary;
+use shoal_bench_harness::clock::{cpu, now};
 use shoal_rmw::{sleep_at_once, wait_in, InterruptMode, Outcome, Result, Subscription, SubscriptionOptions, Waitable};
 use shoal_tests::own::{join, Number};
 use shoal_tests::payload::bytes_type;
 use shoal_tests::process::shared;
-use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
+use std::sync::atomic::AtomicU64;
+use std::sync::atomic::Ordering::Relaxed;
 use std::time::Duration;
 
 /// How many samples per second to publish.

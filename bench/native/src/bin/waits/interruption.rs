@@ -5,9 +5,11 @@
 //! until the others have returned, too.
 
 use super::peers::{profile, publisher, Child, TOPIC};
-use super::times::{now, Summary};
+use super::times::Summary;
 use nix::sys::signal::{sigaction, SaFlags, SigAction, SigHandler, SigSet, Signal};
 use nix::unistd::Pid;
+use shoal_bench_harness::clock::now;
+use shoal_bench_harness::usage;
 use shoal_rmw::{
     wait_in, ArmError, Interrupt, InterruptMode, Outcome, Result, Subscription, SubscriptionOptions, Waitable,
 };
@@ -15,7 +17,8 @@ use shoal_shm::futex;
 use shoal_tests::own::{join, Number};
 use shoal_tests::payload::bytes_type;
 use shoal_tests::process::{shared, signal};
-use std::sync::atomic::{AtomicU32, AtomicU64, Ordering::Acquire, Ordering::Relaxed, Ordering::Release};
+use std::sync::atomic::Ordering::{Acquire, Relaxed, Release};
+use std::sync::atomic::{AtomicU32, AtomicU64};
 use std::sync::Barrier;
 use std::time::{Duration, Instant};
 
@@ -133,10 +136,8 @@ fn until(done: impl Fn() -> bool) -> Option<()> {
 /// Whether the process has a handler for the signal, or blocks it for a thread that waits for it. The kernel reports
 /// both.
 fn expects(pid: Pid) -> bool {
-    let status = std::fs::read_to_string(format!("/proc/{pid}/status")).unwrap_or_default();
-    let masks = status.lines().filter_map(|line| line.strip_prefix("SigCgt:").or(line.strip_prefix("SigBlk:")));
-    let masks = masks.filter_map(|mask| u64::from_str_radix(mask.trim(), 16).ok());
-    masks.fold(0, |all, mask| all | mask) >> (SIGNAL as u32 - 1) & 1 == 1
+    let bit = 1 << (SIGNAL as u32 - 1);
+    usage::status(pid.as_raw() as u32).is_some_and(|status| (status.sigcgt | status.sigblk) & bit != 0)
 }
 
 /// Each thread waits until it is interrupted, again and again. After an interruption, `resume` allows the next wait.

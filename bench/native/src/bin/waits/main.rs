@@ -11,24 +11,15 @@ mod times;
 use clap::Parser;
 use shoal_tests::own::in_own_directory;
 
-/// How many measurements to make.
-#[derive(Clone, Copy, Debug)]
-struct Options {
-    /// How many signals to send for each kind of interruption.
-    signals: usize,
-    /// How many samples to send at each rate.
-    samples: usize,
-}
-
 /// Measures and prints everything. Returns false if a wait did not return or a sample did not arrive.
-fn run(options: Options) -> bool {
+fn run(options: &Arguments) -> bool {
     println!("From a signal until each thread's wait returns, in µs, over {} signals each", options.signals);
     println!(
         "(full rate: the publisher never pauses, so no thread sleeps; with more threads than CPUs, they take turns)"
     );
-    let heard = interruption::run(options.signals);
+    let heard = interruption::run(options.signals as usize);
     println!("From a publish until the reader's wait returns, in µs, with the reader's CPU time per message");
-    let read = handoff::run(options.samples);
+    let read = handoff::run(options.samples as usize);
     heard && read
 }
 
@@ -44,6 +35,6 @@ struct Arguments {
 }
 
 fn main() -> std::process::ExitCode {
-    let Arguments { signals, samples } = Arguments::parse();
-    in_own_directory(|_| run(Options { signals: signals as usize, samples: samples as usize }))
+    let options = Arguments::parse();
+    in_own_directory(|_| run(&options))
 }

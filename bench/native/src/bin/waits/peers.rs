@@ -1,12 +1,12 @@
 //! Starts the processes of a measurement.
 
 use nix::sys::signal::Signal;
-use nix::sys::wait::{waitpid, WaitStatus};
 use nix::unistd::Pid;
+use shoal_bench_native::{exit_code, start};
 use shoal_rmw::{Node, Publisher, Qos, Result};
 use shoal_tests::own::ended;
 use shoal_tests::payload::bytes_type;
-use shoal_tests::process::{die_with_parent, fork_into, signal};
+use shoal_tests::process::signal;
 use std::sync::Arc;
 
 pub const TOPIC: &str = "/t";
@@ -29,11 +29,7 @@ pub struct Child(Option<Pid>);
 
 impl Child {
     pub fn start(body: impl FnOnce() -> Result<()>) -> Child {
-        let child = fork_into(|| {
-            die_with_parent();
-            ended(body().map(|()| true), "a process of the measurement")
-        });
-        Child(Some(child.expect("a process")))
+        Child(Some(start(|| ended(body().map(|()| true), "a process of the measurement"))))
     }
 
     pub fn pid(&self) -> Pid {
@@ -42,7 +38,7 @@ impl Child {
 
     /// Waits for the child to exit, and returns whether it succeeded.
     pub fn end(mut self) -> bool {
-        self.0.take().is_some_and(|pid| waitpid(pid, None) == Ok(WaitStatus::Exited(pid, 0)))
+        self.0.take().is_some_and(|pid| exit_code(pid) == Some(0))
     }
 }
 
@@ -50,7 +46,7 @@ impl Drop for Child {
     fn drop(&mut self) {
         if let Some(pid) = self.0 {
             signal(pid, Signal::SIGKILL);
-            let _ = waitpid(pid, None);
+            exit_code(pid);
         }
     }
 }

@@ -1,21 +1,6 @@
 //! Measures times in ns and summarizes them.
 
-use nix::time::{clock_gettime, ClockId};
-
-/// The time of CLOCK_MONOTONIC in ns.
-pub fn now() -> u64 {
-    read(ClockId::CLOCK_MONOTONIC)
-}
-
-/// How much CPU time this process has used.
-pub fn cpu() -> u64 {
-    read(ClockId::CLOCK_PROCESS_CPUTIME_ID)
-}
-
-fn read(clock: ClockId) -> u64 {
-    let now = clock_gettime(clock).expect("every Linux has it");
-    now.tv_sec() as u64 * 1_000_000_000 + now.tv_nsec() as u64
-}
+use shoal_bench_harness::percentile::percentile;
 
 /// The median, the 99th percentile and the maximum, in µs.
 #[derive(Clone, Copy, Debug)]
@@ -28,11 +13,8 @@ pub struct Summary {
 impl Summary {
     pub fn of(mut times: Vec<u64>) -> Summary {
         times.sort_unstable();
-        let at = |percent: usize| {
-            let index = (times.len() * percent / 100).min(times.len().saturating_sub(1));
-            times.get(index).map_or(f64::NAN, |ns| *ns as f64 / 1000.0)
-        };
-        Summary { p50: at(50), p99: at(99), max: at(100) }
+        let at = |per_mille| percentile(&times, per_mille).map_or(f64::NAN, |ns| ns as f64 / 1000.0);
+        Summary { p50: at(500), p99: at(990), max: at(1000) }
     }
 }
 

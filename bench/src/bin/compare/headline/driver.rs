@@ -5,15 +5,16 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
+use anyhow::{bail, Context as _, Result};
 use shoal_bench::peer::{namespace, Setup};
-use shoal_bench::scale::process;
+use shoal_bench_harness::percentile::percentile;
+use shoal_bench_harness::usage;
 use shoal_test_support::TempDir;
 
 use super::harness::{percentiles, Report, Task, Traffic};
 use super::tail::TOPICS_PER_PROCESS;
 use crate::child::Process;
 use crate::contender::Contender;
-use crate::error::{io, Error, Result};
 use crate::figures::{Figure, CPU, DELIVERED, LATENCY, TAIL};
 use crate::system;
 use crate::work::Runner;
@@ -35,7 +36,7 @@ pub fn measure(runner: &Runner, contender: &Contender, traffic: Traffic) -> Resu
     // The names of iceoryx2's files in /dev/shm begin with the name of the folder.
     let prefix = format!("iox{}_", std::process::id());
     let folder = parent.path().join(&prefix);
-    std::fs::create_dir(&folder).map_err(io(format!("make {}", folder.display())))?;
+    std::fs::create_dir(&folder).with_context(|| format!("make {}", folder.display()))?;
     let run = Run { contender, traffic, seconds, domain: runner.domain, folder: &folder };
     match contender {
         Contender::Rmw(setup) => setup.run(|daemon| run.measure(daemon))?,
@@ -69,7 +70,7 @@ impl Run<'_> {
         if let Contender::Iceoryx2(program) = self.contender {
             return Ok(Command::new(program));
         }
-        let mut command = Command::new(std::env::current_exe().map_err(io("find this program"))?);
+        let mut command = Command::new(std::env::current_exe().context("find this program")?);
         command.arg("headline");
         if let Contender::Rmw(setup) = self.contender {
             command.arg("--rmw").arg(&setup.library).args(["--domain", &self.domain.to_string()]);
@@ -95,7 +96,7 @@ impl Run<'_> {
                 system::bind_to_cpu(process.id(), number)?;
             }
         }
-        let daemon_cpu = || daemon.map_or(0, process::cpu);
+        let daemon_cpu = || daemon.map_or(0, usage::cpu_time);
         let (start, cpu_before) = (Instant::now(), daemon_cpu());
         for process in &mut processes {
             process.tell()?;
@@ -114,7 +115,7 @@ impl Run<'_> {
             1 => figures(self.traffic, &reports, daemon_cpu_per_second),
             _ => tail_figures(self.traffic, &reports),
         };
-        figures.ok_or_else(|| Error::Other("no measured message has reached all subscribers".into()))
+        figures.context("no measured message has reached all subscribers")
     }
 
     fn verify(&self, setup: &Setup, processes: &[Process]) -> Result<()> {
@@ -131,8 +132,7 @@ pub fn verify_network(setup: &Setup, size: usize) -> Result<()> {
         let messages = namespace::loopback_bytes()? / size as u64;
         // Zenoh sends the first messages of the warm-up through its socket, while it creates its pool.
         if messages > super::harness::MIN_WARM_UP {
-            let problem = format!("{messages} messages went through the network");
-            return Err(Error::Other(format!("the tuned configuration has not taken effect: {problem}")));
+            bail!("the tuned configuration has not taken effect: {messages} messages went through the network");
         }
     }
     Ok(())
@@ -143,7 +143,7 @@ fn tail_figures(traffic: Traffic, reports: &[Report]) -> Option<Vec<Figure>> {
     let arrivals = reports.iter().flat_map(|report| &report.arrivals);
     let mut latencies: Vec<u64> = arrivals.map(|&(sent, arrived)| arrived.saturating_sub(sent)).collect();
     latencies.sort_unstable();
-    let micros = |per_mille: usize| latencies.get(latencies.len() * per_mille / 1000).map(|&ns| ns as f64 / 1000.0);
+    let micros = |per_mille: usize| percentile(&latencies, per_mille).map(|ns| ns as f64 / 1000.0);
     let due = reports.iter().map(|report| report.sent).sum::<u64>() * traffic.subscribers as u64;
     let delivered = latencies.len() as f64 / due as f64;
     Some(vec![(LATENCY.into(), micros(500)?), (TAIL.into(), micros(999)?), (DELIVERED.into(), delivered)])

@@ -8,6 +8,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use shoal_bench_harness::clock::{cpu, now, sleep_until, SECOND};
+use shoal_bench_harness::percentile::percentile;
 
 pub type Result<T> = std::result::Result<T, Box<dyn std::error::Error>>;
 
@@ -25,7 +27,6 @@ pub const END: u64 = 2;
 pub const MIN_WARM_UP: u64 = 3 * DEPTH as u64;
 
 const MAX_ROUND_TRIPS: usize = 2_000_000;
-pub const SECOND: u64 = 1_000_000_000;
 
 /// The messages of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
@@ -188,7 +189,7 @@ pub fn finish(report: &Report) -> Result<()> {
 
 /// The median and the 99th percentile.
 pub fn percentiles(sorted: &[u64]) -> Option<(u64, u64)> {
-    Some((*sorted.get(sorted.len() / 2)?, *sorted.get(sorted.len() * 99 / 100)?))
+    Some((percentile(sorted, 500)?, percentile(sorted, 990)?))
 }
 
 #[inline]
@@ -201,30 +202,4 @@ pub fn read_stamp(message: &[u8]) -> Result<u64> {
     // Keep the compiler from leaving out the copy of the other bytes.
     let stamp = std::hint::black_box(message).first_chunk().ok_or("a message is too short")?;
     Ok(u64::from_ne_bytes(*stamp))
-}
-
-#[inline]
-fn read_clock(clock: libc::clockid_t) -> u64 {
-    let mut time = libc::timespec { tv_sec: 0, tv_nsec: 0 };
-    // SAFETY: the result lives through the call.
-    unsafe { libc::clock_gettime(clock, &mut time) };
-    time.tv_sec as u64 * SECOND + time.tv_nsec as u64
-}
-
-/// The time of CLOCK_MONOTONIC in ns.
-#[inline]
-pub fn now() -> u64 {
-    read_clock(libc::CLOCK_MONOTONIC)
-}
-
-/// The CPU time that this process has used, in ns.
-pub fn cpu() -> u64 {
-    read_clock(libc::CLOCK_PROCESS_CPUTIME_ID)
-}
-
-#[inline]
-pub fn sleep_until(ns: u64) {
-    let end = libc::timespec { tv_sec: (ns / SECOND) as _, tv_nsec: (ns % SECOND) as _ };
-    // SAFETY: the time lives through the call.
-    unsafe { libc::clock_nanosleep(libc::CLOCK_MONOTONIC, libc::TIMER_ABSTIME, &end, std::ptr::null_mut()) };
 }

@@ -4,8 +4,11 @@
 use std::sync::{Barrier, Mutex, PoisonError};
 use std::time::Duration;
 
-use super::harness::{self, END, MIN_WARM_UP, SECOND, WARM_UP};
-use super::harness::{begin, finish, now, sleep_until, subscribe, Receiver, Report, Result, Sender, Task, Transport};
+use shoal_bench_harness::clock::{now, sleep_until, SECOND};
+
+use super::harness::{
+    self, begin, finish, subscribe, Receiver, Report, Result, Sender, Task, Transport, END, MIN_WARM_UP, WARM_UP,
+};
 
 /// How many publishers or subscribers a process has.
 pub const TOPICS_PER_PROCESS: usize = 20;

@@ -6,18 +6,18 @@ use std::os::fd::AsRawFd;
 use std::ptr::NonNull;
 use std::sync::atomic::{AtomicU32, Ordering};
 
+use anyhow::{anyhow, Context as _, Result};
 use serde_json::json;
+use shoal_bench_harness::clock::{cpu, nanos, now};
+use shoal_bench_harness::histogram::Times;
 
-use crate::clock::{cpu, now, seconds};
 use crate::control::{say, Control};
-use crate::error::{io, Error, Result};
-use crate::histogram::Times;
 use crate::job::Job;
 
 /// Maps the first `len` bytes of the job's file. The mapping is never removed.
 pub(super) fn map(job: &Job, len: usize) -> Result<NonNull<u8>> {
     let open = || File::options().read(true).write(true).open(&job.file);
-    let file = open().map_err(io(format!("open {}", job.file.display())))?;
+    let file = open().with_context(|| format!("open {}", job.file.display()))?;
     map_file(&file, len)
 }
 
@@ -28,7 +28,7 @@ pub fn map_file(file: &File, len: usize) -> Result<NonNull<u8>> {
     let at = unsafe { libc::mmap(std::ptr::null_mut(), len, access, shared, file.as_raw_fd(), 0) };
     match NonNull::new(at.cast::<u8>()) {
         Some(at) if at.as_ptr().cast() != libc::MAP_FAILED => Ok(at),
-        _ => Err(Error::Io { what: "map the baseline's file".into(), source: std::io::Error::last_os_error() }),
+        _ => Err(anyhow!("map the baseline's file: {}", std::io::Error::last_os_error())),
     }
 }
 
@@ -86,8 +86,8 @@ pub(super) fn read_of(job: &Job) -> usize {
 fn trips(job: &Job, control: &Control, mut put: impl FnMut(), mut get: impl FnMut()) -> Result<()> {
     let [there, back] = words(job)?;
     control.ready()?;
-    let (mut times, cpu_before) = (Times::new()?, cpu());
-    let end = now() + seconds(job.seconds).as_nanos() as u64;
+    let (mut times, cpu_before) = (Times::default(), cpu());
+    let end = now() + nanos(job.seconds);
     let (mut number, mut last) = (0u32, now());
     while last < end {
         number = number.wrapping_add(1);
@@ -185,8 +185,8 @@ pub fn copy(job: &Job, control: &Control) -> Result<()> {
     let (mut from, mut to) = (buffer(job.size), buffer(job.size));
     let (from, to) = (aligned(&mut from, job.size), aligned(&mut to, job.size));
     control.ready()?;
-    let mut times = Times::new()?;
-    let end = now() + seconds(job.seconds).as_nanos() as u64;
+    let mut times = Times::default();
+    let end = now() + nanos(job.seconds);
     // Make many copies between two readings of the clock, so that the cost of reading it is negligible.
     let batch = (1 << 16) / job.size.max(1) + 1;
     let mut last = now();

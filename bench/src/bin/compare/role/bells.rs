@@ -5,13 +5,14 @@ use std::ptr::NonNull;
 use std::sync::atomic::{AtomicU32, Ordering};
 use std::time::Duration;
 
+use anyhow::Result;
 use serde_json::json;
+use shoal_bench_harness::clock::{cpu, nanos, now};
+use shoal_bench_harness::histogram::Times;
 
 use super::baseline::{map, read_of, receive, send};
-use crate::clock::{cpu, now, seconds, Steady};
+use super::common::Steady;
 use crate::control::{say, Control};
-use crate::error::Result;
-use crate::histogram::Times;
 use crate::job::Job;
 
 /// The distance in bytes between the futex words of two sinks.
@@ -47,7 +48,7 @@ pub fn source(job: &Job, control: &Control) -> Result<()> {
     let (shared, mut message) = (Shared::new(job)?, vec![1u8; job.size]);
     control.ready()?;
     let (start, cpu_before, mut sent) = (now(), cpu(), 0u64);
-    let end = start + seconds(job.seconds).as_nanos() as u64;
+    let end = start + nanos(job.seconds);
     while now() < end {
         message[..8].copy_from_slice(&now().to_le_bytes());
         // SAFETY: the mapping has room for the payload after the words. It does not matter what a sink reads meanwhile.
@@ -72,7 +73,7 @@ pub fn sink(job: &Job, control: &Control) -> Result<()> {
     control.ready()?;
     say(&json!("matched"))?;
     let (mut times, mut seen, mut received, mut spent) =
-        (Times::new()?, word.load(Ordering::Acquire), 0, Steady::default());
+        (Times::default(), word.load(Ordering::Acquire), 0, Steady::default());
     while !control.is_stopped() {
         if receive(word, seen) {
             seen = word.load(Ordering::Acquire);

@@ -3,14 +3,14 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
+use anyhow::Result;
 use serde_json::json;
 use shoal_bench::rmw_api::{Message, Profile, Publisher, Rmw, Service, Subscription};
+use shoal_bench_harness::clock::{cpu, nanos, now};
 
 use super::baseline::words;
 use super::common::service_type;
-use crate::clock::{cpu, now, seconds};
 use crate::control::{say, Control};
-use crate::error::Result;
 use crate::job::Job;
 
 /// How many publishers and how many subscriptions each process has.
@@ -53,7 +53,7 @@ pub fn bystander(job: &Job, control: &Control) -> Result<()> {
 
 /// The time at which to give up, on the clock of [`now`].
 fn end(job: &Job) -> u64 {
-    now() + seconds(job.seconds).as_nanos() as u64
+    now() + nanos(job.seconds)
 }
 
 fn wait_for_all(end: u64, control: &Control, mut all_are_there: impl FnMut() -> Result<bool>) -> Result<()> {

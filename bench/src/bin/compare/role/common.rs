@@ -2,9 +2,10 @@
 
 use std::time::{Duration, Instant};
 
+use anyhow::{bail, Result};
 use shoal_bench::rmw_api::{Message, ServiceType};
+use shoal_bench_harness::clock::cpu;
 
-use crate::error::{Error, Result};
 use crate::job::Job;
 
 /// How long to wait until endpoints match.
@@ -17,7 +18,7 @@ pub fn bytes(job: &Job) -> Result<Message> {
     if message.bytes().len() == size {
         Ok(message)
     } else {
-        Err(Error::Other(format!("there is no memory for a message of {size} bytes")))
+        bail!("there is no memory for a message of {size} bytes")
     }
 }
 
@@ -31,9 +32,39 @@ pub fn until(what: &str, mut is_so: impl FnMut() -> Result<bool>) -> Result<()> 
     let start = Instant::now();
     while !is_so()? {
         if start.elapsed() > MATCHING {
-            return Err(Error::Other(format!("{what}: not after {} s", MATCHING.as_secs())));
+            bail!("{what}: not after {} s", MATCHING.as_secs());
         }
         std::thread::sleep(Duration::from_millis(1));
     }
     Ok(())
+}
+
+/// The CPU time of a subscriber from its first message to the first time-out after its last message. This excludes the
+/// mapping of new memory, and the time that the subscriber then waits for the signal to stop.
+#[derive(Default)]
+pub struct Steady {
+    messages: u64,
+    start: u64,
+    end: Option<u64>,
+}
+
+impl Steady {
+    /// Records that the subscriber has handled a message.
+    pub fn message(&mut self) {
+        if self.messages == 0 {
+            self.start = cpu();
+        }
+        self.messages += 1;
+        self.end = None;
+    }
+
+    /// Records that a wait has timed out.
+    pub fn silence(&mut self) {
+        self.end.get_or_insert_with(cpu);
+    }
+
+    /// The CPU time per message after the first, in µs.
+    pub fn per_message(&self) -> f64 {
+        (self.end.unwrap_or_else(cpu) - self.start) as f64 / 1000.0 / (self.messages.max(2) - 1) as f64
+    }
 }

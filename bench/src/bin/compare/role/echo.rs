@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
+use anyhow::Result;
 use serde_json::json;
 use shoal_bench::rmw_api::{MessageType, Publisher, Session, Subscription};
+use shoal_bench_harness::clock::{cpu, nanos, now};
+use shoal_bench_harness::histogram::Times;
+use shoal_bench_harness::usage::process_faults;
 
 use super::common::{bytes, until};
-use crate::clock::{cpu, faults, now, seconds};
 use crate::control::{say, Control};
-use crate::error::Result;
-use crate::histogram::Times;
 use crate::job::Job;
 
 /// A message is lost if it does not return within this time.
@@ -55,12 +56,12 @@ impl<'s> Pair<'s> {
         let warm = now();
         for _ in 0..WARM_UP {
             trip()?;
-            if now() - warm > seconds(job.seconds).as_nanos() as u64 {
+            if now() - warm > nanos(job.seconds) {
                 break;
             }
         }
-        let (mut times, mut lost, faults_before, cpu_before) = (Times::new()?, 0, faults(), cpu());
-        let end = now() + seconds(job.seconds).as_nanos() as u64;
+        let (mut times, mut lost, faults_before, cpu_before) = (Times::default(), 0, process_faults(), cpu());
+        let end = now() + nanos(job.seconds);
         let mut last = now();
         while last < end {
             if trip()? {
@@ -74,7 +75,7 @@ impl<'s> Pair<'s> {
         let trips = summary["samples"].as_f64().unwrap_or(1.0).max(1.0);
         summary["lost"] = json!(lost);
         summary["cpu per trip"] = json!((cpu() - cpu_before) as f64 / 1000.0 / trips);
-        summary["faults per trip"] = json!((faults() - faults_before) as f64 / trips);
+        summary["faults per trip"] = json!((process_faults() - faults_before) as f64 / trips);
         say(&summary)?;
         control.wait_for_stop();
         Ok(())

@@ -3,18 +3,18 @@
 use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
+use anyhow::{anyhow, Result};
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use shoal_bench::node::StandardEntities;
 use shoal_bench::rmw_api::{ByteArray, Publisher, Subscription, WaitSet};
+use shoal_bench_harness::clock::{cpu, nanos, now};
+use shoal_bench_harness::histogram::Times;
 
 use super::common::until;
 use super::stream::QUIET;
-use crate::clock::{cpu, now, seconds};
 use crate::control::{say, Control};
-use crate::error::{Error, Result};
 use crate::headline::harness::{read_stamp, write_stamp};
-use crate::histogram::Times;
 use crate::job::Job;
 use crate::topology::{self, Node, Output};
 
@@ -142,19 +142,19 @@ impl<'a> Executor<'a> {
             let sender = input.output.and_then(|_| senders.next());
             receivers.push(Receiver { subscription, message: ByteArray::unbounded(8)?, sender });
         }
-        Ok(Executor { wait_set, timers, receivers, report: Report::default(), ages: Times::new()? })
+        Ok(Executor { wait_set, timers, receivers, report: Report::default(), ages: Times::default() })
     }
 
     /// Warms up, measures for the given time, and then takes the messages that are still on their way.
     fn spin(&mut self, duration: f64) -> Result<&Report> {
-        let (start, duration) = (now(), seconds(duration).as_nanos() as u64);
+        let (start, duration) = (now(), nanos(duration));
         for timer in &mut self.timers {
             // The timers of a robot are not in step.
             timer.next = start + RandomState::new().hash_one(start) % timer.period;
         }
         let warm = start + duration / 2;
         self.spin_until(warm)?;
-        self.ages = Times::new()?;
+        self.ages = Times::default();
         let (cpu_before, received_before) = (cpu(), self.report.received);
         self.spin_until(warm + duration)?;
         self.report.cpu = cpu() - cpu_before;
@@ -191,7 +191,7 @@ impl<'a> Executor<'a> {
             if !self.wait_set.is_ready(index) || !receiver.subscription.take(receiver.message.message())? {
                 continue;
             }
-            let stamp = read_stamp(receiver.message.bytes()).map_err(|e| Error::Other(e.to_string()))?;
+            let stamp = read_stamp(receiver.message.bytes()).map_err(|error| anyhow!("{error}"))?;
             self.report.received += 1;
             if index == 0 {
                 self.ages.add(now().saturating_sub(stamp));
@@ -215,7 +215,7 @@ pub fn idle_waits(job: &Job, control: &Control) -> Result<()> {
         wait_set.add_subscription(subscription)?;
     }
     control.ready()?;
-    let (mut times, end) = (Times::new()?, now() + seconds(job.seconds / 5.0).as_nanos() as u64);
+    let (mut times, end) = (Times::default(), now() + nanos(job.seconds / 5.0));
     while now() < end {
         guard.trigger();
         let start = now();

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
+use anyhow::{bail, Result};
 use shoal_bench::rmw_api::{Profile, Publisher, Subscription};
+use shoal_bench_harness::clock::now;
+use shoal_bench_harness::histogram::Times;
 
 use super::common::{bytes, until};
-use crate::clock::now;
 use crate::control::{say, Control};
-use crate::error::{Error, Result};
-use crate::histogram::Times;
 use crate::job::Job;
 
 /// How often the late joiner joins.
@@ -36,14 +36,14 @@ pub fn joiner(job: &Job, control: &Control) -> Result<()> {
     let mut message = bytes(job)?;
     control.ready()?;
     until("the keeper is in the graph", || Ok(session.node_names()?.len() == 2))?;
-    let mut times = Times::new()?;
+    let mut times = Times::default();
     for _ in 0..JOINS {
         let start = now();
         let subscription = Subscription::new(&session, "/history", job.payload.load()?, Profile::latched(job.count))?;
         let mut left = job.count;
         while left > 0 {
             if !session.wait(&[&subscription], &[], &[], Some(LOST))?.any {
-                return Err(Error::Other(format!("{left} of {} retained samples did not arrive", job.count)));
+                bail!("{left} of {} retained samples did not arrive", job.count);
             }
             while left > 0 && subscription.take(&mut message)? {
                 left -= 1;

@@ -1,10 +1,10 @@
 //! A process that waits while nothing happens.
 
+use anyhow::Result;
 use serde_json::json;
 use shoal_bench::rmw_api::{Profile, Publisher, Subscription};
 
 use crate::control::{say, Control};
-use crate::error::Result;
 use crate::job::Job;
 
 /// How many subscriptions and how many publishers the process has.

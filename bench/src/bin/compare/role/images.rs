@@ -3,8 +3,9 @@
 use std::os::unix::process::CommandExt;
 use std::process::Command;
 
+use anyhow::{Context as _, Result};
+
 use crate::control::Control;
-use crate::error::{io, Error, Result};
 use crate::job::Job;
 
 /// The Python script that implements all of these nodes.
@@ -33,9 +34,9 @@ pub fn bare_detector(job: &Job, _: &Control) -> Result<()> {
 /// Replaces this process with the Python node. No command of the driver is lost, because the driver sends none before
 /// the node reports that it is ready.
 fn become_node(role: &str, job: &Job) -> Result<()> {
-    let text = serde_json::to_string(job).map_err(|e| Error::Other(e.to_string()))?;
+    let text = serde_json::to_string(job)?;
     let mut command = Command::new(&job.python);
     // The preloaded RMW takes precedence over the one that the prefix would choose.
     command.arg(NODE).arg(role).arg(text).env("LD_PRELOAD", &job.rmw).env_remove("RMW_IMPLEMENTATION");
-    Err(io(format!("start {}", job.python.display()))(command.exec()))
+    Err(command.exec()).context(format!("start {}", job.python.display()))
 }

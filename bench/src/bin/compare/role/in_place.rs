@@ -1,12 +1,12 @@
 //! Roles for zero-copy images, whose pixels stay in the shared memory of their publisher.
 
+use anyhow::Result;
 use serde_json::json;
 use shoal_bench::rmw_api::{Message, MessageType, Subscription};
 
 use super::common::until;
 use super::echo::{say_pong, Pair};
 use crate::control::{say, Control};
-use crate::error::Result;
 use crate::job::Job;
 
 /// An image that is sent again and again.

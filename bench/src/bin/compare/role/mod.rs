@@ -16,8 +16,8 @@ mod unmodified;
 mod window;
 
 use crate::control::Control;
-use crate::error::{Error, Result};
 use crate::job::Job;
+use anyhow::{bail, Result};
 
 macro_rules! roles {
     ($($(#[$doc:meta])* $name:ident = $text:literal => $run:path,)*) => {
@@ -37,7 +37,7 @@ macro_rules! roles {
             pub fn find(name: &str) -> Result<Role> {
                 match name {
                     $($text => Ok(Role::$name),)*
-                    _ => Err(Error::Other(format!("there is no role {name:?}"))),
+                    _ => bail!("there is no role {name:?}"),
                 }
             }
 

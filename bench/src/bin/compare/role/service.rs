@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
+use anyhow::Result;
 use serde_json::json;
 use shoal_bench::rmw_api::{Client, Message, Profile, Service};
+use shoal_bench_harness::clock::{cpu, nanos, now};
+use shoal_bench_harness::histogram::Times;
 
 use super::common::{service_type, until};
-use crate::clock::{cpu, now, seconds};
 use crate::control::{say, Control};
-use crate::error::Result;
-use crate::histogram::Times;
 use crate::job::Job;
 
 const LOST: Duration = Duration::from_secs(2);
@@ -46,8 +46,8 @@ pub fn caller(job: &Job, control: &Control) -> Result<()> {
     for _ in 0..WARM_UP {
         trip()?;
     }
-    let (mut times, mut lost, cpu_before) = (Times::new()?, 0, cpu());
-    let end = now() + seconds(job.seconds).as_nanos() as u64;
+    let (mut times, mut lost, cpu_before) = (Times::default(), 0, cpu());
+    let end = now() + nanos(job.seconds);
     let mut last = now();
     while last < end {
         if trip()? {

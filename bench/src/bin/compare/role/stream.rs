@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
+use anyhow::Result;
 use serde_json::json;
 use shoal_bench::rmw_api::{Message, Publisher, Subscription};
+use shoal_bench_harness::clock::{cpu, nanos, now};
+use shoal_bench_harness::histogram::Times;
+use shoal_bench_harness::usage::process_faults;
 
-use super::common::{bytes, until};
-use crate::clock::{cpu, faults, now, seconds, Steady};
+use super::common::{bytes, until, Steady};
 use crate::control::{say, Control};
-use crate::error::Result;
-use crate::histogram::Times;
 use crate::job::Job;
 
 /// After the signal to stop, a sink ends when no message has arrived for this long.
@@ -22,8 +23,8 @@ pub fn source(job: &Job, control: &Control) -> Result<()> {
     until("the sinks match", || Ok(publisher.matched()? == job.peers))?;
     let mut message = bytes(job)?;
     control.ready()?;
-    let (start, cpu_before, faults_before) = (now(), cpu(), faults());
-    let end = start + seconds(job.seconds).as_nanos() as u64;
+    let (start, cpu_before, faults_before) = (now(), cpu(), process_faults());
+    let end = start + nanos(job.seconds);
     let (mut sent, mut refused) = (0u64, 0u64);
     loop {
         let time = now();
@@ -46,7 +47,7 @@ pub fn source(job: &Job, control: &Control) -> Result<()> {
         "refused": refused,
         "rate": sent as f64 * 1e9 / (now() - start) as f64,
         "cpu per message": per_message(cpu() - cpu_before) / 1000.0,
-        "faults per message": per_message(faults() - faults_before),
+        "faults per message": per_message(process_faults() - faults_before),
     }))?;
     control.wait_for_stop();
     Ok(())
@@ -60,7 +61,7 @@ pub fn sink(job: &Job, control: &Control) -> Result<()> {
     control.ready()?;
     until("the sources match", || Ok(subscription.matched()? == job.peers))?;
     say(&json!("matched"))?;
-    let (mut times, mut received, mut first, mut last) = (Times::new()?, 0u64, 0, 0);
+    let (mut times, mut received, mut first, mut last) = (Times::default(), 0u64, 0, 0);
     let mut spent = Steady::default();
     let take = |message: &mut Message| {
         if job.in_place {

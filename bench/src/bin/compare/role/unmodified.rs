@@ -2,15 +2,16 @@
 
 use std::time::Duration;
 
+use anyhow::Result;
 use serde_json::json;
 use shoal_bench::rmw_api::{Message, MessageType, Publisher, Subscription};
+use shoal_bench_harness::clock::now;
+use shoal_bench_harness::histogram::Times;
+use shoal_bench_harness::usage::process_faults;
 
-use super::common::{bytes, until};
+use super::common::{bytes, until, Steady};
 use super::stream::QUIET;
-use crate::clock::{faults, now, Steady};
 use crate::control::{say, Control};
-use crate::error::Result;
-use crate::histogram::Times;
 use crate::job::Job;
 
 /// How many images a camera sends before it measures.
@@ -21,17 +22,17 @@ pub fn camera(job: &Job, control: &Control) -> Result<()> {
     let session = job.session("camera")?;
     let publisher = Publisher::new(&session, "/stream", job.payload.load()?, job.profile())?;
     until("the sinks match", || Ok(publisher.matched()? == job.peers))?;
-    let (image, mut calls, mut faulted) = (bytes(job)?, Times::new()?, 0);
+    let (image, mut calls, mut faulted) = (bytes(job)?, Times::default(), 0);
     control.ready()?;
     let (start, sent) = (now(), WARM_UP + job.count as u64);
     for number in 0..sent {
         let due = start + (number as f64 / job.rate * 1e9) as u64;
         std::thread::sleep(Duration::from_nanos(due.saturating_sub(now())));
-        let (faults_before, before) = (faults(), now());
+        let (faults_before, before) = (process_faults(), now());
         publisher.publish(&image)?;
         if number >= WARM_UP {
             calls.add(now() - before);
-            faulted += faults() - faults_before;
+            faulted += process_faults() - faults_before;
         }
     }
     let calls = calls.summary();

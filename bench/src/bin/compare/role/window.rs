@@ -1,13 +1,13 @@
 //! The highest rate without a loss: the sender stays a few batches ahead of the receiver, which confirms each batch.
 //! Without that bound, a sender would only fill the queue in front of a slow link.
 
+use anyhow::Result;
 use serde_json::json;
+use shoal_bench_harness::clock::{nanos, now};
 
 use super::common::{bytes, until};
 use super::echo::{say_pong, Pair};
-use crate::clock::{now, seconds};
 use crate::control::{say, Control};
-use crate::error::Result;
 use crate::job::Job;
 
 /// How many unconfirmed batches may be in flight.
@@ -32,7 +32,7 @@ pub fn sender(job: &Job, control: &Control) -> Result<()> {
     for _ in 0..AHEAD {
         send()?;
     }
-    while now() - start < seconds(job.seconds).as_nanos() as u64 {
+    while now() - start < nanos(job.seconds) {
         confirm()?;
         send()?;
         batches += 1;

@@ -2,9 +2,10 @@
 
 use std::path::Path;
 
+use anyhow::{Context as _, Result};
+
 use super::{number, Runner, Work, IMAGE};
 use crate::child::Process;
-use crate::error::{io, Result};
 use crate::figures::Figure;
 use crate::job::{Job, Payload};
 use crate::role::baseline::carried;
@@ -65,7 +66,7 @@ impl Runner {
 
     /// Creates the file of the baselines, with room for `len` bytes.
     fn make_file(&self, job: &Job, len: usize) -> Result<()> {
-        std::fs::write(&job.file, vec![0; len]).map_err(io(format!("write {}", job.file.display())))
+        std::fs::write(&job.file, vec![0; len]).with_context(|| format!("write {}", job.file.display()))
     }
 
     fn bells(&self, job: &Job, sources: usize, sinks: usize) -> Result<Vec<Figure>> {
@@ -82,11 +83,7 @@ impl Runner {
         let futex = self.pair(Role::FutexPing, Role::FutexPong, &job)?;
         let of = |name: &str| futex.iter().find(|(figure, _)| figure == name).map_or(f64::NAN, |(_, value)| *value);
         let mut figures = vec![("fx".into(), of("p50")), ("fx cpu".into(), of("cpu per delivered message"))];
-        let mut copier = Process::start(Role::Copier, &job)?;
-        copier.ready()?;
-        copier.tell()?;
-        let copied = copier.answer()?;
-        copier.end()?;
+        let copied = Process::run(Role::Copier, &job)?;
         figures.push(("mc".into(), number(&copied, "ns") / 1000.0));
         Ok(figures)
     }

@@ -1,5 +1,6 @@
 //! Child processes that read commands from their input and answer with lines.
 
+use serde::de::DeserializeOwned;
 use std::io::{BufRead, BufReader, Read, Write};
 use std::process::{Child, ChildStdin, Command, Stdio};
 use std::sync::mpsc::{channel, Receiver};
@@ -10,6 +11,7 @@ use std::time::{Duration, Instant};
 pub struct ChildProcess {
     child: Child,
     input: Option<ChildStdin>,
+    output: Option<Receiver<String>>,
 }
 
 impl ChildProcess {
@@ -20,7 +22,7 @@ impl ChildProcess {
     pub fn start(command: &mut Command) -> std::io::Result<ChildProcess> {
         let mut child = command.stdin(Stdio::piped()).spawn()?;
         let input = child.stdin.take();
-        Ok(ChildProcess { child, input })
+        Ok(ChildProcess { child, input, output: None })
     }
 
     /// The PID.
@@ -28,9 +30,23 @@ impl ChildProcess {
         self.child.id()
     }
 
-    /// Returns the lines of the process's output, if this is a pipe that was not read before.
-    pub fn lines(&mut self) -> Option<Receiver<String>> {
-        self.child.stdout.take().map(lines)
+    /// Begins to read the process's output, if that is a pipe. Until then, a full pipe blocks the process.
+    pub fn read_output(&mut self) {
+        if let Some(pipe) = self.child.stdout.take() {
+            self.output = Some(lines(pipe));
+        }
+    }
+
+    /// The next line of the output that is a `T` in JSON. Skips other lines, which the middleware may have logged.
+    /// `timeout` returns how long to wait for each line. `None` after a time-out, or at the end of the output.
+    pub fn receive<T: DeserializeOwned>(&mut self, timeout: impl Fn() -> Duration) -> Option<T> {
+        self.read_output();
+        loop {
+            let line = self.output.as_ref()?.recv_timeout(timeout()).ok()?;
+            if let Ok(value) = serde_json::from_str(&line) {
+                return Some(value);
+            }
+        }
     }
 
     /// Sends a line.
@@ -81,6 +97,17 @@ impl ChildProcess {
 impl Drop for ChildProcess {
     fn drop(&mut self) {
         self.kill();
+    }
+}
+
+/// Lets the processes end at the same time, and kills those that are left after the time-out.
+pub fn end_all(mut processes: Vec<ChildProcess>, timeout: Duration) {
+    for process in &mut processes {
+        process.dismiss();
+    }
+    let end = Instant::now() + timeout;
+    for process in &mut processes {
+        process.wait_until(end);
     }
 }
 
