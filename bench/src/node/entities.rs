@@ -1,6 +1,6 @@
 //! The entities of a node: those of every rclcpp node, and the topics of its workload.
 
-use super::options::Options;
+use super::workload::Options;
 use super::workload::{Topic, Workload};
 use crate::rmw_api::{Client, MessageType, Profile, Publisher, Result, Service, ServiceType, Session, Subscription};
 

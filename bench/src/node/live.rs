@@ -1,10 +1,10 @@
 //! The loop of a running node: it waits, takes messages, answers requests, publishes at its rate and follows commands.
 
 use super::entities::Entities;
-use super::events::Events;
-use super::latency::{stamped, Latencies};
-use super::options::Options;
+use super::report::Events;
 use super::report::{say, Counts};
+use super::report::{stamped, Latencies};
+use super::workload::Options;
 use crate::rmw_api::{Client, Error, Message, Ready, Result, Session};
 use std::sync::mpsc::{Receiver, TryRecvError};
 use std::time::{Duration, Instant};

@@ -8,21 +8,17 @@
 //! - `run HZ` and `stop`: begin and end publishing
 //! - `call STRIDE` → `called yes|no`: call a parameter service of the node that is STRIDE numbers further on
 //! - `report` → `report SENT GOT ERRORS`
-//! - `events?`: see `events`
+//! - `events?`: see `report::Events`
 //!
 //! The process ends when its input ends. `bench/rclpy/load_node.py` has the same commands.
 
 mod entities;
-mod events;
-mod latency;
 mod live;
-mod options;
 mod report;
 mod workload;
 
 pub use entities::{service_name, StandardEntities};
-pub use options::Options;
-pub use workload::{Topic, Workload};
+pub use workload::{Options, Topic, Workload};
 
 use crate::rmw_api::{load_all, Result, Rmw, Session};
 use entities::Entities;

@@ -1,5 +1,6 @@
-//! The workloads: which nodes exchange messages.
+//! What a node has to do: its command line, and the workloads, which decide which nodes exchange messages.
 
+use std::path::PathBuf;
 /// The workload of the nodes in a run.
 #[derive(Copy, Clone, PartialEq, Eq, Debug, clap::ValueEnum)]
 pub enum Workload {
@@ -104,6 +105,35 @@ impl Workload {
 
 fn topic(name: String, peers: usize, depth: usize) -> Topic {
     Topic { name, peers, depth, latched: false }
+}
+
+/// The options of such a process.
+#[derive(clap::Args, Clone, Debug)]
+pub struct Options {
+    /// The library of the RMW
+    #[arg(long)]
+    pub rmw: PathBuf,
+    /// Load all libraries, but use no middleware
+    #[arg(long = "floor")]
+    pub baseline: bool,
+    /// The domain ID
+    #[arg(long)]
+    pub domain: usize,
+    /// The workload of all nodes
+    #[arg(long)]
+    pub workload: Workload,
+    /// This node's number, from 0
+    #[arg(long)]
+    pub index: usize,
+    /// How many nodes there are
+    #[arg(long)]
+    pub nodes: usize,
+    /// How many parameter events to publish at the start, as rclcpp nodes do
+    #[arg(long, default_value_t = 0)]
+    pub events: u32,
+    /// The file for the latencies: nanoseconds with 8 bytes each
+    #[arg(long, default_value = "/dev/null")]
+    pub latencies: PathBuf,
 }
 
 #[cfg(test)]

@@ -1,6 +1,6 @@
 //! A C message of any type. Its first string, its first sequence of bytes and its time stamp can be set and read.
 
-use super::functions::Extensions;
+use super::library::Extensions;
 use super::types::Members;
 use super::{MessageType, Result, ServiceType};
 use rmw_shoal::sys;

@@ -5,7 +5,6 @@
 mod byte_array;
 mod entities;
 mod error;
-mod functions;
 mod library;
 mod message;
 mod plain;

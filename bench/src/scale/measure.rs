@@ -2,8 +2,8 @@
 
 use super::fleet::Fleet;
 use super::options::Client;
+use super::options::Trial;
 use super::outcome::{EventDelivery, Outcome, Quantiles, Steady};
-use super::trial::Trial;
 use anyhow::{Context as _, Result};
 use indicatif::ProgressBar;
 use shoal_bench_harness::usage::{self, MemoryUsage};

@@ -7,7 +7,6 @@ mod options;
 mod outcome;
 mod plot;
 mod targets;
-mod trial;
 
 pub use options::{Client, Options};
 
@@ -16,10 +15,10 @@ use anyhow::{bail, Context as _, Result};
 use indicatif::{ProgressBar, ProgressStyle};
 use measure::SetupFailed;
 use nix::sys::resource::{getrlimit, setrlimit, Resource};
+use options::Trial;
 use options::BASELINE;
 use outcome::Outcome;
 use shoal_bench_harness::target::Target;
-use trial::Trial;
 
 /// Makes all runs, prints a line for each, and writes `results.json` and the plots.
 ///

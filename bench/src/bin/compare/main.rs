@@ -2,7 +2,6 @@
 //! The RMWs take turns within each round. What counts are ratios between medians of the same run.
 
 mod best;
-mod busy;
 mod child;
 mod contender;
 mod control;
@@ -10,7 +9,6 @@ mod executors;
 mod figures;
 mod headline;
 mod job;
-mod measure;
 mod plot;
 mod rclcpp;
 mod report;
@@ -21,17 +19,19 @@ mod topology;
 mod work;
 
 use std::path::{Path, PathBuf};
+use std::process::Command;
 
 use anyhow::{anyhow, Context as _, Result};
 use clap::{Parser, Subcommand};
 use indicatif::{ProgressBar, ProgressStyle};
 use serde_json::json;
 use shoal_bench::peer::{self, namespace, Goal};
+use shoal_bench_harness::child::ChildProcess;
 use shoal_test_support::TempDir;
 
 use contender::Contender;
 use figures::{Figure, Figures, BASELINE};
-use work::{Pace, Row, Runner};
+use work::{Pace, Row, Runner, Work};
 
 #[derive(Parser)]
 #[command(about = "Compare the speed of RMWs")]
@@ -104,7 +104,7 @@ fn main() -> std::process::ExitCode {
         Task::Run(choice) => run(&choice),
         Task::Role { name, job } => play(&name, &job),
         Task::Headline(arguments) => headline::play(&arguments).map_err(|error| anyhow!("{error}")),
-        Task::Busy => busy::work(),
+        Task::Busy => keep_busy(),
     };
     shoal_bench_harness::exit_code("bench", outcome)
 }
@@ -161,7 +161,7 @@ fn run(choice: &Choice) -> Result<()> {
     let setup = choice.peers.defaults(&choice.rmws[0]);
     let (python, rclcpp) = (choice.python.clone(), choice.rclcpp.clone());
     let runner = Runner { setup, pace, domain, dir: folder.path().into(), python, rclcpp, round: 0 };
-    let busy = (0..choice.busy).map(|_| busy::start()).collect::<Result<Vec<_>>>()?;
+    let busy = (0..choice.busy).map(|_| start_busy_process()).collect::<Result<Vec<_>>>()?;
     let figures = measure(choice, &rows, &contenders, &runner);
     drop(busy);
     report(choice, &rows, &names, &figures)
@@ -188,13 +188,44 @@ fn measure(choice: &Choice, rows: &[Row], contenders: &[Contender], runner: &Run
                     continue;
                 }
                 progress.set_message(format!("round {} {} {name}", round + 1, row.name));
-                note(&mut figures, row, &name, measure::measure(contender, row.work, runner));
+                note(&mut figures, row, &name, measure_row(contender, row.work, runner));
             }
             progress.inc(1);
         }
     }
     progress.finish_and_clear();
     figures
+}
+
+/// Measures the work once. The baselines that need an RMW use the one of `runner`.
+fn measure_row(contender: &Contender, work: Work, runner: &Runner) -> Result<Vec<Figure>> {
+    match (contender, work) {
+        (_, Work::Headline(traffic)) => headline::measure(runner, contender, traffic),
+        (Contender::Rmw(setup), _) => setup.run(|_| {
+            let mut runner = Runner { setup: setup.clone(), ..runner.clone() };
+            if work.starts_many_nodes() {
+                runner.setup.use_default_discovery_range();
+            }
+            let mut figures = match work {
+                Work::NodeRobot => rclcpp::robot(&runner),
+                Work::NodeImages { size, rate, loaned } => rclcpp::images(&runner, size, rate, loaned),
+                Work::NodeStartUp(count) => rclcpp::start_up(&runner, count),
+                Work::NodeAutoware => rclcpp::autoware(&runner),
+                _ => runner.run(work, &setup.library),
+            }?;
+            if setup.is_tuned() {
+                // Shows a peer that leaves its shared memory unused for some QoS or size.
+                figures.push(("network MiB".into(), namespace::loopback_bytes()? as f64 / f64::from(1 << 20)));
+            }
+            Ok(figures)
+        })?,
+        (Contender::Baseline, _) => runner.setup.run(|_| {
+            // A new mount namespace does not have the folder.
+            std::fs::create_dir_all(&runner.dir)?;
+            runner.baselines(work, &runner.setup.library)
+        })?,
+        (Contender::Iceoryx2(_), _) => Ok(Vec::new()),
+    }
 }
 
 fn note(figures: &mut Figures, row: &Row, who: &str, outcome: Result<Vec<Figure>>) {
@@ -210,6 +241,20 @@ fn note(figures: &mut Figures, row: &Row, who: &str, outcome: Result<Vec<Figure>
             }
             figures.fail(&row.name, who, format!("{why:#}"));
         }
+    }
+}
+
+/// Starts an ordinary process that competes with all contenders for the cores. It runs until the result is dropped.
+fn start_busy_process() -> Result<ChildProcess> {
+    let mut command = Command::new(std::env::current_exe().context("find this program")?);
+    namespace::end_with_this_thread(command.arg("busy"));
+    ChildProcess::start(&mut command).context("start a busy process")
+}
+
+/// The loop of a busy process. It has no `spin_loop` hint, at which a hypervisor may take the core away.
+fn keep_busy() -> ! {
+    loop {
+        std::hint::black_box(());
     }
 }
 

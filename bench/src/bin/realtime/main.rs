@@ -15,7 +15,6 @@ mod meter;
 mod plan;
 mod report;
 mod roles;
-mod system;
 mod system_calls;
 mod threads;
 

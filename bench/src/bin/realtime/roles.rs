@@ -15,7 +15,6 @@ use crate::link::{answer_trigger, Controller, Plant};
 use crate::load::{self, CAMERAS};
 use crate::meter::{Costs, Meter};
 use crate::plan::{Plan, MS};
-use crate::system;
 use crate::threads::{self, with_raised_middleware};
 
 /// The priority of the controller and of the plant.
@@ -66,7 +65,7 @@ pub struct Measured {
 
 pub fn play(role: Role, plan: &str) -> Result<()> {
     let plan: &Plan = &serde_json::from_str(plan)?;
-    system::limit_life(Duration::from_nanos(plan.until.saturating_sub(now())) + LAST_RESORT)?;
+    threads::limit_life(Duration::from_nanos(plan.until.saturating_sub(now())) + LAST_RESORT)?;
     let measured = match role {
         Role::Controller => {
             let (measured, raised_threads) = with_raised_middleware(plan, || controller(plan))?;
@@ -84,7 +83,7 @@ pub fn play(role: Role, plan: &str) -> Result<()> {
 }
 
 fn controller(plan: &Plan) -> Result<Measured> {
-    system::lock_memory()?;
+    threads::lock_memory()?;
     let context = plan.context()?;
     std::thread::scope(|scope| {
         let load = threads::spawn(scope, || load::run(plan, &context, CAMERAS));
@@ -136,7 +135,7 @@ fn with_worker(
 }
 
 fn plant(plan: &Plan) -> Result<Costs> {
-    system::lock_memory()?;
+    threads::lock_memory()?;
     if plan.is_bare {
         let lines = Lines::open()?;
         return respond(plan, PRIORITY, || {
@@ -153,7 +152,7 @@ fn plant(plan: &Plan) -> Result<Costs> {
 fn control(plan: &Plan, mut cycle: impl FnMut() -> Result<bool>) -> Result<Measured> {
     let mut times = Times::default();
     let (mut meter, mut warm, mut unanswered) = (Meter::new(plan)?, 0, 0);
-    system::become_real_time(PRIORITY, plan.cpu)?;
+    threads::become_real_time(PRIORITY, plan.cpu)?;
     while now() < plan.until {
         let is_counting = meter.is_counting()?;
         sleep_until(now().next_multiple_of(MS));
@@ -179,7 +178,7 @@ fn control(plan: &Plan, mut cycle: impl FnMut() -> Result<bool>) -> Result<Measu
 /// Answers the loop at a real-time priority, until the run ends.
 fn respond(plan: &Plan, priority: i32, mut answer: impl FnMut() -> Result<()>) -> Result<Costs> {
     let mut meter = Meter::new(plan)?;
-    system::become_real_time(priority, plan.cpu)?;
+    threads::become_real_time(priority, plan.cpu)?;
     while now() < plan.until {
         meter.is_counting()?;
         answer()?;

@@ -2,20 +2,20 @@
 //!
 //! `cargo xtask record` runs this program.
 
-mod board;
-mod cost;
 mod follow;
 mod roles;
 
-use board::{Board, Options, IMAGE, RATE};
 use clap::Parser;
-use cost::{cost, cost_of_program};
-use shoal_bench_native::{exit_code, start};
+use nix::libc;
+use roles::{Board, Options, IMAGE, RATE};
+use shoal_bench_native::{exit_code, exit_code_and_usage, start};
 use shoal_tests::own::in_own_directory;
 use shoal_tests::process::shared;
+use std::os::unix::process::CommandExt;
 use std::path::Path;
 use std::process::Command;
 use std::sync::atomic::Ordering::Relaxed;
+use std::time::Instant;
 
 /// Python programs that read the bag named by their first argument. They fail unless the number of messages equals
 /// their second argument.
@@ -134,6 +134,41 @@ fn read(options: &Options, bag: &Path, images: u64) -> bool {
         println!("FAILED: validate and repair may take {} MB", MAX_MEMORY / 1_000_000);
     }
     is_small && costs.iter().chain(&small).all(|cost| cost.is_good)
+}
+
+/// What a process has used.
+struct Cost {
+    is_good: bool,
+    /// Seconds of CPU time.
+    cpu_time: f64,
+    /// Seconds from its start to its end.
+    elapsed: f64,
+    /// The process's peak resident memory in bytes, including shared memory.
+    memory: u64,
+}
+
+/// Runs `body` in a child process, and prints the child's CPU time and memory.
+fn cost(name: &str, body: impl FnOnce() -> i32) -> Cost {
+    let begun = Instant::now();
+    let (code, usage) = exit_code_and_usage(start(body));
+    let is_good = code == Some(0);
+    let seconds = |time: libc::timeval| time.tv_sec as f64 + time.tv_usec as f64 / 1e6;
+    let (cpu_time, elapsed) = (seconds(usage.ru_utime) + seconds(usage.ru_stime), begun.elapsed().as_secs_f64());
+    let (memory, verdict) = (usage.ru_maxrss as u64 * 1024, if is_good { "" } else { "; FAILED" });
+    println!(
+        "{name:9} {cpu_time:6.2} s of CPU time in {elapsed:6.2} s, {:4} MB of memory{verdict}",
+        memory / 1_000_000
+    );
+    Cost { is_good, cpu_time, elapsed, memory }
+}
+
+/// Like [`cost`], for an external program.
+fn cost_of_program(name: &str, command: &mut Command) -> Cost {
+    cost(name, || {
+        let error = command.exec();
+        eprintln!("cannot start {:?}: {error}", command.get_program());
+        1
+    })
 }
 
 fn main() -> std::process::ExitCode {

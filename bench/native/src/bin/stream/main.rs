@@ -3,15 +3,12 @@
 //!
 //! `cargo xtask stream` runs this program.
 
-mod board;
-mod figures;
 mod roles;
 
-use board::{Board, Options, BROKEN, FINISHED, NOT_ENDED};
 use clap::Parser;
-use figures::Series;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
+use roles::{Board, Options, BROKEN, FINISHED, NOT_ENDED};
 use shoal_bench_harness::usage::rss;
 use shoal_bench_native::{exit_code, start};
 use shoal_tests::own::{in_own_directory, join_and_leave, shared_memory};
@@ -124,7 +121,7 @@ impl<'a> Run<'a> {
         println!("  {}", memory.describe(["RSS of the producer", "RSS of the consumer", "/dev/shm"]));
         if self.killed == Killed::Nobody {
             let rate = self.options.bytes as f64 / seconds / 1e6;
-            let baseline = figures::copy_rate(self.options.chunk) / 1e6;
+            let baseline = copy_rate(self.options.chunk) / 1e6;
             println!("  {rate:.0} MB/s; one memcpy between two warm buffers of a chunk: {baseline:.0} MB/s");
         }
     }
@@ -173,6 +170,51 @@ impl<'a> Run<'a> {
         join_and_leave();
         let left = shared_memory(self.root);
         want(left == 0, format!("{left} bytes of /dev/shm are left"));
+    }
+}
+
+/// How many bytes per second memcpy copies between two buffers of this length.
+fn copy_rate(len: usize) -> f64 {
+    let (from, mut to) = (vec![1_u8; len], vec![0_u8; len]);
+    let (start, mut bytes) = (Instant::now(), 0_u64);
+    while start.elapsed() < Duration::from_millis(200) {
+        for _ in 0..16 {
+            to.copy_from_slice(std::hint::black_box(&from));
+            std::hint::black_box(&mut to);
+            bytes += len as u64;
+        }
+    }
+    bytes as f64 / start.elapsed().as_secs_f64()
+}
+
+/// Three values that are measured again and again during a run.
+#[derive(Default)]
+struct Series(Vec<[u64; 3]>);
+
+impl Series {
+    fn add(&mut self, figures: [u64; 3]) {
+        self.0.push(figures);
+    }
+
+    fn most(&self, index: usize) -> u64 {
+        self.0.iter().map(|figures| figures[index]).max().unwrap_or(0)
+    }
+
+    /// The difference between the maximum and the value after a tenth of the run.
+    fn growth(&self, index: usize) -> u64 {
+        let settled = self.0.get(self.0.len() / 10).map_or(0, |figures| figures[index]);
+        self.most(index).saturating_sub(settled)
+    }
+
+    /// Describes each value at the beginning, in the middle and at the end.
+    fn describe(&self, names: [&str; 3]) -> String {
+        let at = |index: usize, place: usize| self.0.get(place).map_or(0, |figures| figures[index] / 1024);
+        let last = self.0.len().saturating_sub(1);
+        let one = |index: usize| {
+            let [first, middle, end] = [0, last / 2, last].map(|place| at(index, place));
+            format!("{}: {first}, {middle}, {end} KiB", names[index])
+        };
+        [0, 1, 2].map(one).join("; ")
     }
 }
 

@@ -3,10 +3,9 @@
 //!
 //! `cargo xtask waits` runs this program.
 
+mod common;
 mod handoff;
 mod interruption;
-mod peers;
-mod times;
 
 use clap::Parser;
 use shoal_tests::own::in_own_directory;

@@ -1,4 +1,4 @@
-//! One of many processes that start at the same time.
+//! What a node costs without any message: one of many processes that start at the same time, and an idle process.
 
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -81,4 +81,23 @@ fn all_match(publishers: &[Publisher<'_>], subscriptions: &[Subscription<'_>]) -
         }
     }
     Ok(true)
+}
+
+/// How many subscriptions and how many publishers the idle process has.
+const IDLE_TOPICS: usize = 6;
+
+/// Waits without a timeout until a guard condition is triggered.
+pub fn idler(job: &Job, control: &Control) -> Result<()> {
+    let mut session = job.session("idler")?;
+    let guard = session.guard()?;
+    let (mut publishers, mut subscriptions) = (Vec::new(), Vec::new());
+    let (ty, profile) = (job.payload.load()?, Profile::last(10));
+    for i in 0..IDLE_TOPICS {
+        publishers.push(Publisher::new(&session, &format!("/out{i}"), ty, profile)?);
+        subscriptions.push(Subscription::new(&session, &format!("/in{i}"), ty, profile)?);
+    }
+    control.on_stop(move || guard.trigger());
+    control.ready()?;
+    session.wait(&subscriptions.iter().collect::<Vec<_>>(), &[], &[], None)?;
+    say(&json!("woken"))
 }

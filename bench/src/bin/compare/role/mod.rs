@@ -7,12 +7,10 @@ mod common;
 mod echo;
 pub mod executor;
 mod history;
-mod idle;
 mod images;
 mod in_place;
 mod service;
 mod stream;
-mod unmodified;
 mod window;
 
 use crate::control::Control;
@@ -84,7 +82,7 @@ roles! {
     /// Starts at the same time as many others.
     Member = "member" => bring_up::member,
     /// Waits while nothing happens.
-    Idler = "idler" => idle::idler,
+    Idler = "idler" => bring_up::idler,
     /// One node of a whole robot.
     RobotNode = "robot-node" => executor::robot_node,
     /// The source, the node that forwards, or the sink of a chain.
@@ -96,9 +94,9 @@ roles! {
     /// A node with rclpy that receives images.
     Detector = "detector" => images::detector,
     /// Publishes images at a fixed rate, and measures the duration and the page faults of each `publish` call.
-    SteadyCamera = "steady-camera" => unmodified::camera,
+    SteadyCamera = "steady-camera" => images::steady_camera,
     /// Takes each image into a new C++ message.
-    CppSubscriber = "cpp-subscriber" => unmodified::subscriber,
+    CppSubscriber = "cpp-subscriber" => images::cpp_subscriber,
     /// Baseline: a node with rclpy that copies each image, and publishes an empty message.
     BareCamera = "bare-camera" => images::bare_camera,
     /// Baseline: a node with rclpy that receives messages, and does not convert them.
