@@ -1,11 +1,9 @@
 //! `cargo xtask arm64`: the Rust tests that need no ROS, cross-compiled and run under emulation.
 //!
-//! Files, in order of dependency: `settings`, `debian` (downloads and unpacks packages), `tools` (compilers and
-//! emulators), `selection` (which tests run), `system` (a whole machine with 16 KiB pages), `user` (a kernel without
-//! `futex_waitv`).
+//! [`system`] runs them on a whole machine with 16 KiB pages, and [`user`] on a kernel without `futex_waitv`. Start
+//! reading at [`run`].
 
 mod selection;
-mod settings;
 mod system;
 mod tools;
 mod user;

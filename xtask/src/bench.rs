@@ -1,8 +1,8 @@
-//! `cargo xtask bench`: builds and runs the benchmark (bench/src/bin/compare).
+//! Builds and runs the benchmarks. `cargo xtask bench` runs the program in bench/src/bin/compare.
 
 use crate::prefix::{self, layout, Prefix};
 use crate::run::{self, Failure};
-use crate::{bundled, env, libclang, paths, plugin};
+use crate::{env, paths, plugin, toolchain};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -99,6 +99,28 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     run::run_as_is(c.args(&choice.options))
 }
 
+/// `cargo xtask realtime`. The option `--rmw PATH` replaces the prefix's other RMWs.
+pub fn realtime(options: &[OsString]) -> Result<(), Failure> {
+    let prefix = prefix::find_or_make(None)?;
+    let own = plugin::build(&prefix)?;
+    let mut realtime = Command::new(build_programs(&prefix, &["realtime"])?.join("realtime"));
+    realtime.envs(env::variables(&prefix, None)).env_remove("LD_PRELOAD").arg("--rmw").arg(own);
+    if !options.iter().any(|option| option.to_string_lossy().starts_with("--rmw")) {
+        for peer in installed_peers(&prefix) {
+            realtime.arg("--rmw").arg(peer);
+        }
+    }
+    run::run_as_is(realtime.args(options))
+}
+
+/// `cargo xtask stream`, `record`, `waits` and `work`: builds and runs the program `name`.
+/// Fails if the program's checks fail.
+pub fn run_without_ros(package: &str, name: &str, options: &[OsString]) -> Result<(), Failure> {
+    let mut cargo = run::cargo();
+    cargo.args(["run", "--release", "--quiet", "--package", package, "--bin", name, "--"]).args(options);
+    run::run_as_is(&mut cargo)
+}
+
 /// Builds the program `compare` (release) and returns its path.
 pub fn build(prefix: &Prefix) -> Result<PathBuf, Failure> {
     Ok(build_programs(prefix, &["compare"])?.join("compare"))
@@ -119,7 +141,7 @@ fn build_iceoryx2() -> Result<PathBuf, Failure> {
     let target = paths::target().join("iceoryx2");
     let mut cargo = run::cargo();
     cargo.args(["build", "--release", "--locked", "--manifest-path", "bench/iceoryx2/Cargo.toml"]);
-    cargo.envs(libclang::find_or_fetch()?.map(|folder| ("LIBCLANG_PATH", folder)));
+    cargo.envs(toolchain::libclang()?.map(|folder| ("LIBCLANG_PATH", folder)));
     run::run(cargo.arg("--target-dir").arg(&target))?;
     Ok(paths::output(&target).join("release/shoal-bench-iceoryx2"))
 }
@@ -158,7 +180,7 @@ fn build_rclcpp_node(prefix: &Prefix) -> Result<Option<PathBuf>, Failure> {
 /// glibc's.
 fn include_flags(prefix: &Path) -> Vec<String> {
     let include = prefix.join("include");
-    let mut folders = bundled::children(&include, |name| include.join(name).join(name).is_dir());
+    let mut folders = paths::children(&include, |name| include.join(name).join(name).is_dir());
     folders.push(include);
     layout::include_flags(&folders).collect()
 }

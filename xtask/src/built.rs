@@ -1,11 +1,14 @@
 //! The programs that several stages need. Each is built once, when the first stage asks for it.
 
 use crate::desktop::{Desktop, User};
+use crate::interrupt;
+use crate::paths;
+use crate::plugin;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::Failure;
 use crate::rust_tests::{self, TestProgram};
 use crate::test_build::Packages;
-use crate::{interrupt, libclang, paths, plugin};
+use crate::toolchain;
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, OnceLock};
 
@@ -59,7 +62,7 @@ impl Built {
     /// Installs what every build needs.
     pub fn set_up(plan: Plan) -> Result<Built, Failure> {
         let prefix = prefix::find_or_make(None)?;
-        libclang::find_or_fetch()?;
+        toolchain::libclang()?;
         Ok(Built {
             prefix,
             plan,

@@ -4,7 +4,6 @@
 
 mod compile;
 mod coverage;
-mod documented;
 pub mod sanitize;
 
 use crate::cases;
@@ -81,7 +80,8 @@ fn run_groups(
         coverage.add(&at(&log, std::fs::read_to_string(&log))?);
     }
     if only.is_empty() {
-        counts += coverage.judge(&format!("{} ({support})", program.language), &documented::read(prefix)?)?;
+        counts +=
+            coverage.judge(&format!("{} ({support})", program.language), &coverage::documented_errors(prefix)?)?;
     }
     Ok(counts)
 }

@@ -3,11 +3,11 @@
 
 use crate::built::Built;
 use crate::desktop::User;
+use crate::env::python;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::{self, Failure};
-use crate::scripts::python;
 use crate::{env, paths, plugin, python as tools};
 use std::ffi::{OsStr, OsString};
 use std::path::{Path, PathBuf};

@@ -1,10 +1,12 @@
-//! The checks of the Rust code: rustfmt, clippy, rustdoc and the oldest supported compiler.
+//! The checks of the Rust code and the manual: rustfmt, clippy, rustdoc, the oldest supported compiler and mdBook.
 
+use crate::built::Built;
 use crate::counts::Counts;
+use crate::jobs::Job;
 use crate::logged::run_one;
 use crate::prefix::Prefix;
 use crate::run::{self, Failure};
-use crate::{paths, plugin, toolchain};
+use crate::{paths, plugin, requirements, toolchain};
 use std::process::Command;
 use std::time::Duration;
 
@@ -72,4 +74,22 @@ fn check_with(rust: &str, packages: &[&str], prefix: &Prefix) -> Result<Counts, 
     cargo.args(packages.iter().map(|name| format!("--package={name}")));
     plugin::with_prefix(&mut cargo, prefix)?;
     logged(&name, cargo)
+}
+
+/// The stage `site`: installs mdBook, and returns the job that builds the manual into target/site/html and checks its
+/// links. The Python package in xtask/manual does both.
+pub fn site(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
+    let mut install = python_module("manual.mdbook")?;
+    built.in_turn(|| run::run(&mut install))?;
+    let mut build = python_module("manual")?;
+    build.arg(built.shoal()?);
+    Ok(vec![Job::new("site", move || logged("site", build))])
+}
+
+/// The command that runs a module, with the folder of the site as its first argument.
+fn python_module(name: &str) -> Result<Command, Failure> {
+    let mut command = Command::new(requirements::python()?);
+    command.env_remove("LD_PRELOAD").env("PYTHONPATH", paths::workspace().join("xtask"));
+    command.args(["-B", "-m", name]).arg(paths::target().join("site"));
+    Ok(command)
 }

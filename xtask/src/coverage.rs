@@ -1,6 +1,6 @@
 //! `cargo xtask coverage`: runs the default stages on an instrumented build, and reports the lines that have run.
 
-use crate::bundled::children;
+use crate::paths::children;
 use crate::run::{self, at, Failure};
 use crate::{machine, paths};
 use serde_json::Value;

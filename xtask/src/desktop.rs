@@ -2,10 +2,10 @@
 //! stage, the desktop's user runs the default tests.
 
 use crate::counts::{Counts, Skip};
+use crate::env;
 use crate::paths;
 use crate::prefix::Prefix;
 use crate::run::{self, at, Failure};
-use crate::scripts;
 use shoal_test_support::{through, TempDir};
 use std::io::{BufRead, BufReader};
 use std::os::unix::process::CommandExt;
@@ -90,7 +90,7 @@ pub struct Desktop {
 impl Desktop {
     /// Boots the desktop. The inner error says why this machine cannot.
     pub fn boot(prefix: &Prefix) -> Result<Result<Desktop, String>, Failure> {
-        let mut python = scripts::python_module(prefix, "deployment.desktop");
+        let mut python = env::python_module(prefix, "deployment.desktop");
         python
             .arg(USER.to_string())
             .arg(paths::workspace())

@@ -1,10 +1,12 @@
-//! The environment variables with which a ROS 2 program uses the plugin.
+//! The environment variables with which a ROS 2 program uses the plugin, and the commands that run the Python programs
+//! of tests/ros with them.
 
-use crate::plugin;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::Failure;
+use crate::{paths, plugin};
 use std::ffi::{OsStr, OsString};
 use std::path::Path;
+use std::process::Command;
 
 /// The environment variables for a program of this prefix. The program uses the plugin `lib`, or the prefix's own RMW
 /// if `lib` is `None`.
@@ -68,6 +70,31 @@ pub fn print(distro: Option<Distro>) -> Result<(), Failure> {
 /// A word for the shell.
 pub fn quoted(word: impl AsRef<OsStr>) -> String {
     format!("'{}'", word.as_ref().to_string_lossy().replace('\'', r"'\''"))
+}
+
+/// The command that runs one of our Python scripts on the plugin.
+pub fn python(prefix: &Prefix, lib: Option<&Path>, script: impl AsRef<Path>) -> Command {
+    let mut c = interpreter(prefix, lib);
+    c.arg(paths::ros_scripts().join(script));
+    c
+}
+
+/// The command that runs a module of tests/ros, without the plugin.
+pub fn python_module(prefix: &Prefix, module: &str) -> Command {
+    let mut c = interpreter(prefix, None);
+    c.current_dir(paths::ros_scripts()).args(["-m", module]);
+    c
+}
+
+fn interpreter(prefix: &Prefix, lib: Option<&Path>) -> Command {
+    let mut c = Command::new(prefix.python());
+    c.env_remove("LD_PRELOAD").env("PYTHONUNBUFFERED", "1").env("PYTHONDONTWRITEBYTECODE", "1");
+    if prefix.wheels {
+        // The packages of another sourced ROS would hide those of the wheels.
+        c.env_remove("PYTHONPATH");
+    }
+    c.envs(variables(prefix, lib));
+    c
 }
 
 #[cfg(test)]

@@ -2,11 +2,11 @@
 
 use crate::built::{Built, Size};
 use crate::cases::{self, Case, Suite};
+use crate::env;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Prefix};
 use crate::run::{self, at, Failure};
-use crate::scripts;
 use crate::{bench, needs, paths};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
@@ -43,7 +43,7 @@ pub struct Choice {
 pub fn run(choice: &Choice) -> Result<(), Failure> {
     let prefix = prefix::find_or_make(None)?;
     if choice.sizes.iter().any(|word| word == "--help" || word == "--list") {
-        return run::run_as_is(scripts::python(&prefix, None, "run.py").arg("hosts").args(&choice.sizes));
+        return run::run_as_is(env::python(&prefix, None, "run.py").arg("hosts").args(&choice.sizes));
     }
     let built = Built::for_suite(Size::Long)?;
     let is_chosen = |scene: &Case| cases::is_chosen(&scene.name, &choice.only);

@@ -2,7 +2,7 @@
 
 use crate::counts::Counts;
 use crate::run::{self, Failure};
-use crate::{bundled, paths, python};
+use crate::{paths, python};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -73,8 +73,8 @@ fn check(tool: &mut Command, files: &[&PathBuf]) -> Result<(), Failure> {
 /// Lists the files below a folder of the workspace, without `target` and hidden folders.
 fn collect(folder: &Path, files: &mut Vec<PathBuf>) {
     let is_source = |name: &str| !name.starts_with('.') && name != "target";
-    for path in bundled::children(&paths::workspace().join(folder), is_source) {
-        let below = folder.join(bundled::file_name(&path));
+    for path in paths::children(&paths::workspace().join(folder), is_source) {
+        let below = folder.join(paths::file_name(&path));
         if path.is_dir() {
             collect(&below, files);
         } else {

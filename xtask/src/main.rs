@@ -5,7 +5,6 @@ mod allowed_skips;
 mod arm64;
 mod bench;
 mod built;
-mod bundled;
 mod capi;
 mod cases;
 mod checks;
@@ -15,18 +14,13 @@ mod counting;
 mod counts;
 mod coverage;
 mod debian;
-mod demo;
 mod desktop;
-mod distro;
 mod env;
-mod fresh;
 mod fuzz;
-mod help;
 mod hosts;
 mod instructions;
 mod interrupt;
 mod jobs;
-mod libclang;
 mod lint;
 mod logged;
 mod loom;
@@ -38,36 +32,28 @@ mod paths;
 mod plugin;
 mod prefix;
 mod probes;
-mod programs;
 mod progress;
 mod python;
-mod realtime;
 mod requirements;
 mod run;
 mod rust_tests;
 mod scale;
-mod scripts;
 mod sim;
-mod site;
-mod soak;
 mod stages;
-mod step;
-mod stops;
 mod storm;
-mod systemd;
+mod suites;
 mod test;
 mod test_build;
 mod toolchain;
 mod vm;
-mod wheels;
 
-use clap::{Parser, Subcommand};
+use clap::{Command, Parser, Subcommand};
 use prefix::Distro;
 use run::Failure;
 
 #[derive(Parser)]
 #[command(name = "cargo xtask", about = "Set up, build, try and test rmw_shoal")]
-#[command(help_template = help::TEMPLATE, after_help = help::grouped::<Task>())]
+#[command(help_template = HELP_TEMPLATE, after_help = grouped_commands::<Task>())]
 struct Cli {
     #[command(subcommand)]
     task: Task,
@@ -138,9 +124,9 @@ enum Task {
     },
     /// Send SIGINT or SIGTERM to programs at random moments, and check that they end soon, lose nothing and leave
     /// nothing
-    Stops(stops::Choice),
+    Stops(suites::StopsChoice),
     /// Run nodes that crash, restart, fork, lock memory, set clocks and lose their files, and check that nothing leaks
-    Soak(soak::Choice),
+    Soak(suites::SoakChoice),
     /// Measure the latency with which an interruption or a message wakes a waiting thread. `-- --help` lists the
     /// options
     #[command(disable_help_flag = true)]
@@ -173,7 +159,7 @@ enum Task {
     /// Run rclpy cases and a storm with nodes of this work tree and of each compatible release in one domain
     Mixed(mixed::Choice),
     /// Run hardened services under a real systemd, restart them, and log a user out. Needs root
-    Systemd(systemd::Choice),
+    Systemd(suites::SystemdChoice),
     /// Run the cases of `shoal sim` at full size: 100 runs of its example, and the plugin's stress with 1,000 seeds
     Sim(sim::Choice),
     /// Run the loom models, which check the memory orderings, and print a table of the results
@@ -185,6 +171,36 @@ enum Task {
     /// Run black-box programs that are kept outside of this work tree
     #[command(hide = true)]
     Probes(probes::Choice),
+}
+
+/// The layout of the help. It shows the result of [`grouped_commands`], as `after_help`, in place of clap's own list.
+const HELP_TEMPLATE: &str = "{about-with-newline}\n{usage-heading} {usage}{after-help}";
+
+/// Each heading with its commands.
+const GROUPS: [(&str, &[&str]); 6] = [
+    ("Set up and build", &["ros", "env", "build", "package", "demo"]),
+    ("Check the source", &["clippy", "lint"]),
+    ("Test", &["test", "coverage", "cases", "capi", "sim", "mixed", "hosts", "systemd", "arm64"]),
+    ("Find memory errors and races", &["sanitize", "asan", "loom", "fuzz"]),
+    ("Stress", &["storm", "stops", "soak", "work", "containers", "combinations"]),
+    ("Measure", &["bench", "scale", "realtime", "stream", "waits", "record"]),
+];
+
+/// Lists the commands of `T` and their descriptions under the headings. clap itself cannot put subcommands under
+/// several headings.
+fn grouped_commands<T: Subcommand>() -> String {
+    let all = T::augment_subcommands(Command::new("xtask"));
+    let width = all.get_subcommands().map(|command| command.get_name().len()).max().unwrap_or(0);
+    let mut text = String::new();
+    for (heading, names) in GROUPS {
+        text += &format!("{heading}:\n");
+        for &name in names {
+            let about = all.find_subcommand(name).and_then(Command::get_about).cloned().unwrap_or_default();
+            text += &format!("  {name:width$}  {about}\n");
+        }
+        text.push('\n');
+    }
+    text + "`cargo xtask help <COMMAND>` lists the options of a command."
 }
 
 fn main() -> std::process::ExitCode {
@@ -204,7 +220,7 @@ fn dispatch(task: Task) -> Result<(), Failure> {
         Task::Env { distro } => env::print(distro),
         Task::Build { distro, bridge } => build(distro, bridge),
         Task::Package(choice) => package::run(&choice),
-        Task::Demo { distro } => demo::run(distro),
+        Task::Demo { distro } => suites::demo(distro),
         Task::Test(choice) => test::run(&choice),
         Task::Coverage { stages } => coverage::run(&stages),
         Task::Cases(choice) => cases::run_chosen(&choice),
@@ -213,21 +229,21 @@ fn dispatch(task: Task) -> Result<(), Failure> {
         Task::Sanitize(choice) => capi::sanitize::run(&choice),
         Task::Scale { options } => scale::run(&options),
         Task::Bench(choice) => bench::run(&choice),
-        Task::Realtime { options } => realtime::run(&options),
+        Task::Realtime { options } => bench::realtime(&options),
         Task::Clippy => run::run_as_is(&mut checks::clippy(&prefix::find_or_make(None)?)?),
         Task::Lint => lint::run(),
         Task::Storm(choice) => storm::run(&choice),
-        Task::Stream { options } => programs::run("shoal-bench-native", "stream", &options),
-        Task::Record { options } => programs::run("shoal-bench-native", "record", &options),
-        Task::Stops(choice) => stops::run(&choice),
-        Task::Soak(choice) => soak::run(&choice),
-        Task::Waits { options } => programs::run("shoal-bench-native", "waits", &options),
-        Task::Work { options } => programs::run("shoal-tests", "work", &options),
+        Task::Stream { options } => bench::run_without_ros("shoal-bench-native", "stream", &options),
+        Task::Record { options } => bench::run_without_ros("shoal-bench-native", "record", &options),
+        Task::Stops(choice) => suites::stops(&choice),
+        Task::Soak(choice) => suites::soak(&choice),
+        Task::Waits { options } => bench::run_without_ros("shoal-bench-native", "waits", &options),
+        Task::Work { options } => bench::run_without_ros("shoal-tests", "work", &options),
         Task::Containers(choice) => containers::run(&choice),
         Task::Combinations(choice) => combinations::run(&choice),
         Task::Hosts(choice) => hosts::run(&choice),
         Task::Mixed(choice) => mixed::run(&choice),
-        Task::Systemd(choice) => systemd::run(&choice),
+        Task::Systemd(choice) => suites::systemd(&choice),
         Task::Sim(choice) => sim::run(&choice),
         Task::Loom => loom::run(),
         Task::Fuzz(choice) => fuzz::run(&choice),
@@ -253,7 +269,7 @@ fn build(distro: Option<Distro>, bridge: bool) -> Result<(), Failure> {
 fn set_up(distro: Option<Distro>) -> Result<(), Failure> {
     let prefix = prefix::find_or_make(distro)?;
     println!("ROS 2 {} prefix: {}", prefix.distro, prefix.root.display());
-    match libclang::find_or_fetch()? {
+    match toolchain::libclang()? {
         Some(dir) => println!("libclang: {}", dir.display()),
         None => println!("libclang: the machine's own"),
     }
@@ -263,6 +279,7 @@ fn set_up(distro: Option<Distro>) -> Result<(), Failure> {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use clap::CommandFactory;
 
     /// Command lines that released versions accept. Add the command lines of each new release, and change none.
     const RELEASED: &str = "ros kilted,env jazzy,build,demo,test --ros-only,cases --only a --distro jazzy --control,\
@@ -279,6 +296,25 @@ mod tests {
         for line in RELEASED.split(',') {
             let parsed = Cli::try_parse_from(std::iter::once("xtask").chain(line.split_whitespace()));
             assert!(parsed.is_ok(), "{line}: {}", parsed.err().map(|e| e.to_string()).unwrap_or_default());
+        }
+    }
+
+    #[test]
+    fn each_command_that_is_not_hidden_is_in_one_group() {
+        let cli = Cli::command();
+        let shown = cli.get_subcommands().filter(|command| !command.is_hide_set());
+        let mut commands: Vec<&str> = shown.map(Command::get_name).collect();
+        let mut listed: Vec<&str> = GROUPS.iter().flat_map(|(_, names)| names.iter().copied()).collect();
+        commands.sort_unstable();
+        listed.sort_unstable();
+        assert_eq!(listed, commands);
+    }
+
+    #[test]
+    fn the_help_shows_the_groups() {
+        let help = Cli::command().render_help().to_string();
+        for (heading, names) in GROUPS {
+            assert!(help.contains(&format!("\n{heading}:\n  {} ", names[0])), "{help}");
         }
     }
 }

@@ -7,11 +7,11 @@ mod release;
 
 use crate::built::Built;
 use crate::counts::Counts;
+use crate::env;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Prefix};
 use crate::run::{self, at, Failure};
-use crate::scripts;
 use crate::{cases, paths};
 use release::{home, Release};
 use std::path::{Path, PathBuf};
@@ -176,7 +176,7 @@ impl<'a> Mix<'a> {
 
     fn python(&self, of: &Release, suite: Option<&str>, plugins: [&Release; 2]) -> Command {
         let script = of.source.join("tests/ros/run.py");
-        let mut python = scripts::python(self.prefix, Some(&of.programs.join("librmw_shoal.so")), script);
+        let mut python = env::python(self.prefix, Some(&of.programs.join("librmw_shoal.so")), script);
         python.args(suite).env("LD_PRELOAD", &self.switch).env("SHOAL_PROGRAM", of.programs.join("shoal"));
         python.env("SHOAL_TEST_PLUGIN_0", plugins[0].plugin()).env("SHOAL_TEST_PLUGIN_1", plugins[1].plugin());
         python.env("SHOAL_TEST_RELEASE", self.old.name);

@@ -3,26 +3,24 @@
 mod colcon;
 mod cross;
 mod deb;
-mod installed;
-mod kind;
 mod robot;
 mod source;
 mod tools;
 pub mod wheel;
 
 use crate::counts::Counts;
+use crate::env;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::{at, Failure};
-use crate::scripts;
 use crate::test_build::Packages;
 use crate::{machine, paths, requirements};
 use deb::Architecture;
-use kind::Package;
 use robot::Robot;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
+use tools::Package;
 
 /// What to build.
 #[derive(clap::Args)]
@@ -124,7 +122,7 @@ pub fn jobs(prefix: &Prefix, bridge: PathBuf) -> Result<Vec<Job<'_>>, Failure> {
 
 /// Checks that pip and CMake pack the current build, wherever cargo's settings put it.
 fn cargo_settings(prefix: &Prefix, cmake: &Path) -> Result<Counts, Failure> {
-    let mut command = scripts::python(prefix, None, "cargo_settings.py");
+    let mut command = env::python(prefix, None, "cargo_settings.py");
     command.arg(cmake);
     run_one("cargo settings", command, Duration::from_secs(600), &paths::packages().join("cargo-settings.log"))
 }

@@ -1,4 +1,4 @@
-//! The folders of this work tree.
+//! The folders of this work tree, and their contents.
 
 use std::path::{Path, PathBuf};
 
@@ -57,6 +57,20 @@ pub fn ros_scripts() -> PathBuf {
 /// The folder of the C and C++ programs.
 pub fn c_programs() -> PathBuf {
     workspace().join("tests/c/rmw")
+}
+
+/// The last part of a path; empty if it has none.
+pub fn file_name(path: &Path) -> &std::ffi::OsStr {
+    path.file_name().unwrap_or_default()
+}
+
+/// The entries of a folder whose names `keep` accepts, sorted.
+pub fn children(dir: &Path, keep: impl Fn(&str) -> bool) -> Vec<PathBuf> {
+    let Ok(entries) = std::fs::read_dir(dir) else { return Vec::new() };
+    let kept = entries.flatten().filter(|e| keep(&e.file_name().to_string_lossy())).map(|e| e.path());
+    let mut found: Vec<PathBuf> = kept.collect();
+    found.sort();
+    found
 }
 
 #[cfg(test)]

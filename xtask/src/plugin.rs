@@ -1,8 +1,10 @@
 //! Builds librmw_shoal.so, `shoal` and `shoal-bridge`.
 
+use crate::paths;
 use crate::prefix::Prefix;
+use crate::progress;
 use crate::run::{self, at, Failure};
-use crate::{libclang, paths, step};
+use crate::toolchain;
 use std::path::{Path, PathBuf};
 use std::process::Command;
 
@@ -16,7 +18,7 @@ pub fn with_prefix(c: &mut Command, prefix: &Prefix) -> Result<(), Failure> {
     c.env("ROS_PREFIX", std::env::join_paths(prefix.all()).unwrap_or_default())
         .env("ROS_DISTRO", prefix.distro.name())
         .env("LD_LIBRARY_PATH", prefix.library_path());
-    if let Some(dir) = libclang::find_or_fetch()? {
+    if let Some(dir) = toolchain::libclang()? {
         c.env("LIBCLANG_PATH", dir);
     }
     Ok(())
@@ -59,7 +61,7 @@ pub fn build_apart(prefix: &Prefix) -> Result<PathBuf, Failure> {
 fn build_in(prefix: &Prefix, target: &Path) -> Result<PathBuf, Failure> {
     let mut cargo = cargo_build("--lib");
     with_prefix(cargo.arg("--target-dir").arg(target), prefix)?;
-    step::run("building the plugin", &mut cargo)?;
+    progress::run_cargo("building the plugin", &mut cargo)?;
     let built = paths::output(target).join("release/librmw_shoal.so");
     let placed = library(prefix);
     let fresh = placed.with_extension("new");

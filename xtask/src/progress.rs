@@ -4,10 +4,13 @@
 //! step, a step that has ended leaves one line, and only failures have details.
 
 use crate::paths;
+use crate::run::{self, Failure};
 use indicatif::{MultiProgress, ProgressBar, ProgressStyle};
 use std::fs::File;
 use std::io::Write;
+use std::io::{BufRead, BufReader, Read};
 use std::path::PathBuf;
+use std::process::{Command, Stdio};
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
@@ -104,6 +107,61 @@ pub fn counts_in(line: &str) -> Option<(u64, u64)> {
         let (done, total) = word.split_once('/')?;
         Some((done.parse().ok()?, total.parse().ok()?))
     })
+}
+
+/// The first words of the lines in which cargo reports its progress.
+const PROGRESS: [&str; 7] = ["Blocking", "Building", "Compiling", "Downloaded", "Downloading", "Finished", "Updating"];
+
+/// Runs a build that has to succeed as one [`Step`], and returns its standard output. A brief run shows the title, and
+/// prints only warnings and errors. The step leaves no line if cargo has found nothing to do.
+pub fn run_cargo(title: &str, command: &mut Command) -> Result<String, Failure> {
+    let what = run::shown(command);
+    command.stdin(Stdio::null()).stdout(Stdio::piped());
+    if is_brief() {
+        command.stderr(Stdio::piped()).env("CARGO_TERM_COLOR", "never");
+        command.env("CARGO_TERM_PROGRESS_WHEN", "always").env("CARGO_TERM_PROGRESS_WIDTH", "80");
+    }
+    let step = Step::begin(title);
+    let mut child = command.spawn().map_err(|source| Failure::Start { what: what.clone(), source })?;
+    let errors = child.stderr.take();
+    let (ended, has_compiled) = std::thread::scope(|scope| {
+        let follower = scope.spawn(|| errors.is_some_and(|errors| follow(errors, &step)));
+        (child.wait_with_output(), follower.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+    });
+    let ended = ended.map_err(|source| Failure::Start { what: what.clone(), source })?;
+    if !ended.status.success() {
+        return Err(Failure::Status { what, status: ended.status });
+    }
+    if has_compiled {
+        step.end("ok", "");
+    }
+    Ok(String::from_utf8_lossy(&ended.stdout).into_owned())
+}
+
+/// Reads the standard error of a command to its end. Returns whether cargo has compiled anything.
+fn follow(errors: impl Read, step: &Step) -> bool {
+    let mut has_compiled = false;
+    // Cargo ends each picture of its bar with a carriage return.
+    for part in BufReader::new(errors).split(b'\r').map_while(Result::ok) {
+        for line in String::from_utf8_lossy(&part).replace("\x1b[K", "").lines() {
+            match line.split_whitespace().next() {
+                None => {}
+                Some("Building") => {
+                    if let Some((done, total)) = counts_in(line) {
+                        step.set(done, total);
+                    }
+                }
+                // Another cargo, such as that of an editor, may keep the folder for minutes.
+                Some("Blocking") if !line.contains("package cache") => notice(line),
+                Some(word) if PROGRESS.contains(&word) => {
+                    has_compiled |= word == "Compiling";
+                    detail(line);
+                }
+                Some(_) => notice(line),
+            }
+        }
+    }
+    has_compiled
 }
 
 #[cfg(test)]

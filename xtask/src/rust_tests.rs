@@ -7,7 +7,7 @@ use crate::logged::{self, Ended};
 use crate::prefix::Prefix;
 use crate::run::Failure;
 use crate::test_build::{with_ros, Packages, EXTRAS};
-use crate::{counting, paths, progress, step};
+use crate::{counting, paths, progress};
 use serde_json::Value;
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -35,7 +35,7 @@ pub fn build(prefix: &Prefix, packages: Packages) -> Result<Vec<TestProgram>, Fa
 
 /// Runs a `cargo build`, and returns the programs with tests that it has built.
 pub fn built_by(mut cargo: Command) -> Result<Vec<TestProgram>, Failure> {
-    let built = step::run("building the Rust tests", cargo.arg("--message-format=json-render-diagnostics"))?;
+    let built = progress::run_cargo("building the Rust tests", cargo.arg("--message-format=json-render-diagnostics"))?;
     let mut programs: Vec<_> = built.lines().filter_map(TestProgram::parse).collect();
     programs.sort_by(|one, other| one.name.cmp(&other.name));
     Ok(programs)

@@ -6,6 +6,7 @@ use crate::built::Built;
 use crate::counts::Counts;
 use crate::desktop::User;
 use crate::jobs::Job;
+use crate::logged::run_one;
 use crate::needs::{
     Need, ALL_CRATES, CHECKED_CRATES, DEBIAN, DEBUGGER, DESKTOP, DOCKER, KILTED, LINTERS, LINTERS_RUST, LOOM, MDBOOK,
     MUJOCO, NETWORKS, OLDEST_RUST, OPTIMIZED, PACKAGING, QEMU, READERS, RELEASES, RUST_TESTS, SANITIZER, SYSTEMD,
@@ -14,9 +15,11 @@ use crate::needs::{
 use crate::prefix::Distro;
 use crate::run::Failure;
 use crate::{
-    capi, cases, checks, combinations, containers, demo, fresh, hosts, instructions, lint, loom, mixed, package,
-    rust_tests, scale, sim, site, soak, stops, storm, systemd, vm,
+    capi, cases, checks, combinations, containers, hosts, instructions, lint, loom, mixed, package, paths, rust_tests,
+    scale, sim, storm, suites, vm,
 };
+use std::process::Command;
+use std::time::Duration;
 
 /// A part of the checks that can be run by its name.
 pub struct Stage {
@@ -76,18 +79,18 @@ pub const STAGES: &[Stage] = &[
     tests("rust", Set::Default, &[RUST_TESTS], rust),
     tests("cases", Set::Default, &[], cases::jobs),
     tests("capi", Set::Default, &[], c_programs),
-    tests("demo", Set::Default, &[], demo::jobs),
+    tests("demo", Set::Default, &[], suites::demo_jobs),
     tests("desktop", Set::Checks, &[SYSTEMD, DESKTOP], cases::desktop_jobs),
     tests("zenoh", Set::Tests, &[RUST_TESTS, ALL_CRATES], |built| extra_rust(built, "zenoh")),
     tests("tools", Set::Tests, &[RUST_TESTS, ALL_CRATES], |built| extra_rust(built, "tools")),
     tests("interop", Set::Tests, &[ALL_CRATES, READERS], cases::interop_jobs),
     tests("combinations", Set::Tests, &[ALL_CRATES, NETWORKS, READERS], combinations::jobs),
-    tests("soak", Set::Tests, &[], soak::jobs).full_only(),
+    tests("soak", Set::Tests, &[], suites::soak_jobs).full_only(),
     tests("hosts", Set::Tests, &[ALL_CRATES, NETWORKS], hosts::jobs),
-    tests("systemd", Set::Tests, &[ALL_CRATES, SYSTEMD], systemd::jobs).full_only(),
+    tests("systemd", Set::Tests, &[ALL_CRATES, SYSTEMD], suites::systemd_jobs).full_only(),
     tests("sim", Set::Tests, &[RUST_TESTS, DEBUGGER, MUJOCO], sim::jobs),
     tests("storm", Set::Tests, &[RUST_TESTS], storm::jobs),
-    tests("stops", Set::Tests, &[], stops::jobs),
+    tests("stops", Set::Tests, &[], suites::stops_jobs),
     tests("packages", Set::Tests, &[PACKAGING, KILTED, OPTIMIZED, ALL_CRATES], packages).full_only(),
     tests("scale", Set::Tests, &[RUST_TESTS, ALL_CRATES], scale::jobs).full_only(),
     tests("mixed", Set::Tests, &[RELEASES, READERS], mixed::jobs).full_only(),
@@ -95,10 +98,10 @@ pub const STAGES: &[Stage] = &[
     tests("containers", Set::Tests, &[RUST_TESTS, ALL_CRATES, DOCKER], containers::jobs),
     tests("valgrind", Set::Checks, &[VALGRIND], valgrind),
     tests("instructions", Set::Checks, &[VALGRIND], instructions::jobs),
-    tests("site", Set::Checks, &[MDBOOK], site::jobs),
+    tests("site", Set::Checks, &[MDBOOK], checks::site),
     tests("format", Set::Checks, &[LINTERS_RUST], |_| Ok(vec![Job::new("format", checks::format)])),
     tests("lint", Set::Checks, &[LINTERS], |_| Ok(vec![Job::new("lint", lint::count)])),
-    tests("fresh", Set::Checks, &[DEBIAN], fresh::jobs).full_only(),
+    tests("fresh", Set::Checks, &[DEBIAN], fresh).full_only(),
     check("loom", &[LOOM], |_| loom::run().map(|()| Counts::pass("loom"))),
     check("clippy", &[LINTERS_RUST, CHECKED_CRATES], |built| checks::logged("clippy", checks::clippy(&built.prefix)?)),
     check("doc", &[LINTERS_RUST, CHECKED_CRATES], |built| checks::documentation(&built.prefix)),
@@ -164,6 +167,16 @@ fn kilted(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     jobs.extend(cases::pairs(&built.prefix, kilted, built.shoal()?)?);
     jobs.extend(hosts::jobs_with_keys(built)?);
     Ok(jobs)
+}
+
+const FRESH_TIMEOUT: Duration = Duration::from_secs(3600);
+
+/// Runs the README's commands as an ordinary user of a new Debian 13. The job builds everything itself.
+fn fresh(_: &Built) -> Result<Vec<Job<'_>>, Failure> {
+    let folder = paths::target().join("fresh");
+    let mut script = Command::new(paths::workspace().join("tests/packages/fresh_debian.sh"));
+    script.env_remove("LD_PRELOAD").args(["trixie", "user"]).arg(&folder);
+    Ok(vec![Job::new("fresh", move || run_one("fresh", script, FRESH_TIMEOUT, &folder.with_extension("log"))).alone()])
 }
 
 #[cfg(test)]

@@ -1,8 +1,9 @@
 //! The build in target/debug, which has the Rust tests and unoptimized programs.
 
+use crate::plugin;
 use crate::prefix::Prefix;
+use crate::progress;
 use crate::run::{self, Failure};
-use crate::{plugin, step};
 use std::process::{Command, Stdio};
 
 /// The features for a `cargo test` of the workspace with crash points. It also builds the storm.
@@ -61,7 +62,7 @@ impl Packages {
         // With `--examples`, cargo selects the same features as for the tests.
         let mut cargo = self.cargo(&["build", "--examples"], prefix)?;
         cargo.args(self.programs().iter().map(|name| format!("--bin={name}")));
-        step::run("building the programs", &mut cargo).map(drop)
+        progress::run_cargo("building the programs", &mut cargo).map(drop)
     }
 }
 

@@ -1,9 +1,11 @@
-//! A Rust of an exact version: the one in use, or one from rustup or conda-forge.
+//! Finds or installs what cargo's builds need. A Rust of an exact version is the one in use, or comes from rustup or
+//! conda-forge. libclang, which bindgen needs, comes from a wheel on PyPI if the machine has none.
 
+use crate::paths::{self, children};
 use crate::prefix::listed;
 use crate::run::{self, at, Failure};
-use crate::{machine, paths};
-use std::path::PathBuf;
+use crate::{machine, python, requirements};
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// The command for the cargo of this version, with clippy and rustfmt. `None` if the machine cannot install it.
@@ -61,4 +63,37 @@ fn from_rustup(version: &str) -> Result<PathBuf, Failure> {
         rustup(&[&["toolchain", "install", version, "--no-self-update"], &parts[..]].concat())?;
     }
     Ok(rustup(&["run", version, "rustc", "--print", "sysroot"])?.into())
+}
+
+const LIBCLANG_WHEEL: &str = "libclang==18.1.1";
+
+/// The folder for LIBCLANG_PATH, or None if bindgen finds the machine's libclang without it.
+pub fn libclang() -> Result<Option<PathBuf>, Failure> {
+    if let Some(dir) = std::env::var_os("LIBCLANG_PATH") {
+        return Ok(Some(dir.into()));
+    }
+    let home = paths::ros_home().join("libclang");
+    if !home.join("libclang.so").exists() {
+        if requirements::are_met("libclang") {
+            return Ok(None);
+        }
+        fetch_libclang(&home)?;
+    }
+    Ok(Some(home))
+}
+
+fn fetch_libclang(home: &Path) -> Result<(), Failure> {
+    let _lock = run::lock(home)?;
+    eprintln!("xtask: this machine has no libclang: fetching {LIBCLANG_WHEEL} from PyPI into {}", home.display());
+    let temporary = home.join("temporary");
+    let _ = std::fs::remove_dir_all(&temporary);
+    let has_pip = |dir: &PathBuf| run::output(python::of(dir).args(["-m", "pip", "--version"])).is_some();
+    let venv = children(&paths::ros_home(), |_| true).into_iter().find(has_pip).unwrap_or(temporary.join("venv"));
+    if !venv.exists() {
+        python::make_venv(&requirements::python()?, &venv)?;
+    }
+    run::run(python::pip_install(&venv).arg("--target").arg(&temporary).arg(LIBCLANG_WHEEL))?;
+    let lib = temporary.join("clang/native/libclang.so");
+    at(&lib, std::fs::rename(&lib, home.join("libclang.so")))?;
+    at(&temporary, std::fs::remove_dir_all(&temporary))
 }

@@ -6,12 +6,12 @@ use crate::built::Built;
 use crate::cases::{self, Suite};
 use crate::counts::Counts;
 use crate::debian::Packages;
+use crate::env;
 use crate::env::quoted;
 use crate::jobs::Job;
 use crate::logged::{self, Ended};
 use crate::paths;
 use crate::run::{at, Failure};
-use crate::scripts;
 use std::process::Command;
 use std::time::Duration;
 
@@ -46,7 +46,7 @@ pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
             names.push(case.name);
         }
     }
-    let mut python = scripts::python_module(&built.prefix, "deployment.vm");
+    let mut python = env::python_module(&built.prefix, "deployment.vm");
     let (file, log) = (paths::target().join("vm/session.sh"), paths::target().join("vm/console.log"));
     python.arg(PACKAGES.find_or_fetch()?).arg(&file).arg(paths::workspace()).arg(paths::target());
     at(&file, std::fs::write(&file, script))?;

@@ -1,6 +1,6 @@
 //! Which tests of a program run, and their results.
 
-use super::settings;
+use super::tools;
 use super::tools::Tools;
 use crate::counts::Counts;
 use crate::logged::Ended;
@@ -66,7 +66,7 @@ impl Selection<'_> {
         for (test, why) in self.skipped.iter() {
             counts += Counts::skip(&format!("{} {test}", self.name), why);
         }
-        counts += rust_tests::report(&self.name, &ended, &settings::log(&self.name));
+        counts += rust_tests::report(&self.name, &ended, &tools::log(&self.name));
         counts
     }
 }

@@ -3,8 +3,9 @@
 //! The machine has no disk and no network. Its files are in an initial RAM disk, and the tests print to its console.
 
 use super::selection::{Emulator, Listed, Selection};
-use super::settings::{self, SLOWDOWN};
+use super::tools;
 use super::tools::Tools;
+use super::tools::SLOWDOWN;
 use crate::counts::Counts;
 use crate::debian::Packages;
 use crate::env::quoted;
@@ -79,7 +80,7 @@ impl Machine {
         if selections.is_empty() {
             return Ok(Counts::default());
         }
-        let (initrd, log) = (self.pack(tools, &selections)?, settings::log(NAME));
+        let (initrd, log) = (self.pack(tools, &selections)?, tools::log(NAME));
         eprintln!("xtask: booting the arm64 machine. Its console is {}", log.display());
         let mut ended = logged::run(self.qemu(tools, &initrd), LIMIT, &log)?;
         ended.output = ended.output.replace('\r', "");
@@ -90,7 +91,7 @@ impl Machine {
         println!("{NAME}: {machine}");
         let mut counts = Counts::default();
         for selection in &selections {
-            let (part, log) = (Ended::on_console(&ended.output, &selection.name), settings::log(&selection.name));
+            let (part, log) = (Ended::on_console(&ended.output, &selection.name), tools::log(&selection.name));
             at(&log, std::fs::write(&log, &part.output))?;
             counts += selection.report(part);
         }
@@ -99,7 +100,7 @@ impl Machine {
 
     fn qemu(&self, tools: &Tools, initrd: &Path) -> Command {
         let mut qemu = tools.command("usr/bin/qemu-system-aarch64");
-        qemu.args(["-M", "virt", "-cpu", settings::CPU, "-smp", "2", "-m", "4G", "-nic", "none", "-no-reboot"]);
+        qemu.args(["-M", "virt", "-cpu", tools::CPU, "-smp", "2", "-m", "4G", "-nic", "none", "-no-reboot"]);
         qemu.args(["-display", "none", "-monitor", "none", "-serial", "stdio"]);
         qemu.arg("-kernel").arg(&self.kernel).arg("-initrd").arg(initrd);
         // The kernel puts options that it does not know into the environment of `/init`.
@@ -110,10 +111,10 @@ impl Machine {
     /// Writes the initial RAM disk: the userland, `/init`, and the programs and their packages. Tests find their sample
     /// files by absolute paths, so programs and packages have the same paths as on this machine.
     fn pack(&self, tools: &Tools, selections: &[Selection<'_>]) -> Result<PathBuf, Failure> {
-        let (initrd, init) = (settings::home().join("initrd"), self.userland.join("init"));
+        let (initrd, init) = (tools::home().join("initrd"), self.userland.join("init"));
         at(&init, std::fs::write(&init, init_script(selections)))?;
         at(&init, std::fs::set_permissions(&init, std::fs::Permissions::from_mode(0o755)))?;
-        let tests = settings::home().join("tests");
+        let tests = tools::home().join("tests");
         let _ = std::fs::remove_dir_all(&tests);
         at(&tests, std::fs::create_dir(&tests))?;
         for Selection { program, .. } in selections {

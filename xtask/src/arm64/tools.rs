@@ -1,15 +1,31 @@
-//! The cross compilers and the emulators.
+//! The cross compilers and the emulators, with the CPU, the time limits and the folders that both emulators share.
 //!
-//! They run from the folders into which they were unpacked, with Debian's libraries and this machine's C library.
+//! The programs run from the folders into which they were unpacked, with Debian's libraries and this machine's C
+//! library.
 
-use super::settings;
 use crate::debian::Packages;
 use crate::env::quoted;
-use crate::machine;
 use crate::run::{self, at, Failure};
+use crate::{machine, paths};
 use std::os::unix::fs::PermissionsExt;
 use std::path::{Path, PathBuf};
 use std::process::Command;
+
+/// The emulated CPU, that of the Raspberry Pi 5. It supports 16 KiB pages.
+pub const CPU: &str = "cortex-a76";
+
+/// The environment variable that makes the tests' watchdogs wait longer, and its value.
+pub const SLOWDOWN: (&str, &str) = ("SHOAL_TEST_SLOWDOWN", "10");
+
+/// The folder for everything that this task downloads, builds and logs.
+pub fn home() -> PathBuf {
+    paths::target().join("arm64")
+}
+
+/// The log of one emulator or test program.
+pub fn log(name: &str) -> PathBuf {
+    home().join("logs").join(format!("{}.log", name.replace([' ', '/'], "-")))
+}
 
 const TARGET: &str = "aarch64-unknown-linux-gnu";
 
@@ -62,7 +78,7 @@ impl Tools {
     /// A command for cargo that compiles for arm64.
     pub fn cargo(&self, verb: &str) -> Command {
         let mut cargo = run::cargo();
-        cargo.args([verb, "--target", TARGET, "--target-dir"]).arg(settings::home().join("build"));
+        cargo.args([verb, "--target", TARGET, "--target-dir"]).arg(home().join("build"));
         cargo.env("CARGO_TARGET_AARCH64_UNKNOWN_LINUX_GNU_LINKER", &self.gcc);
         cargo.env("CC_aarch64_unknown_linux_gnu", &self.gcc).env("AR_aarch64_unknown_linux_gnu", &self.ar);
         // Under emulation, the tests take longer than optimizing them does.
@@ -83,7 +99,7 @@ impl Tools {
     /// A command for qemu-user. The caller adds QEMU's further options, and the program for arm64.
     pub fn qemu_user(&self) -> Command {
         let mut qemu = self.command("usr/bin/qemu-aarch64");
-        qemu.args(["-cpu", settings::CPU, "-L"]).arg(self.root.join("usr/aarch64-linux-gnu"));
+        qemu.args(["-cpu", CPU, "-L"]).arg(self.root.join("usr/aarch64-linux-gnu"));
         qemu
     }
 }
@@ -127,7 +143,7 @@ fn libraries(root: &Path) -> String {
 
 /// Writes a script that runs `line` with the script's arguments.
 fn script(name: &str, line: &str) -> Result<PathBuf, Failure> {
-    let path = settings::home().join(format!("aarch64-{name}"));
+    let path = home().join(format!("aarch64-{name}"));
     at(&path, std::fs::write(&path, format!("#!/bin/sh\n{line} \"$@\"\n")))?;
     at(&path, std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)))?;
     Ok(path)

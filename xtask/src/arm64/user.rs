@@ -2,7 +2,7 @@
 //! with ENOSYS, as they do.
 
 use super::selection::{Emulator, Listed, Selection};
-use super::settings;
+use super::tools;
 use super::tools::Tools;
 use crate::counts::Counts;
 use crate::logged;
@@ -41,11 +41,11 @@ pub fn run(tools: &Tools, programs: &[Listed<'_>], only: &str) -> Result<Counts,
 
 /// Returns the counts, and whether a test has called `futex_waitv` in vain.
 fn run_one(tools: &Tools, selection: &Selection<'_>) -> Result<(Counts, bool), Failure> {
-    let refusals = settings::log(&format!("{} refusals", selection.name));
+    let refusals = tools::log(&format!("{} refusals", selection.name));
     let _ = std::fs::remove_file(&refusals);
     let mut qemu = tools.qemu_user();
     qemu.args(["-d", "unimp", "-D"]).arg(&refusals).arg(&selection.program.path).args(selection.arguments());
-    qemu.current_dir(&selection.program.package).envs([settings::SLOWDOWN]);
-    let counts = selection.report(logged::run(qemu, LIMIT, &settings::log(&selection.name))?);
+    qemu.current_dir(&selection.program.package).envs([tools::SLOWDOWN]);
+    let counts = selection.report(logged::run(qemu, LIMIT, &tools::log(&selection.name))?);
     Ok((counts, std::fs::read_to_string(refusals).is_ok_and(|text| text.contains(REFUSAL))))
 }

@@ -2,8 +2,8 @@
 //! for the C program, and as C++ for the C++ program.
 
 use super::coverage;
-use crate::bundled::children;
 use crate::paths;
+use crate::paths::children;
 use crate::prefix::{layout, Prefix};
 use crate::progress::Step;
 use crate::run::{self, at, Failure};

@@ -1,8 +1,8 @@
 //! Tests the package in a colcon workspace, together with a user package that depends on it.
 
-use super::installed;
-use super::kind::WITH_BRIDGE;
+use super::robot;
 use super::robot::Robot;
+use super::tools::WITH_BRIDGE;
 use crate::capi::Domain;
 use crate::counts::Counts;
 use crate::logged::run_one;
@@ -35,7 +35,7 @@ pub fn test(robot: &Robot) -> Result<Counts, Failure> {
     counts += verdict("the_c_code_of_the_package_is_optimized", flags.is_ok_and(|flags| flags.contains(" -O")));
     let place = workspace.0.join("install/rmw_shoal");
     let programs = ["by_target", "by_variables"].map(|name| format!("install/uses_shoal/lib/uses_shoal/{name}"));
-    let job = installed::job(prefix, ". install/setup.sh", &place.display().to_string(), false);
+    let job = robot::demo_script(prefix, ". install/setup.sh", &place.display().to_string(), false);
     let mut shell = Command::new("sh");
     shell.current_dir(&workspace.0).envs(env::variables(prefix, None)).env_remove("LD_PRELOAD");
     let domain = Domain::new();
@@ -81,7 +81,7 @@ impl Workspace {
         let link = source.join("rmw_shoal");
         at(&link, std::os::unix::fs::symlink(paths::workspace(), &link))?;
         copy(&paths::workspace().join("tests/packages/uses_shoal"), &source.join("uses_shoal"))?;
-        installed::copy_into(&workspace.0)?;
+        robot::copy_demo_into(&workspace.0)?;
         Ok(workspace)
     }
 }

@@ -1,13 +1,16 @@
 //! The Debian packages `ros-<distribution>-rmw-shoal` and `…-rmw-shoal-bridge`. A `CMakeLists.txt` lists the files of
 //! each, and `packaging/debian/package.cmake` has their Debian metadata.
 
-use super::kind::{Package, WITH_BRIDGE};
+use super::cross;
+use super::robot;
 use super::robot::Robot;
-use super::{cross, installed, tools};
-use crate::bundled::children;
+use super::tools;
+use super::tools::Package;
+use super::tools::WITH_BRIDGE;
 use crate::capi::Domain;
 use crate::counts::Counts;
 use crate::logged::run_one;
+use crate::paths::children;
 use crate::prefix::{Distro, Prefix};
 use crate::run::{self, at, Failure};
 use crate::{machine, paths};
@@ -135,7 +138,7 @@ pub fn test(robot: &Robot, bridge: &Path) -> Result<Counts, Failure> {
     if prefix.wheels {
         stand_in(prefix, &folder)?;
     }
-    installed::copy_into(&folder)?;
+    robot::copy_demo_into(&folder)?;
     let root = format!("/opt/ros/{}", prefix.distro);
     let setup =
         format!("export AMENT_CURRENT_PREFIX={root} PATH={root}/bin:$PATH; . {root}/share/rmw_shoal/local_setup.sh");
@@ -144,7 +147,7 @@ pub fn test(robot: &Robot, bridge: &Path) -> Result<Counts, Failure> {
     shell
         .arg(paths::workspace())
         .arg(&folder)
-        .arg(installed::job(prefix, &setup, &root, true))
+        .arg(robot::demo_script(prefix, &setup, &root, true))
         .env_remove("LD_PRELOAD");
     if prefix.wheels {
         shell.arg(&prefix.root).arg(&root);

@@ -1,11 +1,11 @@
-//! The shell in which the tests build packages. It is like a shell on a robot: a large ROS 2 is sourced, the plugin is
-//! selected already, and PyPI has nothing for the CPU.
+//! How the tests build the packages and use an installed plugin. Their shell is like one on a robot: a large ROS 2 is
+//! sourced, the plugin is selected already, and PyPI has nothing for the CPU.
 
 use super::tools;
 use crate::prefix::Prefix;
 use crate::run::{self, at, Failure};
 use crate::{paths, plugin};
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// An installed ROS 2 as it is, or the crowded prefixes that `tests/packages/crowded.py` makes of wheels.
@@ -49,4 +49,30 @@ impl Robot<'_> {
         }
         Ok(shell)
     }
+}
+
+/// The files that [`demo_script`] needs, relative to the root of the workspace.
+const FILES: [&str; 5] = [
+    "tests/packages/installed.py",
+    "tests/ros/run.py",
+    "tests/ros/support",
+    "tests/ros/demo.py",
+    "tests/ros/demo_nodes.py",
+];
+
+/// Copies what [`demo_script`] needs into `folder`, outside of the checkout.
+pub fn copy_demo_into(folder: &Path) -> Result<(), Failure> {
+    run::run(Command::new("cp").arg("-R").args(FILES.map(|file| paths::workspace().join(file))).arg(folder))
+}
+
+/// A shell script that sources `setup`, checks the installation in `place`, and runs the demo.
+pub fn demo_script(prefix: &Prefix, setup: &str, place: &str, has_bridge: bool) -> String {
+    // With ROS 2 from PyPI, librcl is linked to another RMW, and a start-up hook would restart Python with another
+    // library path.
+    let wheels = "export LD_PRELOAD=librmw_shoal.so _ROS_WHEELS_BOOTSTRAP_COMPLETE=1; ";
+    let wheels = if prefix.wheels { wheels } else { "" };
+    format!(
+        "{setup}; export RMW_IMPLEMENTATION=rmw_shoal; {wheels}\
+         python3 installed.py {place} {has_bridge} && python3 run.py demo"
+    )
 }

@@ -1,7 +1,7 @@
 //! The source archive. It contains all crates, so it builds without a network.
 
-use crate::bundled::children;
 use crate::paths;
+use crate::paths::children;
 use crate::run::{self, at, Failure};
 use shoal_test_support::TempDir;
 use std::path::{Path, PathBuf};

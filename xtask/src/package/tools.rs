@@ -1,4 +1,4 @@
-//! colcon, CMake and ament_cmake, which build packages of ROS 2.
+//! The two packages that users install, and the tools that build them: colcon, CMake and ament_cmake.
 
 use crate::prefix::{listed, sourced, Prefix};
 use crate::run::Failure;
@@ -7,6 +7,36 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 const PINS: &str = include_str!("../../pins/colcon.txt");
+
+/// The plugin or the bridge.
+#[derive(Copy, Clone)]
+pub(super) enum Package {
+    /// The plugin, `shoal` and the DDS bridge, and the Zenoh bridge unless `SHOAL_WITH_BRIDGE` leaves it out.
+    Plugin,
+    /// Only the Zenoh bridge.
+    Bridge,
+}
+
+impl Package {
+    /// The name of the ROS 2 package.
+    pub(super) fn name(self) -> &'static str {
+        match self {
+            Package::Plugin => "rmw_shoal",
+            Package::Bridge => "rmw_shoal_bridge",
+        }
+    }
+
+    /// The folder of its `CMakeLists.txt` and `pyproject.toml`.
+    pub(super) fn folder(self) -> PathBuf {
+        match self {
+            Package::Plugin => paths::workspace().to_owned(),
+            Package::Bridge => paths::workspace().join("packaging/bridge"),
+        }
+    }
+}
+
+/// The environment variable that CMake and pip read: ON, OFF, or the path of a Zenoh bridge that is built already.
+pub const WITH_BRIDGE: &str = "SHOAL_WITH_BRIDGE";
 
 /// The virtual environment with the tools for a ROS 2 from PyPI. `None` means that the machine's own tools are used.
 pub fn find_or_fetch(prefix: &Prefix) -> Result<Option<PathBuf>, Failure> {
