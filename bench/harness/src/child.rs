@@ -52,14 +52,14 @@ impl ChildProcess {
     /// Sends a line.
     ///
     /// # Errors
-    /// The process has ended, or was told to end.
-    pub fn tell(&mut self, line: &str) -> std::io::Result<()> {
+    /// The process has ended, or its input is closed.
+    pub fn send(&mut self, line: &str) -> std::io::Result<()> {
         let input = self.input.as_mut().ok_or(std::io::ErrorKind::BrokenPipe)?;
         writeln!(input, "{line}")
     }
 
-    /// Closes the input, which tells the process to end.
-    pub fn dismiss(&mut self) {
+    /// Closes the input, which makes the process exit.
+    pub fn close_input(&mut self) {
         self.input = None;
     }
 
@@ -103,7 +103,7 @@ impl Drop for ChildProcess {
 /// Lets the processes end at the same time, and kills those that are left after the time-out.
 pub fn end_all(mut processes: Vec<ChildProcess>, timeout: Duration) {
     for process in &mut processes {
-        process.dismiss();
+        process.close_input();
     }
     let end = Instant::now() + timeout;
     for process in &mut processes {

@@ -63,7 +63,7 @@ pub fn service_name(node: usize, service: usize) -> String {
 
 pub struct Entities<'s> {
     pub ty: MessageType,
-    pub usual: StandardEntities<'s>,
+    pub standard: StandardEntities<'s>,
     /// The subscription to `/rosout`, which only the first node of a star has.
     pub logs: Option<Subscription<'s>>,
     pub publisher: Publisher<'s>,
@@ -73,16 +73,16 @@ pub struct Entities<'s> {
 impl<'s> Entities<'s> {
     pub fn new(session: &'s Session, options: &Options) -> Result<Entities<'s>> {
         let ty = MessageType::load("std_msgs", "String")?;
-        let usual = StandardEntities::new(session, options.index)?;
+        let standard = StandardEntities::new(session, options.index)?;
         let out = options.workload.published(options.index, options.nodes);
         let profile = |depth, latched| if latched { Profile::latched(depth) } else { Profile::last(depth) };
         let read = options.workload.read(options.index, options.nodes);
         let subscribe = |topic: Topic| Subscription::new(session, &topic.name, ty, profile(topic.depth, topic.latched));
         let is_hub = options.workload == Workload::Star && options.index == 0;
-        let logs = is_hub.then(|| Subscription::new(session, "/rosout", usual.log_type, Profile::latched(1000)));
+        let logs = is_hub.then(|| Subscription::new(session, "/rosout", standard.log_type, Profile::latched(1000)));
         Ok(Entities {
             ty,
-            usual,
+            standard,
             logs: logs.transpose()?,
             publisher: Publisher::new(session, &out.name, ty, profile(out.depth, out.latched))?,
             subscription: read.map(subscribe).transpose()?,
@@ -91,21 +91,21 @@ impl<'s> Entities<'s> {
 
     /// Creates a client for the first service of another node, and returns it with the type of the service.
     pub fn client(&self, session: &'s Session, of: usize) -> Result<(Client<'s>, ServiceType)> {
-        let ty = self.usual.service_types[0];
+        let ty = self.standard.service_types[0];
         Ok((Client::new(session, &service_name(of, 0), ty, Profile::last(1000))?, ty))
     }
 
     /// The subscriptions to wait for, beginning with the one to parameter events.
     pub fn subscriptions(&self) -> Vec<&Subscription<'s>> {
-        [Some(&self.usual.events_in), self.subscription.as_ref(), self.logs.as_ref()].into_iter().flatten().collect()
+        [Some(&self.standard.events_in), self.subscription.as_ref(), self.logs.as_ref()].into_iter().flatten().collect()
     }
 
     /// Whether all peers of this node match.
     pub fn are_matched(&self, options: &Options) -> Result<bool> {
         let (i, n) = (options.index, options.nodes);
         let mut pairs = vec![
-            (self.usual.events_out.matched()?, n),
-            (self.usual.events_in.matched()?, n),
+            (self.standard.events_out.matched()?, n),
+            (self.standard.events_in.matched()?, n),
             (self.publisher.matched()?, options.workload.published(i, n).peers),
         ];
         if let (Some(subscription), Some(topic)) = (&self.subscription, options.workload.read(i, n)) {

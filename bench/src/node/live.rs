@@ -2,7 +2,7 @@
 
 use super::entities::Entities;
 use super::report::Events;
-use super::report::{say, Counts};
+use super::report::{reply, Counts};
 use super::report::{stamped, Latencies};
 use super::workload::Options;
 use crate::rmw_api::{Client, Error, Message, Ready, Result, Session};
@@ -43,39 +43,39 @@ impl<'a> Node<'a> {
         for _ in 0..self.options.events {
             self.events.publish(self.entities, &mut self.counts);
         }
-        if self.options.workload.greets() {
+        if self.options.workload.publishes_at_start() {
             self.publish();
         }
-        say(self.options.index, "up");
+        reply(self.options.index, "up");
         let subscriptions = self.entities.subscriptions();
         loop {
             loop {
                 match commands.try_recv() {
                     Ok(command) if command == "end" => return Ok(()),
-                    Ok(command) => self.obey(&command)?,
+                    Ok(command) => self.execute(&command)?,
                     Err(TryRecvError::Empty) => break,
                     Err(TryRecvError::Disconnected) => return Ok(()),
                 }
             }
             let now = Instant::now();
             let timeout = self.period.map(|(_, due)| due.saturating_duration_since(now));
-            let ready = self.session.wait(&subscriptions, &self.entities.usual.services, &self.calls, timeout)?;
+            let ready = self.session.wait(&subscriptions, &self.entities.standard.services, &self.calls, timeout)?;
             if ready.subscriptions.first() == Some(&true) {
                 self.events.take(self.entities)?;
             }
             self.take()?;
             self.serve(&ready)?;
-            self.hear_answer()?;
+            self.take_response()?;
             self.publish_if_due();
         }
     }
 
-    fn obey(&mut self, command: &str) -> Result<()> {
+    fn execute(&mut self, command: &str) -> Result<()> {
         let bad = || Error::Argument(format!("what is '{command}'?"));
         match command.split_once(' ').unwrap_or((command, "")) {
             ("matched?", _) => {
                 let answer = if self.is_matched()? { "matched yes" } else { "matched no" };
-                say(self.options.index, answer);
+                reply(self.options.index, answer);
             }
             ("run", hz) => {
                 let period = Duration::from_secs_f64(1.0 / hz.parse::<f64>().map_err(|_| bad())?);
@@ -99,8 +99,9 @@ impl<'a> Node<'a> {
     fn is_matched(&mut self) -> Result<bool> {
         self.take()?;
         let Options { workload, index, nodes, .. } = *self.options;
-        let greetings = workload.read(index, nodes).filter(|_| workload.greets()).map_or(0, |topic| topic.peers);
-        Ok(self.counts.got >= greetings as u64 && self.entities.are_matched(self.options)?)
+        let first_messages =
+            workload.read(index, nodes).filter(|_| workload.publishes_at_start()).map_or(0, |topic| topic.peers);
+        Ok(self.counts.received >= first_messages as u64 && self.entities.are_matched(self.options)?)
     }
 
     fn publish_if_due(&mut self) {
@@ -121,13 +122,13 @@ impl<'a> Node<'a> {
 
     fn take(&mut self) -> Result<()> {
         if let Some(logs) = &self.entities.logs {
-            let mut log = Message::new(self.entities.usual.log_type)?;
+            let mut log = Message::new(self.entities.standard.log_type)?;
             while logs.take(&mut log)? {}
         }
         let Some(subscription) = &self.entities.subscription else { return Ok(()) };
         while subscription.take(&mut self.message)? {
-            self.counts.got += 1;
-            self.latencies.note(self.message.text());
+            self.counts.received += 1;
+            self.latencies.record(self.message.text());
         }
         Ok(())
     }
@@ -135,19 +136,19 @@ impl<'a> Node<'a> {
     fn serve(&mut self, ready: &Ready) -> Result<()> {
         let waiting = ready.services.iter().enumerate().filter(|(_, ready)| **ready);
         for (i, _) in waiting {
-            let (mut request, response) = Message::of_service(self.entities.usual.service_types[i])?;
-            while self.entities.usual.services[i].serve(&mut request, &response)? {}
+            let (mut request, response) = Message::of_service(self.entities.standard.service_types[i])?;
+            while self.entities.standard.services[i].serve(&mut request, &response)? {}
         }
         Ok(())
     }
 
-    /// Calls a service of another node. `hear_answer` reports the result later. If there is no server, this function
+    /// Calls a service of another node. `take_response` reports the result later. If there is no server, this function
     /// reports the failure at once.
     fn call(&mut self, stride: usize) -> Result<()> {
         let of = (self.options.index + stride) % self.options.nodes;
         let (client, ty) = self.entities.client(self.session, of)?;
         if !client.is_served()? {
-            say(self.options.index, "called no");
+            reply(self.options.index, "called no");
             return Ok(());
         }
         client.send(&Message::of_service(ty)?.0)?;
@@ -155,11 +156,11 @@ impl<'a> Node<'a> {
         Ok(())
     }
 
-    fn hear_answer(&mut self) -> Result<()> {
+    fn take_response(&mut self) -> Result<()> {
         let Some(client) = self.calls.first() else { return Ok(()) };
-        if client.take(&mut Message::of_service(self.entities.usual.service_types[0])?.1)? {
+        if client.take(&mut Message::of_service(self.entities.standard.service_types[0])?.1)? {
             self.calls.clear();
-            say(self.options.index, "called yes");
+            reply(self.options.index, "called yes");
         }
         Ok(())
     }
@@ -168,8 +169,8 @@ impl<'a> Node<'a> {
         self.take()?;
         let path = &self.options.latencies;
         self.latencies.write(path).map_err(|e| Error::Argument(format!("{}: {e}", path.display())))?;
-        let Counts { sent, got, errors } = self.counts;
-        say(self.options.index, &format!("report {sent} {got} {errors}"));
+        let Counts { sent, received, errors } = self.counts;
+        reply(self.options.index, &format!("report {sent} {received} {errors}"));
         Ok(())
     }
 }

@@ -23,7 +23,7 @@ pub use workload::{Options, Topic, Workload};
 use crate::rmw_api::{load_all, Result, Rmw, Session};
 use entities::Entities;
 use live::Node;
-use report::say;
+use report::reply;
 use std::io::BufRead;
 use std::sync::mpsc::{channel, Receiver, Sender};
 
@@ -54,7 +54,7 @@ pub fn run(options: &Options) -> Result<()> {
     let entities = Entities::new(&session, options)?;
     // The thread ends when the input ends, or with the process. After the input has ended, it no longer triggers the
     // guard.
-    let listener = std::thread::spawn(move || listen(&send, || guard.trigger()));
+    let listener = std::thread::spawn(move || read_commands(&send, || guard.trigger()));
     let result = Node::new(options, &session, &entities)?.run(&commands);
     // The guard has to live longer than the thread that triggers it.
     let _ = listener.join();
@@ -66,12 +66,12 @@ fn idle(options: &Options, send: Sender<String>, commands: &Receiver<String>) ->
     if options.workload.joins_at_once() {
         wait_for_all(options.index);
     }
-    let _listener = std::thread::spawn(move || listen(&send, || ()));
-    say(options.index, "up");
+    let _listener = std::thread::spawn(move || read_commands(&send, || ()));
+    reply(options.index, "up");
     for command in commands {
         match command.as_str() {
-            "matched?" => say(options.index, "matched yes"),
-            "report" => say(options.index, "report 0 0 0"),
+            "matched?" => reply(options.index, "matched yes"),
+            "report" => reply(options.index, "report 0 0 0"),
             _ => {}
         }
     }
@@ -80,11 +80,11 @@ fn idle(options: &Options, send: Sender<String>, commands: &Receiver<String>) ->
 
 /// Reports that everything is loaded and waits for `go`. If the input ends instead, the caller notices it later.
 fn wait_for_all(index: usize) {
-    say(index, "loaded");
+    reply(index, "loaded");
     let _ = std::io::stdin().lock().read_line(&mut String::new());
 }
 
-fn listen(commands: &Sender<String>, wake: impl Fn()) {
+fn read_commands(commands: &Sender<String>, wake: impl Fn()) {
     for line in std::io::stdin().lock().lines() {
         let Ok(line) = line else { break };
         if commands.send(line).is_err() {

@@ -9,12 +9,12 @@ use std::path::Path;
 #[derive(Default)]
 pub struct Counts {
     pub sent: u64,
-    pub got: u64,
+    pub received: u64,
     pub errors: u64,
 }
 
 /// Writes a whole line at once, so that the lines of several processes do not mix in their common pipe.
-pub fn say(index: usize, what: &str) {
+pub fn reply(index: usize, what: &str) {
     let line = format!("{index} {what}\n");
     // This fails if the process that started this one has ended. Then the input ends, too.
     let _ = std::io::stdout().lock().write_all(line.as_bytes()).and_then(|()| std::io::stdout().lock().flush());
@@ -36,7 +36,7 @@ pub struct Latencies(Vec<u64>);
 
 impl Latencies {
     /// Adds the latency of a text that `stamped` has made.
-    pub fn note(&mut self, text: &[u8]) {
+    pub fn record(&mut self, text: &[u8]) {
         let stamp = text.get(..DIGITS).and_then(|digits| std::str::from_utf8(digits).ok()?.parse::<u64>().ok());
         self.0.extend(stamp.map(|sent| now().saturating_sub(sent)));
     }
@@ -59,22 +59,22 @@ pub struct Events {
     /// When this node published each of its events.
     sent: Vec<u64>,
     /// How many events arrived that were published after this node had joined.
-    got: u64,
+    received: u64,
 }
 
 impl Events {
     /// Begins to count. The node's entities have to exist.
     pub fn new(entities: &Entities<'_>, index: usize) -> Result<Events> {
-        let mut message = Message::new(entities.usual.event_type)?;
+        let mut message = Message::new(entities.standard.event_type)?;
         message.set_text(format!("/load/node_{index}").as_bytes());
-        Ok(Events { message, joined: now(), sent: Vec::new(), got: 0 })
+        Ok(Events { message, joined: now(), sent: Vec::new(), received: 0 })
     }
 
     /// Publishes an event.
     pub fn publish(&mut self, entities: &Entities<'_>, counts: &mut Counts) {
         let at = now();
         self.message.set_stamp(at);
-        match entities.usual.events_out.publish(&self.message) {
+        match entities.standard.events_out.publish(&self.message) {
             Ok(()) => self.sent.push(at),
             Err(_) => counts.errors += 1,
         }
@@ -82,9 +82,9 @@ impl Events {
 
     /// Takes all events that have arrived.
     pub fn take(&mut self, entities: &Entities<'_>) -> Result<()> {
-        let mut taken = Message::new(entities.usual.event_type)?;
-        while entities.usual.events_in.take(&mut taken)? {
-            self.got += u64::from(taken.stamp() > self.joined);
+        let mut taken = Message::new(entities.standard.event_type)?;
+        while entities.standard.events_in.take(&mut taken)? {
+            self.received += u64::from(taken.stamp() > self.joined);
         }
         Ok(())
     }
@@ -92,6 +92,6 @@ impl Events {
     /// The report `events JOINED GOT SENT…`, with times in ns.
     pub fn report(&self, index: usize) {
         let sent: String = self.sent.iter().map(|at| format!(" {at}")).collect();
-        say(index, &format!("events {} {}{sent}", self.joined, self.got));
+        reply(index, &format!("events {} {}{sent}", self.joined, self.received));
     }
 }

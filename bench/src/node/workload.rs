@@ -50,7 +50,8 @@ impl Workload {
             Workload::Star => (i == 0).then(|| topic("/tf".into(), n, 1000)),
             Workload::Latched => Some(Topic { latched: true, ..topic("/tf_static".into(), n, n.max(100)) }),
             _ => {
-                let ring = if i < self.stay(n) { 0..self.stay(n) } else { self.stay(n)..n };
+                let ring =
+                    if i < self.permanent_nodes(n) { 0..self.permanent_nodes(n) } else { self.permanent_nodes(n)..n };
                 Some(self.of_ring(if i == ring.start { ring.end - 1 } else { i - 1 }))
             }
         }
@@ -61,7 +62,7 @@ impl Workload {
     }
 
     /// How many of `n` nodes run all the time. These are the first ones.
-    pub fn stay(self, n: usize) -> usize {
+    pub fn permanent_nodes(self, n: usize) -> usize {
         if self == Workload::Churn {
             n - n / 4
         } else {
@@ -75,7 +76,7 @@ impl Workload {
     }
 
     /// Whether each node publishes as soon as it has joined.
-    pub fn greets(self) -> bool {
+    pub fn publishes_at_start(self) -> bool {
         matches!(self, Workload::Latched | Workload::Storm)
     }
 
@@ -156,10 +157,10 @@ mod tests {
 
     #[test]
     fn permanent_nodes_do_not_read_nodes_that_leave() {
-        let (n, stay) = (8, Workload::Churn.stay(8));
-        assert_eq!(stay, 6);
-        let visitors: Vec<_> = (stay..n).map(|i| Workload::Churn.published(i, n).name).collect();
-        let read = (0..stay).filter_map(|i| Workload::Churn.read(i, n));
+        let (n, permanent_nodes) = (8, Workload::Churn.permanent_nodes(8));
+        assert_eq!(permanent_nodes, 6);
+        let visitors: Vec<_> = (permanent_nodes..n).map(|i| Workload::Churn.published(i, n).name).collect();
+        let read = (0..permanent_nodes).filter_map(|i| Workload::Churn.read(i, n));
         assert!(read.into_iter().all(|topic| !visitors.contains(&topic.name)));
     }
 }

@@ -21,7 +21,7 @@ const ZENOH_PORT: u16 = 7447;
 const LOG: &str = "/dev/shm/daemon.log";
 
 /// How long a daemon may take to start.
-const PATIENCE: Duration = Duration::from_secs(30);
+const START_TIMEOUT: Duration = Duration::from_secs(30);
 
 #[derive(Clone, Debug)]
 pub enum Daemon {
@@ -41,7 +41,7 @@ impl Daemon {
         let name = command.get_program().to_string_lossy().into_owned();
         namespace::end_with_this_thread(command.stdout(Stdio::null()).stderr(File::create(LOG)?));
         let mut daemon = ChildProcess::start(&mut command).with_context(|| format!("cannot start {name}"))?;
-        let end = Instant::now() + PATIENCE;
+        let end = Instant::now() + START_TIMEOUT;
         while !self.is_listening() {
             if daemon.has_ended() || Instant::now() > end {
                 let log = std::fs::read_to_string(LOG).unwrap_or_default();

@@ -1,5 +1,5 @@
-//! Runs the *peers*, the middlewares that rmw_shoal is compared with: with their defaults or tuned, in namespaces of
-//! their own, and with their daemons.
+//! Runs the middlewares that rmw_shoal is compared with (the peers): with their defaults or tuned, in namespaces of
+//! their own, and with their daemons. Start reading at [`Setup`].
 
 mod daemon;
 mod evidence;

@@ -15,12 +15,12 @@ pub enum Error {
         reason: libloading::Error,
     },
     /// A call of the RMW failed.
-    #[error("{call} failed: {said}")]
+    #[error("{call} failed: {message}")]
     Call {
         /// The function.
         call: &'static str,
         /// The RMW's error message.
-        said: String,
+        message: String,
     },
     /// An argument is wrong: a name contains a NUL, or a type has no introspection.
     #[error("{0}")]
@@ -43,11 +43,11 @@ pub(super) fn check(call: &'static str, code: sys::rmw_ret_t) -> Result<()> {
 #[cold]
 pub(super) fn failure(call: &'static str) -> Error {
     // SAFETY: thread-local state; the string is copied before it is reset.
-    let said = unsafe {
+    let message = unsafe {
         let text = sys::rcutils_get_error_string();
-        let said = CStr::from_ptr(text.str_.as_ptr()).to_string_lossy().into_owned();
+        let message = CStr::from_ptr(text.str_.as_ptr()).to_string_lossy().into_owned();
         sys::rcutils_reset_error();
-        said
+        message
     };
-    Error::Call { call, said }
+    Error::Call { call, message }
 }

@@ -1,6 +1,6 @@
 //! Safe Rust functions for the C API of an RMW that is loaded by path.
 //!
-//! A process loads one RMW and never unloads it, so its symbols stay valid.
+//! A process loads one RMW and never unloads it, so its symbols stay valid. Start reading at [`Session`].
 
 mod byte_array;
 mod entities;

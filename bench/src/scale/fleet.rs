@@ -19,9 +19,9 @@ pub struct Fleet<'t> {
     /// The nodes by their numbers; `None` for a node that has ended.
     nodes: Vec<Option<ChildProcess>>,
     /// The answers of all nodes. Each line begins with the number of its node.
-    said: Receiver<String>,
+    answers: Receiver<String>,
     /// The writing end of the pipe for answers. Nodes that start later need it, too.
-    line: OwnedFd,
+    pipe: OwnedFd,
     /// The log to which the nodes write errors.
     log: File,
 }
@@ -29,10 +29,10 @@ pub struct Fleet<'t> {
 impl<'t> Fleet<'t> {
     /// Starts all nodes at once.
     pub fn start(trial: &'t Trial<'t>) -> Result<Fleet<'t>> {
-        let (read, line) = nix::unistd::pipe().context("a pipe")?;
+        let (read, pipe) = nix::unistd::pipe().context("a pipe")?;
         let path = trial.log();
         let log = File::create(&path).context(path.display().to_string())?;
-        let mut fleet = Fleet { trial, nodes: Vec::new(), said: lines(File::from(read)), line, log };
+        let mut fleet = Fleet { trial, nodes: Vec::new(), answers: lines(File::from(read)), pipe, log };
         for index in 0..trial.nodes {
             let node = fleet.spawn(index)?;
             fleet.nodes.push(Some(node));
@@ -52,9 +52,9 @@ impl<'t> Fleet<'t> {
         if self.trial.is_baseline() {
             command.arg("--floor");
         }
-        let line = self.line.try_clone().context("a pipe")?;
+        let pipe = self.pipe.try_clone().context("a pipe")?;
         let log = self.log.try_clone().context("the log")?;
-        let started = ChildProcess::start(command.stdout(line).stderr(log));
+        let started = ChildProcess::start(command.stdout(pipe).stderr(log));
         started.with_context(|| command.get_program().to_string_lossy().into_owned())
     }
 
@@ -84,24 +84,24 @@ impl<'t> Fleet<'t> {
     }
 
     /// Sends a command to every node.
-    pub fn tell(&mut self, command: &str) {
+    pub fn broadcast(&mut self, command: &str) {
         for node in self.nodes.iter_mut().flatten() {
             // This fails if the node has died. The missing answer will show it.
-            let _ = node.tell(command);
+            let _ = node.send(command);
         }
     }
 
     /// Waits for `n` answers that begin with `word`, or until the time is over. Returns the answers with the nodes'
     /// numbers.
-    pub fn hear(&self, n: usize, word: &str, end: Instant) -> Vec<(usize, String)> {
-        let mut heard = Vec::new();
-        while heard.len() < n {
+    pub fn receive(&self, n: usize, word: &str, end: Instant) -> Vec<(usize, String)> {
+        let mut received = Vec::new();
+        while received.len() < n {
             let left = end.saturating_duration_since(Instant::now());
-            let Ok(line) = self.said.recv_timeout(left) else { break };
+            let Ok(line) = self.answers.recv_timeout(left) else { break };
             let answer = line.split_once(' ').and_then(|(index, words)| Some((index.parse().ok()?, words.to_owned())));
-            heard.extend(answer.filter(|(_, words): &(usize, String)| words.starts_with(word)));
+            received.extend(answer.filter(|(_, words): &(usize, String)| words.starts_with(word)));
         }
-        heard
+        received
     }
 
     /// Ends or kills a node, starts it again, and waits until it is up.
@@ -110,14 +110,14 @@ impl<'t> Fleet<'t> {
             if kill {
                 node.kill();
             }
-            node.dismiss();
+            node.close_input();
             node.wait_until(Instant::now() + Duration::from_secs(10));
         }
         let node = self.spawn(index)?;
         if let Some(place) = self.nodes.get_mut(index) {
             *place = Some(node);
         }
-        Ok(!self.hear(1, "up", end).is_empty())
+        Ok(!self.receive(1, "up", end).is_empty())
     }
 }
 

@@ -18,7 +18,7 @@ use std::time::{Duration, Instant};
 pub struct SetupFailed(anyhow::Error);
 
 /// CPU time and wake-ups of all nodes together.
-struct Used {
+struct Usage {
     cpu: u64,
     wakeups: u64,
     rings: u64,
@@ -80,12 +80,12 @@ impl Trial<'_> {
         let end = begin + Duration::from_secs_f64(self.options.patience);
         let mut fleet = Fleet::start(self)?;
         if self.options.workload.joins_at_once() {
-            fleet.hear(self.nodes, "loaded", end);
+            fleet.receive(self.nodes, "loaded", end);
             // The measurement begins only now.
             begin = Instant::now();
-            fleet.tell("go");
+            fleet.broadcast("go");
         }
-        out.up = fleet.hear(self.nodes, "up", end).len();
+        out.up = fleet.receive(self.nodes, "up", end).len();
         out.seconds_up = begin.elapsed().as_secs_f64();
         doing("matching");
         out.matched = out.up == self.nodes && self.wait_for_matches(&mut fleet, end);
@@ -98,9 +98,9 @@ impl Trial<'_> {
     fn wait_for_matches(&self, fleet: &mut Fleet<'_>, end: Instant) -> bool {
         let begin = Instant::now();
         loop {
-            fleet.tell("matched?");
-            let answers = fleet.hear(self.nodes, "matched", end);
-            if answers.len() == self.nodes && answers.iter().all(|(_, said)| said == "matched yes") {
+            fleet.broadcast("matched?");
+            let answers = fleet.receive(self.nodes, "matched", end);
+            if answers.len() == self.nodes && answers.iter().all(|(_, answer)| answer == "matched yes") {
                 return true;
             }
             if Instant::now() >= end {
@@ -114,16 +114,16 @@ impl Trial<'_> {
     fn events(&self, fleet: &mut Fleet<'_>) -> EventDelivery {
         let mut before = 0;
         loop {
-            fleet.tell("events?");
-            let said = fleet.hear(self.nodes, "events", Instant::now() + Duration::from_secs(60));
-            let reports: Vec<Vec<u64>> = said.iter().map(|(_, words)| numbers(words)).collect();
+            fleet.broadcast("events?");
+            let answers = fleet.receive(self.nodes, "events", Instant::now() + Duration::from_secs(60));
+            let reports: Vec<Vec<u64>> = answers.iter().map(|(_, words)| numbers(words)).collect();
             let mut sent: Vec<u64> = reports.iter().filter_map(|report| report.get(2..)).flatten().copied().collect();
             sent.sort_unstable();
             let later = |joined: u64| sent.len() - sent.partition_point(|&at| at <= joined);
             let expected = reports.iter().map(|report| later(report[0]) as u64).sum();
             let got = reports.iter().map(|report| report[1]).sum();
             if got >= expected || got == before {
-                return EventDelivery { expected, got, cpu: seconds(self.used(fleet).cpu) };
+                return EventDelivery { expected, got, cpu: seconds(self.usage(fleet).cpu) };
             }
             before = got;
             std::thread::sleep(Duration::from_secs(1));
@@ -133,28 +133,29 @@ impl Trial<'_> {
     /// Produces load, waits until traffic stops, then counts messages. If some nodes restart, only the permanent nodes
     /// count.
     fn load(&self, fleet: &mut Fleet<'_>, out: &mut Outcome) -> Result<()> {
-        let stay = self.options.workload.stay(self.nodes);
-        fleet.tell(&format!("run {}", self.options.rate));
+        let permanent_nodes = self.options.workload.permanent_nodes(self.nodes);
+        fleet.broadcast(&format!("run {}", self.options.rate));
         std::thread::sleep(Duration::from_secs(1));
-        let before = self.used(fleet);
+        let before = self.usage(fleet);
         let end = before.at + Duration::from_secs_f64(self.options.seconds);
-        while stay < self.nodes && Instant::now() < end {
-            let index = stay + out.replaced % (self.nodes - stay);
+        while permanent_nodes < self.nodes && Instant::now() < end {
+            let index = permanent_nodes + out.replaced % (self.nodes - permanent_nodes);
             fleet.replace(index, out.replaced % 2 == 1, Instant::now() + Duration::from_secs(30))?;
             out.replaced += 1;
         }
         std::thread::sleep(end.saturating_duration_since(Instant::now()));
         let mut steady = self.since(&before, fleet);
-        fleet.tell("stop");
+        fleet.broadcast("stop");
         std::thread::sleep(Duration::from_secs(1));
-        fleet.tell("report");
-        let said = fleet.hear(self.nodes, "report", Instant::now() + Duration::from_secs(30));
-        let reports: Vec<_> = said.iter().filter(|(i, _)| *i < stay).map(|(_, words)| numbers(words)).collect();
+        fleet.broadcast("report");
+        let answers = fleet.receive(self.nodes, "report", Instant::now() + Duration::from_secs(30));
+        let reports: Vec<_> =
+            answers.iter().filter(|(i, _)| *i < permanent_nodes).map(|(_, words)| numbers(words)).collect();
         let sum = |i: usize| reports.iter().filter_map(|report| report.get(i)).sum::<u64>();
         steady.expected = sum(0) * self.options.workload.readers(self.nodes) as u64;
         steady.got = sum(1);
         steady.errors = sum(2);
-        steady.latency = self.latency(stay)?;
+        steady.latency = self.latency(permanent_nodes)?;
         out.load = Some(steady);
         Ok(())
     }
@@ -163,15 +164,15 @@ impl Trial<'_> {
         if length <= 0.0 {
             return None;
         }
-        let before = self.used(fleet);
+        let before = self.usage(fleet);
         std::thread::sleep(Duration::from_secs_f64(length));
         Some(self.since(&before, fleet))
     }
 
-    fn since(&self, before: &Used, fleet: &Fleet<'_>) -> Steady {
-        let after = self.used(fleet);
+    fn since(&self, before: &Usage, fleet: &Fleet<'_>) -> Steady {
+        let after = self.usage(fleet);
         let time = (after.at - before.at).as_secs_f64();
-        let nodes = self.options.workload.stay(self.nodes) as f64;
+        let nodes = self.options.workload.permanent_nodes(self.nodes) as f64;
         Steady {
             cores: seconds(after.cpu.saturating_sub(before.cpu)) / time,
             wakeups: after.wakeups.saturating_sub(before.wakeups) as f64 / time / nodes,
@@ -195,11 +196,11 @@ impl Trial<'_> {
     }
 
     /// What the permanent nodes and the daemon have used so far.
-    fn used(&self, fleet: &Fleet<'_>) -> Used {
+    fn usage(&self, fleet: &Fleet<'_>) -> Usage {
         let mut pids = fleet.pids();
-        pids.truncate(self.options.workload.stay(self.nodes));
+        pids.truncate(self.options.workload.permanent_nodes(self.nodes));
         pids.extend(self.daemon);
-        Used {
+        Usage {
             cpu: pids.iter().map(|&pid| usage::cpu_time(pid)).sum(),
             wakeups: pids.iter().map(|&pid| usage::wakeups(pid)).sum(),
             rings: self.rings().unwrap_or(0),

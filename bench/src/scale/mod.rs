@@ -1,5 +1,5 @@
 //! Starts many nodes on several RMWs in turn. Compares each run with the baseline: processes that load the same
-//! libraries, but use no middleware.
+//! libraries, but use no middleware. Start reading at [`run`].
 
 mod fleet;
 mod measure;
@@ -63,7 +63,7 @@ pub fn run(options: &Options) -> Result<()> {
     outcome::write(&options.out.join("results.json"), options, &outcomes, &targets, &failures)?;
     plot::draw_all(&options.out, &outcomes)?;
     println!("results.json, the plots and the logs of the nodes are in {}", options.out.display());
-    let failed = failures.len() + outcomes.iter().filter(|outcome| !outcome.is_whole()).count();
+    let failed = failures.len() + outcomes.iter().filter(|outcome| !outcome.is_complete()).count();
     if failed > 0 && options.strict {
         bail!("{failed} of the runs are incomplete: see above, and the logs in {}", options.out.display());
     }

@@ -124,7 +124,7 @@ impl Outcome {
     }
 
     /// Whether all nodes started and matched, and all messages arrived.
-    pub fn is_whole(&self) -> bool {
+    pub fn is_complete(&self) -> bool {
         let arrived = self.load.and_then(|load| load.delivered()).is_none_or(|share| share >= 0.999);
         self.matched && arrived && self.events.is_none_or(|events| events.got >= events.expected)
     }

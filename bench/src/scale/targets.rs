@@ -19,10 +19,10 @@ pub fn check(all: &[Outcome], own: &str, from_start: bool) -> Vec<Target> {
     let mut checks = Checks { all, own, targets: Vec::new() };
     for outcome in all.iter().filter(|o| o.rmw == own) {
         checks.alone(outcome);
-        checks.beside_others(outcome);
+        checks.against_peers(outcome);
         // The cost of events grows with the number of nodes. It is reported, but has no limit.
         if outcome.events_each == 0 {
-            checks.beside_fewer(outcome);
+            checks.against_fewer_nodes(outcome);
             if from_start {
                 checks.against_baseline(outcome);
             }
@@ -60,7 +60,7 @@ impl Checks<'_> {
         self.target(o, "time until all match / the floor's to start", time.or(Some(f64::INFINITY)), 1.5, false);
     }
 
-    fn beside_others(&mut self, o: &Outcome) {
+    fn against_peers(&mut self, o: &Outcome) {
         let others = self.all.iter().filter(|p| !p.is_baseline() && p.rmw != self.own && p.is_comparable_to(o));
         for peer in others.collect::<Vec<_>>() {
             let ratio = |figure: fn(&Outcome) -> Option<f64>| Some(figure(o)? / figure(peer)?);
@@ -71,7 +71,7 @@ impl Checks<'_> {
         }
     }
 
-    fn beside_fewer(&mut self, o: &Outcome) {
+    fn against_fewer_nodes(&mut self, o: &Outcome) {
         let few = self.all.iter().find(|p| p.rmw == o.rmw && p.nodes == FEW && p.is_like(o));
         if let Some(few) = few.filter(|_| o.nodes > FEW) {
             let ratio = o.cpu_per_node() / few.cpu_per_node();

@@ -11,10 +11,10 @@ use crate::job::Job;
 use crate::role::Role;
 
 /// How long to wait for an answer.
-const PATIENCE: Duration = Duration::from_secs(90);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// How long processes get to end by themselves, after they have reported.
-const ENDING: Duration = Duration::from_secs(5);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A process of a measurement.
 pub struct Process {
@@ -56,7 +56,7 @@ impl Process {
     pub fn run(role: Role, job: &Job) -> Result<Value> {
         let mut process = Process::start(role, job)?;
         process.ready()?;
-        process.tell()?;
+        process.advance()?;
         let result = process.answer()?;
         process.end()?;
         Ok(result)
@@ -74,13 +74,13 @@ impl Process {
 
     /// Waits for the next answer.
     pub fn answer(&mut self) -> Result<Value> {
-        self.answer_within(PATIENCE)
+        self.answer_within(ANSWER_TIMEOUT)
     }
 
     /// Waits for the next answer for a limited time.
-    pub fn answer_within(&mut self, patience: Duration) -> Result<Value> {
-        let (name, seconds) = (self.role, patience.as_secs());
-        let answer = self.child.receive(|| patience);
+    pub fn answer_within(&mut self, timeout: Duration) -> Result<Value> {
+        let (name, seconds) = (self.role, timeout.as_secs());
+        let answer = self.child.receive(|| timeout);
         answer.with_context(|| format!("a process in the role {name} has ended, or has not answered for {seconds} s"))
     }
 
@@ -93,14 +93,14 @@ impl Process {
         Ok(())
     }
 
-    /// Tells the process to begin. The second call tells it to stop.
-    pub fn tell(&mut self) -> Result<()> {
-        self.child.tell("").context("tell a process")
+    /// The first call lets the process begin, and the second call stops it.
+    pub fn advance(&mut self) -> Result<()> {
+        self.child.send("").context("tell a process")
     }
 
-    /// Tells the process to stop, and returns its result.
+    /// Stops the process, and returns its result.
     pub fn stop(mut self) -> Result<Value> {
-        self.tell()?;
+        self.advance()?;
         let result = self.answer()?;
         self.end()?;
         Ok(result)
@@ -108,12 +108,12 @@ impl Process {
 
     /// Lets the processes end at the same time, and kills those that hang.
     pub fn end_all(processes: Vec<Process>) {
-        child::end_all(processes.into_iter().map(|process| process.child).collect(), ENDING);
+        child::end_all(processes.into_iter().map(|process| process.child).collect(), EXIT_TIMEOUT);
     }
 
     /// Lets the process end, and waits for it.
     pub fn end(mut self) -> Result<()> {
-        self.child.dismiss();
+        self.child.close_input();
         self.child.wait().context("wait for a process")
     }
 }

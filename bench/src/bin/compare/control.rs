@@ -11,7 +11,7 @@ use anyhow::{Context as _, Result};
 use serde_json::Value;
 
 /// How long to wait for the signal to begin.
-const PATIENCE: Duration = Duration::from_secs(120);
+const BEGIN_TIMEOUT: Duration = Duration::from_secs(120);
 
 type OnStop = Box<dyn FnOnce() + Send>;
 
@@ -45,8 +45,8 @@ impl Control {
 
     /// Reports that this process is ready, and waits until it has to begin.
     pub fn ready(&self) -> Result<()> {
-        say(&Value::from("ready"))?;
-        self.go.recv_timeout(PATIENCE).ok().context("the driver has not sent the signal to begin")
+        send_json(&Value::from("ready"))?;
+        self.go.recv_timeout(BEGIN_TIMEOUT).ok().context("the driver has not sent the signal to begin")
     }
 
     /// Whether this process has to stop.
@@ -71,7 +71,7 @@ impl Control {
 }
 
 /// Sends a line of JSON to the driver.
-pub fn say(value: &Value) -> Result<()> {
+pub fn send_json(value: &Value) -> Result<()> {
     let mut out = std::io::stdout().lock();
     writeln!(out, "{value}").and_then(|()| out.flush()).context("tell the driver")
 }

@@ -69,7 +69,7 @@ fn spin(role: Role, job: &Job, count: usize) -> Result<Vec<Report>> {
 /// Lets nodes that are ready begin, and ends them when all have reported.
 pub fn collect_reports(mut nodes: Vec<Process>) -> Result<Vec<Report>> {
     for node in &mut nodes {
-        node.tell()?;
+        node.advance()?;
     }
     let read = |node: &mut Process| Ok(serde_json::from_value(node.answer()?)?);
     let reports = nodes.iter_mut().map(read).collect();

@@ -1,5 +1,7 @@
 //! The benchmark, `cargo xtask bench`: compares RMWs. Each does the same work through its C API, in separate processes.
 //! The RMWs take turns within each round. What counts are ratios between medians of the same run.
+//!
+//! Start reading at [`work`], which lists the rows and starts their processes. [`role`] has what these processes do.
 
 mod best;
 mod child;
@@ -31,7 +33,7 @@ use shoal_test_support::TempDir;
 
 use contender::Contender;
 use figures::{Figure, Figures, BASELINE};
-use work::{Pace, Row, Runner, Work};
+use work::{Durations, Row, Runner, Work};
 
 #[derive(Parser)]
 #[command(about = "Compare the speed of RMWs")]
@@ -43,7 +45,7 @@ struct Cli {
 #[derive(Subcommand)]
 enum Task {
     /// Run the measurements
-    Run(Choice),
+    Run(Options),
     /// Run one process of a measurement
     #[command(hide = true)]
     Role { name: String, job: String },
@@ -56,7 +58,7 @@ enum Task {
 }
 
 #[derive(clap::Args)]
-struct Choice {
+struct Options {
     /// The library of an RMW; repeat the option for each RMW, and begin with the one to test. A second
     /// library with the same file name gets "-2" after its name in the results
     #[arg(long = "rmw", required = true)]
@@ -101,15 +103,15 @@ struct Choice {
 
 fn main() -> std::process::ExitCode {
     let outcome = match Cli::parse().task {
-        Task::Run(choice) => run(&choice),
-        Task::Role { name, job } => play(&name, &job),
-        Task::Headline(arguments) => headline::play(&arguments).map_err(|error| anyhow!("{error}")),
+        Task::Run(options) => run(&options),
+        Task::Role { name, job } => run_role(&name, &job),
+        Task::Headline(arguments) => headline::run_role(&arguments).map_err(|error| anyhow!("{error}")),
         Task::Busy => keep_busy(),
     };
     shoal_bench_harness::exit_code("bench", outcome)
 }
 
-fn play(name: &str, job: &str) -> Result<()> {
+fn run_role(name: &str, job: &str) -> Result<()> {
     let job = serde_json::from_str(job).with_context(|| job.to_owned())?;
     role::Role::find(name)?.run(&job)
 }
@@ -118,66 +120,67 @@ fn parse_seconds(text: &str) -> Result<f64, &'static str> {
     text.parse().ok().filter(|seconds| (0.01..=60.0).contains(seconds)).ok_or("give a number from 0.01 to 60")
 }
 
-fn rows(choice: &Choice) -> Result<Vec<Row>> {
-    let mut rows = if choice.all { work::rows() } else { work::chosen(&choice.only)? };
-    if choice.rclcpp.is_none() && rows.iter().any(|row| row.work.needs_rclcpp()) {
+fn rows(options: &Options) -> Result<Vec<Row>> {
+    let mut rows = if options.all { work::rows() } else { work::chosen(&options.only)? };
+    if options.rclcpp.is_none() && rows.iter().any(|row| row.work.needs_rclcpp()) {
         eprintln!("bench: the node- rows are left out: they need a ROS 2 with rclcpp, or RCLCPP_PREFIX");
         rows.retain(|row| !row.work.needs_rclcpp());
     }
     Ok(rows)
 }
 
-fn contenders(choice: &Choice, folder: &Path) -> Result<Vec<Contender>> {
+fn contenders(options: &Options, folder: &Path) -> Result<Vec<Contender>> {
     let mut contenders = Vec::new();
-    for (index, library) in choice.rmws.iter().enumerate() {
-        let build = choice.rmws[..=index].iter().filter(|other| other.file_name() == library.file_name()).count();
-        let mut setups = choice.peers.setups(library, Goal::Messages);
-        setups.extend(choice.peers.setups(library, Goal::StartUp).into_iter().filter(|setup| setup.is_for_start_up));
+    for (index, library) in options.rmws.iter().enumerate() {
+        let build = options.rmws[..=index].iter().filter(|other| other.file_name() == library.file_name()).count();
+        let mut setups = options.peers.setups(library, Goal::Messages);
+        setups.extend(options.peers.setups(library, Goal::StartUp).into_iter().filter(|setup| setup.is_for_start_up));
         for setup in setups {
             contenders.push(Contender::Rmw(if build > 1 { setup.numbered(build, folder)? } else { setup }));
         }
     }
-    contenders.extend(choice.iceoryx2.clone().map(Contender::Iceoryx2));
-    if !choice.no_baselines {
+    contenders.extend(options.iceoryx2.clone().map(Contender::Iceoryx2));
+    if !options.no_baselines {
         contenders.push(Contender::Baseline);
     }
     Ok(contenders)
 }
 
-fn run(choice: &Choice) -> Result<()> {
-    let rows = rows(choice)?;
+fn run(options: &Options) -> Result<()> {
+    let rows = rows(options)?;
     let folder = TempDir::in_shared_memory();
-    let contenders = contenders(choice, folder.path())?;
+    let contenders = contenders(options, folder.path())?;
     if contenders.iter().any(|contender| matches!(contender, Contender::Rmw(setup) if !setup.is_shoal())) {
         namespace::acquire_permission()?;
     }
     let names: Vec<String> = contenders.iter().map(Contender::name).filter(|name| name != BASELINE).collect();
     // With its own `SHOAL_DIR`, the benchmark discovers no other nodes on this machine.
     std::env::set_var("SHOAL_DIR", folder.path());
-    let pace = if choice.quick { Pace { seconds: 0.5, idle: 10.0 } } else { Pace { seconds: 2.0, idle: 60.0 } };
-    let pace = Pace { seconds: choice.seconds.unwrap_or(pace.seconds), ..pace };
+    let durations =
+        if options.quick { Durations { seconds: 0.5, idle: 10.0 } } else { Durations { seconds: 2.0, idle: 60.0 } };
+    let durations = Durations { seconds: options.seconds.unwrap_or(durations.seconds), ..durations };
     let domain = shoal_rmw::tools::domain_id(&std::env::var("ROS_DOMAIN_ID").unwrap_or_default());
     let domain = domain.map_err(|error| anyhow!("{error}"))?;
-    let setup = choice.peers.defaults(&choice.rmws[0]);
-    let (python, rclcpp) = (choice.python.clone(), choice.rclcpp.clone());
-    let runner = Runner { setup, pace, domain, dir: folder.path().into(), python, rclcpp, round: 0 };
-    let busy = (0..choice.busy).map(|_| start_busy_process()).collect::<Result<Vec<_>>>()?;
-    let figures = measure(choice, &rows, &contenders, &runner);
+    let setup = options.peers.defaults(&options.rmws[0]);
+    let (python, rclcpp) = (options.python.clone(), options.rclcpp.clone());
+    let runner = Runner { setup, durations, domain, dir: folder.path().into(), python, rclcpp, round: 0 };
+    let busy = (0..options.busy).map(|_| start_busy_process()).collect::<Result<Vec<_>>>()?;
+    let figures = measure(options, &rows, &contenders, &runner);
     drop(busy);
-    report(choice, &rows, &names, &figures)
+    report(options, &rows, &names, &figures)
 }
 
-fn measure(choice: &Choice, rows: &[Row], contenders: &[Contender], runner: &Runner) -> Figures {
+fn measure(options: &Options, rows: &[Row], contenders: &[Contender], runner: &Runner) -> Figures {
     let mut figures = Figures::default();
-    let progress = ProgressBar::new((choice.rounds * rows.len()) as u64);
+    let progress = ProgressBar::new((options.rounds * rows.len()) as u64);
     if let Ok(style) = ProgressStyle::with_template("{elapsed_precise} {bar:30} {pos}/{len} {msg} (left: {eta})") {
         progress.set_style(style);
     }
-    for round in 0..choice.rounds {
+    for round in 0..options.rounds {
         let runner = &Runner { round, ..runner.clone() };
         for row in rows {
             if progress.is_hidden() {
-                eprintln!("round {} of {}: {}", round + 1, choice.rounds, row.name);
+                eprintln!("round {} of {}: {}", round + 1, options.rounds, row.name);
             }
             let turns: Vec<_> = contenders.iter().filter(|contender| contender.takes_part(row.work, round)).collect();
             // Each round starts with a different contender, so that none always gets warmer caches.
@@ -188,7 +191,7 @@ fn measure(choice: &Choice, rows: &[Row], contenders: &[Contender], runner: &Run
                     continue;
                 }
                 progress.set_message(format!("round {} {} {name}", round + 1, row.name));
-                note(&mut figures, row, &name, measure_row(contender, row.work, runner));
+                record_outcome(&mut figures, row, &name, measure_row(contender, row.work, runner));
             }
             progress.inc(1);
         }
@@ -228,7 +231,7 @@ fn measure_row(contender: &Contender, work: Work, runner: &Runner) -> Result<Vec
     }
 }
 
-fn note(figures: &mut Figures, row: &Row, who: &str, outcome: Result<Vec<Figure>>) {
+fn record_outcome(figures: &mut Figures, row: &Row, who: &str, outcome: Result<Vec<Figure>>) {
     match outcome {
         Ok(found) => {
             for (figure, value) in &found {
@@ -271,13 +274,13 @@ const COMPARED: [(&str, &str); 9] = [
     ("bring-up-50", figures::MEMORY),
 ];
 
-fn report(choice: &Choice, rows: &[Row], names: &[String], figures: &Figures) -> Result<()> {
-    let out = &choice.out;
+fn report(options: &Options, rows: &[Row], names: &[String], figures: &Figures) -> Result<()> {
+    let out = &options.out;
     std::fs::create_dir_all(out).with_context(|| format!("make {}", out.display()))?;
     let targets = targets::check(figures);
     let parts = [
-        if choice.busy > 0 {
-            format!("Busy processes during each measurement: {}\n", choice.busy)
+        if options.busy > 0 {
+            format!("Busy processes during each measurement: {}\n", options.busy)
         } else {
             String::new()
         },
@@ -288,7 +291,7 @@ fn report(choice: &Choice, rows: &[Row], names: &[String], figures: &Figures) ->
         best::table(figures, rows, names),
     ];
     let text = parts.join("\n").trim_start().to_owned();
-    let all = json!({ "rmws": names, "rounds": choice.rounds, "busy": choice.busy,
+    let all = json!({ "rmws": names, "rounds": options.rounds, "busy": options.busy,
         "bars": report::targets_json(&targets), "figures": figures.to_json() });
     let write = |name: &str, text: &str| {
         let path = out.join(name);
@@ -298,7 +301,7 @@ fn report(choice: &Choice, rows: &[Row], names: &[String], figures: &Figures) ->
     write("table.txt", &text)?;
     let cores = std::thread::available_parallelism().map_or(1, usize::from);
     // The plot's caption is that of an idle machine.
-    if let Some(svg) = best::plot(figures, names, cores).filter(|_| choice.busy == 0) {
+    if let Some(svg) = best::plot(figures, names, cores).filter(|_| options.busy == 0) {
         write("rclcpp-nodes.svg", &svg)?;
     }
     plot::round_trips(&out.join("rtt.svg"), figures, "rtt", names)?;

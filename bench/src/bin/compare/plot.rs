@@ -113,7 +113,7 @@ impl Curve {
 /// Writes no file if nothing was measured.
 fn draw_curves(path: &Path, curves: &[Curve], layout: &Layout) -> Result<()> {
     let all = || curves.iter().flat_map(|curve| curve.points.iter().map(|point| point.1));
-    let (Some(least), Some(most)) = (all().min_by(f64::total_cmp), all().max_by(f64::total_cmp)) else { return Ok(()) };
+    let (Some(min), Some(max)) = (all().min_by(f64::total_cmp), all().max_by(f64::total_cmp)) else { return Ok(()) };
     let area = SVGBackend::new(path, (640, 360)).into_drawing_area();
     area.fill(&WHITE)?;
     let x_axis = layout.range.clone().log_scale().with_key_points(layout.ticks.into());
@@ -122,7 +122,7 @@ fn draw_curves(path: &Path, curves: &[Curve], layout: &Layout) -> Result<()> {
         .margin(10)
         .x_label_area_size(25)
         .y_label_area_size(60)
-        .build_cartesian_2d(x_axis, (least * 0.4..most * 1.5).log_scale())?;
+        .build_cartesian_2d(x_axis, (min * 0.4..max * 1.5).log_scale())?;
     let x_label = |value: &f64| with_unit(*value, layout.step, layout.units);
     let time = |micros: &f64| with_unit(*micros, 1000.0, ["µs", "ms", "s"]);
     let mut mesh = chart.configure_mesh();
@@ -159,13 +159,13 @@ pub fn ratios(path: &Path, figures: &Figures, pairs: &[(&str, &str)], names: &[S
                 .extend(ratio(other, row, figure).map(|ratio| (format!("{row}, {figure}: {other}"), ratio, *colour)));
         }
     }
-    let Some(most) = targets.iter().map(|target| target.1).max_by(f64::total_cmp) else { return Ok(()) };
+    let Some(max) = targets.iter().map(|target| target.1).max_by(f64::total_cmp) else { return Ok(()) };
     let height = 60 + 22 * targets.len() as u32;
     let area = SVGBackend::new(path, (900, height)).into_drawing_area();
     area.fill(&WHITE)?;
     let caption = format!("times the figure of {first}");
     area.draw_text(&caption, &("sans-serif", 18).into_text_style(&area), (10, 8))?;
-    let longest = most.max(1.0).ln_1p();
+    let longest = max.max(1.0).ln_1p();
     for (i, (text, ratio, colour)) in targets.iter().enumerate() {
         let top = 40 + 22 * i as i32;
         let end = 420 + (ratio.ln_1p() / longest * 380.0) as i32;

@@ -16,7 +16,7 @@ use crate::topology::{self, Node, Output, AUTOWARE_PROCESSES};
 use crate::work::Runner;
 
 /// How long many nodes may take to start and match.
-const START_LIMIT: Duration = Duration::from_secs(60);
+const START_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How often to check that all processes still run while they start.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
@@ -31,7 +31,7 @@ pub struct DidNotStart(String);
 
 /// Measures [`topology::robot`].
 pub fn robot(runner: &Runner) -> Result<Vec<Figure>> {
-    executors::robot_figures(&spin(runner, &topology::robot(), "copied")?, runner.pace.seconds)
+    executors::robot_figures(&spin(runner, &topology::robot(), "copied")?, runner.durations.seconds)
 }
 
 /// Measures [`topology::camera`]. The CPU time is that of both processes.
@@ -76,8 +76,8 @@ pub fn autoware(runner: &Runner) -> Result<Vec<Figure>> {
     let reports = executors::collect_reports(processes)?;
     Ok(vec![
         (WALL_TIME.into(), seconds),
-        (ROBOT_CPU.into(), executors::percent_of_core(&reports, runner.pace.seconds)),
-        (RECORDER_CPU.into(), executors::percent_of_core(&reports[..1], runner.pace.seconds)),
+        (ROBOT_CPU.into(), executors::percent_of_core(&reports, runner.durations.seconds)),
+        (RECORDER_CPU.into(), executors::percent_of_core(&reports[..1], runner.durations.seconds)),
         (DELIVERED.into(), executors::delivered(&reports)),
     ])
 }
@@ -91,8 +91,8 @@ fn start_together(runner: &Runner, mut commands: Vec<Command>) -> Result<(Vec<Pr
             if processes.iter_mut().any(Process::has_ended) {
                 bail!(DidNotStart("a process has ended with an error".into()));
             }
-            if begin.elapsed() > START_LIMIT {
-                let limit = START_LIMIT.as_secs();
+            if begin.elapsed() > START_TIMEOUT {
+                let limit = START_TIMEOUT.as_secs();
                 bail!(DidNotStart(format!("not all endpoints had matched after {limit} s")));
             }
         }
@@ -122,7 +122,7 @@ fn start(command: &mut Command) -> Result<Process> {
 fn command(runner: &Runner, messages: &str, nodes: &str) -> Result<Command> {
     let program = runner.rclcpp.as_ref().context("the option --rclcpp is missing")?;
     let mut command = Command::new(program);
-    command.arg(format!("{messages} {} {nodes}", runner.pace.seconds));
+    command.arg(format!("{messages} {} {nodes}", runner.durations.seconds));
     command.args(["--ros-args", "--disable-external-lib-logs"]);
     // Since Iron, subscriptions take no loans by default.
     command.env("ROS_DISABLE_LOANED_MESSAGES", "0");

@@ -9,9 +9,9 @@ use crate::work::SIZES;
 
 /// The name of the RMW under test.
 const OWN: &str = "shoal";
-const F: &str = "fastrtps";
-const U: &str = "unix_socket";
-const C: &str = "cyclonedds";
+const FAST_DDS: &str = "fastrtps";
+const UNIX_SOCKET: &str = "unix_socket";
+const CYCLONE: &str = "cyclonedds";
 
 struct Checks<'a> {
     figures: &'a Figures,
@@ -69,7 +69,7 @@ impl Checks<'_> {
         for rate in RATES {
             let row = format!("forward-{rate}hz");
             self.ratio(&row, CPU, format!("{CPU} / without polling"), self.own(&row, SLEEPING_CPU), 1.3);
-            let peers = self.figures.contenders(&row).into_iter().filter(|who| !who.starts_with(OWN));
+            let peers = self.figures.contenders(&row).into_iter().filter(|contender| !contender.starts_with(OWN));
             let best = peers.filter_map(|peer| self.figures.median(&row, peer, CPU)).min_by(f64::total_cmp);
             self.ratio(&row, CPU, format!("{CPU} / best peer"), best, 1.0);
         }
@@ -98,20 +98,20 @@ impl Checks<'_> {
     fn round_trips(&mut self) {
         for row in ["rtt-64", "rtt-1k"] {
             self.parts(row, 0.0, 1.4);
-            self.peer(row, "p50", U, 0.6);
-            self.peer(row, "p50", F, 0.25);
+            self.peer(row, "p50", UNIX_SOCKET, 0.6);
+            self.peer(row, "p50", FAST_DDS, 0.25);
             let jitter = self.own(row, "p99").zip(self.own(row, "p50")).map(|(p99, p50)| p99 / p50);
             self.target(row, "p99 / p50".into(), jitter, 2.5, false);
         }
         for row in ["rtt-16k", "rtt-64k", "rtt-256k"] {
             self.parts(row, 4.0, 1.5);
-            self.peer(row, "p50", U, 0.7);
-            self.peer(row, "p50", F, 0.25);
+            self.peer(row, "p50", UNIX_SOCKET, 0.7);
+            self.peer(row, "p50", FAST_DDS, 0.25);
         }
         for (row, of_baseline, of_peers) in [("rtt-1m", 2.0, 0.4), ("rtt-8m", 1.3, 0.75)] {
             self.parts(row, 4.0, of_baseline);
-            self.peer(row, "p50", U, of_peers);
-            self.peer(row, "p50", F, of_peers);
+            self.peer(row, "p50", UNIX_SOCKET, of_peers);
+            self.peer(row, "p50", FAST_DDS, of_peers);
         }
         for (name, _) in &SIZES[1..] {
             let row = format!("loan-{name}");
@@ -121,15 +121,15 @@ impl Checks<'_> {
     }
 
     fn streams(&mut self) {
-        self.rate("stream-64-keep-all", &[U, F, C], 8.0);
+        self.rate("stream-64-keep-all", &[UNIX_SOCKET, FAST_DDS, CYCLONE], 8.0);
         let lossless = self.own("stream-64-keep-all", "delivered of sent");
         self.target("stream-64-keep-all", "delivered of sent".into(), lossless, 1.0, true);
-        self.peer("stream-64-keep-last", "source cpu per message", U, 0.4);
-        self.peer("stream-64-keep-last", "source cpu per message", F, 0.1);
-        self.rate("stream-1m", &[F], 3.0);
-        self.peer("fan-out-8", "source cpu per message", U, 0.3);
-        self.peer("fan-out-8", "sink p50", U, 0.7);
-        self.peer("fan-in-32", "sink cpu per message", U, 0.5);
+        self.peer("stream-64-keep-last", "source cpu per message", UNIX_SOCKET, 0.4);
+        self.peer("stream-64-keep-last", "source cpu per message", FAST_DDS, 0.1);
+        self.rate("stream-1m", &[FAST_DDS], 3.0);
+        self.peer("fan-out-8", "source cpu per message", UNIX_SOCKET, 0.3);
+        self.peer("fan-out-8", "sink p50", UNIX_SOCKET, 0.7);
+        self.peer("fan-in-32", "sink cpu per message", UNIX_SOCKET, 0.5);
     }
 
     /// Adds the targets for zero-copy images.
@@ -141,8 +141,14 @@ impl Checks<'_> {
             }
         }
         self.ratio("cloud-8m", "p50", "p50 / p50 of cloud-64".into(), self.own("cloud-64", "p50"), 1.2);
-        let carried = self.figures.median("image-copied-in", BASELINE, "carry");
-        self.ratio("image-copied-in", "p50", "p50 / (fx + 2 copies into shared memory)".into(), carried, 1.15);
+        let payload_file_size = self.figures.median("image-copied-in", BASELINE, "carry");
+        self.ratio(
+            "image-copied-in",
+            "p50",
+            "p50 / (fx + 2 copies into shared memory)".into(),
+            payload_file_size,
+            1.15,
+        );
         let (cost, copied) = ("sink cpu per message", self.own("cloud-fan-copied", "sink cpu per message"));
         self.ratio("cloud-fan", cost, format!("{cost} / cloud-fan-copied"), copied, 0.05);
         let copies = self.own("cloud-held", "copies");
@@ -156,7 +162,13 @@ impl Checks<'_> {
         let (row, events, cost) = ("rclpy-in-place", "rclpy-events-in-place", "sink cpu per message");
         // The ratio of the events executor includes the gain from that executor itself.
         for (in_place, copied) in [(row, "rclpy-images"), (events, "rclpy-images"), (events, "rclpy-events-images")] {
-            self.ratio(in_place, cost, format!("{cost} / {F} {copied}"), self.figures.median(copied, F, cost), 0.02);
+            self.ratio(
+                in_place,
+                cost,
+                format!("{cost} / {FAST_DDS} {copied}"),
+                self.figures.median(copied, FAST_DDS, cost),
+                0.02,
+            );
         }
         let cost = "source cpu per call";
         for (text, copy) in [("a memcpy at that rate", cost), ("mc", "mc")] {
@@ -167,19 +179,19 @@ impl Checks<'_> {
     /// Adds the targets for images between nodes that use only the standard ROS API.
     fn unmodified_nodes(&mut self) {
         let (row, cost) = ("rclcpp-images", "sink cpu per message");
-        self.peer("rclpy-images", cost, F, 0.25);
-        self.peer(row, cost, F, 0.35);
+        self.peer("rclpy-images", cost, FAST_DDS, 0.25);
+        self.peer(row, cost, FAST_DDS, 0.35);
         self.ratio(row, "source publish p99", "publish p99 / p50".into(), self.own(row, "source publish p50"), 2.0);
     }
 
     fn others(&mut self) {
-        self.peer("late-join", "p50", U, 0.5);
-        self.peer("late-join", "p50", F, 0.05);
-        self.peer("service", "p50", F, 0.5);
-        self.peer("service", "p50", U, 0.8);
-        self.peer("bring-up-50", "wall s", U, 0.8);
-        self.peer("bring-up-50", "cpu s", U, 0.5);
-        self.peer("bring-up-50", "pss MiB", U, 0.75);
+        self.peer("late-join", "p50", UNIX_SOCKET, 0.5);
+        self.peer("late-join", "p50", FAST_DDS, 0.05);
+        self.peer("service", "p50", FAST_DDS, 0.5);
+        self.peer("service", "p50", UNIX_SOCKET, 0.8);
+        self.peer("bring-up-50", "wall s", UNIX_SOCKET, 0.8);
+        self.peer("bring-up-50", "cpu s", UNIX_SOCKET, 0.5);
+        self.peer("bring-up-50", "pss MiB", UNIX_SOCKET, 0.75);
         let fewest = self.figures.rounds("bring-up-100", OWN, "complete").iter().copied().min_by(f64::total_cmp);
         let rounds = self.figures.rounds("bring-up-100", OWN, "complete").len();
         self.target("bring-up-100", format!("complete, the fewest of {rounds} runs"), fewest, 100.0, true);
@@ -210,10 +222,14 @@ mod tests {
     #[test]
     fn a_target_compares_medians_with_the_baseline_and_with_the_peers() {
         let mut figures = Figures::default();
-        for (who, figure, value) in
-            [(OWN, "p50", 20.0), (OWN, "p99", 60.0), (U, "p50", 40.0), (BASELINE, "fx", 10.0), (BASELINE, "mc", 1.0)]
-        {
-            figures.add("rtt-64", who, figure, value);
+        for (contender, figure, value) in [
+            (OWN, "p50", 20.0),
+            (OWN, "p99", 60.0),
+            (UNIX_SOCKET, "p50", 40.0),
+            (BASELINE, "fx", 10.0),
+            (BASELINE, "mc", 1.0),
+        ] {
+            figures.add("rtt-64", contender, figure, value);
         }
         let targets = check(&figures);
         let met = |text: &str| {
@@ -228,10 +244,10 @@ mod tests {
     #[test]
     fn a_target_that_the_baseline_misses_too_is_marked() {
         let mut figures = Figures::default();
-        for (who, figure, value) in
-            [(OWN, "p50", 60.0), (U, "p50", 100.0), (F, "p50", 140.0), (BASELINE, "carry", 50.0)]
+        for (contender, figure, value) in
+            [(OWN, "p50", 60.0), (UNIX_SOCKET, "p50", 100.0), (FAST_DDS, "p50", 140.0), (BASELINE, "carry", 50.0)]
         {
-            figures.add("rtt-1m", who, figure, value);
+            figures.add("rtt-1m", contender, figure, value);
         }
         let targets = check(&figures);
         let line = |text: &str| {
@@ -248,8 +264,8 @@ mod tests {
     #[test]
     fn a_rate_is_compared_with_the_best_peer() {
         let mut figures = Figures::default();
-        for (who, value) in [(OWN, 900.0), (U, 100.0), (F, 150.0)] {
-            figures.add("stream-64-keep-all", who, "sink rate", value);
+        for (contender, value) in [(OWN, 900.0), (UNIX_SOCKET, 100.0), (FAST_DDS, 150.0)] {
+            figures.add("stream-64-keep-all", contender, "sink rate", value);
         }
         let targets = check(&figures);
         let target = targets.iter().find(|target| target.row == "stream-64-keep-all").expect("a target");

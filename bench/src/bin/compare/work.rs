@@ -176,7 +176,7 @@ pub fn rows() -> Vec<Row> {
 
 /// How long to measure.
 #[derive(Clone, Copy, Debug)]
-pub struct Pace {
+pub struct Durations {
     /// The time for each measurement, in seconds.
     pub seconds: f64,
     /// The time for idle processes, in seconds.
@@ -189,7 +189,7 @@ pub struct Runner {
     /// The configuration of the RMW.
     pub setup: Setup,
     /// How long to measure.
-    pub pace: Pace,
+    pub durations: Durations,
     /// `ROS_DOMAIN_ID`.
     pub domain: usize,
     /// A folder in shared memory for the files of the baselines.
@@ -208,7 +208,7 @@ impl Runner {
             rmw: rmw.to_owned(),
             domain: self.domain,
             size,
-            seconds: self.pace.seconds,
+            seconds: self.durations.seconds,
             rate: 0.0,
             count: 0,
             peers: 1,
@@ -261,7 +261,7 @@ impl Runner {
             }
             Work::CppImages => {
                 // With fewer than 100 images, the 99th percentile would be the maximum.
-                let count = ((self.pace.seconds * 150.0) as usize).max(150);
+                let count = ((self.durations.seconds * 150.0) as usize).max(150);
                 let job = Job { count, ..self.sensor(rmw, Payload::Image, false) };
                 self.stream((Role::SteadyCamera, Role::CppSubscriber), &job, 1, 1)
             }
@@ -290,8 +290,8 @@ impl Runner {
         let (mut ping, mut pong) = (Process::start(ping, job)?, Process::start(pong, job)?);
         pong.ready()?;
         ping.ready()?;
-        pong.tell()?;
-        ping.tell()?;
+        pong.advance()?;
+        ping.advance()?;
         let measured = ping.answer()?;
         let echoed = pong.stop()?;
         ping.end()?;
@@ -304,7 +304,7 @@ impl Runner {
     fn call(&self, job: &Job) -> Result<Vec<Figure>> {
         let mut server = Process::start(Role::Server, job)?;
         server.ready()?;
-        server.tell()?;
+        server.advance()?;
         let measured = Process::run(Role::Caller, job)?;
         server.stop()?;
         Ok(figures(&measured, ""))
@@ -314,14 +314,14 @@ impl Runner {
         let (source, sink) = roles;
         let mut readers = Process::start_many(sink, &Job { peers: sources, ..job.clone() }, sinks)?;
         for reader in &mut readers {
-            reader.tell()?;
+            reader.advance()?;
         }
         let mut writers = Process::start_many(source, &Job { peers: sinks, ..job.clone() }, sources)?;
         for reader in &mut readers {
             reader.answer()?;
         }
         for writer in &mut writers {
-            writer.tell()?;
+            writer.advance()?;
         }
         let sent = writers.iter_mut().map(Process::answer).collect::<Result<Vec<_>>>()?;
         let received = readers.into_iter().map(Process::stop).collect::<Result<Vec<_>>>()?;
@@ -348,7 +348,7 @@ impl Runner {
         let memory = |all: &[Process]| all.iter().map(|process| usage::data_pss(process.id())).sum::<u64>();
         let before = memory(&all);
         for process in &mut all {
-            process.tell()?;
+            process.advance()?;
         }
         for process in &mut all {
             process.answer()?;
@@ -364,7 +364,7 @@ impl Runner {
         let mut keeper = Process::start(Role::Keeper, job)?;
         keeper.ready()?;
         let measured = Process::run(Role::Joiner, job)?;
-        keeper.tell()?;
+        keeper.advance()?;
         keeper.end()?;
         Ok(figures(&measured, ""))
     }
@@ -376,8 +376,8 @@ impl Runner {
         let start = Instant::now();
         let started = (0..job.peers).map(|index| Process::start(role, &Job { index, ..job.clone() }));
         let mut members = started.collect::<Result<Vec<_>>>()?;
-        let patience = Duration::from_secs_f64(job.seconds * 2.0);
-        let answers = members.iter_mut().map(|m| m.answer_within(patience)).collect::<Result<Vec<_>>>()?;
+        let timeout = Duration::from_secs_f64(job.seconds * 2.0);
+        let answers = members.iter_mut().map(|m| m.answer_within(timeout)).collect::<Result<Vec<_>>>()?;
         let wall = start.elapsed().as_secs_f64();
         let pss: u64 = members.iter().map(|member| usage::pss(member.id())).sum();
         let shared = system::shared_memory().saturating_sub(before);
@@ -397,17 +397,17 @@ impl Runner {
     fn idle(&self, job: &Job) -> Result<Vec<Figure>> {
         let mut idler = Process::start(Role::Idler, job)?;
         idler.ready()?;
-        idler.tell()?;
+        idler.advance()?;
         // Let the start-up activity end before measuring.
         std::thread::sleep(Duration::from_secs(1));
         let before = usage::wakeups(idler.id());
-        std::thread::sleep(Duration::from_secs_f64(self.pace.idle));
+        std::thread::sleep(Duration::from_secs_f64(self.durations.idle));
         let wakes = usage::wakeups(idler.id()).saturating_sub(before);
         let threads = usage::threads(idler.id());
         idler.stop()?;
         Ok(vec![
             ("wake-ups".into(), wakes as f64),
-            ("seconds".into(), self.pace.idle),
+            ("seconds".into(), self.durations.idle),
             ("threads".into(), threads as f64),
         ])
     }

@@ -14,10 +14,10 @@ use crate::roles::Measured;
 use crate::{report, system_calls};
 
 /// How long a peer process lives before it is killed, in ns.
-const PEER_LIFE: u64 = 500 * MS;
+const PEER_LIFETIME: u64 = 500 * MS;
 
 /// How long the processes get to exit after the end of a run.
-const ENDING: Duration = Duration::from_secs(10);
+const EXIT_TIMEOUT: Duration = Duration::from_secs(10);
 
 #[derive(clap::Args)]
 pub struct Options {
@@ -76,25 +76,25 @@ fn measure(options: &Options, setup: &Setup, is_bare: bool) -> Result<Measured> 
         let middleware_priority = if setup.is_shoal() || is_bare { 0 } else { options.peer_priority };
         let rmw = setup.library.clone();
         let Options { cpu, steady_load, .. } = *options;
-        conduct(&Plan { rmw, is_bare, steady_load, cpu, middleware_priority, tracepoint, from, until }, setup)
+        run_processes(&Plan { rmw, is_bare, steady_load, cpu, middleware_priority, tracepoint, from, until }, setup)
     })?
 }
 
-fn conduct(plan: &Plan, setup: &Setup) -> Result<Measured> {
+fn run_processes(plan: &Plan, setup: &Setup) -> Result<Measured> {
     let [controller, plant, load] = ["controller", "plant", "load"].map(|role| Process::start(role, plan, setup));
     let (mut controller, mut plant, mut load) = (controller?, plant?, load?);
     let mut is_verified = false;
-    while plan.goes_on() {
-        if !is_verified && now() + PEER_LIFE >= plan.from {
+    while plan.is_running() {
+        if !is_verified && now() + PEER_LIFETIME >= plan.from {
             setup.verify(controller.child.id(), 0)?;
             setup.verify(plant.child.id(), 0)?;
             is_verified = true;
         }
         // Dropping the process kills it.
         let _peer = if plan.steady_load { None } else { Some(Process::start("peer", plan, setup)?) };
-        sleep_until(now() + PEER_LIFE);
+        sleep_until(now() + PEER_LIFETIME);
     }
-    let end = Instant::now() + ENDING;
+    let end = Instant::now() + EXIT_TIMEOUT;
     let (measured, of_plant) = (controller.result(end)?, plant.result(end)?);
     load.result(end)?;
     if setup.is_tuned() && !is_verified {

@@ -8,7 +8,7 @@ use shoal_bench::rmw_api::{
 };
 
 /// How long a thread waits for the other side of a round trip.
-pub const PATIENCE: Duration = Duration::from_millis(100);
+pub const ANSWER_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The topic on which the controller publishes.
 pub const COMMAND: &str = "/command";
@@ -66,14 +66,14 @@ impl<'s> Controller<'s> {
         self.clients[0].send(&self.call.0)?;
         let has_response = self.answer(|own| Ok(own.clients[0].take(&mut own.call.1)?))?;
         self.worker.trigger();
-        Ok(self.guarded.wait(&[], &[], &[], Some(PATIENCE))?.any && has_state && has_response)
+        Ok(self.guarded.wait(&[], &[], &[], Some(ANSWER_TIMEOUT))?.any && has_state && has_response)
     }
 
     /// Waits, and takes all answers that have arrived. Otherwise, after one late answer, the next answer would seem to
     /// arrive at once.
     fn answer(&mut self, take: fn(&mut Self) -> Result<bool>) -> Result<bool> {
-        let end = std::time::Instant::now() + PATIENCE;
-        while self.session.wait(&[&self.state], &[], &self.clients, Some(PATIENCE))?.any {
+        let end = std::time::Instant::now() + ANSWER_TIMEOUT;
+        while self.session.wait(&[&self.state], &[], &self.clients, Some(ANSWER_TIMEOUT))?.any {
             if take(self)? {
                 while take(self)? {}
                 return Ok(true);
@@ -113,7 +113,7 @@ impl<'s> Plant<'s> {
 
     /// Waits once, and answers the commands and requests that have arrived.
     pub fn answer(&mut self) -> Result<()> {
-        let ready = self.session.wait(&[&self.command], &self.services, &[], Some(PATIENCE))?;
+        let ready = self.session.wait(&[&self.command], &self.services, &[], Some(ANSWER_TIMEOUT))?;
         if ready.subscriptions[0] && self.command.take(&mut self.message)? {
             self.state.publish(&self.message)?;
         }
@@ -126,7 +126,7 @@ impl<'s> Plant<'s> {
 
 /// Waits once for the worker's guard condition, and triggers the controller's.
 pub fn answer_trigger(session: &Session, controller: Guard) -> Result<()> {
-    if session.wait(&[], &[], &[], Some(PATIENCE))?.any {
+    if session.wait(&[], &[], &[], Some(ANSWER_TIMEOUT))?.any {
         controller.trigger();
     }
     Ok(())

@@ -6,7 +6,7 @@ use anyhow::{anyhow, Result};
 use shoal_bench::rmw_api::{Client, Context, Message, MessageType, Publisher, ServiceType, Session, Subscription};
 use shoal_bench_harness::clock::{now, sleep_until};
 
-use crate::link::{default_qos, small, COMMAND, PATIENCE, STATE};
+use crate::link::{default_qos, small, ANSWER_TIMEOUT, COMMAND, STATE};
 use crate::plan::{Plan, MS};
 use crate::threads;
 
@@ -34,7 +34,7 @@ fn message(bytes: usize) -> Result<Message> {
 
 /// Repeats a step with a period in ns, until the run ends.
 fn every(plan: &Plan, period: u64, mut step: impl FnMut() -> Result<()>) -> Result<()> {
-    while plan.goes_on() {
+    while plan.is_running() {
         let next = now() + period;
         step()?;
         sleep_until(next);
@@ -63,8 +63,8 @@ fn camera(plan: &Plan, session: &Session, topic: &str) -> Result<()> {
 fn viewer(plan: &Plan, session: &Session, camera: &str) -> Result<()> {
     let subscribe = |topic| -> Result<_> { Ok(Subscription::new(session, topic, large()?, default_qos())?) };
     let (subscriptions, mut message) = ([&subscribe(camera)?, &subscribe("/map")?, &subscribe("/scan")?], message(0)?);
-    while plan.goes_on() {
-        session.wait(&subscriptions, &[], &[], Some(PATIENCE))?;
+    while plan.is_running() {
+        session.wait(&subscriptions, &[], &[], Some(ANSWER_TIMEOUT))?;
         for subscription in subscriptions {
             subscription.take(&mut message)?;
         }

@@ -1,10 +1,7 @@
 //! Measures a 1 kHz control loop at real-time priority under load, on any RMW and on bare futexes.
 //!
-//! docs/reference/benchmarks.md describes the method. The program starts itself again for each process of a run.
-//!
-//! Files, lowest first: `system` (scheduling, the clock), `allocations` and `system_calls` (counting them), `plan`,
-//! `threads` (the priority of the middleware's threads), `meter` (what a real-time thread has cost), `link` and `bare`
-//! (the round trips), `load`, `roles` (the processes), `report`, `driver`.
+//! docs/reference/benchmarks.md describes the method. Start reading at [`driver`], which starts this program again for
+//! each process of a run. [`roles`] has what these processes do.
 
 mod allocations;
 mod bare;
@@ -38,7 +35,7 @@ struct Arguments {
 fn main() -> ExitCode {
     let Arguments { options, role, plan } = Arguments::parse();
     let result = match (role, plan) {
-        (Some(role), Some(plan)) => roles::play(role, &plan),
+        (Some(role), Some(plan)) => roles::run_role(role, &plan),
         _ => driver::run(&options),
     };
     shoal_bench_harness::exit_code("realtime", result)

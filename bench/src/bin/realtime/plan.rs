@@ -40,7 +40,7 @@ impl Plan {
 
     /// Whether the threads around the control loop must keep working. They outlast the loop, so that its last cycle has
     /// the same load as all others.
-    pub fn goes_on(&self) -> bool {
+    pub fn is_running(&self) -> bool {
         now() < self.until + 200 * MS
     }
 }

@@ -10,7 +10,7 @@ use shoal_bench::rmw_api::{Context, Session};
 use shoal_bench_harness::clock::{now, sleep_until};
 use shoal_bench_harness::histogram::Times;
 
-use crate::bare::Lines;
+use crate::bare::Channels;
 use crate::link::{answer_trigger, Controller, Plant};
 use crate::load::{self, CAMERAS};
 use crate::meter::{Costs, Meter};
@@ -24,10 +24,10 @@ const PRIORITY: i32 = 80;
 const WORKER_PRIORITY: i32 = 70;
 
 /// How long after the end of the run the kernel ends a process that is still there.
-const LAST_RESORT: Duration = Duration::from_secs(20);
+const KILL_DELAY: Duration = Duration::from_secs(20);
 
 /// How many cycles of the warm-up must have succeeded.
-const WARM: u64 = 100;
+const MIN_WARM_UP_CYCLES: u64 = 100;
 
 #[derive(Clone, Copy, clap::ValueEnum)]
 pub enum Role {
@@ -63,9 +63,9 @@ pub struct Measured {
     pub raised_threads: usize,
 }
 
-pub fn play(role: Role, plan: &str) -> Result<()> {
+pub fn run_role(role: Role, plan: &str) -> Result<()> {
     let plan: &Plan = &serde_json::from_str(plan)?;
-    threads::limit_life(Duration::from_nanos(plan.until.saturating_sub(now())) + LAST_RESORT)?;
+    threads::limit_lifetime(Duration::from_nanos(plan.until.saturating_sub(now())) + KILL_DELAY)?;
     let measured = match role {
         Role::Controller => {
             let (measured, raised_threads) = with_raised_middleware(plan, || controller(plan))?;
@@ -93,23 +93,23 @@ fn controller(plan: &Plan) -> Result<Measured> {
 }
 
 fn bare_loop(plan: &Plan) -> Result<Measured> {
-    let lines = Lines::open()?;
+    let channels = Channels::open()?;
     let answer = || {
-        lines.worker.answer();
+        channels.worker.answer();
         Ok(())
     };
-    with_worker(|| respond(plan, WORKER_PRIORITY, answer), || control(plan, || Ok(lines.cycle())))
+    with_worker(|| respond(plan, WORKER_PRIORITY, answer), || control(plan, || Ok(channels.cycle())))
 }
 
 fn rmw_loop(plan: &Plan, context: &Arc<Context>) -> Result<Measured> {
     let session = Session::in_context(context, "controller")?;
     let mut guarded = Session::in_context(context, "controller_guard")?;
     let own_guard = guarded.guard()?;
-    let (tell_guard, workers_guard) = channel();
+    let (send_guard, workers_guard) = channel();
     let (loop_runs, loop_ended) = channel::<()>();
     let worker = move || {
         let mut session = Session::in_context(context, "worker")?;
-        tell_guard.send(session.guard()?).map_err(|_| anyhow!("the loop has ended"))?;
+        send_guard.send(session.guard()?).map_err(|_| anyhow!("the loop has ended"))?;
         let costs = respond(plan, WORKER_PRIORITY, || answer_trigger(&session, own_guard));
         // The session's guard condition has to stay for as long as the loop may trigger it.
         let _ = loop_ended.recv();
@@ -137,9 +137,9 @@ fn with_worker(
 fn plant(plan: &Plan) -> Result<Costs> {
     threads::lock_memory()?;
     if plan.is_bare {
-        let lines = Lines::open()?;
+        let channels = Channels::open()?;
         return respond(plan, PRIORITY, || {
-            lines.plant.answer();
+            channels.plant.answer();
             Ok(())
         });
     }
@@ -166,7 +166,7 @@ fn control(plan: &Plan, mut cycle: impl FnMut() -> Result<bool>) -> Result<Measu
     }
     // Subtract the loop's own sleep, which is one system call per cycle.
     let costs = meter.finish(times.count())?;
-    if warm < WARM {
+    if warm < MIN_WARM_UP_CYCLES {
         bail!("only {warm} cycles succeeded during the warm-up: give it more time with --warm-up");
     }
     // The cycle that the loop was waiting for when the warm-up ended is not counted, but one after the end is.
@@ -185,7 +185,7 @@ fn respond(plan: &Plan, priority: i32, mut answer: impl FnMut() -> Result<()>) -
     }
     // The other processes exit after this point, and their exit must not be measured.
     let costs = meter.finish(0)?;
-    while plan.goes_on() {
+    while plan.is_running() {
         answer()?;
     }
     Ok(costs)

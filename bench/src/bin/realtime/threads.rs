@@ -77,11 +77,11 @@ const RUNAWAY: libc::rlim_t = 500_000;
 
 /// Makes the kernel kill this process after the time `most`, when its parent exits, or when a real-time thread never
 /// sleeps.
-pub fn limit_life(most: Duration) -> Result<()> {
+pub fn limit_lifetime(lifetime: Duration) -> Result<()> {
     let runaway = libc::rlimit { rlim_cur: RUNAWAY, rlim_max: RUNAWAY };
     // SAFETY: the limit lives through its call, and the other calls take no pointer.
     unsafe {
-        libc::alarm(most.as_secs().try_into()?);
+        libc::alarm(lifetime.as_secs().try_into()?);
         check("end with the parent", libc::prctl(libc::PR_SET_PDEATHSIG, libc::SIGKILL))?;
         check("limit real-time threads", libc::setrlimit(libc::RLIMIT_RTTIME, &runaway))
     }

@@ -1,7 +1,7 @@
 //! A publisher, a recorder with the usual flush interval, and a follower, each in a process of its own.
 
-use super::roles::{record, wait, with_publisher, PATIENCE};
-use super::roles::{Board, Options};
+use super::roles::{record, wait, with_publisher, TIMEOUT};
+use super::roles::{Counters, Options};
 use shoal_bags::{Follower, Next, PollCounts};
 use shoal_bench_native::{exit_code, start};
 use shoal_rmw::{Outcome, Publisher, Result};
@@ -34,40 +34,40 @@ pub(super) fn measure(options: &Options, bag: &Path) -> bool {
     let time = Duration::from_secs(options.seconds.into());
     PACES.iter().all(|pace| {
         println!("{}, for {time:?}:", pace.name);
-        let board: &'static Board = shared();
+        let counters: &'static Counters = shared();
         let roles = [
-            start(|| with_publisher(board, "numbers", |publisher| send(board, publisher, pace, time))),
-            start(|| record(board, 1, bag)),
-            start(|| follow(board, &bag.join("bag_0.mcap"))),
+            start(|| with_publisher(counters, "numbers", |publisher| send(counters, publisher, pace, time))),
+            start(|| record(counters, 1, bag)),
+            start(|| follow(counters, &bag.join("bag_0.mcap"))),
         ];
         roles.map(exit_code) == [Some(0); 3] && std::fs::remove_dir_all(bag).is_ok()
     })
 }
 
-fn send(board: &Board, publisher: &Publisher, pace: &Pace, time: Duration) -> Result<bool> {
+fn send(counters: &Counters, publisher: &Publisher, pace: &Pace, time: Duration) -> Result<bool> {
     let publish =
-        || publisher.publish(&Message::new(Mark { life: 0, number: board.sent.fetch_add(1, Relaxed) }, pace.size));
-    let is_within = |ahead| board.sent.load(Relaxed) <= board.followed.load(Relaxed) + ahead;
-    let mut is_good = wait(|| board.joined.load(Relaxed) == 1);
+        || publisher.publish(&Message::new(Mark { life: 0, number: counters.sent.fetch_add(1, Relaxed) }, pace.size));
+    let is_within = |ahead| counters.sent.load(Relaxed) <= counters.followed.load(Relaxed) + ahead;
+    let mut succeeded = wait(|| counters.joined.load(Relaxed) == 1);
     // From the first message, the recorder learns how many messages the publisher may keep for it.
     publish()?;
-    is_good &= wait(|| is_within(0));
+    succeeded &= wait(|| is_within(0));
     // The recorder has just flushed, so the next message waits longest.
     let begun = Instant::now();
-    while is_good && begun.elapsed() < time {
+    while succeeded && begun.elapsed() < time {
         publish()?;
         std::thread::sleep(pace.pause);
-        is_good = wait(|| is_within(pace.ahead));
+        succeeded = wait(|| is_within(pace.ahead));
     }
-    Ok(is_good)
+    Ok(succeeded)
 }
 
-fn follow(board: &Board, file: &Path) -> i32 {
+fn follow(counters: &Counters, file: &Path) -> i32 {
     assert!(wait(|| file.exists()), "the recorder makes no file");
     let mut follower = Follower::open(file).expect("the file opens");
     let (mut sum, mut longest) = (Duration::ZERO, Duration::ZERO);
     let outcome = loop {
-        let message = match follower.next(Some(PATIENCE)).expect("the file is not damaged") {
+        let message = match follower.next(Some(TIMEOUT)).expect("the file is not damaged") {
             Next::Message(message) => message,
             Next::Nothing(outcome) => break outcome,
         };
@@ -75,10 +75,10 @@ fn follow(board: &Board, file: &Path) -> i32 {
         sum += delay;
         longest = longest.max(delay);
         let mark = Mark::of(&message.data[4..]).expect("a whole message");
-        assert_eq!(mark.number, board.followed.fetch_add(1, Relaxed), "each message, in order");
+        assert_eq!(mark.number, counters.followed.fetch_add(1, Relaxed), "each message, in order");
     };
     let (read, sent, PollCounts { all, empty, short }) =
-        (follower.messages(), board.sent.load(Relaxed), follower.polls());
+        (follower.messages(), counters.sent.load(Relaxed), follower.polls());
     println!("  {read} of {sent} messages in order, then {outcome:?}");
     println!("  from publishing to reading: {:.0?} on average, at most {longest:.0?}", sum.div_f64(read.max(1) as f64));
     println!("  {all} polls of the file: {empty} found nothing new, {short} were short reads");

@@ -7,7 +7,7 @@ mod roles;
 
 use clap::Parser;
 use nix::libc;
-use roles::{Board, Options, IMAGE, RATE};
+use roles::{Counters, Options, IMAGE, RATE};
 use shoal_bench_native::{exit_code, exit_code_and_usage, start};
 use shoal_tests::own::in_own_directory;
 use shoal_tests::process::shared;
@@ -91,12 +91,12 @@ fn compare(rounds: &[Round]) {
 /// Records the cameras. Then `dd` writes the same bytes, an image at a time. Both wait for the disk at their end.
 /// `None`: a program has failed.
 fn write(options: &Options, bag: &Path) -> Option<Round> {
-    let board: &'static Board = shared();
+    let counters: &'static Counters = shared();
     warm_memory(options);
-    let cameras: Vec<_> = (0..options.cameras).map(|number| start(|| roles::send(board, options, number))).collect();
-    let recorder = cost("record", || roles::record(board, options.cameras, bag));
+    let cameras: Vec<_> = (0..options.cameras).map(|number| start(|| roles::send(counters, options, number))).collect();
+    let recorder = cost("record", || roles::record(counters, options.cameras, bag));
     let failed = cameras.into_iter().filter(|camera| exit_code(*camera) != Some(0)).count();
-    let (sent, recorded) = (board.sent.load(Relaxed), board.recorded.load(Relaxed));
+    let (sent, recorded) = (counters.sent.load(Relaxed), counters.recorded.load(Relaxed));
     let copy = bag.join("copy");
     let mut dd = Command::new("dd");
     dd.args([format!("if={}/bag_0.mcap", bag.display()), format!("of={}", copy.display()), format!("bs={IMAGE}")]);
@@ -106,7 +106,7 @@ fn write(options: &Options, bag: &Path) -> Option<Round> {
     let images = recorded as f64;
     println!("  {recorded} of {sent} images recorded, {:.1} GB", images * IMAGE as f64 / 1e9);
     println!("  dd writes as fast as {:.1} cameras send", images / baseline.elapsed / f64::from(RATE));
-    (recorder.is_good && baseline.is_good && failed == 0)
+    (recorder.succeeded && baseline.succeeded && failed == 0)
         .then_some(Round { times: (recorder.cpu_time, baseline.cpu_time), recorded })
 }
 
@@ -133,12 +133,12 @@ fn read(options: &Options, bag: &Path, images: u64) -> bool {
     if !is_small {
         println!("FAILED: validate and repair may take {} MB", MAX_MEMORY / 1_000_000);
     }
-    is_small && costs.iter().chain(&small).all(|cost| cost.is_good)
+    is_small && costs.iter().chain(&small).all(|cost| cost.succeeded)
 }
 
 /// What a process has used.
 struct Cost {
-    is_good: bool,
+    succeeded: bool,
     /// Seconds of CPU time.
     cpu_time: f64,
     /// Seconds from its start to its end.
@@ -151,15 +151,15 @@ struct Cost {
 fn cost(name: &str, body: impl FnOnce() -> i32) -> Cost {
     let begun = Instant::now();
     let (code, usage) = exit_code_and_usage(start(body));
-    let is_good = code == Some(0);
+    let succeeded = code == Some(0);
     let seconds = |time: libc::timeval| time.tv_sec as f64 + time.tv_usec as f64 / 1e6;
     let (cpu_time, elapsed) = (seconds(usage.ru_utime) + seconds(usage.ru_stime), begun.elapsed().as_secs_f64());
-    let (memory, verdict) = (usage.ru_maxrss as u64 * 1024, if is_good { "" } else { "; FAILED" });
+    let (memory, verdict) = (usage.ru_maxrss as u64 * 1024, if succeeded { "" } else { "; FAILED" });
     println!(
         "{name:9} {cpu_time:6.2} s of CPU time in {elapsed:6.2} s, {:4} MB of memory{verdict}",
         memory / 1_000_000
     );
-    Cost { is_good, cpu_time, elapsed, memory }
+    Cost { succeeded, cpu_time, elapsed, memory }
 }
 
 /// Like [`cost`], for an external program.

@@ -52,7 +52,7 @@ impl Options {
 
 /// The counters that the processes of a run share.
 #[derive(Default)]
-pub struct Board {
+pub struct Counters {
     /// Topics that the recorder has joined.
     pub joined: AtomicU64,
     /// Publishers that have sent everything.
@@ -71,21 +71,21 @@ pub struct Board {
 const PAUSE: Duration = Duration::from_millis(2);
 
 /// How long to wait for the other side.
-pub(super) const PATIENCE: Duration = Duration::from_secs(60);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Waits until `is_true` returns true. Returns false on a time-out.
 pub(super) fn wait(is_true: impl Fn() -> bool) -> bool {
     let start = Instant::now();
-    while !is_true() && start.elapsed() < PATIENCE {
+    while !is_true() && start.elapsed() < TIMEOUT {
         std::thread::sleep(PAUSE);
     }
     is_true()
 }
 
-pub(super) fn send(board: &Board, options: &Options, number: u32) -> i32 {
-    with_publisher(board, &format!("camera_{number}"), |publisher| {
+pub(super) fn send(counters: &Counters, options: &Options, number: u32) -> i32 {
+    with_publisher(counters, &format!("camera_{number}"), |publisher| {
         let image = Message::new(Mark { life: number.into(), number: 1 }, IMAGE);
-        if !wait(|| board.joined.load(Relaxed) == u64::from(options.cameras)) {
+        if !wait(|| counters.joined.load(Relaxed) == u64::from(options.cameras)) {
             return Ok(false);
         }
         let start = Instant::now();
@@ -94,7 +94,7 @@ pub(super) fn send(board: &Board, options: &Options, number: u32) -> i32 {
                 (start + Duration::from_secs(1) * frame / RATE).saturating_duration_since(Instant::now()),
             );
             publisher.publish(&image)?;
-            board.sent.fetch_add(1, Relaxed);
+            counters.sent.fetch_add(1, Relaxed);
         }
         Ok(true)
     })
@@ -102,17 +102,17 @@ pub(super) fn send(board: &Board, options: &Options, number: u32) -> i32 {
 
 /// Runs `send` with a new publisher. Then notifies the recorder, even after a failure, and keeps the publisher until
 /// the recorder has read everything.
-pub(super) fn with_publisher(board: &Board, name: &str, send: impl FnOnce(&Publisher) -> Result<bool>) -> i32 {
+pub(super) fn with_publisher(counters: &Counters, name: &str, send: impl FnOnce(&Publisher) -> Result<bool>) -> i32 {
     let sent = join(name).and_then(|(_, node)| {
         let publisher = Publisher::new(&node, &format!("/{name}"), bytes_type(), Qos::default())?;
         Ok((send(&publisher)?, publisher))
     });
-    board.finished.fetch_add(1, Relaxed);
-    let is_read = wait(|| board.is_over.load(Relaxed) == 1);
-    ended(sent.map(|(is_good, _)| is_good && is_read), name)
+    counters.finished.fetch_add(1, Relaxed);
+    let is_read = wait(|| counters.is_over.load(Relaxed) == 1);
+    ended(sent.map(|(succeeded, _)| succeeded && is_read), name)
 }
 
-pub(super) fn record(board: &Board, publishers: u32, bag: &Path) -> i32 {
+pub(super) fn record(counters: &Counters, publishers: u32, bag: &Path) -> i32 {
     let topics = Selection::new(&[], true, None, None).expect("all topics");
     let recorder = match Recorder::new(RecordOptions::new(0, bag.to_owned(), topics)) {
         Ok(recorder) => recorder,
@@ -124,13 +124,13 @@ pub(super) fn record(board: &Board, publishers: u32, bag: &Path) -> i32 {
     let control = recorder.control();
     let report = recorder.run(&mut |event| match event {
         Event::Joined { .. } => {
-            board.joined.fetch_add(1, Relaxed);
+            counters.joined.fetch_add(1, Relaxed);
         }
-        Event::Progress(_) if board.finished.load(Relaxed) == u64::from(publishers) => control.stop(),
+        Event::Progress(_) if counters.finished.load(Relaxed) == u64::from(publishers) => control.stop(),
         _ => {}
     });
-    board.recorded.store(report.messages, Relaxed);
-    board.is_over.store(1, Relaxed);
+    counters.recorded.store(report.messages, Relaxed);
+    counters.is_over.store(1, Relaxed);
     let synced = File::open(bag.join("bag_0.mcap")).and_then(|file| file.sync_data());
     i32::from(synced.is_err() || !matches!(report.end, End::Stopped))
 }
@@ -139,7 +139,7 @@ pub(super) fn record(board: &Board, publishers: u32, bag: &Path) -> i32 {
 pub(super) fn read(file: &Path, count: u64) -> i32 {
     let Ok(mut follower) = Follower::open(file) else { return 1 };
     loop {
-        match follower.next(Some(PATIENCE)) {
+        match follower.next(Some(TIMEOUT)) {
             Ok(Next::Message(_)) => {}
             Ok(Next::Nothing(Outcome::EndOfStream)) => return i32::from(follower.messages() != count),
             _ => return 1,

@@ -8,7 +8,7 @@ mod roles;
 use clap::Parser;
 use nix::sys::signal::Signal;
 use nix::unistd::Pid;
-use roles::{Board, Options, BROKEN, FINISHED, NOT_ENDED};
+use roles::{Counters, Options, BROKEN, FINISHED, NOT_ENDED};
 use shoal_bench_harness::usage::rss;
 use shoal_bench_native::{exit_code, start};
 use shoal_tests::own::{in_own_directory, join_and_leave, shared_memory};
@@ -27,7 +27,7 @@ enum Killed {
 }
 
 /// How long a run may make no progress.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// How many times memory is measured during a run.
 const MEMORY_READINGS: u64 = 20;
@@ -51,7 +51,7 @@ struct Run<'a> {
     options: Options,
     root: &'a Path,
     killed: Killed,
-    board: &'static Board,
+    counters: &'static Counters,
     consumer: Pid,
     producer: Pid,
     start: Instant,
@@ -59,13 +59,13 @@ struct Run<'a> {
 
 impl<'a> Run<'a> {
     fn start(options: Options, root: &'a Path, killed: Killed) -> Self {
-        let board: &'static Board = shared();
+        let counters: &'static Counters = shared();
         // A process that will be killed must not finish before.
         let bytes = if killed == Killed::Nobody { options.bytes } else { u64::MAX / 2 };
-        let role = |body: fn(&Board, Options) -> i32| start(|| body(board, Options { bytes, ..options }));
+        let role = |body: fn(&Counters, Options) -> i32| start(|| body(counters, Options { bytes, ..options }));
         let consumer = role(roles::consume);
         let producer = role(roles::produce);
-        Self { options, root, killed, board, consumer, producer, start: Instant::now() }
+        Self { options, root, killed, counters, consumer, producer, start: Instant::now() }
     }
 
     /// Waits for the end of the run, and returns the checks that failed.
@@ -75,7 +75,7 @@ impl<'a> Run<'a> {
         let mut memory = Series::default();
         let goal = if self.killed == Killed::Nobody { self.options.chunks() } else { half };
         if !self.watch(goal, &mut memory) {
-            failed.push(format!("the run makes no progress after chunk {}", self.board.consumed.load(Relaxed)));
+            failed.push(format!("the run makes no progress after chunk {}", self.counters.consumed.load(Relaxed)));
             for pid in [self.producer, self.consumer] {
                 signal(pid, Signal::SIGKILL);
             }
@@ -88,7 +88,7 @@ impl<'a> Run<'a> {
             signal(self.consumer, Signal::SIGKILL);
         }
         let codes = [self.producer, self.consumer].map(exit_code);
-        self.say(seconds, &memory);
+        self.print_results(seconds, &memory);
         self.check(codes, &memory, &mut failed);
         failed
     }
@@ -97,7 +97,7 @@ impl<'a> Run<'a> {
     fn watch(&self, goal: u64, memory: &mut Series) -> bool {
         let (mut next, mut moved, mut before) = (0, Instant::now(), 0);
         loop {
-            let now = self.board.consumed.load(Relaxed);
+            let now = self.counters.consumed.load(Relaxed);
             if now != before {
                 moved = Instant::now();
                 before = now;
@@ -107,15 +107,15 @@ impl<'a> Run<'a> {
                 memory.add([producer, consumer, shared_memory(self.root)]);
                 next = now + (goal / MEMORY_READINGS).max(1);
             }
-            if now >= goal || moved.elapsed() > PATIENCE {
+            if now >= goal || moved.elapsed() > TIMEOUT {
                 return now >= goal;
             }
             std::thread::sleep(Duration::from_micros(200));
         }
     }
 
-    fn say(&self, seconds: f64, memory: &Series) {
-        let Board { sent, consumed, peak, .. } = self.board;
+    fn print_results(&self, seconds: f64, memory: &Series) {
+        let Counters { sent, consumed, peak, .. } = self.counters;
         let (sent, consumed, peak) = (sent.load(Relaxed), consumed.load(Relaxed), peak.load(Relaxed));
         println!("{}: {sent} chunks sent, {consumed} consumed, at most {peak} in flight", self.name());
         println!("  {}", memory.describe(["RSS of the producer", "RSS of the consumer", "/dev/shm"]));
@@ -137,7 +137,7 @@ impl<'a> Run<'a> {
 
     fn check(&self, [producer, consumer]: [Option<i32>; 2], memory: &Series, failed: &mut Vec<String>) {
         let Options { window, chunk, .. } = self.options;
-        let board = self.board;
+        let counters = self.counters;
         let mut want = |good: bool, what: String| {
             if !good {
                 failed.push(what);
@@ -146,10 +146,10 @@ impl<'a> Run<'a> {
         let kills = |side| self.killed == side || self.killed == Killed::Both;
         want((producer == Some(0)) != kills(Killed::Producer), format!("the producer ended with {producer:?}"));
         want((consumer == Some(0)) != kills(Killed::Consumer), format!("the consumer ended with {consumer:?}"));
-        let peak = board.peak.load(Relaxed);
+        let peak = counters.peak.load(Relaxed);
         want(peak <= window as u64, format!("{peak} chunks in flight"));
-        let (sent, consumed) = (board.sent.load(Relaxed), board.consumed.load(Relaxed));
-        let (ended, last) = (board.ended.load(Relaxed), board.last.load(Relaxed));
+        let (sent, consumed) = (counters.sent.load(Relaxed), counters.consumed.load(Relaxed));
+        let (ended, last) = (counters.ended.load(Relaxed), counters.last.load(Relaxed));
         let expected = match self.killed {
             Killed::Nobody => FINISHED,
             Killed::Producer => BROKEN,
@@ -159,10 +159,10 @@ impl<'a> Run<'a> {
         // The producer may have been killed after it sent a chunk and before it counted it.
         let drained = consumed == last && (sent..=sent + 1).contains(&last);
         want(ended == NOT_ENDED || drained, format!("{consumed} consumed of {last}, {sent} sent"));
-        let over = board.deserted.load(Relaxed);
+        let over = counters.abandoned.load(Relaxed);
         want(over == u64::from(self.killed == Killed::Consumer), format!("deserted: {over}"));
         let bound = (window as u64 + 2) * (chunk as u64 + 4096) + (1 << 20);
-        want(memory.most(2) <= bound, format!("{} bytes of /dev/shm, above {bound}", memory.most(2)));
+        want(memory.max(2) <= bound, format!("{} bytes of /dev/shm, above {bound}", memory.max(2)));
         for (index, what) in ["the producer's RSS", "the consumer's RSS", "/dev/shm"].iter().enumerate() {
             want(memory.growth(index) <= bound, format!("{what} grew by {} bytes", memory.growth(index)));
         }
@@ -196,14 +196,14 @@ impl Series {
         self.0.push(figures);
     }
 
-    fn most(&self, index: usize) -> u64 {
+    fn max(&self, index: usize) -> u64 {
         self.0.iter().map(|figures| figures[index]).max().unwrap_or(0)
     }
 
     /// The difference between the maximum and the value after a tenth of the run.
     fn growth(&self, index: usize) -> u64 {
         let settled = self.0.get(self.0.len() / 10).map_or(0, |figures| figures[index]);
-        self.most(index).saturating_sub(settled)
+        self.max(index).saturating_sub(settled)
     }
 
     /// Describes each value at the beginning, in the middle and at the end.

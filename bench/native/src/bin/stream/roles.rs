@@ -31,7 +31,7 @@ impl Options {
 }
 
 /// Counters that the processes share. They are not in `/dev/shm`.
-pub struct Board {
+pub struct Counters {
     pub(super) sent: AtomicU64,
     pub(super) consumed: AtomicU64,
     pub(super) peak: AtomicU64,
@@ -39,7 +39,7 @@ pub struct Board {
     pub(super) ended: AtomicU64,
     /// The number of the last chunk, as the end of the stream reported it.
     pub(super) last: AtomicU64,
-    pub(super) deserted: AtomicU64,
+    pub(super) abandoned: AtomicU64,
 }
 
 pub(super) const NOT_ENDED: u64 = 0;
@@ -50,17 +50,17 @@ const TOPIC: &str = "/bytes";
 const WORD: usize = 8;
 
 /// How long to wait for the other side.
-const PATIENCE: Option<Duration> = Some(Duration::from_secs(60));
+const TIMEOUT: Option<Duration> = Some(Duration::from_secs(60));
 
-pub fn produce(board: &Board, options: Options) -> i32 {
-    ended(send(board, options), "the producer")
+pub fn produce(counters: &Counters, options: Options) -> i32 {
+    ended(send(counters, options), "the producer")
 }
 
-pub fn consume(board: &Board, options: Options) -> i32 {
-    ended(receive(board, options), "the consumer")
+pub fn consume(counters: &Counters, options: Options) -> i32 {
+    ended(receive(counters, options), "the consumer")
 }
 
-fn send(board: &Board, options: Options) -> Result<bool> {
+fn send(counters: &Counters, options: Options) -> Result<bool> {
     let (context, node) = join("producer")?;
     let publisher = Publisher::new(&node, TOPIC, bytes_type(), keep_all())?;
     let stream = Stream::new(&publisher, options.window, options.chunk, &[])?;
@@ -75,22 +75,22 @@ fn send(board: &Board, options: Options) -> Result<bool> {
                 offered => break offered,
             }
             let items = [Waitable::Guard(stream.credit())];
-            if wait_in(InterruptMode::UntilResumed, &context, &items, &mut [false], PATIENCE)? != Outcome::Ready {
+            if wait_in(InterruptMode::UntilResumed, &context, &items, &mut [false], TIMEOUT)? != Outcome::Ready {
                 return Ok(false);
             }
         };
         if offered == Offered::Finished {
-            board.deserted.store(1, Relaxed);
+            counters.abandoned.store(1, Relaxed);
             return Ok(true);
         }
-        board.sent.store(number, Relaxed);
-        board.peak.fetch_max(stream.state()?.peak, Relaxed);
+        counters.sent.store(number, Relaxed);
+        counters.peak.fetch_max(stream.state()?.peak, Relaxed);
     }
     stream.finish()?;
     Ok(true)
 }
 
-fn receive(board: &Board, options: Options) -> Result<bool> {
+fn receive(counters: &Counters, options: Options) -> Result<bool> {
     let (context, node) = join("consumer")?;
     let subscription = Subscription::new(&node, TOPIC, bytes_type(), keep_all(), SubscriptionOptions::default())?;
     subscription.streams().hold_credit()?;
@@ -98,13 +98,13 @@ fn receive(board: &Board, options: Options) -> Result<bool> {
     let mut next = 1_u64;
     loop {
         let items = [Waitable::Subscription(&subscription)];
-        match wait_in(InterruptMode::UntilResumed, &context, &items, &mut [false], PATIENCE)? {
+        match wait_in(InterruptMode::UntilResumed, &context, &items, &mut [false], TIMEOUT)? {
             Outcome::Ready => {}
             Outcome::EndOfDay | Outcome::Shed => panic!("the producer ends no day, and there are no bounds"),
             outcome @ (Outcome::EndOfStream | Outcome::Broken) => {
                 let last = subscription.streams().take_event()?.map_or(0, |event| event.last_sequence);
-                board.last.store(last, Relaxed);
-                board.ended.store(if outcome == Outcome::Broken { BROKEN } else { FINISHED }, Relaxed);
+                counters.last.store(last, Relaxed);
+                counters.ended.store(if outcome == Outcome::Broken { BROKEN } else { FINISHED }, Relaxed);
                 return Ok(true);
             }
             Outcome::TimedOut | Outcome::Interrupted => return Ok(false),
@@ -115,7 +115,7 @@ fn receive(board: &Board, options: Options) -> Result<bool> {
                 eprintln!("the consumer: this is not chunk {next}");
                 return Ok(false);
             }
-            board.consumed.store(next, Relaxed);
+            counters.consumed.store(next, Relaxed);
             next += 1;
             subscription.streams().consumed(1)?;
         }

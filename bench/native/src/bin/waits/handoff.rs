@@ -21,7 +21,7 @@ const MAX_SAMPLES: usize = 1 << 20;
 /// The longest time for one rate, in seconds. Slow rates send fewer samples.
 const MAX_SECONDS_PER_RATE: u64 = 5;
 
-struct Board {
+struct Counters {
     count: AtomicU64,
     cpu: AtomicU64,
     times: [AtomicU64; MAX_SAMPLES],
@@ -39,13 +39,13 @@ pub fn run(samples: usize) -> bool {
     for rate in RATES {
         let count = (samples as u64).min(rate * MAX_SECONDS_PER_RATE).min(MAX_SAMPLES as u64);
         let measured = [false, true].map(|sleeps| measure(rate, count, sleeps));
-        let [Some(looks), Some(sleeps)] = measured else {
+        let [Some(spins), Some(sleeps)] = measured else {
             println!("  {rate:6} a second: FAILED: samples are missing");
             good = false;
             continue;
         };
-        let ratio = (looks.times.p50 / sleeps.times.p50, looks.cpu / sleeps.cpu);
-        println!("  {rate:6} a second             {}  cpu {:6.2}", looks.times, looks.cpu);
+        let ratio = (spins.times.p50 / sleeps.times.p50, spins.cpu / sleeps.cpu);
+        println!("  {rate:6} a second             {}  cpu {:6.2}", spins.times, spins.cpu);
         println!("         without spinning      {}  cpu {:6.2}", sleeps.times, sleeps.cpu);
         println!("         with spinning: {:.2} times the latency, {:.2} times the CPU time", ratio.0, ratio.1);
     }
@@ -53,14 +53,14 @@ pub fn run(samples: usize) -> bool {
 }
 
 fn measure(rate: u64, count: u64, sleeps: bool) -> Option<Measured> {
-    let board: &'static Board = shared();
-    let reader = Child::start(|| read(board, sleeps));
+    let counters: &'static Counters = shared();
+    let reader = Child::start(|| read(counters, sleeps));
     let writer = Child::start(|| write(rate, count));
-    if !writer.end() || !reader.end() || board.count.load(Relaxed) != count {
+    if !writer.end() || !reader.end() || counters.count.load(Relaxed) != count {
         return None;
     }
-    let times = board.times[..count as usize].iter().map(|time| time.load(Relaxed)).collect();
-    Some(Measured { times: Summary::of(times), cpu: board.cpu.load(Relaxed) as f64 / 1000.0 / count as f64 })
+    let times = counters.times[..count as usize].iter().map(|time| time.load(Relaxed)).collect();
+    Some(Measured { times: Summary::of(times), cpu: counters.cpu.load(Relaxed) as f64 / 1000.0 / count as f64 })
 }
 
 fn write(rate: u64, count: u64) -> Result<()> {
@@ -81,7 +81,7 @@ fn write(rate: u64, count: u64) -> Result<()> {
     publisher.stream().finish()
 }
 
-fn read(board: &Board, sleeps: bool) -> Result<()> {
+fn read(counters: &Counters, sleeps: bool) -> Result<()> {
     let (context, node) = join("reader")?;
     let subscription = Subscription::new(&node, TOPIC, bytes_type(), profile(), SubscriptionOptions::default())?;
     if sleeps {
@@ -95,15 +95,15 @@ fn read(board: &Board, sleeps: bool) -> Result<()> {
             sent = Number::of(sample).unwrap_or(0);
             Ok(())
         })?;
-        let at = board.count.load(Relaxed);
+        let at = counters.count.load(Relaxed);
         if taken.is_some() && at < MAX_SAMPLES as u64 {
-            board.times[at as usize].store(now().saturating_sub(sent), Relaxed);
-            board.count.store(at + 1, Relaxed);
+            counters.times[at as usize].store(now().saturating_sub(sent), Relaxed);
+            counters.count.store(at + 1, Relaxed);
         }
         if at == 0 {
             begun = cpu();
         }
     }
-    board.cpu.store(cpu() - begun, Relaxed);
+    counters.cpu.store(cpu() - begun, Relaxed);
     Ok(())
 }

@@ -26,16 +26,16 @@ const SIGNAL: Signal = Signal::SIGUSR1;
 const MAX_WAITERS: usize = 8;
 
 /// How long a wait may take to return.
-const PATIENCE: Duration = Duration::from_secs(20);
+const TIMEOUT: Duration = Duration::from_secs(20);
 
 /// Counters that the processes share.
-struct Board {
+struct Counters {
     /// How often a thread has reported that it is about to wait.
     waiting: AtomicU64,
     /// How often all waits have returned.
     rounds: AtomicU64,
     /// When each thread's wait returned last.
-    heard: [AtomicU64; MAX_WAITERS],
+    returned_at: [AtomicU64; MAX_WAITERS],
     over: AtomicU64,
     /// The flag of [`InterruptMethod::Flag`].
     flag: AtomicU64,
@@ -87,43 +87,45 @@ pub fn run(signals: usize) -> bool {
 }
 
 fn measure(case: &Case, waiters: usize, signals: usize) -> Option<Summary> {
-    let board: &'static Board = shared();
+    let counters: &'static Counters = shared();
     let reads = matches!(case.by, InterruptMethod::Signal | InterruptMethod::Listener);
     let child = Child::start(|| match case.by {
         InterruptMethod::Signal | InterruptMethod::Listener => {
-            wait(board, waiters, case.by == InterruptMethod::Listener)
+            wait(counters, waiters, case.by == InterruptMethod::Listener)
         }
-        InterruptMethod::Futex => sleep(board, waiters),
-        InterruptMethod::Flag => poll_flag(board, waiters),
+        InterruptMethod::Futex => sleep(counters, waiters),
+        InterruptMethod::Flag => poll_flag(counters, waiters),
     });
     let _flood = case.flood.then(|| Child::start(|| flood(if reads { waiters } else { 0 })));
     let mut times = Vec::with_capacity(signals * waiters);
     for round in 1..=signals as u64 {
-        until(|| board.waiting.load(Acquire) == round * waiters as u64)?;
+        until(|| counters.waiting.load(Acquire) == round * waiters as u64)?;
         assert!(
-            case.by == InterruptMethod::Flag || expects(child.pid()),
+            case.by == InterruptMethod::Flag || handles_signal(child.pid()),
             "the handler is set before a thread reports that it waits"
         );
         // Pause for a varying time, so that the signal finds the threads asleep, or at any point of their work if
         // messages arrive.
         std::thread::sleep(Duration::from_micros(100 + round * 37 % 900));
         if round == signals as u64 {
-            board.over.store(1, Relaxed);
+            counters.over.store(1, Relaxed);
         }
         let sent = now();
         match case.by {
-            InterruptMethod::Flag => board.flag.store(1, Relaxed),
+            InterruptMethod::Flag => counters.flag.store(1, Relaxed),
             _ => signal(child.pid(), SIGNAL),
         }
-        until(|| board.rounds.load(Acquire) == round)?;
-        times.extend(board.heard[..waiters].iter().map(|heard| heard.load(Relaxed).saturating_sub(sent)));
+        until(|| counters.rounds.load(Acquire) == round)?;
+        times.extend(
+            counters.returned_at[..waiters].iter().map(|returned_at| returned_at.load(Relaxed).saturating_sub(sent)),
+        );
     }
     child.end().then(|| Summary::of(times))
 }
 
 /// Waits for a condition. Sleeps between the checks, to leave the CPUs to the measured threads.
 fn until(done: impl Fn() -> bool) -> Option<()> {
-    let end = Instant::now() + PATIENCE;
+    let end = Instant::now() + TIMEOUT;
     while !done() {
         if Instant::now() > end {
             return None;
@@ -135,23 +137,23 @@ fn until(done: impl Fn() -> bool) -> Option<()> {
 
 /// Whether the process has a handler for the signal, or blocks it for a thread that waits for it. The kernel reports
 /// both.
-fn expects(pid: Pid) -> bool {
+fn handles_signal(pid: Pid) -> bool {
     let bit = 1 << (SIGNAL as u32 - 1);
     usage::status(pid.as_raw() as u32).is_some_and(|status| (status.sigcgt | status.sigblk) & bit != 0)
 }
 
 /// Each thread waits until it is interrupted, again and again. After an interruption, `resume` allows the next wait.
 /// The process's first thread is one of them, as in most programs: the kernel delivers signals to it.
-fn in_rounds(board: &Board, waiters: usize, hear: impl Fn(usize) + Sync, resume: impl Fn() + Sync) {
+fn in_rounds(counters: &Counters, waiters: usize, wait_once: impl Fn(usize) + Sync, resume: impl Fn() + Sync) {
     let all = Barrier::new(waiters);
     let rounds = |index: usize| loop {
-        board.waiting.fetch_add(1, Release);
-        hear(index);
-        board.heard[index].store(now(), Relaxed);
-        let over = board.over.load(Relaxed) != 0;
+        counters.waiting.fetch_add(1, Release);
+        wait_once(index);
+        counters.returned_at[index].store(now(), Relaxed);
+        let over = counters.over.load(Relaxed) != 0;
         if all.wait().is_leader() {
             resume();
-            board.rounds.fetch_add(1, Release);
+            counters.rounds.fetch_add(1, Release);
         }
         all.wait();
         if over {
@@ -167,12 +169,12 @@ fn in_rounds(board: &Board, waiters: usize, hear: impl Fn(usize) + Sync, resume:
     });
 }
 
-fn wait(board: &Board, waiters: usize, has_listener: bool) -> Result<()> {
+fn wait(counters: &Counters, waiters: usize, has_listener: bool) -> Result<()> {
     let (context, node) = join("waiting")?;
     let interrupt = if has_listener { listen() } else { Interrupt::new(&[SIGNAL as i32]) }.expect("it can be caught");
     let subscribe = |_| Subscription::new(&node, TOPIC, bytes_type(), profile(), SubscriptionOptions::default());
     let subscriptions = (0..waiters).map(subscribe).collect::<Result<Vec<_>>>()?;
-    let hear = |index: usize| loop {
+    let wait_once = |index: usize| loop {
         let items = [Waitable::Subscription(&subscriptions[index])];
         match wait_in(InterruptMode::UntilResumed, &context, &items, &mut [false], None).expect("waiting works") {
             Outcome::Interrupted => return,
@@ -181,7 +183,7 @@ fn wait(board: &Board, waiters: usize, has_listener: bool) -> Result<()> {
             }
         }
     };
-    in_rounds(board, waiters, hear, || interrupt.resume());
+    in_rounds(counters, waiters, wait_once, || interrupt.resume());
     Ok(())
 }
 
@@ -215,25 +217,25 @@ extern "C" fn wake(_: i32) {
     futex::wake_all(&BARE);
 }
 
-fn sleep(board: &Board, waiters: usize) -> Result<()> {
+fn sleep(counters: &Counters, waiters: usize) -> Result<()> {
     let action = SigAction::new(SigHandler::Handler(wake), SaFlags::SA_RESTART, SigSet::empty());
     // SAFETY: the handler only uses an atomic and a futex call, which are safe in signal handlers.
     unsafe { sigaction(SIGNAL, &action) }.expect("it can be caught");
-    let hear = |_| {
+    let wait_once = |_| {
         while BARE.load(Relaxed) == 0 {
             let _ = futex::wait(&BARE, 0, None);
         }
     };
-    in_rounds(board, waiters, hear, || BARE.store(0, Relaxed));
+    in_rounds(counters, waiters, wait_once, || BARE.store(0, Relaxed));
     Ok(())
 }
 
-fn poll_flag(board: &Board, waiters: usize) -> Result<()> {
-    let hear = |_| {
-        while board.flag.load(Relaxed) == 0 {
+fn poll_flag(counters: &Counters, waiters: usize) -> Result<()> {
+    let wait_once = |_| {
+        while counters.flag.load(Relaxed) == 0 {
             std::hint::spin_loop();
         }
     };
-    in_rounds(board, waiters, hear, || board.flag.store(0, Relaxed));
+    in_rounds(counters, waiters, wait_once, || counters.flag.store(0, Relaxed));
     Ok(())
 }

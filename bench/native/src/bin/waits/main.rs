@@ -16,10 +16,10 @@ fn run(options: &Arguments) -> bool {
     println!(
         "(full rate: the publisher never pauses, so no thread sleeps; with more threads than CPUs, they take turns)"
     );
-    let heard = interruption::run(options.signals as usize);
+    let all_returned = interruption::run(options.signals as usize);
     println!("From a publish until the reader's wait returns, in µs, with the reader's CPU time per message");
-    let read = handoff::run(options.samples as usize);
-    heard && read
+    let all_arrived = handoff::run(options.samples as usize);
+    all_returned && all_arrived
 }
 
 #[derive(Parser)]

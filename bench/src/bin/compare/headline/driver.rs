@@ -20,10 +20,10 @@ use crate::system;
 use crate::work::Runner;
 
 /// How long a process may take to match, and to report after its measurement is due to end.
-const PATIENCE: Duration = Duration::from_secs(15);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// The same for a row with many topics, whose discovery and messages can saturate the cores.
-const TAIL_PATIENCE: Duration = Duration::from_secs(60);
+const TAIL_ANSWER_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// From this message size on, discovery is a negligible part of the bytes on the network.
 const LARGE: usize = 1 << 20;
@@ -31,7 +31,7 @@ const LARGE: usize = 1 << 20;
 /// Measures a row once.
 pub fn measure(runner: &Runner, contender: &Contender, traffic: Traffic) -> Result<Vec<Figure>> {
     // Round trips without pauses collect their samples much faster.
-    let seconds = if traffic.rate.is_some() { runner.pace.seconds } else { runner.pace.seconds / 5.0 };
+    let seconds = if traffic.rate.is_some() { runner.durations.seconds } else { runner.durations.seconds / 5.0 };
     let parent = TempDir::in_shared_memory();
     // The names of iceoryx2's files in /dev/shm begin with the name of the folder.
     let prefix = format!("iox{}_", std::process::id());
@@ -80,7 +80,7 @@ impl Run<'_> {
     }
 
     fn measure(&self, daemon: Option<u32>) -> Result<Vec<Figure>> {
-        let patience = if self.traffic.topics > 1 { TAIL_PATIENCE } else { PATIENCE };
+        let timeout = if self.traffic.topics > 1 { TAIL_ANSWER_TIMEOUT } else { ANSWER_TIMEOUT };
         let mut processes = Vec::new();
         for subscriber in (0..self.traffic.subscribers).map(Some).chain([None]) {
             for first_topic in (0..self.traffic.topics).step_by(TOPICS_PER_PROCESS) {
@@ -88,7 +88,7 @@ impl Run<'_> {
             }
         }
         for process in &mut processes {
-            process.answer_within(patience)?;
+            process.answer_within(timeout)?;
         }
         // Two busy loops on one CPU would measure the scheduler's time slice. rmw_shoal does not poll when it is bound.
         if self.traffic.rate.is_none() && !matches!(self.contender, Contender::Rmw(_)) {
@@ -99,11 +99,11 @@ impl Run<'_> {
         let daemon_cpu = || daemon.map_or(0, usage::cpu_time);
         let (start, cpu_before) = (Instant::now(), daemon_cpu());
         for process in &mut processes {
-            process.tell()?;
+            process.advance()?;
         }
         let mut reports = Vec::new();
         for process in &mut processes {
-            let answer = process.answer_within(patience + Duration::from_secs_f64(2.0 * self.seconds))?;
+            let answer = process.answer_within(timeout + Duration::from_secs_f64(2.0 * self.seconds))?;
             reports.push(serde_json::from_value(answer)?);
         }
         let daemon_cpu_per_second = daemon_cpu().saturating_sub(cpu_before) as f64 / start.elapsed().as_secs_f64();

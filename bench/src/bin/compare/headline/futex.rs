@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicU32, Ordering};
 
 use super::harness::{read_stamp, write_stamp, Receiver, Result, Sender, Task, Traffic, Transport};
 use crate::role::baseline::{aligned, buffer, map_file, send};
-use crate::role::bells::{LINE, WORDS};
+use crate::role::one_way::{CACHE_LINE, WORDS_SIZE};
 
 pub struct FutexTransport<'t>(pub &'t Task);
 
@@ -24,8 +24,8 @@ impl FutexTransport<'_> {
         let Task { traffic, subscriber, ref folder, .. } = *self.0;
         let size = if traffic.loaned { size_of::<u64>() } else { traffic.size };
         let file = File::options().read(true).write(true).create(true).truncate(false).open(folder.join(topic))?;
-        file.set_len((WORDS + size) as u64)?;
-        let shared = map_file(&file, WORDS + size)?;
+        file.set_len((WORDS_SIZE + size) as u64)?;
+        let shared = map_file(&file, WORDS_SIZE + size)?;
         let message = aligned(buffer(size).leak(), size);
         Ok(Endpoint { shared, message, traffic, subscriber: subscriber.unwrap_or(0), sequence: 0 })
     }
@@ -44,7 +44,7 @@ impl Transport for FutexTransport<'_> {
 impl Endpoint {
     fn word(&self, subscriber: usize) -> &'static AtomicU32 {
         // SAFETY: the word is aligned and inside the mapping, which is never removed. All accesses are atomic.
-        unsafe { self.shared.add(subscriber * LINE % WORDS).cast().as_ref() }
+        unsafe { self.shared.add(subscriber * CACHE_LINE % WORDS_SIZE).cast().as_ref() }
     }
 }
 
@@ -57,7 +57,7 @@ impl Sender for Endpoint {
     fn send(&mut self, stamp: u64) -> Result<()> {
         write_stamp(self.message, stamp);
         // SAFETY: the mapping has room for the message after the words.
-        unsafe { copy_nonoverlapping(self.message.as_ptr(), self.shared.add(WORDS).as_ptr(), self.message.len()) };
+        unsafe { copy_nonoverlapping(self.message.as_ptr(), self.shared.add(WORDS_SIZE).as_ptr(), self.message.len()) };
         self.sequence += 1;
         for subscriber in 0..self.traffic.subscribers {
             if self.traffic.rate.is_some() {
@@ -88,7 +88,9 @@ impl Receiver for Endpoint {
         self.sequence = word.load(Ordering::Acquire);
         // SAFETY: the mapping has room for the message after the words. A subscriber that is a whole period late may
         // copy parts of two messages, which are only bytes.
-        unsafe { copy_nonoverlapping(self.shared.add(WORDS).as_ptr(), self.message.as_mut_ptr(), self.message.len()) };
+        unsafe {
+            copy_nonoverlapping(self.shared.add(WORDS_SIZE).as_ptr(), self.message.as_mut_ptr(), self.message.len())
+        };
         read_stamp(self.message)
     }
 }

@@ -62,7 +62,7 @@ pub struct Arguments {
 }
 
 /// Runs one process of a row.
-pub fn play(arguments: &Arguments) -> harness::Result<()> {
+pub fn run_role(arguments: &Arguments) -> harness::Result<()> {
     let task: Task = serde_json::from_str(&arguments.task)?;
     let Some(library) = &arguments.rmw else { return tail::run(&task, |_| Ok(futex::FutexTransport(&task))) };
     let role = task.subscriber.map_or("publisher".into(), |number| format!("subscriber_{number}"));

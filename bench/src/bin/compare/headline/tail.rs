@@ -14,7 +14,7 @@ use super::harness::{
 pub const TOPICS_PER_PROCESS: usize = 20;
 
 /// What the threads of a process share.
-struct Team<'t> {
+struct Threads<'t> {
     task: &'t Task,
     /// All threads meet when they have matched, to begin, when they are done, and to destroy their endpoints.
     barrier: Barrier,
@@ -26,13 +26,13 @@ pub fn run<T: Transport>(task: &Task, connect: impl Fn(usize) -> Result<T> + Syn
     if task.traffic.topics == 1 {
         return harness::run(task, &connect(0)?);
     }
-    let team = &Team { task, barrier: Barrier::new(TOPICS_PER_PROCESS + 1), report: Mutex::default() };
+    let threads = &Threads { task, barrier: Barrier::new(TOPICS_PER_PROCESS + 1), report: Mutex::default() };
     let connect = &connect;
     std::thread::scope(|scope| {
         for topic in task.first_topic..task.first_topic + TOPICS_PER_PROCESS {
-            scope.spawn(move || exit_on_error(connect(topic).and_then(|transport| team.serve(topic, &transport))));
+            scope.spawn(move || exit_on_error(connect(topic).and_then(|transport| threads.serve(topic, &transport))));
         }
-        exit_on_error(team.lead());
+        exit_on_error(threads.lead());
     });
     Ok(())
 }
@@ -45,7 +45,7 @@ fn exit_on_error(outcome: Result<()>) {
     }
 }
 
-impl Team<'_> {
+impl Threads<'_> {
     fn lead(&self) -> Result<()> {
         self.barrier.wait();
         begin(|| Ok(true))?;
@@ -62,13 +62,13 @@ impl Team<'_> {
         if self.task.subscriber.is_some() {
             let mut receiver = transport.receiver(&name)?;
             self.wait_to_begin(|| receiver.is_matched())?;
-            self.hand_in(subscribe(&mut receiver, count)?);
+            self.submit(subscribe(&mut receiver, count)?);
         } else {
             let mut sender = transport.sender(&name)?;
             self.wait_to_begin(|| sender.is_matched())?;
             let period = SECOND / rate;
             publish(&mut sender, count, period, period * topic as u64 / self.task.traffic.topics as u64)?;
-            self.hand_in(Report { sent: count, ..Report::default() });
+            self.submit(Report { sent: count, ..Report::default() });
         }
         Ok(())
     }
@@ -83,7 +83,7 @@ impl Team<'_> {
         Ok(())
     }
 
-    fn hand_in(&self, own: Report) {
+    fn submit(&self, own: Report) {
         let mut report = self.report.lock().unwrap_or_else(PoisonError::into_inner);
         report.sent += own.sent;
         report.arrivals.extend(own.arrivals);

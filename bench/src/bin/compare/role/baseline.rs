@@ -11,7 +11,7 @@ use serde_json::json;
 use shoal_bench_harness::clock::{cpu, nanos, now};
 use shoal_bench_harness::histogram::Times;
 
-use crate::control::{say, Control};
+use crate::control::{send_json, Control};
 use crate::job::Job;
 
 /// Maps the first `len` bytes of the job's file. The mapping is never removed.
@@ -71,11 +71,16 @@ pub fn ping(job: &Job, control: &Control) -> Result<()> {
 pub fn carry_ping(job: &Job, control: &Control) -> Result<()> {
     let [there, back] = SharedPayload::both(job)?;
     let (mut message, mut answer) = (buffer(job.size), buffer(job.size));
-    trips(job, control, || there.put(aligned(&mut message, job.size)), || back.get(aligned(&mut answer, read_of(job))))
+    trips(
+        job,
+        control,
+        || there.put(aligned(&mut message, job.size)),
+        || back.get(aligned(&mut answer, copied_bytes(job))),
+    )
 }
 
 /// How many bytes of a payload its receiver copies out of shared memory.
-pub(super) fn read_of(job: &Job) -> usize {
+pub(super) fn copied_bytes(job: &Job) -> usize {
     if job.in_place {
         size_of::<u64>()
     } else {
@@ -101,7 +106,7 @@ fn trips(job: &Job, control: &Control, mut put: impl FnMut(), mut get: impl FnMu
     }
     let mut summary = times.summary();
     summary["cpu per trip"] = json!((cpu() - cpu_before) as f64 / 1000.0 / f64::from(number.max(1)));
-    say(&summary)?;
+    send_json(&summary)?;
     control.wait_for_stop();
     Ok(())
 }
@@ -116,7 +121,7 @@ pub fn carry_pong(job: &Job, control: &Control) -> Result<()> {
     let [there, back] = SharedPayload::both(job)?;
     let mut message = buffer(job.size);
     answers(job, control, || {
-        there.get(aligned(&mut message, read_of(job)));
+        there.get(aligned(&mut message, copied_bytes(job)));
         back.put(aligned(&mut message, job.size));
     })
 }
@@ -132,7 +137,7 @@ fn answers(job: &Job, control: &Control, mut carry: impl FnMut()) -> Result<()> 
             send(back, seen);
         }
     }
-    say(&json!({ "cpu per trip": (cpu() - cpu_before) as f64 / 1000.0 / f64::from(seen.max(1)) }))
+    send_json(&json!({ "cpu per trip": (cpu() - cpu_before) as f64 / 1000.0 / f64::from(seen.max(1)) }))
 }
 
 /// Room for one payload in the shared file, after the futex words.
@@ -140,7 +145,7 @@ struct SharedPayload(NonNull<u8>);
 
 impl SharedPayload {
     fn both(job: &Job) -> Result<[SharedPayload; 2]> {
-        let first = map(job, carried(job.size))?;
+        let first = map(job, payload_file_size(job.size))?;
         // SAFETY: after the page with the futex words, the mapping has room for two page-aligned payloads.
         Ok(unsafe {
             [SharedPayload(first.add(PAGE)), SharedPayload(first.add(PAGE + job.size.next_multiple_of(PAGE)))]
@@ -161,7 +166,7 @@ impl SharedPayload {
 }
 
 /// The size of the shared file for two processes that exchange payloads.
-pub fn carried(size: usize) -> usize {
+pub fn payload_file_size(size: usize) -> usize {
     PAGE + 2 * size.next_multiple_of(PAGE)
 }
 
@@ -198,7 +203,7 @@ pub fn copy(job: &Job, control: &Control) -> Result<()> {
         times.add((time - last) * 16 / batch as u64);
         last = time;
     }
-    say(&json!({ "ns": times.median() / 16.0 }))?;
+    send_json(&json!({ "ns": times.median() / 16.0 }))?;
     control.wait_for_stop();
     Ok(())
 }

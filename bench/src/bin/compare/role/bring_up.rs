@@ -10,7 +10,7 @@ use shoal_bench_harness::clock::{cpu, nanos, now};
 
 use super::baseline::words;
 use super::common::service_type;
-use crate::control::{say, Control};
+use crate::control::{send_json, Control};
 use crate::job::Job;
 
 /// How many publishers and how many subscriptions each process has.
@@ -41,7 +41,7 @@ pub fn member(job: &Job, control: &Control) -> Result<()> {
 }
 
 /// The baseline: loads the same libraries but uses no middleware. The processes only share a counter.
-pub fn bystander(job: &Job, control: &Control) -> Result<()> {
+pub fn baseline_member(job: &Job, control: &Control) -> Result<()> {
     let end = end(job);
     Rmw::load(&job.rmw)?;
     Message::new(job.payload.load()?)?;
@@ -64,7 +64,7 @@ fn wait_for_all(end: u64, control: &Control, mut all_are_there: impl FnMut() -> 
             std::thread::sleep(POLL_INTERVAL);
         }
     }
-    say(&json!({ "complete": complete, "cpu": cpu() as f64 / 1e9 }))?;
+    send_json(&json!({ "complete": complete, "cpu": cpu() as f64 / 1e9 }))?;
     control.wait_for_stop();
     Ok(())
 }
@@ -99,5 +99,5 @@ pub fn idler(job: &Job, control: &Control) -> Result<()> {
     control.on_stop(move || guard.trigger());
     control.ready()?;
     session.wait(&subscriptions.iter().collect::<Vec<_>>(), &[], &[], None)?;
-    say(&json!("woken"))
+    send_json(&json!("woken"))
 }

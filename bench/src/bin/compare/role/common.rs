@@ -9,7 +9,7 @@ use shoal_bench_harness::clock::cpu;
 use crate::job::Job;
 
 /// How long to wait until endpoints match.
-const MATCHING: Duration = Duration::from_secs(30);
+const MATCH_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A message of the job's type and size.
 pub fn bytes(job: &Job) -> Result<Message> {
@@ -28,11 +28,11 @@ pub fn service_type() -> Result<ServiceType> {
 }
 
 /// Repeats a check until it succeeds.
-pub fn until(what: &str, mut is_so: impl FnMut() -> Result<bool>) -> Result<()> {
+pub fn until(what: &str, mut condition: impl FnMut() -> Result<bool>) -> Result<()> {
     let start = Instant::now();
-    while !is_so()? {
-        if start.elapsed() > MATCHING {
-            bail!("{what}: not after {} s", MATCHING.as_secs());
+    while !condition()? {
+        if start.elapsed() > MATCH_TIMEOUT {
+            bail!("{what}: not after {} s", MATCH_TIMEOUT.as_secs());
         }
         std::thread::sleep(Duration::from_millis(1));
     }
@@ -42,15 +42,15 @@ pub fn until(what: &str, mut is_so: impl FnMut() -> Result<bool>) -> Result<()> 
 /// The CPU time of a subscriber from its first message to the first time-out after its last message. This excludes the
 /// mapping of new memory, and the time that the subscriber then waits for the signal to stop.
 #[derive(Default)]
-pub struct Steady {
+pub struct SubscriberCpu {
     messages: u64,
     start: u64,
     end: Option<u64>,
 }
 
-impl Steady {
+impl SubscriberCpu {
     /// Records that the subscriber has handled a message.
-    pub fn message(&mut self) {
+    pub fn on_message(&mut self) {
         if self.messages == 0 {
             self.start = cpu();
         }
@@ -59,7 +59,7 @@ impl Steady {
     }
 
     /// Records that a wait has timed out.
-    pub fn silence(&mut self) {
+    pub fn on_timeout(&mut self) {
         self.end.get_or_insert_with(cpu);
     }
 

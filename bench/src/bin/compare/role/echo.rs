@@ -10,11 +10,11 @@ use shoal_bench_harness::histogram::Times;
 use shoal_bench_harness::usage::process_faults;
 
 use super::common::{bytes, until};
-use crate::control::{say, Control};
+use crate::control::{send_json, Control};
 use crate::job::Job;
 
 /// A message is lost if it does not return within this time.
-const LOST: Duration = Duration::from_secs(2);
+const LOSS_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// How often the waiting pong process checks whether it has to stop.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -41,12 +41,12 @@ impl<'s> Pair<'s> {
     }
 
     /// Waits for an answer.
-    pub(super) fn is_answered(&self) -> Result<bool> {
-        self.wait(LOST)
+    pub(super) fn wait_for_answer(&self) -> Result<bool> {
+        self.wait(LOSS_TIMEOUT)
     }
 
     /// Waits briefly for a message, and returns whether one has arrived.
-    pub(super) fn is_asked(&self) -> Result<bool> {
+    pub(super) fn wait_for_message(&self) -> Result<bool> {
         self.wait(POLL_INTERVAL)
     }
 
@@ -76,7 +76,7 @@ impl<'s> Pair<'s> {
         summary["lost"] = json!(lost);
         summary["cpu per trip"] = json!((cpu() - cpu_before) as f64 / 1000.0 / trips);
         summary["faults per trip"] = json!((process_faults() - faults_before) as f64 / trips);
-        say(&summary)?;
+        send_json(&summary)?;
         control.wait_for_stop();
         Ok(())
     }
@@ -89,7 +89,7 @@ pub fn ping(job: &Job, control: &Control) -> Result<()> {
     let (message, mut answer) = (bytes(job)?, bytes(job)?);
     pair.measure(job, control, || {
         let _ = pair.out.publish(&message);
-        Ok(pair.is_answered()? && pair.back.take(&mut answer)?)
+        Ok(pair.wait_for_answer()? && pair.back.take(&mut answer)?)
     })
 }
 
@@ -98,7 +98,10 @@ pub fn pong(job: &Job, control: &Control) -> Result<()> {
     let session = job.session("pong")?;
     let pair = Pair::new(job, &session, job.payload.load()?, ["/back", "/there"])?;
     let mut message = bytes(job)?;
-    say_pong(|| Ok(pair.is_asked()? && pair.back.take(&mut message)? && pair.out.publish(&message).is_ok()), control)
+    answer_until_stopped(
+        || Ok(pair.wait_for_message()? && pair.back.take(&mut message)? && pair.out.publish(&message).is_ok()),
+        control,
+    )
 }
 
 /// Like [`ping`], but with loaned messages of a fixed size. It writes and reads one byte, and copies nothing.
@@ -111,7 +114,7 @@ pub fn loan_ping(job: &Job, control: &Control) -> Result<()> {
         // SAFETY: the loaned message has at least one byte, and this process may write it.
         pair.out.publish_loan(|at| unsafe { at.write(number) })?;
         // SAFETY: the loaned message has at least one byte.
-        let came = pair.is_answered()?.then(|| pair.back.take_loan(|at| unsafe { at.read() }));
+        let came = pair.wait_for_answer()?.then(|| pair.back.take_loan(|at| unsafe { at.read() }));
         Ok(came.transpose()?.flatten() == Some(number))
     })
 }
@@ -121,7 +124,7 @@ pub fn loan_pong(job: &Job, control: &Control) -> Result<()> {
     let session = job.session("pong")?;
     let pair = Pair::new(job, &session, MessageType::fixed(job.size), ["/back", "/there"])?;
     let trip = || {
-        if !pair.is_asked()? {
+        if !pair.wait_for_message()? {
             return Ok(false);
         }
         // SAFETY: the loaned message has at least one byte.
@@ -130,15 +133,15 @@ pub fn loan_pong(job: &Job, control: &Control) -> Result<()> {
         pair.out.publish_loan(|at| unsafe { at.write(number) })?;
         Ok(true)
     };
-    say_pong(trip, control)
+    answer_until_stopped(trip, control)
 }
 
 /// Answers messages until it has to stop, and reports what that cost.
-pub(super) fn say_pong(mut trip: impl FnMut() -> Result<bool>, control: &Control) -> Result<()> {
+pub(super) fn answer_until_stopped(mut trip: impl FnMut() -> Result<bool>, control: &Control) -> Result<()> {
     control.ready()?;
     let (start, mut trips) = (cpu(), 0u64);
     while !control.is_stopped() {
         trips += u64::from(trip()?);
     }
-    say(&json!({ "cpu per trip": (cpu() - start) as f64 / 1000.0 / trips.max(1) as f64 }))
+    send_json(&json!({ "cpu per trip": (cpu() - start) as f64 / 1000.0 / trips.max(1) as f64 }))
 }

@@ -12,8 +12,8 @@ use shoal_bench_harness::clock::{cpu, nanos, now};
 use shoal_bench_harness::histogram::Times;
 
 use super::common::until;
-use super::stream::QUIET;
-use crate::control::{say, Control};
+use super::stream::IDLE_TIMEOUT;
+use crate::control::{send_json, Control};
 use crate::headline::harness::{read_stamp, write_stamp};
 use crate::job::Job;
 use crate::topology::{self, Node, Output};
@@ -76,7 +76,7 @@ fn run(nodes: &[Node], job: &Job, control: &Control) -> Result<()> {
     }
     let mut executor = Executor::new(nodes, node, &subscriptions, &publishers, wait_set)?;
     control.ready()?;
-    say(&json!(executor.spin(job.seconds)?))?;
+    send_json(&json!(executor.spin(job.seconds)?))?;
     control.wait_for_stop();
     Ok(())
 }
@@ -161,7 +161,7 @@ impl<'a> Executor<'a> {
         self.report.measured = self.report.received - received_before;
         self.report.age = self.ages.median();
         self.timers.clear();
-        self.spin_until(now() + QUIET.as_nanos() as u64)?;
+        self.spin_until(now() + IDLE_TIMEOUT.as_nanos() as u64)?;
         Ok(&self.report)
     }
 
@@ -222,5 +222,5 @@ pub fn idle_waits(job: &Job, control: &Control) -> Result<()> {
         wait_set.wait(None)?;
         times.add(now() - start);
     }
-    say(&times.summary())
+    send_json(&times.summary())
 }

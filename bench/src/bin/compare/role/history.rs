@@ -8,13 +8,13 @@ use shoal_bench_harness::clock::now;
 use shoal_bench_harness::histogram::Times;
 
 use super::common::{bytes, until};
-use crate::control::{say, Control};
+use crate::control::{send_json, Control};
 use crate::job::Job;
 
 /// How often the late joiner joins.
 const JOINS: usize = 10;
 
-const LOST: Duration = Duration::from_secs(10);
+const LOSS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Publishes the samples and keeps them.
 pub fn keeper(job: &Job, control: &Control) -> Result<()> {
@@ -42,7 +42,7 @@ pub fn joiner(job: &Job, control: &Control) -> Result<()> {
         let subscription = Subscription::new(&session, "/history", job.payload.load()?, Profile::latched(job.count))?;
         let mut left = job.count;
         while left > 0 {
-            if !session.wait(&[&subscription], &[], &[], Some(LOST))?.any {
+            if !session.wait(&[&subscription], &[], &[], Some(LOSS_TIMEOUT))?.any {
                 bail!("{left} of {} retained samples did not arrive", job.count);
             }
             while left > 0 && subscription.take(&mut message)? {
@@ -51,7 +51,7 @@ pub fn joiner(job: &Job, control: &Control) -> Result<()> {
         }
         times.add(now() - start);
     }
-    say(&times.summary())?;
+    send_json(&times.summary())?;
     control.wait_for_stop();
     Ok(())
 }

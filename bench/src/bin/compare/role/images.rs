@@ -12,9 +12,9 @@ use shoal_bench_harness::clock::now;
 use shoal_bench_harness::histogram::Times;
 use shoal_bench_harness::usage::process_faults;
 
-use super::common::{bytes, until, Steady};
-use super::stream::QUIET;
-use crate::control::{say, Control};
+use super::common::{bytes, until, SubscriberCpu};
+use super::stream::IDLE_TIMEOUT;
+use crate::control::{send_json, Control};
 use crate::job::Job;
 
 /// The Python script that implements all of these nodes.
@@ -72,7 +72,7 @@ pub fn steady_camera(job: &Job, control: &Control) -> Result<()> {
         }
     }
     let calls = calls.summary();
-    say(&json!({ "sent": sent, "publish p50": calls["p50"], "publish p99": calls["p99"],
+    send_json(&json!({ "sent": sent, "publish p50": calls["p50"], "publish p99": calls["p99"],
         "faults per message": faulted as f64 / job.count as f64 }))?;
     control.wait_for_stop();
     Ok(())
@@ -84,16 +84,16 @@ pub fn cpp_subscriber(job: &Job, control: &Control) -> Result<()> {
     let subscription = Subscription::new(&session, "/stream", ty, job.profile())?;
     control.ready()?;
     until("the sources match", || Ok(subscription.matched()? == job.peers))?;
-    say(&json!("matched"))?;
-    let (mut spent, mut received) = (Steady::default(), 0u64);
+    send_json(&json!("matched"))?;
+    let (mut cpu_time, mut received) = (SubscriberCpu::default(), 0u64);
     loop {
-        if !session.wait(&[&subscription], &[], &[], Some(QUIET))?.any {
-            spent.silence();
+        if !session.wait(&[&subscription], &[], &[], Some(IDLE_TIMEOUT))?.any {
+            cpu_time.on_timeout();
             if control.is_stopped() {
-                return say(&json!({ "received": received, "cpu per message": spent.per_message() }));
+                return send_json(&json!({ "received": received, "cpu per message": cpu_time.per_message() }));
             }
         } else if subscription.take(&mut Message::new(ty)?)? {
-            spent.message();
+            cpu_time.on_message();
             received += 1;
         }
     }

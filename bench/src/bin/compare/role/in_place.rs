@@ -5,8 +5,8 @@ use serde_json::json;
 use shoal_bench::rmw_api::{Message, MessageType, Subscription};
 
 use super::common::until;
-use super::echo::{say_pong, Pair};
-use crate::control::{say, Control};
+use super::echo::{answer_until_stopped, Pair};
+use crate::control::{send_json, Control};
 use crate::job::Job;
 
 /// An image that is sent again and again.
@@ -56,7 +56,7 @@ pub fn ping(job: &Job, control: &Control) -> Result<()> {
     pair.measure(job, control, || {
         number = number.wrapping_add(1);
         frame.send(&pair, number)?;
-        Ok(pair.is_answered()? && take(&pair, &mut answer, |first| Ok(first == number))?)
+        Ok(pair.wait_for_answer()? && take(&pair, &mut answer, |first| Ok(first == number))?)
     })
 }
 
@@ -65,8 +65,9 @@ pub fn pong(job: &Job, control: &Control) -> Result<()> {
     let (session, ty) = (job.session("pong")?, job.payload.load()?);
     let pair = Pair::new(job, &session, ty, ["/back", "/there"])?;
     let (mut frame, mut asked) = (Frame::new(job, &pair, ty)?, Message::new(ty)?);
-    let trip = || Ok(pair.is_asked()? && take(&pair, &mut asked, |first| frame.send(&pair, first).map(|()| true))?);
-    say_pong(trip, control)
+    let trip =
+        || Ok(pair.wait_for_message()? && take(&pair, &mut asked, |first| frame.send(&pair, first).map(|()| true))?);
+    answer_until_stopped(trip, control)
 }
 
 /// Takes one message, reads all its bytes, and holds the message until the process has to stop.
@@ -82,7 +83,7 @@ pub fn holder(job: &Job, control: &Control) -> Result<()> {
             Ok(subscription.take(&mut message)?)
         }
     })?;
-    say(&json!({ "sum": message.read_bytes().iter().map(|byte| u64::from(*byte)).sum::<u64>() }))?;
+    send_json(&json!({ "sum": message.read_bytes().iter().map(|byte| u64::from(*byte)).sum::<u64>() }))?;
     control.wait_for_stop();
     Ok(())
 }

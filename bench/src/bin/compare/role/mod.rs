@@ -1,7 +1,6 @@
-//! The roles of processes in a measurement.
+//! The roles of processes in a measurement. The table at the end of this file names the function of each role.
 
 pub mod baseline;
-pub mod bells;
 mod bring_up;
 mod common;
 mod echo;
@@ -9,6 +8,7 @@ pub mod executor;
 mod history;
 mod images;
 mod in_place;
+pub mod one_way;
 mod service;
 mod stream;
 mod window;
@@ -110,11 +110,11 @@ roles! {
     /// Baseline: a futex pong that carries the payload.
     CarryPong = "carry-pong" => baseline::carry_pong,
     /// Baseline: copies the payload into shared memory and wakes the sinks.
-    BellSource = "bell-source" => bells::source,
+    FutexSource = "bell-source" => one_way::source,
     /// Baseline: is woken and copies the payload out of shared memory.
-    BellSink = "bell-sink" => bells::sink,
+    FutexSink = "bell-sink" => one_way::sink,
     /// Baseline: loads the libraries, but does not use them.
-    Bystander = "bystander" => bring_up::bystander,
+    BaselineMember = "bystander" => bring_up::baseline_member,
     /// Baseline: memcpy.
     Copier = "copier" => baseline::copy,
 }

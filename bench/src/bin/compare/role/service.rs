@@ -9,10 +9,10 @@ use shoal_bench_harness::clock::{cpu, nanos, now};
 use shoal_bench_harness::histogram::Times;
 
 use super::common::{service_type, until};
-use crate::control::{say, Control};
+use crate::control::{send_json, Control};
 use crate::job::Job;
 
-const LOST: Duration = Duration::from_secs(2);
+const LOSS_TIMEOUT: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// How many calls to make before the measurement.
@@ -29,7 +29,7 @@ pub fn server(job: &Job, control: &Control) -> Result<()> {
             services[0].serve(&mut request, &response)?;
         }
     }
-    say(&json!("stopped"))
+    send_json(&json!("stopped"))
 }
 
 /// Measures calls.
@@ -41,7 +41,7 @@ pub fn caller(job: &Job, control: &Control) -> Result<()> {
     control.ready()?;
     let mut trip = || -> Result<bool> {
         clients[0].send(&request)?;
-        Ok(session.wait(&[], &[], &clients, Some(LOST))?.any && clients[0].take(&mut response)?)
+        Ok(session.wait(&[], &[], &clients, Some(LOSS_TIMEOUT))?.any && clients[0].take(&mut response)?)
     };
     for _ in 0..WARM_UP {
         trip()?;
@@ -61,7 +61,7 @@ pub fn caller(job: &Job, control: &Control) -> Result<()> {
     let trips = summary["samples"].as_f64().unwrap_or(1.0).max(1.0);
     summary["cpu per trip"] = json!((cpu() - cpu_before) as f64 / 1000.0 / trips);
     summary["lost"] = json!(lost);
-    say(&summary)?;
+    send_json(&summary)?;
     control.wait_for_stop();
     Ok(())
 }

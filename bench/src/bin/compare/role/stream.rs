@@ -9,12 +9,12 @@ use shoal_bench_harness::clock::{cpu, nanos, now};
 use shoal_bench_harness::histogram::Times;
 use shoal_bench_harness::usage::process_faults;
 
-use super::common::{bytes, until, Steady};
-use crate::control::{say, Control};
+use super::common::{bytes, until, SubscriberCpu};
+use crate::control::{send_json, Control};
 use crate::job::Job;
 
 /// After the signal to stop, a sink ends when no message has arrived for this long.
-pub const QUIET: Duration = Duration::from_millis(200);
+pub const IDLE_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Publishes for some time, at a fixed rate or as fast as possible. Each message begins with its send time.
 pub fn source(job: &Job, control: &Control) -> Result<()> {
@@ -42,7 +42,7 @@ pub fn source(job: &Job, control: &Control) -> Result<()> {
         }
     }
     let per_message = |total: u64| total as f64 / sent.max(1) as f64;
-    say(&json!({
+    send_json(&json!({
         "sent": sent,
         "refused": refused,
         "rate": sent as f64 * 1e9 / (now() - start) as f64,
@@ -60,9 +60,9 @@ pub fn sink(job: &Job, control: &Control) -> Result<()> {
     let mut message = bytes(job)?;
     control.ready()?;
     until("the sources match", || Ok(subscription.matched()? == job.peers))?;
-    say(&json!("matched"))?;
+    send_json(&json!("matched"))?;
     let (mut times, mut received, mut first, mut last) = (Times::default(), 0u64, 0, 0);
-    let mut spent = Steady::default();
+    let mut cpu_time = SubscriberCpu::default();
     let take = |message: &mut Message| {
         if job.in_place {
             subscription.take_in_place(message)
@@ -71,9 +71,9 @@ pub fn sink(job: &Job, control: &Control) -> Result<()> {
         }
     };
     loop {
-        let ready = session.wait(&[&subscription], &[], &[], Some(QUIET))?;
+        let ready = session.wait(&[&subscription], &[], &[], Some(IDLE_TIMEOUT))?;
         if !ready.any {
-            spent.silence();
+            cpu_time.on_timeout();
             if control.is_stopped() {
                 break;
             }
@@ -83,7 +83,7 @@ pub fn sink(job: &Job, control: &Control) -> Result<()> {
             let sent = message.read_bytes().first_chunk::<8>().copied().map_or(last, u64::from_le_bytes);
             times.add(last.saturating_sub(sent));
             message.release();
-            spent.message();
+            cpu_time.on_message();
             received += 1;
             if first == 0 {
                 first = last;
@@ -93,6 +93,6 @@ pub fn sink(job: &Job, control: &Control) -> Result<()> {
     let mut summary = times.summary();
     summary["received"] = json!(received);
     summary["rate"] = json!(received as f64 * 1e9 / (last - first).max(1) as f64);
-    summary["cpu per message"] = json!(spent.per_message());
-    say(&summary)
+    summary["cpu per message"] = json!(cpu_time.per_message());
+    send_json(&summary)
 }

@@ -6,8 +6,8 @@ use serde_json::json;
 use shoal_bench_harness::clock::{nanos, now};
 
 use super::common::{bytes, until};
-use super::echo::{say_pong, Pair};
-use crate::control::{say, Control};
+use super::echo::{answer_until_stopped, Pair};
+use crate::control::{send_json, Control};
 use crate::job::Job;
 
 /// How many unconfirmed batches may be in flight.
@@ -23,7 +23,7 @@ pub fn sender(job: &Job, control: &Control) -> Result<()> {
     let (message, mut confirmation) = (bytes(job)?, bytes(&Job { size: CONFIRMATION, ..job.clone() })?);
     let send = || (0..job.count).try_for_each(|_| pair.out.publish(&message));
     let mut confirm =
-        || until("a batch is confirmed", || Ok(pair.is_answered()? && pair.back.take(&mut confirmation)?));
+        || until("a batch is confirmed", || Ok(pair.wait_for_answer()? && pair.back.take(&mut confirmation)?));
     control.ready()?;
     // The first batch may still wait for discovery.
     send()?;
@@ -40,7 +40,7 @@ pub fn sender(job: &Job, control: &Control) -> Result<()> {
     for _ in 0..AHEAD {
         confirm()?;
     }
-    say(&json!({ "rate": (batches * job.count) as f64 * 1e9 / (now() - start) as f64 }))?;
+    send_json(&json!({ "rate": (batches * job.count) as f64 * 1e9 / (now() - start) as f64 }))?;
     control.wait_for_stop();
     Ok(())
 }
@@ -52,7 +52,7 @@ pub fn receiver(job: &Job, control: &Control) -> Result<()> {
     let (mut message, confirmation, mut received) =
         (bytes(job)?, bytes(&Job { size: CONFIRMATION, ..job.clone() })?, 0);
     let take = || {
-        let came = pair.back.take(&mut message)? || (pair.is_asked()? && pair.back.take(&mut message)?);
+        let came = pair.back.take(&mut message)? || (pair.wait_for_message()? && pair.back.take(&mut message)?);
         received += usize::from(came);
         if received == job.count {
             received = 0;
@@ -60,5 +60,5 @@ pub fn receiver(job: &Job, control: &Control) -> Result<()> {
         }
         Ok(came)
     };
-    say_pong(take, control)
+    answer_until_stopped(take, control)
 }

@@ -8,8 +8,8 @@ use super::{number, Runner, Work, IMAGE};
 use crate::child::Process;
 use crate::figures::Figure;
 use crate::job::{Job, Payload};
-use crate::role::baseline::carried;
-use crate::role::bells::WORDS;
+use crate::role::baseline::payload_file_size;
+use crate::role::one_way::WORDS_SIZE;
 use crate::role::Role;
 
 impl Runner {
@@ -30,20 +30,20 @@ impl Runner {
     /// As for [`run`](Self::run).
     pub fn baselines(&self, work: Work, rmw: &Path) -> Result<Vec<Figure>> {
         match work {
-            Work::RoundTrip(size) => Ok([self.primitives(size)?, self.carriers(size, false)?].concat()),
-            Work::ImageTrip { size, in_place: false, .. } => self.carriers(size, true),
+            Work::RoundTrip(size) => Ok([self.primitives(size)?, self.payload_round_trips(size, false)?].concat()),
+            Work::ImageTrip { size, in_place: false, .. } => self.payload_round_trips(size, true),
             Work::Loan(size) | Work::Stream { size, .. } => self.primitives(size),
             Work::Service => self.primitives(64),
             Work::Images { in_place: true, events } => {
                 self.bare_nodes(&Job { events, ..self.sensor(rmw, Payload::Image, false) })
             }
-            Work::ImageFan { in_place: true } => self.bells(&self.sensor(rmw, Payload::Cloud, true), 1, 8),
-            Work::FanOut(sinks) => self.bells(&self.fan_out(rmw), 1, sinks),
-            Work::FanIn(sources) => self.bells(&self.fan_in(rmw), sources, 1),
+            Work::ImageFan { in_place: true } => self.one_way(&self.sensor(rmw, Payload::Cloud, true), 1, 8),
+            Work::FanOut(sinks) => self.one_way(&self.fan_out(rmw), 1, sinks),
+            Work::FanIn(sources) => self.one_way(&self.fan_in(rmw), sources, 1),
             Work::BringUp(count) => {
                 let job = self.many(rmw, count);
                 self.make_file(&job, 4096)?;
-                self.bring_up(Role::Bystander, &job)
+                self.bring_up(Role::BaselineMember, &job)
             }
             Work::ImageTrip { .. }
             | Work::CopiedTrip(_)
@@ -69,9 +69,9 @@ impl Runner {
         std::fs::write(&job.file, vec![0; len]).with_context(|| format!("write {}", job.file.display()))
     }
 
-    fn bells(&self, job: &Job, sources: usize, sinks: usize) -> Result<Vec<Figure>> {
-        self.make_file(job, WORDS + job.size)?;
-        let mut figures = self.stream((Role::BellSource, Role::BellSink), job, sources, sinks)?;
+    fn one_way(&self, job: &Job, sources: usize, sinks: usize) -> Result<Vec<Figure>> {
+        self.make_file(job, WORDS_SIZE + job.size)?;
+        let mut figures = self.stream((Role::FutexSource, Role::FutexSink), job, sources, sinks)?;
         figures.retain(|(name, _)| name.ends_with("cpu per message") || name.ends_with("p50"));
         Ok(figures)
     }
@@ -94,9 +94,9 @@ impl Runner {
         Ok([figures, self.primitives(IMAGE)?].concat())
     }
 
-    fn carriers(&self, size: usize, in_place: bool) -> Result<Vec<Figure>> {
+    fn payload_round_trips(&self, size: usize, in_place: bool) -> Result<Vec<Figure>> {
         let job = Job { in_place, ..self.job(Path::new(""), size) };
-        self.make_file(&job, carried(size))?;
+        self.make_file(&job, payload_file_size(size))?;
         let trips = self.pair(Role::CarryPing, Role::CarryPong, &Job { seconds: job.seconds / 2.0, ..job })?;
         Ok(trips.into_iter().filter(|(name, _)| name == "p50").map(|(_, p50)| ("carry".into(), p50)).collect())
     }

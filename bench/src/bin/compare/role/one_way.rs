@@ -10,16 +10,16 @@ use serde_json::json;
 use shoal_bench_harness::clock::{cpu, nanos, now};
 use shoal_bench_harness::histogram::Times;
 
-use super::baseline::{map, read_of, receive, send};
-use super::common::Steady;
-use crate::control::{say, Control};
+use super::baseline::{copied_bytes, map, receive, send};
+use super::common::SubscriberCpu;
+use crate::control::{send_json, Control};
 use crate::job::Job;
 
 /// The distance in bytes between the futex words of two sinks.
-pub const LINE: usize = 64;
+pub const CACHE_LINE: usize = 64;
 
 /// The size in bytes of the area with all futex words. The payload follows that area.
-pub const WORDS: usize = 4096;
+pub const WORDS_SIZE: usize = 4096;
 
 struct Shared {
     at: NonNull<u8>,
@@ -27,19 +27,19 @@ struct Shared {
 
 impl Shared {
     fn new(job: &Job) -> Result<Shared> {
-        Ok(Shared { at: map(job, WORDS + job.size)? })
+        Ok(Shared { at: map(job, WORDS_SIZE + job.size)? })
     }
 
     /// The futex word that a sink sleeps on.
     fn word(&self, sink: usize) -> &AtomicU32 {
         // SAFETY: the word is inside the mapping and aligned. The mapping is never removed, and all accesses are
         // atomic.
-        unsafe { self.at.add(sink % (WORDS / LINE) * LINE).cast().as_ref() }
+        unsafe { self.at.add(sink % (WORDS_SIZE / CACHE_LINE) * CACHE_LINE).cast().as_ref() }
     }
 
     fn payload(&self) -> *mut u8 {
         // SAFETY: the offset `WORDS` is inside the mapping.
-        unsafe { self.at.add(WORDS) }.as_ptr()
+        unsafe { self.at.add(WORDS_SIZE) }.as_ptr()
     }
 }
 
@@ -61,19 +61,19 @@ pub fn source(job: &Job, control: &Control) -> Result<()> {
         let due = start + (sent as f64 / job.rate * 1e9) as u64;
         std::thread::sleep(Duration::from_nanos(due.saturating_sub(now())));
     }
-    say(&json!({ "cpu per message": (cpu() - cpu_before) as f64 / 1000.0 / sent.max(1) as f64, "sent": sent }))?;
+    send_json(&json!({ "cpu per message": (cpu() - cpu_before) as f64 / 1000.0 / sent.max(1) as f64, "sent": sent }))?;
     control.wait_for_stop();
     Ok(())
 }
 
 /// In a loop: sleeps until the source wakes it, then copies the payload.
 pub fn sink(job: &Job, control: &Control) -> Result<()> {
-    let (shared, mut message) = (Shared::new(job)?, vec![1u8; read_of(job)]);
+    let (shared, mut message) = (Shared::new(job)?, vec![1u8; copied_bytes(job)]);
     let word = shared.word(job.index);
     control.ready()?;
-    say(&json!("matched"))?;
-    let (mut times, mut seen, mut received, mut spent) =
-        (Times::default(), word.load(Ordering::Acquire), 0, Steady::default());
+    send_json(&json!("matched"))?;
+    let (mut times, mut seen, mut received, mut cpu_time) =
+        (Times::default(), word.load(Ordering::Acquire), 0, SubscriberCpu::default());
     while !control.is_stopped() {
         if receive(word, seen) {
             seen = word.load(Ordering::Acquire);
@@ -83,13 +83,13 @@ pub fn sink(job: &Job, control: &Control) -> Result<()> {
             let sent = std::hint::black_box(&message).first_chunk::<8>().copied().map_or(0, u64::from_le_bytes);
             times.add(now().saturating_sub(sent));
             received += 1;
-            spent.message();
+            cpu_time.on_message();
         } else {
-            spent.silence();
+            cpu_time.on_timeout();
         }
     }
     let mut summary = times.summary();
     summary["received"] = json!(received);
-    summary["cpu per message"] = json!(spent.per_message());
-    say(&summary)
+    summary["cpu per message"] = json!(cpu_time.per_message());
+    send_json(&summary)
 }
