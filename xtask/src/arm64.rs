@@ -19,7 +19,7 @@ const PACKAGES: [&str; 6] = ["shoal-shm", "shoal-registry", "shoal-message", "sh
 
 /// Which tests to run.
 #[derive(clap::Args)]
-pub struct Choice {
+pub struct Args {
     /// Run only tests whose name contains one of these words, separated by commas (default: all). A name consists of
     /// the emulator, the program and the test: `qemu-user shm/lib futex::tests::any_of_several_words_wakes`
     #[arg(long, default_value = "")]
@@ -27,7 +27,7 @@ pub struct Choice {
 }
 
 /// Sets up the tools, builds the tests, runs them under both emulators, and prints the counts.
-pub fn run(choice: &Choice) -> Result<(), Failure> {
+pub fn run(args: &Args) -> Result<(), Failure> {
     let start = Instant::now();
     let tools = Tools::find_or_fetch()?;
     let machine = system::Machine::find_or_fetch()?;
@@ -36,9 +36,9 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
     let programs = rust_tests::built_by(cargo)?;
     let listed = programs.iter().map(|program| selection::list(&tools, program)).collect::<Result<Vec<_>, _>>()?;
     let built = start.elapsed();
-    let counts = interrupt::after(|| {
-        let mut counts = user::run(&tools, &listed, &choice.only)?;
-        counts += machine.run(&tools, &listed, &choice.only)?;
+    let counts = interrupt::defer(|| {
+        let mut counts = user::run(&tools, &listed, &args.only)?;
+        counts += machine.run(&tools, &listed, &args.only)?;
         Ok(counts)
     })?;
     println!("{} s to set up and build, {} s to test", built.as_secs(), (start.elapsed() - built).as_secs());

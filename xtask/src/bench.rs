@@ -26,7 +26,7 @@ const NODE_LIBRARIES: [&str; 10] = [
 
 /// What to measure.
 #[derive(clap::Args)]
-pub struct Choice {
+pub struct Args {
     /// RMW libraries to compare the plugin with (default: Fast DDS, Cyclone DDS and Zenoh, if the prefix has them)
     #[arg(long)]
     rmw: Vec<PathBuf>,
@@ -56,18 +56,18 @@ pub struct Choice {
 }
 
 /// Builds the plugin and the benchmark, and runs it. The results are in target/bench.
-pub fn run(choice: &Choice) -> Result<(), Failure> {
+pub fn run(args: &Args) -> Result<(), Failure> {
     let prefix = prefix::find_or_make(None)?;
     let own = plugin::build(&prefix)?;
     let mut c = Command::new(build(&prefix)?);
     c.envs(env::variables(&prefix, None)).env_remove("LD_PRELOAD");
     c.arg("run").arg("--python").arg(prefix.python()).arg("--rmw").arg(own);
-    let peers = if choice.rmw.is_empty() { installed_peers(&prefix) } else { choice.rmw.clone() };
+    let peers = if args.rmw.is_empty() { installed_peers(&prefix) } else { args.rmw.clone() };
     for peer in peers {
         c.arg("--rmw").arg(peer);
     }
-    c.arg("--rounds").arg(choice.rounds.to_string()).arg("--out").arg(paths::target().join("bench"));
-    c.arg("--busy").arg(choice.busy.to_string());
+    c.arg("--rounds").arg(args.rounds.to_string()).arg("--out").arg(paths::target().join("bench"));
+    c.arg("--busy").arg(args.busy.to_string());
     match build_rclcpp_node(&prefix) {
         Ok(Some(program)) => {
             c.arg("--rclcpp").arg(program);
@@ -75,20 +75,20 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
         Ok(None) => {}
         Err(failure) => eprintln!("xtask: the rclcpp node cannot be built: {failure}"),
     }
-    for word in choice.only.split(',').filter(|word| !word.is_empty()) {
+    for word in args.only.split(',').filter(|word| !word.is_empty()) {
         c.arg("--only").arg(word);
     }
-    if choice.quick {
+    if args.quick {
         c.arg("--quick");
     }
-    if choice.all {
+    if args.all {
         c.arg("--all");
     }
-    let is_default_run = !choice.all && choice.only.is_empty() && choice.options.is_empty();
+    let is_default_run = !args.all && args.only.is_empty() && args.options.is_empty();
     if is_default_run {
         // iceoryx2 takes no part in these rows.
         c.args(["--peers", "tuned"]);
-    } else if !choice.no_iceoryx2 {
+    } else if !args.no_iceoryx2 {
         match build_iceoryx2() {
             Ok(program) => {
                 c.arg("--iceoryx2").arg(program);
@@ -96,7 +96,7 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
             Err(failure) => eprintln!("xtask: iceoryx2 is not measured: {failure}"),
         }
     }
-    run::run_as_is(c.args(&choice.options))
+    run::run_as_is(c.args(&args.options))
 }
 
 /// `cargo xtask realtime`. The option `--rmw PATH` replaces the prefix's other RMWs.
@@ -164,7 +164,7 @@ fn build_rclcpp_node(prefix: &Prefix) -> Result<Option<PathBuf>, Failure> {
         compiler.arg("-L").arg(&folder).args(["-Xlinker", "-rpath", "-Xlinker"]).arg(folder);
     }
     compiler.arg("-Wl,--no-as-needed,--enable-new-dtags").args(NODE_LIBRARIES.map(|name| format!("-l{name}")));
-    let mut inputs = run::shown(&compiler);
+    let mut inputs = run::command_line(&compiler);
     for file in [source.with_file_name("frame.hpp"), source.with_file_name("recorder.hpp"), source] {
         inputs += &run::at(&file, std::fs::read_to_string(&file))?;
     }

@@ -192,12 +192,12 @@ impl Built {
 
     /// Runs a build that does not use target/release, when no other such build runs.
     pub fn in_turn<T>(&self, build: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
-        interrupt::in_turn(&self.other_build, build)
+        interrupt::with_lock(&self.other_build, build)
     }
 
     /// Runs a build that uses target/release, when no other such build runs.
     pub fn in_release_folder<T>(&self, build: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
-        interrupt::in_turn(&self.release_folder, build)
+        interrupt::with_lock(&self.release_folder, build)
     }
 
     fn release<'a>(

@@ -24,7 +24,7 @@ pub use compile::{one as compile_one, Program};
 
 /// Which groups to run, and on what.
 #[derive(clap::Args)]
-pub struct Choice {
+pub struct Args {
     /// Run only groups whose name contains one of these words, separated by commas (default: all, with a check that
     /// they cover every export)
     #[arg(long, default_value = "")]
@@ -38,13 +38,13 @@ pub struct Choice {
 pub const SUPPORTS: [&str; 2] = ["dispatch", "introspection"];
 
 /// How long one group may take, even on a busy machine.
-const LIMIT: Duration = Duration::from_secs(120);
+const TIMEOUT: Duration = Duration::from_secs(120);
 
 /// `cargo xtask capi`.
-pub fn run_chosen(choice: &Choice) -> Result<(), Failure> {
-    let prefix = prefix::find_or_make(choice.distro)?;
+pub fn run_chosen(args: &Args) -> Result<(), Failure> {
+    let prefix = prefix::find_or_make(args.distro)?;
     let lib = plugin::build(&prefix)?;
-    let counts = jobs::run(chosen(&prefix, &lib, &choice.only, &User::default())?)?;
+    let counts = jobs::run(chosen(&prefix, &lib, &args.only, &User::default())?)?;
     counts.close()
 }
 
@@ -73,15 +73,15 @@ fn run_groups(
         let name = format!("{}.{group} ({support})", program.language);
         let log = program.folder.join(format!("{}-{group}-{support}.log", program.language));
         let domain = Domain::new();
-        user.take(domain.path())?;
+        user.chown(domain.path())?;
         let command = program.command(prefix, lib, group, support, &domain);
-        counts += user.test(command, |command| run_one(&name, command, LIMIT, &log))?;
-        counts += domain.judge(&name);
+        counts += user.test(command, |command| run_one(&name, command, TIMEOUT, &log))?;
+        counts += domain.evaluate(&name);
         coverage.add(&at(&log, std::fs::read_to_string(&log))?);
     }
     if only.is_empty() {
         counts +=
-            coverage.judge(&format!("{} ({support})", program.language), &coverage::documented_errors(prefix)?)?;
+            coverage.evaluate(&format!("{} ({support})", program.language), &coverage::documented_errors(prefix)?)?;
     }
     Ok(counts)
 }
@@ -126,7 +126,7 @@ impl Domain {
     }
 
     /// Prints and returns a failure if files are left: the last process of a domain has to remove the domain's files.
-    pub fn judge(&self, name: &str) -> Counts {
+    pub fn evaluate(&self, name: &str) -> Counts {
         let mut left = Vec::new();
         files_below(&self.0, &mut left);
         if left.is_empty() {

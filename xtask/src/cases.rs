@@ -16,7 +16,7 @@ use std::time::Duration;
 
 /// Which cases to run, and on what.
 #[derive(clap::Args)]
-pub struct Choice {
+pub struct Args {
     /// Run only tests whose name contains one of these words, separated by commas (default: all)
     #[arg(long, default_value = "")]
     only: String,
@@ -32,15 +32,15 @@ pub struct Choice {
 }
 
 /// `cargo xtask cases`.
-pub fn run_chosen(choice: &Choice) -> Result<(), Failure> {
-    let prefix = prefix::find_or_make(choice.distro)?;
-    let is_wanted = |case: &Case| is_chosen(&case.name, &choice.only);
-    if choice.control {
+pub fn run_chosen(args: &Args) -> Result<(), Failure> {
+    let prefix = prefix::find_or_make(args.distro)?;
+    let is_wanted = |case: &Case| is_chosen(&case.name, &args.only);
+    if args.control {
         // Run one case at a time: with another middleware, nodes of parallel cases would discover each other on the
         // network.
-        return jobs::run_in_turn(matching(Suite::new("cases", &prefix, None).long(choice.long), is_wanted)?)?.close();
+        return jobs::run_serially(matching(Suite::new("cases", &prefix, None).long(args.long), is_wanted)?)?.close();
     }
-    let mut suite = on_plugin(&prefix, &plugin::build(&prefix)?, &plugin::build_cli()?).long(choice.long);
+    let mut suite = on_plugin(&prefix, &plugin::build(&prefix)?, &plugin::build_cli()?).long(args.long);
     suite.command.envs(plugin::bridge_of_tests().map(|bridge| ("SHOAL_BRIDGE", bridge)));
     jobs::run(matching(suite, is_wanted)?)?.close()
 }
@@ -208,7 +208,9 @@ impl Suite {
     fn job(&self, case: &Case, title: &str) -> Job<'static> {
         let (command, log) = (self.command_for(&case.name), self.logs.join(format!("{title}.log")));
         let (title, limit, user) = (title.to_owned(), case.limit, self.user.clone());
-        case.weigh(Job::new(self.name, move || user.test(command, |command| run_one(&title, command, limit, &log))))
+        case.with_cores(Job::new(self.name, move || {
+            user.test(command, |command| run_one(&title, command, limit, &log))
+        }))
     }
 
     /// `run.py SUITE`, with the variables and without the options.
@@ -253,7 +255,7 @@ impl Case {
     }
 
     /// Declares the cores of this case for its job.
-    pub fn weigh<'a>(&self, job: Job<'a>) -> Job<'a> {
+    pub fn with_cores<'a>(&self, job: Job<'a>) -> Job<'a> {
         if self.cores.is_finite() {
             job.cores(self.cores)
         } else {
@@ -270,7 +272,7 @@ pub fn table(mut list: Command) -> Result<Vec<Case>, Failure> {
     cases.ok_or_else(|| {
         Failure::Advice(format!(
             "`{}` should print lines like `name seconds cores`, but printed: {listed}",
-            run::shown(&list)
+            run::command_line(&list)
         ))
     })
 }

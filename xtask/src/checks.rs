@@ -11,11 +11,11 @@ use std::process::Command;
 use std::time::Duration;
 
 /// The time limit of a check. It includes the wait for other builds in the same target folder.
-const LIMIT: Duration = Duration::from_secs(7200);
+const TIMEOUT: Duration = Duration::from_secs(7200);
 
 /// Runs a check as one test. Its output is in target/checks.
 pub fn logged(name: &str, command: Command) -> Result<Counts, Failure> {
-    run_one(name, command, LIMIT, &paths::target().join("checks").join(format!("{name}.log")))
+    run_one(name, command, TIMEOUT, &paths::target().join("checks").join(format!("{name}.log")))
 }
 
 /// The cargo of the pinned Rust. Each new Rust has new lints, which would fail an unchanged commit.

@@ -12,7 +12,7 @@ use std::path::{Path, PathBuf};
 
 /// Which combinations to run, and on which build.
 #[derive(clap::Args)]
-pub struct Choice {
+pub struct Args {
     /// Test the plugin and the programs in this folder, such as target/release of another checkout. Name it first
     #[arg(long)]
     programs: Option<PathBuf>,
@@ -25,13 +25,13 @@ pub struct Choice {
 }
 
 /// Runs the generator in the foreground.
-pub fn run(choice: &Choice) -> Result<(), Failure> {
-    let (built, folder) = (Built::for_suite(Size::Short)?, choice.programs.as_deref());
-    if choice.compare {
-        return run::run_as_is(comparison(&built, folder)?.command_for("comparison").args(&choice.options));
+pub fn run(args: &Args) -> Result<(), Failure> {
+    let (built, folder) = (Built::for_suite(Size::Short)?, args.programs.as_deref());
+    if args.compare {
+        return run::run_as_is(comparison(&built, folder)?.command_for("comparison").args(&args.options));
     }
     let mut suite = suite(&built, folder)?;
-    suite.command.args(&choice.options);
+    suite.command.args(&args.options);
     suite.run()
 }
 

@@ -12,30 +12,29 @@ use crate::{machine, paths, plugin};
 use plan::Built;
 use std::path::PathBuf;
 
-pub use plan::Choice;
+pub use plan::Args;
 
 /// A function that runs one storm with one kind of containers: Docker, or bare namespaces.
-type Engine = fn(&Built, &Choice) -> Result<Counts, Failure>;
+type Engine = fn(&Built, &Args) -> Result<Counts, Failure>;
 
 const ENGINES: [Engine; 2] = [in_namespaces, in_docker];
 
 /// `cargo xtask containers`.
-pub fn run(choice: &Choice) -> Result<(), Failure> {
-    let bridge = (!choice.one_host && choice.image.is_none()).then(plugin::build_bridge).transpose()?;
+pub fn run(args: &Args) -> Result<(), Failure> {
+    let bridge = (!args.one_host && args.image.is_none()).then(plugin::build_bridge).transpose()?;
     let built = build(bridge)?;
-    if let Some(name) = &choice.image {
-        return docker::build_image(&built, choice.base.as_deref(), name);
+    if let Some(name) = &args.image {
+        return docker::build_image(&built, args.base.as_deref(), name);
     }
     let built = &built;
-    let runs =
-        (0..choice.runs).flat_map(|_| ENGINES.map(|engine| Job::new("containers", move || engine(built, choice))));
-    let counts = jobs::run_in_turn(runs.collect())?;
+    let runs = (0..args.runs).flat_map(|_| ENGINES.map(|engine| Job::new("containers", move || engine(built, args))));
+    let counts = jobs::run_serially(runs.collect())?;
     counts.close()
 }
 
 /// A run with each engine, as a stage of `cargo xtask test`. The gate uses only Docker.
 pub fn jobs(all: &crate::built::Built) -> Result<Vec<Job<'_>>, Failure> {
-    if docker::is_there() {
+    if docker::is_running() {
         // If this fails, the job tries again and counts the failure.
         let _ = docker::prepare_base(&all.prefix);
     }
@@ -48,16 +47,16 @@ pub fn jobs(all: &crate::built::Built) -> Result<Vec<Job<'_>>, Failure> {
     let programs = [program, all.shoal()?.to_owned()];
     let built = Built { prefix: all.prefix.clone(), plugin: all.plugin()?.to_owned(), bridge, programs };
     let seconds = if all.is_long() { 30 } else { 8 };
-    let choice = Choice { seconds, runs: 1, nodes: 17, seed: all.seed(), base: None, image: None, one_host: false };
+    let args = Args { seconds, runs: 1, nodes: 17, seed: all.seed(), base: None, image: None, one_host: false };
     let mut jobs = Vec::new();
     if built.bridge.is_none() {
         jobs.push(Job::skip("containers on a second host", "the program ip is missing"));
     }
     jobs.push(
         Job::new("containers", move || {
-            let mut counts = in_docker(&built, &choice)?;
+            let mut counts = in_docker(&built, &args)?;
             if !all.is_sample() {
-                counts += in_namespaces(&built, &choice)?;
+                counts += in_namespaces(&built, &args)?;
             }
             Ok(counts)
         })
@@ -89,13 +88,13 @@ fn build_program(prefix: &prefix::Prefix) -> Result<PathBuf, Failure> {
     Ok(paths::built("release/containers"))
 }
 
-fn in_namespaces(built: &Built, choice: &Choice) -> Result<Counts, Failure> {
-    built.storm("namespaces", choice, &[])
+fn in_namespaces(built: &Built, args: &Args) -> Result<Counts, Failure> {
+    built.storm("namespaces", args, &[])
 }
 
-fn in_docker(built: &Built, choice: &Choice) -> Result<Counts, Failure> {
-    if docker::is_there() {
-        docker::storm(built, choice)
+fn in_docker(built: &Built, args: &Args) -> Result<Counts, Failure> {
+    if docker::is_running() {
+        docker::storm(built, args)
     } else {
         Ok(Counts::skip("containers in docker", "Docker does not answer"))
     }

@@ -56,7 +56,7 @@ impl Counts {
     }
 
     /// Adds the known faults that a test has reported in its output.
-    pub fn note_expected_failures(&mut self, output: &str) {
+    pub fn record_expected_failures(&mut self, output: &str) {
         let faults = output.lines().filter_map(|line| line.strip_prefix("expected failure: "));
         self.expected_failures.extend(faults.map(str::to_owned));
     }

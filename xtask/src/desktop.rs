@@ -73,7 +73,7 @@ impl User {
     }
 
     /// Makes this user the owner of a folder and its contents.
-    pub fn take(&self, folder: &Path) -> Result<(), Failure> {
+    pub fn chown(&self, folder: &Path) -> Result<(), Failure> {
         if self.entry.is_empty() {
             return Ok(());
         }
@@ -100,7 +100,7 @@ impl Desktop {
         python.args(TempDir::in_shared_memory().parent());
         // Ctrl-C must not end the desktop before its tests.
         python.stdin(Stdio::piped()).stdout(Stdio::piped()).process_group(0);
-        let what = run::shown(&python);
+        let what = run::command_line(&python);
         let mut process = python.spawn().map_err(|source| Failure::Start { what: what.clone(), source })?;
         let line =
             process.stdout.take().and_then(|output| BufReader::new(output).lines().next()?.ok()).unwrap_or_default();
@@ -112,7 +112,7 @@ impl Desktop {
         // Rust tests write into this folder.
         let folder = paths::built("tmp");
         at(&folder, std::fs::create_dir_all(&folder))?;
-        desktop.user.take(&folder)?;
+        desktop.user.chown(&folder)?;
         Ok(Ok(desktop))
     }
 }

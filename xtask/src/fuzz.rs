@@ -17,7 +17,7 @@ const GUIDED_FLAGS: &str = "-Cpasses=sancov-module -Cllvm-args=-sanitizer-covera
 
 /// What to fuzz, and for how long.
 #[derive(clap::Args)]
-pub struct Choice {
+pub struct Args {
     /// How many minutes to run each target
     #[arg(long, default_value_t = 1.0)]
     minutes: f64,
@@ -48,18 +48,17 @@ struct Outcome {
     found: Option<PathBuf>,
 }
 
-pub fn run(choice: &Choice) -> Result<(), Failure> {
-    let chosen: Vec<_> =
-        TARGETS.into_iter().filter(|name| choice.target.as_deref().is_none_or(|t| t == *name)).collect();
+pub fn run(args: &Args) -> Result<(), Failure> {
+    let chosen: Vec<_> = TARGETS.into_iter().filter(|name| args.target.as_deref().is_none_or(|t| t == *name)).collect();
     if chosen.is_empty() {
-        let asked = choice.target.as_deref().unwrap_or_default();
+        let asked = args.target.as_deref().unwrap_or_default();
         return Err(Failure::Advice(format!("there is no target '{asked}'; the targets are {}", TARGETS.join(", "))));
     }
-    let engine = engine(choice.seeded)?;
+    let engine = engine(args.seeded)?;
     println!("{}", engine.described());
     let (mut runs, mut found) = (0, Vec::new());
     for target in chosen {
-        let outcome = engine.fuzz(target, choice)?;
+        let outcome = engine.fuzz(target, args)?;
         let rate = outcome.runs as f64 / outcome.seconds.max(0.001);
         let verdict = if outcome.found.is_some() { "1 crash" } else { "0 crashes" };
         println!("{target:8} {:>12} runs {rate:>10.0}/s  {}  {verdict}", outcome.runs, outcome.coverage);
@@ -117,22 +116,22 @@ impl Engine {
         }
     }
 
-    fn fuzz(&self, target: &str, choice: &Choice) -> Result<Outcome, Failure> {
+    fn fuzz(&self, target: &str, args: &Args) -> Result<Outcome, Failure> {
         let dir = home().join("work").join(target);
         at(&dir, std::fs::create_dir_all(dir.join("corpus")))?;
         let log = dir.join("log");
-        let seconds = (choice.minutes * 60.0).ceil().max(1.0) as u64;
+        let seconds = (args.minutes * 60.0).ceil().max(1.0) as u64;
         let (mut command, last) = match self {
-            Engine::Guided(program) => (guided(program, target, &dir, seconds, choice.seed), None),
-            Engine::Seeded(program) => (seeded(program, target, &dir, seconds, choice.seed), Some(dir.join("last"))),
+            Engine::Guided(program) => (guided(program, target, &dir, seconds, args.seed), None),
+            Engine::Seeded(program) => (seeded(program, target, &dir, seconds, args.seed), Some(dir.join("last"))),
         };
         let begun = Instant::now();
         let status = logged(&mut command, &log)?;
-        let said = at(&log, std::fs::read(&log))?;
-        let said = String::from_utf8_lossy(&said);
-        let found = if status.success() { None } else { Some(last.or_else(|| artifact(&said)).unwrap_or(log)) };
-        let runs = runs(&said).unwrap_or(0);
-        Ok(Outcome { runs, seconds: begun.elapsed().as_secs_f64(), coverage: coverage(&said), found })
+        let output = at(&log, std::fs::read(&log))?;
+        let output = String::from_utf8_lossy(&output);
+        let found = if status.success() { None } else { Some(last.or_else(|| artifact(&output)).unwrap_or(log)) };
+        let runs = runs(&output).unwrap_or(0);
+        Ok(Outcome { runs, seconds: begun.elapsed().as_secs_f64(), coverage: coverage(&output), found })
     }
 }
 
@@ -160,21 +159,21 @@ fn logged(command: &mut Command, log: &Path) -> Result<ExitStatus, Failure> {
     let copy = at(log, file.try_clone())?;
     // The shell may preload the plugin into all programs.
     let status = command.env_remove("LD_PRELOAD").stdin(Stdio::null()).stdout(file).stderr(copy).status();
-    status.map_err(|source| Failure::Start { what: run::shown(command), source })
+    status.map_err(|source| Failure::Start { what: run::command_line(command), source })
 }
 
 /// The number of runs, from the last line in which an engine reports it.
-fn runs(said: &str) -> Option<u64> {
+fn runs(output: &str) -> Option<u64> {
     let of_line = |line: &str| {
         let by_libfuzzer = line.strip_prefix("stat::number_of_executed_units:");
         by_libfuzzer.or_else(|| line.strip_suffix(" runs"))?.trim().parse().ok()
     };
-    said.lines().rev().find_map(of_line)
+    output.lines().rev().find_map(of_line)
 }
 
 /// The coverage, from libFuzzer's last line with a text like `cov: 1021 ft: 4711 corp: 353/20Kb`.
-fn coverage(said: &str) -> String {
-    let words = said.lines().rev().find_map(|line| line.split_once(" cov: ").map(|(_, rest)| rest.split(' ')));
+fn coverage(output: &str) -> String {
+    let words = output.lines().rev().find_map(|line| line.split_once(" cov: ").map(|(_, rest)| rest.split(' ')));
     let mut words = words.into_iter().flatten().filter(|word| !word.is_empty());
     let mut next = || words.next().unwrap_or("-");
     match (next(), next(), next(), next(), next()) {
@@ -184,22 +183,22 @@ fn coverage(said: &str) -> String {
 }
 
 /// The file to which libFuzzer wrote the failing input.
-fn artifact(said: &str) -> Option<PathBuf> {
-    said.lines().rev().find_map(|line| line.split_once("Test unit written to ")).map(|(_, path)| path.trim().into())
+fn artifact(output: &str) -> Option<PathBuf> {
+    output.lines().rev().find_map(|line| line.split_once("Test unit written to ")).map(|(_, path)| path.trim().into())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    const SAID: &str = "#4096\tpulse  cov: 1021 ft: 4711 corp: 353/20Kb lim: 43 exec/s: 2048 rss: 51Mb\n\
+    const OUTPUT: &str = "#4096\tpulse  cov: 1021 ft: 4711 corp: 353/20Kb lim: 43 exec/s: 2048 rss: 51Mb\n\
         artifact_prefix='/w/'; Test unit written to /w/crash-0a\nstat::number_of_executed_units: 5012\n";
 
     #[test]
     fn reads_what_the_engines_say() {
-        assert_eq!((runs(SAID), runs("12 runs\n"), runs("nothing")), (Some(5012), Some(12), None));
-        assert_eq!(coverage(SAID), " 1021 edges, corpus     353/20Kb");
+        assert_eq!((runs(OUTPUT), runs("12 runs\n"), runs("nothing")), (Some(5012), Some(12), None));
+        assert_eq!(coverage(OUTPUT), " 1021 edges, corpus     353/20Kb");
         assert_eq!(coverage("12 runs"), "no coverage");
-        assert_eq!(artifact(SAID), Some("/w/crash-0a".into()));
+        assert_eq!(artifact(OUTPUT), Some("/w/crash-0a".into()));
     }
 }

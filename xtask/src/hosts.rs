@@ -13,7 +13,7 @@ use std::path::{Path, PathBuf};
 
 /// Which scenes to run, and which RMW runs on the other host.
 #[derive(clap::Args, Default)]
-pub struct Choice {
+pub struct Args {
     /// Run only scenes whose name contains one of these words, separated by commas: answers, link-down, killed,
     /// two-bridges, standby, new-address, lost-robot, ring, goals, slow-link, slow-history, crowded, robots, discovery,
     /// speed, networks, keys, dds (default: all)
@@ -40,14 +40,14 @@ pub struct Choice {
 }
 
 /// Builds what the scenes need, and runs them. Their logs are in target/hosts.
-pub fn run(choice: &Choice) -> Result<(), Failure> {
+pub fn run(args: &Args) -> Result<(), Failure> {
     let prefix = prefix::find_or_make(None)?;
-    if choice.sizes.iter().any(|word| word == "--help" || word == "--list") {
-        return run::run_as_is(env::python(&prefix, None, "run.py").arg("hosts").args(&choice.sizes));
+    if args.sizes.iter().any(|word| word == "--help" || word == "--list") {
+        return run::run_as_is(env::python(&prefix, None, "run.py").arg("hosts").args(&args.sizes));
     }
     let built = Built::for_suite(Size::Long)?;
-    let is_chosen = |scene: &Case| cases::is_chosen(&scene.name, &choice.only);
-    jobs::run_in_turn(scenes(&built, &prefix, [built.plugin()?, built.dds_bridge()?], choice, is_chosen)?)?.close()
+    let is_chosen = |scene: &Case| cases::is_chosen(&scene.name, &args.only);
+    jobs::run_serially(scenes(&built, &prefix, [built.plugin()?, built.dds_bridge()?], args, is_chosen)?)?.close()
 }
 
 /// The scenes with this word need Kilted or newer, so the stage `kilted` runs them.
@@ -58,37 +58,37 @@ const SAMPLE: [&str; 2] = ["answers", "dds-answers"];
 
 /// The stage `hosts`. Only a long run has the scenes that measure something or take an hour.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    let choice = Choice { short: !built.is_long(), ..Choice::default() };
+    let args = Args { short: !built.is_long(), ..Args::default() };
     let is_chosen = |scene: &Case| match built.plan.size {
         _ if scene.name.contains(WITH_KEYS) => false,
         Size::Sample => SAMPLE.contains(&scene.name.as_str()),
         Size::Short => !scene.is_long,
         Size::Long => true,
     };
-    let jobs = scenes(built, &built.prefix, [built.plugin()?, built.dds_bridge()?], &choice, is_chosen)?;
+    let jobs = scenes(built, &built.prefix, [built.plugin()?, built.dds_bridge()?], &args, is_chosen)?;
     built.check_sample(jobs, &SAMPLE)
 }
 
 /// The scenes about topics with keys, on Kilted.
 pub fn jobs_with_keys(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    let choice = Choice { short: !built.is_long(), ..Choice::default() };
+    let args = Args { short: !built.is_long(), ..Args::default() };
     let programs = [built.kilted_plugin()?, built.kilted_dds_bridge()?];
-    scenes(built, built.kilted()?, programs, &choice, |scene| scene.name.contains(WITH_KEYS))
+    scenes(built, built.kilted()?, programs, &args, |scene| scene.name.contains(WITH_KEYS))
 }
 
 fn scenes(
     built: &Built,
     prefix: &Prefix,
     [lib, dds_bridge]: [&Path; 2],
-    choice: &Choice,
+    args: &Args,
     is_chosen: impl Fn(&Case) -> bool,
 ) -> Result<Vec<Job<'static>>, Failure> {
     needs::NETWORKS.install()?;
-    let mut suite = Suite::new("hosts", prefix, Some(lib)).long(!choice.short);
-    let dds_rmw = choice.dds_rmw.clone().unwrap_or_else(|| prefix.root.join("lib/librmw_fastrtps_cpp.so"));
+    let mut suite = Suite::new("hosts", prefix, Some(lib)).long(!args.short);
+    let dds_rmw = args.dds_rmw.clone().unwrap_or_else(|| prefix.root.join("lib/librmw_fastrtps_cpp.so"));
     suite.command.env("SHOAL_PROGRAM", built.shoal()?).arg("--bridge").arg(built.zenoh_bridge()?);
     suite.command.arg("--dds-bridge").arg(dds_bridge).arg("--dds-rmw").arg(dds_rmw);
-    for (option, path) in [("--rmw", &choice.rmw), ("--router", &choice.router), ("--ros2", &choice.ros2)] {
+    for (option, path) in [("--rmw", &args.rmw), ("--router", &args.router), ("--ros2", &args.ros2)] {
         if let Some(path) = path {
             suite.command.arg(option).arg(at(path, path.canonicalize())?);
         }
@@ -97,12 +97,12 @@ fn scenes(
     for scene in suite.cases()?.into_iter().filter(is_chosen) {
         let logs = paths::target().join("hosts").join(&scene.name);
         let mut command = suite.command_for(&scene.name);
-        command.arg("--logs").arg(&logs).args(&choice.sizes);
+        command.arg("--logs").arg(&logs).args(&args.sizes);
         if scene.name.ends_with("speed") {
             command.arg("--compare").arg(built.in_release_folder(|| bench::build(prefix))?);
         }
         let (name, limit) = (format!("hosts {}", scene.name), scene.limit);
-        jobs.push(scene.weigh(Job::new("hosts", move || {
+        jobs.push(scene.with_cores(Job::new("hosts", move || {
             let counts = run_one(&name, command, limit, &logs.with_extension("log"))?;
             // Only the scenes that measure something write a table.
             print!("{}", std::fs::read_to_string(logs.join("table.txt")).unwrap_or_default());

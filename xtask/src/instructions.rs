@@ -46,7 +46,7 @@ const ROUNDS: u64 = 100;
 const GRAPHS: [u32; 2] = [4, 40];
 /// How many times as many instructions a call may take in the large graph.
 const MAX_GROWTH: u64 = 2;
-const TIME_LIMIT: Duration = Duration::from_secs(300);
+const TIMEOUT: Duration = Duration::from_secs(300);
 
 #[derive(Clone, Copy, PartialEq, Debug)]
 struct Cost {
@@ -87,7 +87,7 @@ fn profile(
     callgrind.arg(format!("--callgrind-out-file={}/callgrind.%p", folder.display()));
     add_arguments(&mut callgrind);
     callgrind.envs(env::variables(prefix, None)).env_remove("LD_PRELOAD").env("SHOAL_DIR", domain.path());
-    let counts = run_one(name, callgrind, TIME_LIMIT, &folder.with_extension("log"))?;
+    let counts = run_one(name, callgrind, TIMEOUT, &folder.with_extension("log"))?;
     let mut profiles = Vec::new();
     for entry in at(folder, std::fs::read_dir(folder))?.flatten() {
         profiles.push(at(entry.path(), std::fs::read_to_string(entry.path()))?);

@@ -7,20 +7,20 @@ use std::sync::{Mutex, PoisonError};
 /// The status with which shells report a program that Ctrl-C has ended.
 const INTERRUPTED: i32 = 130;
 
-/// How many calls of [`after`] are running.
+/// How many calls of [`defer`] are running.
 static WORKING: Mutex<usize> = Mutex::new(0);
 
 /// Whether SIGINT or SIGTERM has arrived.
 static ENDING: AtomicBool = AtomicBool::new(false);
 
 /// Whether a signal has arrived, so that the work should clean up and return.
-pub fn has_come() -> bool {
+pub fn is_pending() -> bool {
     ENDING.load(Ordering::Relaxed)
 }
 
 /// Runs `work`, and defers signals until it has returned. If a signal arrives meanwhile, the process exits once this
 /// work and all other such work is done. A later signal ends the process at once.
-pub fn after<T>(work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
+pub fn defer<T>(work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
     count_work(1);
     // The handler runs in its own thread. It cannot be replaced, so only the first call installs it.
     let _ = ctrlc::set_handler(|| {
@@ -28,7 +28,7 @@ pub fn after<T>(work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure>
         count_work(0);
     });
     let result = work();
-    if let Some(why) = result.as_ref().err().filter(|why| has_come() && !matches!(why, Failure::Interrupted)) {
+    if let Some(why) = result.as_ref().err().filter(|why| is_pending() && !matches!(why, Failure::Interrupted)) {
         eprintln!("xtask: {why}");
     }
     count_work(-1);
@@ -36,9 +36,9 @@ pub fn after<T>(work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure>
 }
 
 /// Waits for `turn` and runs `work`, unless a signal has arrived by then.
-pub fn in_turn<T>(turn: &Mutex<()>, work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
+pub fn with_lock<T>(turn: &Mutex<()>, work: impl FnOnce() -> Result<T, Failure>) -> Result<T, Failure> {
     let _turn = turn.lock().unwrap_or_else(PoisonError::into_inner);
-    if has_come() {
+    if is_pending() {
         return Err(Failure::Interrupted);
     }
     work()
@@ -48,7 +48,7 @@ pub fn in_turn<T>(turn: &Mutex<()>, work: impl FnOnce() -> Result<T, Failure>) -
 fn count_work(change: isize) {
     let mut working = WORKING.lock().unwrap_or_else(PoisonError::into_inner);
     *working = working.saturating_add_signed(change);
-    if *working == 0 && has_come() {
+    if *working == 0 && is_pending() {
         std::process::exit(INTERRUPTED);
     }
 }
@@ -70,16 +70,16 @@ mod tests {
         let start = Instant::now();
         let interrupt = || {
             raise(Signal::SIGINT).expect("a signal");
-            while !has_come() && start.elapsed() < WATCHDOG {
+            while !is_pending() && start.elapsed() < WATCHDOG {
                 std::thread::yield_now();
             }
         };
-        let _ = after::<()>(|| {
+        let _ = defer::<()>(|| {
             if when == "during" {
                 interrupt();
             }
-            after(|| Ok((when == "nested").then(interrupt)))?;
-            println!("next build: {}", in_turn(&Mutex::new(()), || Ok(())).is_ok());
+            defer(|| Ok((when == "nested").then(interrupt)))?;
+            println!("next build: {}", with_lock(&Mutex::new(()), || Ok(())).is_ok());
             println!("cleaned up");
             Err(Failure::Advice("something is left".into()))
         });

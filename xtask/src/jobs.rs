@@ -63,13 +63,14 @@ impl<'a> Job<'a> {
 
 /// The same jobs as those of one stage, which has a row in the table of times and shows its progress.
 pub fn of_stage<'a>(stage: &str, jobs: Vec<Job<'a>>) -> Vec<Job<'a>> {
-    let tally = Arc::new(Tally { step: Step::begin(stage), jobs: jobs.len() as u64, ended: Mutex::default() });
-    tally.step.set(0, tally.jobs);
+    let stage_progress =
+        Arc::new(StageProgress { step: Step::begin(stage), jobs: jobs.len() as u64, ended: Mutex::default() });
+    stage_progress.step.set(0, stage_progress.jobs);
     let counted = |job: Job<'a>| {
-        let (tally, work) = (tally.clone(), job.work);
+        let (stage_progress, work) = (stage_progress.clone(), job.work);
         let work = Box::new(move || {
             let result = work();
-            tally.add(&result);
+            stage_progress.add(&result);
             result
         });
         Job { stage: stage.into(), work, ..job }
@@ -78,7 +79,7 @@ pub fn of_stage<'a>(stage: &str, jobs: Vec<Job<'a>>) -> Vec<Job<'a>> {
 }
 
 /// The progress of a stage.
-struct Tally {
+struct StageProgress {
     step: Step,
     jobs: u64,
     ended: Mutex<EndedJobs>,
@@ -91,14 +92,14 @@ struct EndedJobs {
     failed: u32,
 }
 
-impl Tally {
+impl StageProgress {
     fn add(&self, result: &Result<Counts, Failure>) {
         let mut ended = self.ended.lock().unwrap_or_else(PoisonError::into_inner);
         ended.jobs += 1;
         ended.passed += result.as_ref().map_or(0, |counts| counts.passed);
         ended.failed += result.as_ref().map_or(1, |counts| counts.failed);
         self.step.set(ended.jobs, self.jobs);
-        if ended.jobs < self.jobs || interrupt::has_come() {
+        if ended.jobs < self.jobs || interrupt::is_pending() {
             return;
         }
         match ended.failed {
@@ -162,7 +163,7 @@ pub fn run(jobs: Vec<Job<'_>>) -> Result<Counts, Failure> {
 }
 
 /// As [`run`], one job after the other.
-pub fn run_in_turn(jobs: Vec<Job<'_>>) -> Result<Counts, Failure> {
+pub fn run_serially(jobs: Vec<Job<'_>>) -> Result<Counts, Failure> {
     run_and_sum_up(jobs, Capacity::of_jobs(1))
 }
 
@@ -173,14 +174,14 @@ fn run_and_sum_up(jobs: Vec<Job<'_>>, capacity: Capacity) -> Result<Counts, Fail
 
 /// As [`run`], without the table of times.
 pub fn run_all(jobs: Vec<Job<'_>>, capacity: Capacity) -> Result<Vec<Done>, Failure> {
-    interrupt::after(|| Ok(schedule(jobs, capacity)))
+    interrupt::defer(|| Ok(schedule(jobs, capacity)))
 }
 
 /// Starts the first waiting job that fits, again and again.
 fn schedule(mut waiting: Vec<Job<'_>>, capacity: Capacity) -> Vec<Done> {
     thread::scope(|scope| {
         let mut started: Vec<(ScopedJoinHandle<'_, Done>, f64)> = Vec::new();
-        while !interrupt::has_come() && !waiting.is_empty() {
+        while !interrupt::is_pending() && !waiting.is_empty() {
             let held: Vec<f64> =
                 started.iter().filter(|(job, _)| !job.is_finished()).map(|(_, cores)| *cores).collect();
             let Some(next) = waiting.iter().position(|job| capacity.admits(job, &held)) else {
@@ -274,7 +275,7 @@ mod tests {
                 Ok(Counts::pass("one"))
             })
         };
-        assert_eq!(run_in_turn((0..3).map(job).collect()).expect("no signal").passed, 3);
+        assert_eq!(run_serially((0..3).map(job).collect()).expect("no signal").passed, 3);
         assert_eq!(most.into_inner(), 1);
     }
 

@@ -37,7 +37,7 @@ impl Ended {
     }
 
     /// Prints a line for a program that is one test: see [`run_one`].
-    pub fn judge(&self, name: &str, limit: Duration, log: &Path) -> Counts {
+    pub fn evaluate(&self, name: &str, limit: Duration, log: &Path) -> Counts {
         let last = self.output.lines().rev().find(|line| !line.trim().is_empty()).unwrap_or("no output");
         let (timed, log) = (format!("{}  {name}", self.times()), log.display());
         match self.code {
@@ -46,7 +46,7 @@ impl Ended {
                 for why in self.output.lines().filter_map(|line| line.strip_prefix("skipped: ")) {
                     counts += Counts::skip(name, why);
                 }
-                counts.note_expected_failures(&self.output);
+                counts.record_expected_failures(&self.output);
                 counts
             }
             Some(77) => Counts::skip(name, last),
@@ -87,9 +87,9 @@ pub fn run(mut command: Command, limit: Duration, log: &Path) -> Result<Ended, F
     // The program gets a process group, so that all of its processes can be killed, even if it hangs.
     command.process_group(0).stdin(Stdio::null()).stdout(out).stderr(err);
     let start = Instant::now();
-    let child = command.spawn().map_err(|source| Failure::Start { what: run::shown(&command), source })?;
+    let child = command.spawn().map_err(|source| Failure::Start { what: run::command_line(&command), source })?;
     let (code, cpu_seconds) = watch(child, slowed(limit));
-    if interrupt::has_come() {
+    if interrupt::is_pending() {
         return Err(Failure::Interrupted);
     }
     let output = String::from_utf8_lossy(&at(log, std::fs::read(log))?).into_owned();
@@ -99,7 +99,7 @@ pub fn run(mut command: Command, limit: Duration, log: &Path) -> Result<Ended, F
 /// Runs a program that is one test, and prints a line for it. The last line of its output is its own summary. It exits
 /// with 77 if it cannot run here. If only a part of it cannot, it prints a line with `skipped: ` and the reason.
 pub fn run_one(name: &str, command: Command, limit: Duration, log: &Path) -> Result<Counts, Failure> {
-    Ok(run(command, limit, log)?.judge(name, limit, log))
+    Ok(run(command, limit, log)?.evaluate(name, limit, log))
 }
 
 /// Waits for the child, then kills what is left of its group. Returns its exit status, unless a signal ended it or the
@@ -107,7 +107,7 @@ pub fn run_one(name: &str, command: Command, limit: Duration, log: &Path) -> Res
 fn watch(mut child: Child, limit: Duration) -> (Option<i32>, Option<f64>) {
     let pid = Pid::from_raw(child.id() as i32);
     let end = Instant::now() + limit;
-    if !wait_while(pid, || Instant::now() < end && !interrupt::has_come()) {
+    if !wait_while(pid, || Instant::now() < end && !interrupt::is_pending()) {
         // The program may have started other process groups, and needs this chance to end them.
         let _ = killpg(pid, Signal::SIGTERM);
         let end = Instant::now() + GRACE;

@@ -33,14 +33,14 @@ impl Row {
 pub fn run() -> Result<(), Failure> {
     let begin = Instant::now();
     let mut cargo = models();
-    let (said, passed) = listen(&mut cargo)?;
+    let (output, passed) = run_models(&mut cargo)?;
     if !passed {
-        for line in &said {
+        for line in &output {
             println!("{line}");
         }
-        return Err(Failure::Advice(format!("`{}` failed; see its output above", run::shown(&cargo))));
+        return Err(Failure::Advice(format!("`{}` failed; see its output above", run::command_line(&cargo))));
     }
-    let mut rows: Vec<Row> = said.iter().filter_map(|line| Row::parse(line)).collect();
+    let mut rows: Vec<Row> = output.iter().filter_map(|line| Row::parse(line)).collect();
     rows.sort_by(|one, other| (&one.edges, &one.model).cmp(&(&other.edges, &other.model)));
     for line in table(&rows) {
         println!("{line}");
@@ -67,18 +67,18 @@ fn models() -> Command {
 }
 
 /// Runs the models and shows which are done. Returns their output, and whether all passed.
-fn listen(cargo: &mut Command) -> Result<(Vec<String>, bool), Failure> {
+fn run_models(cargo: &mut Command) -> Result<(Vec<String>, bool), Failure> {
     let start = |source| Failure::Start { what: "cargo test".into(), source };
     let mut child = cargo.stdout(Stdio::piped()).spawn().map_err(start)?;
-    let mut said = Vec::new();
+    let mut output = Vec::new();
     let out = child.stdout.take().map(BufReader::new);
     for line in out.into_iter().flat_map(BufRead::lines).map_while(Result::ok) {
         if line.starts_with("test ") {
             println!("{line}");
         }
-        said.push(line);
+        output.push(line);
     }
-    Ok((said, child.wait().map_err(start)?.success()))
+    Ok((output, child.wait().map_err(start)?.success()))
 }
 
 /// The lines of the table, with aligned columns.

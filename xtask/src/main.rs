@@ -1,4 +1,7 @@
 //! The tasks of `cargo xtask`: set-up, build, demo and tests. `cargo xtask --help` lists them.
+//!
+//! [`dispatch`] leads from each command to its module. For the tests, start reading at [`stages`]: each stage returns
+//! [`jobs`], and gets its programs from [`built`].
 #![forbid(unsafe_code)]
 
 mod allowed_skips;
@@ -73,22 +76,22 @@ enum Task {
         bridge: bool,
     },
     /// Build the packages that users install, into target/packages, and print their paths
-    Package(package::Choice),
+    Package(package::Args),
     /// Show with rclpy processes what a late listener gets from a talker that is stopped or killed
     Demo { distro: Option<Distro> },
     /// Run the Rust tests, the C and C++ programs and the rclpy cases. --gate, --all and --long run more
-    Test(test::Choice),
+    Test(test::Args),
     /// Report which lines of shm, registry, rmw and ffi the default tests run
     Coverage {
         /// Run these stages of `test` instead
         stages: Vec<String>,
     },
     /// Run only the ROS 2 client tests (tests/ros)
-    Cases(cases::Choice),
+    Cases(cases::Args),
     /// Run only the C and C++ programs (tests/c/rmw), which check every rmw function and its documented errors
-    Capi(capi::Choice),
+    Capi(capi::Args),
     /// Run the C and C++ programs under valgrind to find memory errors
-    Sanitize(capi::Choice),
+    Sanitize(capi::Args),
     /// Run the zero-copy tests with the address sanitizer in the plugin (needs a nightly compiler)
     Asan,
     /// Measure what hundreds of nodes cost, also on other RMWs. `-- --help` lists the options
@@ -99,7 +102,7 @@ enum Task {
         options: Vec<std::ffi::OsString>,
     },
     /// Run the benchmark: compare the plugin with other RMWs. Writes JSON, a table and plots to target/bench
-    Bench(bench::Choice),
+    Bench(bench::Args),
     /// Measure a 1 kHz SCHED_FIFO loop under load, compared with bare futexes and Fast DDS. Needs root. `-- --help`
     /// lists the options
     #[command(disable_help_flag = true)]
@@ -113,7 +116,7 @@ enum Task {
     /// Check new Python files with ruff and mypy, and new C and C++ files with clang-format
     Lint,
     /// Kill thousands of processes, at random and at every crash point, and check that the others are not affected
-    Storm(storm::Choice),
+    Storm(storm::Args),
     /// Send 10 GB through a stream, and measure throughput and memory, also when a side is killed. `-- --help` lists
     /// the options
     #[command(disable_help_flag = true)]
@@ -124,9 +127,9 @@ enum Task {
     },
     /// Send SIGINT or SIGTERM to programs at random moments, and check that they end soon, lose nothing and leave
     /// nothing
-    Stops(suites::StopsChoice),
+    Stops(suites::StopsArgs),
     /// Run nodes that crash, restart, fork, lock memory, set clocks and lose their files, and check that nothing leaks
-    Soak(suites::SoakChoice),
+    Soak(suites::SoakArgs),
     /// Measure the latency with which an interruption or a message wakes a waiting thread. `-- --help` lists the
     /// options
     #[command(disable_help_flag = true)]
@@ -151,26 +154,26 @@ enum Task {
         options: Vec<std::ffi::OsString>,
     },
     /// Pause and kill containers whose nodes share one /dev/shm: in namespaces, and in Docker if it is installed
-    Containers(containers::Choice),
+    Containers(containers::Args),
     /// Connect hosts in network namespaces with bridges, cut their links, kill the bridges, and measure. Needs root
-    Hosts(hosts::Choice),
+    Hosts(hosts::Args),
     /// Check that every message arrives or is counted, in generated combinations of features and trouble. Needs root
-    Combinations(combinations::Choice),
+    Combinations(combinations::Args),
     /// Run rclpy cases and a storm with nodes of this work tree and of each compatible release in one domain
-    Mixed(mixed::Choice),
+    Mixed(mixed::Args),
     /// Run hardened services under a real systemd, restart them, and log a user out. Needs root
-    Systemd(suites::SystemdChoice),
+    Systemd(suites::SystemdArgs),
     /// Run the cases of `shoal sim` at full size: 100 runs of its example, and the plugin's stress with 1,000 seeds
-    Sim(sim::Choice),
+    Sim(sim::Args),
     /// Run the loom models, which check the memory orderings, and print a table of the results
     Loom,
     /// Fuzz shared memory, messages, filters and files: each target of tests/fuzz for some time
-    Fuzz(fuzz::Choice),
+    Fuzz(fuzz::Args),
     /// Cross-compile the Rust tests that need no ROS 2, and run them on an emulated arm64 machine with 16 KiB pages
-    Arm64(arm64::Choice),
+    Arm64(arm64::Args),
     /// Run black-box programs that are kept outside of this work tree
     #[command(hide = true)]
-    Probes(probes::Choice),
+    Probes(probes::Args),
 }
 
 /// The layout of the help. It shows the result of [`grouped_commands`], as `after_help`, in place of clap's own list.
@@ -219,36 +222,36 @@ fn dispatch(task: Task) -> Result<(), Failure> {
         Task::Ros { distro } => set_up(distro),
         Task::Env { distro } => env::print(distro),
         Task::Build { distro, bridge } => build(distro, bridge),
-        Task::Package(choice) => package::run(&choice),
+        Task::Package(args) => package::run(&args),
         Task::Demo { distro } => suites::demo(distro),
-        Task::Test(choice) => test::run(&choice),
+        Task::Test(args) => test::run(&args),
         Task::Coverage { stages } => coverage::run(&stages),
-        Task::Cases(choice) => cases::run_chosen(&choice),
-        Task::Capi(choice) => capi::run_chosen(&choice),
+        Task::Cases(args) => cases::run_chosen(&args),
+        Task::Capi(args) => capi::run_chosen(&args),
         Task::Asan => run::run_as_is(&mut capi::sanitize::addresses(&prefix::find_or_make(None)?, &[])?),
-        Task::Sanitize(choice) => capi::sanitize::run(&choice),
+        Task::Sanitize(args) => capi::sanitize::run(&args),
         Task::Scale { options } => scale::run(&options),
-        Task::Bench(choice) => bench::run(&choice),
+        Task::Bench(args) => bench::run(&args),
         Task::Realtime { options } => bench::realtime(&options),
         Task::Clippy => run::run_as_is(&mut checks::clippy(&prefix::find_or_make(None)?)?),
         Task::Lint => lint::run(),
-        Task::Storm(choice) => storm::run(&choice),
+        Task::Storm(args) => storm::run(&args),
         Task::Stream { options } => bench::run_without_ros("shoal-bench-native", "stream", &options),
         Task::Record { options } => bench::run_without_ros("shoal-bench-native", "record", &options),
-        Task::Stops(choice) => suites::stops(&choice),
-        Task::Soak(choice) => suites::soak(&choice),
+        Task::Stops(args) => suites::stops(&args),
+        Task::Soak(args) => suites::soak(&args),
         Task::Waits { options } => bench::run_without_ros("shoal-bench-native", "waits", &options),
         Task::Work { options } => bench::run_without_ros("shoal-tests", "work", &options),
-        Task::Containers(choice) => containers::run(&choice),
-        Task::Combinations(choice) => combinations::run(&choice),
-        Task::Hosts(choice) => hosts::run(&choice),
-        Task::Mixed(choice) => mixed::run(&choice),
-        Task::Systemd(choice) => suites::systemd(&choice),
-        Task::Sim(choice) => sim::run(&choice),
+        Task::Containers(args) => containers::run(&args),
+        Task::Combinations(args) => combinations::run(&args),
+        Task::Hosts(args) => hosts::run(&args),
+        Task::Mixed(args) => mixed::run(&args),
+        Task::Systemd(args) => suites::systemd(&args),
+        Task::Sim(args) => sim::run(&args),
         Task::Loom => loom::run(),
-        Task::Fuzz(choice) => fuzz::run(&choice),
-        Task::Arm64(choice) => arm64::run(&choice),
-        Task::Probes(choice) => probes::run(&choice),
+        Task::Fuzz(args) => fuzz::run(&args),
+        Task::Arm64(args) => arm64::run(&args),
+        Task::Probes(args) => probes::run(&args),
     }
 }
 

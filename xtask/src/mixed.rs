@@ -20,10 +20,10 @@ use std::process::Command;
 /// The released commits whose nodes can share a domain with those of this work tree.
 const RELEASES: [&str; 6] = ["42232c2", "8db5e678", "adb1b2a6", "f05d38f3", "a41a80c5", "d7fa0ad0"];
 
-/// The cases in which releases meet: one or two for each protocol between processes, by a part of their names. A release
-/// runs those that it has. `a_full_shared_memory_gives_errors` is left out, because older releases expect a KEEP_LAST
-/// history to fail a publish. In DDS 1.4 (2.2.3.18), such a writer only attempts to keep its depth.
-const MEETINGS: &[&str] = &[
+/// The cases with nodes of both releases: one or two for each protocol between processes, by a part of their names. A
+/// release runs those that it has. `a_full_shared_memory_gives_errors` is left out, because older releases expect a
+/// KEEP_LAST history to fail a publish. In DDS 1.4 (2.2.3.18), such a writer only attempts to keep its depth.
+const CROSS_RELEASE_CASES: &[&str] = &[
     // Topics and history
     "bodies_around_every_size_threshold",
     "joining_while_publishing",
@@ -62,7 +62,7 @@ const MEETINGS: &[&str] = &[
 
 /// Which cases to run.
 #[derive(clap::Args)]
-pub struct Choice {
+pub struct Args {
     /// Run the cases whose name contains one of these words, separated by commas (default: those in which releases
     /// meet)
     #[arg(long, default_value = "")]
@@ -79,25 +79,25 @@ enum Length {
 }
 
 /// Builds all releases, and runs each case twice. The logs are in target/mixed.
-pub fn run(choice: &Choice) -> Result<(), Failure> {
+pub fn run(args: &Args) -> Result<(), Failure> {
     let prefix = prefix::find_or_make(None)?;
-    if let Some(why) = obstacle(&prefix) {
+    if let Some(why) = why_unavailable(&prefix) {
         return Err(Failure::Advice(why));
     }
-    jobs::run(chosen(&prefix, &choice.only, Length::Full)?)?.close()
+    jobs::run(chosen(&prefix, &args.only, Length::Full)?)?.close()
 }
 
 /// Builds all releases, and returns their cases, as a stage of `cargo xtask test`.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     let length = if built.is_long() { Length::Full } else { Length::Short };
-    match obstacle(&built.prefix) {
+    match why_unavailable(&built.prefix) {
         Some(why) => Ok(vec![Job::skip("mixed", &why)]),
         None => built.in_turn(|| chosen(&built.prefix, "", length)),
     }
 }
 
 /// Why the releases cannot be mixed on this machine.
-fn obstacle(prefix: &Prefix) -> Option<String> {
+fn why_unavailable(prefix: &Prefix) -> Option<String> {
     if !prefix.wheels || std::env::consts::ARCH != "x86_64" {
         return Some("mixing releases needs ROS 2 from PyPI, on x86-64: use a shell without ROS 2".into());
     }
@@ -107,7 +107,7 @@ fn obstacle(prefix: &Prefix) -> Option<String> {
 
 fn chosen(prefix: &Prefix, only: &str, length: Length) -> Result<Vec<Job<'static>>, Failure> {
     let (new, old) = release::build_all(&RELEASES, prefix, if length == Length::Full { "release" } else { "dev" })?;
-    let old_cases = if only.is_empty() { MEETINGS.join(",") } else { only.to_owned() };
+    let old_cases = if only.is_empty() { CROSS_RELEASE_CASES.join(",") } else { only.to_owned() };
     let mut jobs = Vec::new();
     for old in &old {
         let mix = Mix::new(prefix, old, length)?;
@@ -160,14 +160,14 @@ impl<'a> Mix<'a> {
         let used = log.with_extension("plugins");
         let _ = std::fs::remove_file(&used);
         command.arg(&case.name).env("SHOAL_TEST_PLUGINS_USED", &used);
-        let must_meet = MEETINGS.iter().any(|word| case.name.contains(word));
+        let needs_both = CROSS_RELEASE_CASES.iter().any(|word| case.name.contains(word));
         let plugins = plugins.map(Release::plugin);
         let limit = case.limit;
-        case.weigh(Job::new("mixed", move || {
+        case.with_cores(Job::new("mixed", move || {
             let mut counts = run_one(&name, command, limit, &log)?;
             let used = std::fs::read_to_string(&used).unwrap_or_default();
-            let have_met = plugins.iter().all(|plugin| used.lines().any(|line| Path::new(line) == plugin));
-            if must_meet && counts.passed > 0 && !have_met {
+            let used_both = plugins.iter().all(|plugin| used.lines().any(|line| Path::new(line) == plugin));
+            if needs_both && counts.passed > 0 && !used_both {
                 counts += Counts::failure(format!("{name}: all nodes ran on one release"));
             }
             Ok(counts)

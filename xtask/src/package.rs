@@ -24,7 +24,7 @@ use tools::Package;
 
 /// What to build.
 #[derive(clap::Args)]
-pub struct Choice {
+pub struct Args {
     /// The ROS 2 distribution (default: the installed one, or jazzy)
     #[arg(long)]
     distro: Option<Distro>,
@@ -48,9 +48,9 @@ pub struct Choice {
 
 /// Builds the packages into `target/packages`, and prints their paths. The wheel is for a ROS 2 that was installed from
 /// PyPI.
-pub fn run(choice: &Choice) -> Result<(), Failure> {
-    if choice.test {
-        let prefix = prefix::find_or_make(choice.distro)?;
+pub fn run(args: &Args) -> Result<(), Failure> {
+    if args.test {
+        let prefix = prefix::find_or_make(args.distro)?;
         // Only the test of the Debian packages needs the Zenoh bridge, and only root runs that test.
         if machine::can_install() {
             Packages::All.build_programs(&prefix)?;
@@ -58,16 +58,16 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
         let counts = jobs::run(jobs(&prefix, paths::built("debug/shoal-bridge"))?)?;
         return counts.close();
     }
-    let out = choice.for_test.clone().unwrap_or_else(paths::packages);
+    let out = args.for_test.clone().unwrap_or_else(paths::packages);
     at(&out, std::fs::create_dir_all(&out))?;
-    if choice.source {
+    if args.source {
         println!("{}", source::build(&out)?.display());
         return Ok(());
     }
-    let prefix = find_ros(choice.distro)?;
-    let package = if choice.bridge { Package::Bridge } else { Package::Plugin };
-    println!("{}", deb::build(package, &prefix, choice.arch, choice.for_test.is_some(), &out)?.display());
-    if prefix.wheels && choice.for_test.is_none() {
+    let prefix = find_ros(args.distro)?;
+    let package = if args.bridge { Package::Bridge } else { Package::Plugin };
+    println!("{}", deb::build(package, &prefix, args.arch, args.for_test.is_some(), &out)?.display());
+    if prefix.wheels && args.for_test.is_none() {
         println!("{}", wheel::build(package, &prefix, None, &out)?.display());
     }
     Ok(())

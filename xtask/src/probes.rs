@@ -8,7 +8,7 @@ use std::process::Command;
 
 /// Which probes to run, and where they are.
 #[derive(clap::Args)]
-pub struct Choice {
+pub struct Args {
     /// Run only the probes with these numbers, separated by commas (default: all)
     #[arg(long, default_value = "")]
     only: String,
@@ -23,8 +23,8 @@ pub struct Choice {
     dir: PathBuf,
 }
 
-pub fn run(choice: &Choice) -> Result<(), Failure> {
-    let script = paths::workspace().join(&choice.dir).join("run.py");
+pub fn run(args: &Args) -> Result<(), Failure> {
+    let script = paths::workspace().join(&args.dir).join("run.py");
     if !script.exists() {
         let missing = script.display();
         return Err(Failure::Advice(format!(
@@ -32,10 +32,10 @@ pub fn run(choice: &Choice) -> Result<(), Failure> {
              `cargo xtask cases`"
         )));
     }
-    let prefix = prefix::find_or_make(choice.distro)?;
+    let prefix = prefix::find_or_make(args.distro)?;
     let lib = plugin::build(&prefix)?;
     let mut python = Command::new("python3");
     python.env_remove("LD_PRELOAD").env("ROS_DISTRO", prefix.distro.name()).env("LD_LIBRARY_PATH", "");
     python.arg(script).arg("--ros").arg(&prefix.root).arg("--rmw").arg(lib);
-    run::run_as_is(python.args(["--scale", &choice.scale, "--only", &choice.only]))
+    run::run_as_is(python.args(["--scale", &args.scale, "--only", &args.only]))
 }

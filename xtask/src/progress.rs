@@ -1,6 +1,6 @@
 //! What a run prints while it works.
 //!
-//! By default that is every line of every build and test. After [`be_brief`], a terminal shows a bar for each running
+//! By default that is every line of every build and test. After [`set_brief`], a terminal shows a bar for each running
 //! step, a step that has ended leaves one line, and only failures have details.
 
 use crate::paths;
@@ -28,11 +28,11 @@ pub fn log() -> PathBuf {
 }
 
 /// Makes the rest of this run brief.
-pub fn be_brief() {
+pub fn set_brief() {
     SCREEN.get_or_init(|| Screen { bars: MultiProgress::new(), log: File::create(log()).ok() });
 }
 
-/// Whether [`be_brief`] was called.
+/// Whether [`set_brief`] was called.
 pub fn is_brief() -> bool {
     SCREEN.get().is_some()
 }
@@ -115,7 +115,7 @@ const PROGRESS: [&str; 7] = ["Blocking", "Building", "Compiling", "Downloaded", 
 /// Runs a build that has to succeed as one [`Step`], and returns its standard output. A brief run shows the title, and
 /// prints only warnings and errors. The step leaves no line if cargo has found nothing to do.
 pub fn run_cargo(title: &str, command: &mut Command) -> Result<String, Failure> {
-    let what = run::shown(command);
+    let what = run::command_line(command);
     command.stdin(Stdio::null()).stdout(Stdio::piped());
     if is_brief() {
         command.stderr(Stdio::piped()).env("CARGO_TERM_COLOR", "never");
@@ -125,8 +125,8 @@ pub fn run_cargo(title: &str, command: &mut Command) -> Result<String, Failure> 
     let mut child = command.spawn().map_err(|source| Failure::Start { what: what.clone(), source })?;
     let errors = child.stderr.take();
     let (ended, has_compiled) = std::thread::scope(|scope| {
-        let follower = scope.spawn(|| errors.is_some_and(|errors| follow(errors, &step)));
-        (child.wait_with_output(), follower.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
+        let reader = scope.spawn(|| errors.is_some_and(|errors| show_progress(errors, &step)));
+        (child.wait_with_output(), reader.join().unwrap_or_else(|panic| std::panic::resume_unwind(panic)))
     });
     let ended = ended.map_err(|source| Failure::Start { what: what.clone(), source })?;
     if !ended.status.success() {
@@ -139,7 +139,7 @@ pub fn run_cargo(title: &str, command: &mut Command) -> Result<String, Failure> 
 }
 
 /// Reads the standard error of a command to its end. Returns whether cargo has compiled anything.
-fn follow(errors: impl Read, step: &Step) -> bool {
+fn show_progress(errors: impl Read, step: &Step) -> bool {
     let mut has_compiled = false;
     // Cargo ends each picture of its bar with a carriage return.
     for part in BufReader::new(errors).split(b'\r').map_while(Result::ok) {

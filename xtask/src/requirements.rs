@@ -10,7 +10,7 @@ fn script() -> Command {
     script
 }
 
-/// Whether the machine has all that one of the script's ways needs.
+/// Whether the machine has all that a way of installing needs, such as `pip` or `colcon`.
 pub fn are_met(way: &str) -> bool {
     run::output(script().arg(way)).is_some()
 }

@@ -42,7 +42,7 @@ pub fn lock(folder: &Path) -> Result<Flock<File>, Failure> {
 }
 
 /// The command line as a user would type it.
-pub fn shown(c: &Command) -> String {
+pub fn command_line(c: &Command) -> String {
     let words = std::iter::once(c.get_program()).chain(c.get_args());
     words.map(|w| w.to_string_lossy().into_owned()).collect::<Vec<_>>().join(" ")
 }
@@ -55,21 +55,21 @@ pub fn run(c: &mut Command) -> Result<(), Failure> {
 
 /// Runs a command, which has to succeed, with the standard streams of this process.
 pub fn run_as_is(c: &mut Command) -> Result<(), Failure> {
-    let status = c.status().map_err(|source| Failure::Start { what: shown(c), source })?;
+    let status = c.status().map_err(|source| Failure::Start { what: command_line(c), source })?;
     if status.success() {
         return Ok(());
     }
-    Err(Failure::Status { what: shown(c), status })
+    Err(Failure::Status { what: command_line(c), status })
 }
 
 /// The standard output of a command that has to succeed. If it fails, the error has all that it has printed.
 pub fn captured(c: &mut Command) -> Result<String, Failure> {
-    let out = c.stdin(Stdio::null()).output().map_err(|source| Failure::Start { what: shown(c), source })?;
+    let out = c.stdin(Stdio::null()).output().map_err(|source| Failure::Start { what: command_line(c), source })?;
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim().to_owned();
     if out.status.success() {
         return Ok(text(&out.stdout));
     }
-    Err(Failure::Output { what: shown(c), status: out.status, output: text(&[out.stdout, out.stderr].concat()) })
+    Err(Failure::Output { what: command_line(c), status: out.status, output: text(&[out.stdout, out.stderr].concat()) })
 }
 
 /// The output of a command that asks a question, or None if it cannot be started or fails.

@@ -14,7 +14,7 @@ use std::process::Command;
 use std::time::Duration;
 
 /// The time limit of a whole test program. Each test has a shorter limit.
-const LIMIT: Duration = Duration::from_secs(1200);
+const TIMEOUT: Duration = Duration::from_secs(1200);
 
 /// The stage with the tests of all packages except the [`EXTRAS`].
 pub const DEFAULT_STAGE: &str = "rust";
@@ -74,14 +74,14 @@ pub fn run_examples(prefix: &Prefix, packages: Packages) -> Result<Counts, Failu
 /// `suffix` keeps the logs of one program apart, if some of its tests run again with more rights.
 fn run(name: &str, suffix: &str, command: Command) -> Result<Counts, Failure> {
     let log = paths::target().join("rust-tests").join(format!("{name}{suffix}.log"));
-    Ok(report(name, &logged::run(command, LIMIT, &log)?, &log))
+    Ok(report(name, &logged::run(command, TIMEOUT, &log)?, &log))
 }
 
 /// Prints a line for a program, and counts its tests. If it fails without a failed test, that counts as one failure.
 pub fn report(name: &str, ended: &Ended, log: &Path) -> Counts {
     let Ended { code, output, .. } = ended;
     let (mut counts, skipped) = counting::count(output);
-    counts.note_expected_failures(output);
+    counts.record_expected_failures(output);
     for (test, why) in skipped {
         counts += Counts::skip(&format!("{name} {test}"), &why);
     }

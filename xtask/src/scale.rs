@@ -17,7 +17,7 @@ const WORKLOADS: [&str; 6] = ["ring", "star", "latched", "churn", "storm", "mixe
 /// The options of each workload in the tests, and in a long run.
 const FEW: &str = "--nodes 8 --client native,rclpy --events 3 --rate 2 --seconds 2 --idle 0 --strict";
 const MANY: &str = "--events 3 --strict";
-const LIMIT: Duration = Duration::from_secs(1800);
+const TIMEOUT: Duration = Duration::from_secs(1800);
 
 /// Builds the programs and the plugin, and measures the plugin first. The option `--rmw PATH` adds another RMW.
 pub fn run(options: &[OsString]) -> Result<(), Failure> {
@@ -39,7 +39,7 @@ pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
         let job = Job::new("scale", move || {
             let domain = Domain::new();
             scale.env("SHOAL_DIR", domain.path()).args(sizes.split(' ')).args(["--workload", workload]);
-            run_one(&format!("scale {workload}"), scale, LIMIT, &out.with_extension("log"))
+            run_one(&format!("scale {workload}"), scale, TIMEOUT, &out.with_extension("log"))
         });
         jobs.push(if built.is_long() { job.alone() } else { job });
     }

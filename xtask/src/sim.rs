@@ -11,7 +11,7 @@ use std::process::Command;
 
 /// The sizes of the cases.
 #[derive(clap::Args)]
-pub struct Choice {
+pub struct Args {
     /// Run only cases whose name contains one of these words, separated by commas (default: all)
     #[arg(long, default_value = "")]
     only: String,
@@ -29,8 +29,8 @@ pub struct Choice {
     faults: bool,
 }
 
-const LONG: Choice = Choice { only: String::new(), runs: 100, busy_loops: 2, seeds: 1000, faults: false };
-const SHORT: Choice = Choice { only: String::new(), runs: 3, busy_loops: 0, seeds: 30, faults: false };
+const LONG: Args = Args { only: String::new(), runs: 100, busy_loops: 2, seeds: 1000, faults: false };
+const SHORT: Args = Args { only: String::new(), runs: 3, busy_loops: 0, seeds: 30, faults: false };
 
 /// The cases of the gate.
 const SAMPLE: [&str; 19] = [
@@ -72,42 +72,36 @@ const FAULTS: [[&str; 4]; 2] = [
 ];
 
 /// Runs the cases, or the search for the faults.
-pub fn run(choice: &Choice) -> Result<(), Failure> {
+pub fn run(args: &Args) -> Result<(), Failure> {
     let prefix = prefix::find_or_make(None)?;
     let shoal = plugin::build_cli()?;
     let stress = build_stress(paths::workspace(), &paths::target())?;
-    if choice.faults {
+    if args.faults {
         // Without a fault, the same seeds have to pass.
-        run::run(&mut search(&shoal, &stress, choice.seeds))?;
-        return FAULTS.iter().try_for_each(|fault| find_fault(&shoal, fault, choice.seeds));
+        run::run(&mut search(&shoal, &stress, args.seeds))?;
+        return FAULTS.iter().try_for_each(|fault| find_fault(&shoal, fault, args.seeds));
     }
-    jobs::run_in_turn(chosen(&prefix, &plugin::build(&prefix)?, &shoal, &stress, choice)?)?.close()
+    jobs::run_serially(chosen(&prefix, &plugin::build(&prefix)?, &shoal, &stress, args)?)?.close()
 }
 
 /// The stage `sim`.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    let choice = match built.plan.size {
-        Size::Sample => Choice { only: SAMPLE.join(","), ..SHORT },
+    let args = match built.plan.size {
+        Size::Sample => Args { only: SAMPLE.join(","), ..SHORT },
         Size::Short => SHORT,
         Size::Long => LONG,
     };
-    let jobs = chosen(&built.prefix, built.plugin()?, built.shoal()?, &built.debug_programs()?, &choice)?;
+    let jobs = chosen(&built.prefix, built.plugin()?, built.shoal()?, &built.debug_programs()?, &args)?;
     built.check_sample(jobs, &SAMPLE)
 }
 
-fn chosen(
-    prefix: &Prefix,
-    lib: &Path,
-    shoal: &Path,
-    stress: &Path,
-    choice: &Choice,
-) -> Result<Vec<Job<'static>>, Failure> {
+fn chosen(prefix: &Prefix, lib: &Path, shoal: &Path, stress: &Path, args: &Args) -> Result<Vec<Job<'static>>, Failure> {
     needs::DEBUGGER.install()?;
     let mut suite = Suite::new("sim", prefix, Some(lib));
     suite.command.env("SHOAL_PROGRAM", shoal).env("SHOAL_MUJOCO", mujoco(prefix)?).env("SHOAL_STRESS", stress);
-    let sizes = [("RUNS", choice.runs), ("BUSY_LOOPS", choice.busy_loops), ("SEEDS", choice.seeds)];
+    let sizes = [("RUNS", args.runs), ("BUSY_LOOPS", args.busy_loops), ("SEEDS", args.seeds)];
     suite.command.envs(sizes.map(|(name, size)| (format!("SHOAL_SIM_{name}"), size.to_string())));
-    suite.jobs(&choice.only)
+    suite.jobs(&args.only)
 }
 
 /// Installs MuJoCo, and returns its folder for `PYTHONPATH`.
@@ -151,7 +145,7 @@ fn find_fault(shoal: &Path, [what, file, correct, faulty]: &[&str; 4], seeds: u3
 
     println!("planted: {what}");
     let mut search = search(shoal, &stress, seeds);
-    let status = search.status().map_err(|source| Failure::Start { what: run::shown(&search), source })?;
+    let status = search.status().map_err(|source| Failure::Start { what: run::command_line(&search), source })?;
     if status.code() != Some(1) {
         return Err(Failure::Advice(format!("{seeds} seeds have not found this fault: {what}")));
     }

@@ -12,11 +12,11 @@ use std::time::Duration;
 const KILLS_IN_TESTS: u64 = 600;
 const KILLS_IN_GATE: u64 = 200;
 const ALL_KILLS: u64 = 10_000;
-const LIMIT: Duration = Duration::from_secs(3600);
+const TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// The options of a storm.
 #[derive(clap::Args)]
-pub struct Choice {
+pub struct Args {
     /// How many processes to kill
     #[arg(long, default_value_t = ALL_KILLS)]
     kills: u64,
@@ -27,15 +27,15 @@ pub struct Choice {
 
 /// Runs a storm. Fails if another process was affected, or if a long storm killed no process at one of the crash
 /// points.
-pub fn run(choice: &Choice) -> Result<(), Failure> {
+pub fn run(args: &Args) -> Result<(), Failure> {
     let mut cargo = run::cargo();
     cargo.args(["run", "--quiet", "--package", "shoal-tests", "--features", "crash-steps", "--bin", "storm", "--"]);
-    run::run_as_is(with_options(&mut cargo, choice))
+    run::run_as_is(with_options(&mut cargo, args))
 }
 
-fn with_options<'a>(storm: &'a mut Command, choice: &Choice) -> &'a mut Command {
-    storm.args(["--kills", &choice.kills.to_string()]);
-    if let Some(seed) = choice.seed {
+fn with_options<'a>(storm: &'a mut Command, args: &Args) -> &'a mut Command {
+    storm.args(["--kills", &args.kills.to_string()]);
+    if let Some(seed) = args.seed {
         storm.args(["--seed", &seed.to_string()]);
     }
     storm
@@ -49,7 +49,7 @@ pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
         Size::Long => ALL_KILLS,
     };
     let mut storm = Command::new(built.debug_program("storm")?);
-    with_options(&mut storm, &Choice { kills, seed: built.seed() });
+    with_options(&mut storm, &Args { kills, seed: built.seed() });
     let log = paths::target().join("storm.log");
-    Ok(vec![Job::new("storm", move || run_one("storm", storm, LIMIT, &log)).alone()])
+    Ok(vec![Job::new("storm", move || run_one("storm", storm, TIMEOUT, &log)).alone()])
 }

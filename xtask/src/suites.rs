@@ -16,7 +16,7 @@ use std::process::Command;
 
 /// Runs tests/ros/demo.py on the plugin. Fails if the demo does not show what it should.
 pub fn demo(distro: Option<Distro>) -> Result<(), Failure> {
-    progress::be_brief();
+    progress::set_brief();
     let prefix = prefix::find_or_make(distro)?;
     let lib = plugin::build(&prefix)?;
     Suite::new("demo", &prefix, Some(&lib)).run()
@@ -29,7 +29,7 @@ pub fn demo_jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
 
 /// How long to run, and with which random numbers.
 #[derive(clap::Args)]
-pub struct SoakChoice {
+pub struct SoakArgs {
     /// How many minutes to run. The current simulated day is always completed
     #[arg(long, default_value_t = 10.0)]
     minutes: f64,
@@ -44,10 +44,10 @@ pub struct SoakChoice {
 /// Runs nodes that crash, restart, fork, lock memory and set their clocks (tests/ros/soak.py). Fails if a publish
 /// fails, if a new process does not find exactly the running nodes, if a node leaks descriptors, threads or mappings,
 /// or if shared memory is not empty after all nodes have ended.
-pub fn soak(choice: &SoakChoice) -> Result<(), Failure> {
-    let prefix = prefix::find_or_make(choice.distro)?;
+pub fn soak(args: &SoakArgs) -> Result<(), Failure> {
+    let prefix = prefix::find_or_make(args.distro)?;
     let mut suite = soak_suite(&prefix, &plugin::build(&prefix)?)?;
-    suite.command.arg(format!("--minutes={}", choice.minutes)).args(choice.seed.map(|seed| format!("--seed={seed}")));
+    suite.command.arg(format!("--minutes={}", args.minutes)).args(args.seed.map(|seed| format!("--seed={seed}")));
     suite.run()
 }
 
@@ -60,7 +60,7 @@ pub fn soak_jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
 
 fn soak_suite(prefix: &Prefix, lib: &Path) -> Result<Suite, Failure> {
     let mut suite = Suite::new("soak", prefix, Some(lib));
-    let mut preload: OsString = clock()?.into();
+    let mut preload: OsString = build_step_clock()?.into();
     if prefix.wheels {
         preload.push(":");
         preload.push(lib);
@@ -70,7 +70,7 @@ fn soak_suite(prefix: &Prefix, lib: &Path) -> Result<Suite, Failure> {
 }
 
 /// Compiles the library with which a process moves its own clock.
-fn clock() -> Result<PathBuf, Failure> {
+fn build_step_clock() -> Result<PathBuf, Failure> {
     let folder = paths::target().join("capi");
     at(&folder, std::fs::create_dir_all(&folder))?;
     let library = folder.join("libstep_clock.so");
@@ -80,17 +80,17 @@ fn clock() -> Result<PathBuf, Failure> {
     Ok(library)
 }
 
-const RUNS: u32 = 2_000;
-const WITHIN: f64 = 1.0;
+const STOP_RUNS: u32 = 2_000;
+const STOP_SECONDS: f64 = 1.0;
 
 /// How many programs to stop, and how quickly each has to exit.
 #[derive(clap::Args)]
-pub struct StopsChoice {
+pub struct StopsArgs {
     /// How many programs to start. The kinds take turns
-    #[arg(long, default_value_t = RUNS)]
+    #[arg(long, default_value_t = STOP_RUNS)]
     runs: u32,
     /// How many seconds a program may take to end
-    #[arg(long, default_value_t = WITHIN)]
+    #[arg(long, default_value_t = STOP_SECONDS)]
     within: f64,
     /// The ROS 2 distribution (default: the installed one, or jazzy)
     #[arg(long)]
@@ -99,15 +99,15 @@ pub struct StopsChoice {
 
 /// Sends SIGINT or SIGTERM at random moments to native programs and to programs with rclpy (tests/ros/stops.py).
 /// Fails if a program did not end in time, left files, or lost messages that it had published.
-pub fn stops(choice: &StopsChoice) -> Result<(), Failure> {
-    let prefix = prefix::find_or_make(choice.distro)?;
-    stops_suite(&prefix, &plugin::build(&prefix)?, choice.runs, choice.within)?.long(true).run()
+pub fn stops(args: &StopsArgs) -> Result<(), Failure> {
+    let prefix = prefix::find_or_make(args.distro)?;
+    stops_suite(&prefix, &plugin::build(&prefix)?, args.runs, args.within)?.long(true).run()
 }
 
 /// The stage `stops`. Only a long run judges the times.
 pub fn stops_jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
-    let runs = if built.is_long() { RUNS } else { 40 };
-    stops_suite(&built.prefix, built.plugin()?, runs, WITHIN)?.long(built.is_long()).jobs("")
+    let runs = if built.is_long() { STOP_RUNS } else { 40 };
+    stops_suite(&built.prefix, built.plugin()?, runs, STOP_SECONDS)?.long(built.is_long()).jobs("")
 }
 
 fn stops_suite(prefix: &Prefix, lib: &Path, runs: u32, within: f64) -> Result<Suite, Failure> {
@@ -122,15 +122,15 @@ const RESTARTS: u32 = 20;
 
 /// The size of the test.
 #[derive(clap::Args)]
-pub struct SystemdChoice {
+pub struct SystemdArgs {
     /// How often each service is restarted
     #[arg(long, default_value_t = RESTARTS)]
     restarts: u32,
 }
 
 /// Runs a robot under a real systemd, with the units that the packages install (tests/ros/deploy.py).
-pub fn systemd(choice: &SystemdChoice) -> Result<(), Failure> {
-    jobs::run(with_restarts(&Built::for_suite(Size::Long)?, choice.restarts)?)?.close()
+pub fn systemd(args: &SystemdArgs) -> Result<(), Failure> {
+    jobs::run(with_restarts(&Built::for_suite(Size::Long)?, args.restarts)?)?.close()
 }
 
 /// The stage `systemd`.

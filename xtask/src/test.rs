@@ -14,7 +14,7 @@ use std::time::Instant;
 
 /// Which stages to run.
 #[derive(clap::Args)]
-pub struct Choice {
+pub struct Args {
     /// Run only these stages (default: rust, cases, capi and demo)
     #[arg(value_name = "STAGE", value_parser = PossibleValuesParser::new(STAGES.iter().map(|stage| stage.name)))]
     #[arg(conflicts_with_all = ["quick", "all", "others", "ros_only"])]
@@ -45,7 +45,7 @@ pub struct Choice {
     verbose: bool,
 }
 
-impl Choice {
+impl Args {
     fn includes(&self, stage: &Stage) -> bool {
         if !self.stages.is_empty() {
             return self.stages.iter().any(|name| name == stage.name);
@@ -89,29 +89,29 @@ impl Choice {
 
 /// Builds the stages, runs their tests, and prints the time of each stage and the counts. A stage that fails does not
 /// stop the others.
-pub fn run(choice: &Choice) -> Result<(), Failure> {
+pub fn run(args: &Args) -> Result<(), Failure> {
     let start = Instant::now();
     let capacity = Capacity::of_machine()?;
-    let stages: Vec<&Stage> = STAGES.iter().filter(|stage| choice.includes(stage)).collect();
+    let stages: Vec<&Stage> = STAGES.iter().filter(|stage| args.includes(stage)).collect();
     needs::announce_and_install(&stages.iter().flat_map(|stage| stage.needs).chain([&needs::PLUGIN]).collect())?;
-    if !choice.verbose && !choice.long && stages.iter().all(|stage| stage.set == Set::Default) {
-        progress::be_brief();
+    if !args.verbose && !args.long && stages.iter().all(|stage| stage.set == Set::Default) {
+        progress::set_brief();
     }
-    if choice.has_full_loops() {
+    if args.has_full_loops() {
         // Every Rust test inherits it. No other thread runs yet.
         std::env::set_var(shoal_test_support::FULL_SIZE, "1");
     }
-    if choice.long {
+    if args.long {
         std::env::set_var("SHOAL_TEST_LONG", "1");
     }
-    let built = Built::set_up(choice.plan())?;
+    let built = Built::set_up(args.plan())?;
     if let Some(seed) = built.seed() {
         // Every test inherits them. No other thread runs yet.
         std::env::set_var("SHOAL_TEST_SEED", seed.to_string());
         std::env::set_var("PROPTEST_RNG_SEED", seed.to_string());
     }
     let mut counts = jobs::sum_up(build_and_test(&stages, &built, capacity)?, start);
-    if choice.strict {
+    if args.strict {
         allowed_skips::enforce(&mut counts);
     }
     if progress::is_brief() {
@@ -134,7 +134,7 @@ fn build_and_test(stages: &[&Stage], built: &Built, capacity: Capacity) -> Resul
             Work::Tests(build) => builds.push(Job::new("builds", move || match build(built) {
                 Ok(jobs) if jobs.is_empty() => Ok(Counts::failure(format!("the stage {} has no tests", stage.name))),
                 Ok(jobs) => sender.send((place, jobs)).map(|()| Counts::default()).map_err(|_| Failure::Interrupted),
-                Err(_) if interrupt::has_come() => Err(Failure::Interrupted),
+                Err(_) if interrupt::is_pending() => Err(Failure::Interrupted),
                 Err(why) => Ok(Counts::failure(format!("build for {}: {why}", stage.name))),
             })),
         }
@@ -156,12 +156,12 @@ mod tests {
     #[derive(Parser)]
     struct Line {
         #[command(flatten)]
-        choice: Choice,
+        args: Args,
     }
 
     fn chosen(line: &str) -> Result<Vec<&'static str>, clap::Error> {
-        let choice = Line::try_parse_from(line.split(' '))?.choice;
-        Ok(STAGES.iter().filter(|stage| choice.includes(stage)).map(|stage| stage.name).collect())
+        let args = Line::try_parse_from(line.split(' '))?.args;
+        Ok(STAGES.iter().filter(|stage| args.includes(stage)).map(|stage| stage.name).collect())
     }
 
     #[test]
@@ -179,7 +179,7 @@ mod tests {
 
     #[test]
     fn only_a_run_that_needs_them_builds_zenoh_and_optimized_programs() -> Result<(), clap::Error> {
-        let plan = |line: &str| Line::try_parse_from(line.split(' ')).map(|line| line.choice.plan());
+        let plan = |line: &str| Line::try_parse_from(line.split(' ')).map(|line| line.args.plan());
         let quick =
             Plan { size: Size::Short, packages: Packages::WithoutExtras, is_optimized: false, has_desktop: false };
         assert_eq!(plan("test")?, quick);

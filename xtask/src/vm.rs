@@ -29,7 +29,7 @@ const CASES: [(&str, &str); 3] =
 /// The factor for the time limits on an emulated CPU.
 const SLOWDOWN: &str = "10";
 
-const LIMIT: Duration = Duration::from_secs(3600);
+const TIMEOUT: Duration = Duration::from_secs(3600);
 
 /// One job, which boots the machine.
 pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
@@ -51,14 +51,14 @@ pub fn jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     python.arg(PACKAGES.find_or_fetch()?).arg(&file).arg(paths::workspace()).arg(paths::target());
     at(&file, std::fs::write(&file, script))?;
     let run = move || {
-        let console = logged::run(python, LIMIT, &log)?;
+        let console = logged::run(python, TIMEOUT, &log)?;
         let text = console.output.replace('\r', "");
         let Some(machine) = text.lines().find_map(|line| line.split_once("== machine: ")) else {
             return Ok(console.failure(format!("vm: the user has not logged in (log: {})", log.display())));
         };
         let mut counts = Counts::pass(&format!("vm: {}", machine.1));
         for name in names {
-            counts += Ended::on_console(&text, &name).judge(&name, LIMIT, &log);
+            counts += Ended::on_console(&text, &name).evaluate(&name, TIMEOUT, &log);
         }
         Ok(counts)
     };

@@ -56,7 +56,7 @@ const FASTER: &str = "nokaslr mitigations=off init_on_alloc=0 cryptomgr.notests"
 const EXPECTED: &str = "on aarch64, pages of 16384 bytes";
 
 /// The time limit of all programs together. Each test has a shorter limit.
-const LIMIT: Duration = Duration::from_secs(2 * 3600);
+const TIMEOUT: Duration = Duration::from_secs(2 * 3600);
 
 /// The files of the machine.
 pub struct Machine {
@@ -82,7 +82,7 @@ impl Machine {
         }
         let (initrd, log) = (self.pack(tools, &selections)?, tools::log(NAME));
         eprintln!("xtask: booting the arm64 machine. Its console is {}", log.display());
-        let mut ended = logged::run(self.qemu(tools, &initrd), LIMIT, &log)?;
+        let mut ended = logged::run(self.qemu(tools, &initrd), TIMEOUT, &log)?;
         ended.output = ended.output.replace('\r', "");
         let machine = ended.output.lines().find_map(|line| line.strip_prefix("== machine: "));
         let Some(machine) = machine.filter(|machine| machine.ends_with(EXPECTED)) else {

@@ -18,7 +18,7 @@ const MODULES: [(&str, &str); 2] = [("shm/lib", "futex::"), ("rmw/rmw", "waits::
 /// What QEMU logs when it refuses `futex_waitv`.
 const REFUSAL: &str = "Unsupported syscall: 449";
 
-const LIMIT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Runs the tests of [`MODULES`] that `only` selects.
 pub fn run(tools: &Tools, programs: &[Listed<'_>], only: &str) -> Result<Counts, Failure> {
@@ -46,6 +46,6 @@ fn run_one(tools: &Tools, selection: &Selection<'_>) -> Result<(Counts, bool), F
     let mut qemu = tools.qemu_user();
     qemu.args(["-d", "unimp", "-D"]).arg(&refusals).arg(&selection.program.path).args(selection.arguments());
     qemu.current_dir(&selection.program.package).envs([tools::SLOWDOWN]);
-    let counts = selection.report(logged::run(qemu, LIMIT, &tools::log(&selection.name))?);
+    let counts = selection.report(logged::run(qemu, TIMEOUT, &tools::log(&selection.name))?);
     Ok((counts, std::fs::read_to_string(refusals).is_ok_and(|text| text.contains(REFUSAL))))
 }

@@ -107,7 +107,7 @@ fn finish(mut c: Command, prefix: &Prefix, lib: &Path, program: &Program, kinds:
     c.env_remove("LD_PRELOAD").args(libraries);
     // This stamp is computed before the compiler reads any file, and written after the compiler has finished. So the
     // compiler runs again if it was interrupted, or if a file was saved meanwhile.
-    let line = format!("{}\n{:?}", run::shown(&c), last_changes(prefix, program));
+    let line = format!("{}\n{:?}", run::command_line(&c), last_changes(prefix, program));
     let stamp = program.path.with_extension("command");
     if std::fs::read_to_string(&stamp).is_ok_and(|before| before == line) && program.path.exists() {
         return Ok(());

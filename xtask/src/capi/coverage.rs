@@ -39,7 +39,7 @@ const NEVER_REFUSED: [&str; 4] = [
 ];
 
 /// The functions that return `ERROR` instead of `INVALID_ARGUMENT` up to Jazzy, whose conformance tests expect it.
-const AS_THE_SUITE_ASKS: [&str; 2] = ["rmw_destroy_wait_set", "rmw_service_server_is_available"];
+const ERROR_UP_TO_JAZZY: [&str; 2] = ["rmw_destroy_wait_set", "rmw_service_server_is_available"];
 
 /// The text of the header `counted.h`: an enum of the exports, and for each export a macro that counts the call and
 /// makes it.
@@ -64,7 +64,7 @@ struct Calls {
 
 impl Calls {
     fn has_failed_with(&self, name: &str, code: &str) -> bool {
-        self.codes.contains(code) || AS_THE_SUITE_ASKS.contains(&name) && self.codes.contains("ERROR")
+        self.codes.contains(code) || ERROR_UP_TO_JAZZY.contains(&name) && self.codes.contains("ERROR")
     }
 }
 
@@ -116,7 +116,7 @@ impl Coverage {
     }
 
     /// Prints the result, and counts it as one test.
-    pub fn judge(&self, whose: &str, documented: &Documented) -> Result<Counts, Failure> {
+    pub fn evaluate(&self, whose: &str, documented: &Documented) -> Result<Counts, Failure> {
         let missing = self.missing(documented);
         let sum = |of: fn(&Calls) -> u64| self.calls.values().map(of).sum::<u64>();
         let (all, good, refused) = (sum(|calls| calls.all), sum(|calls| calls.good), sum(|calls| calls.refused));

@@ -1,7 +1,7 @@
 //! Runs the C and C++ programs under valgrind's memcheck. It finds accesses out of bounds and to freed memory,
 //! decisions based on uninitialized values, and lost memory, both in the plugin and in the programs.
 
-use super::{compile, Choice, Domain, Program};
+use super::{compile, Args, Domain, Program};
 use crate::built::Built;
 use crate::cases;
 use crate::jobs::{self, Job};
@@ -25,16 +25,16 @@ const MEMCHECK: [&str; 7] = [
 ];
 
 /// How long one group may take. Under valgrind it is some tens of times slower.
-const LIMIT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The type support to use. "dispatch" also reaches the introspection type support, and a second run would take too
 /// long.
 const SUPPORT: &str = "dispatch";
 
 /// `cargo xtask sanitize`.
-pub fn run(choice: &Choice) -> Result<(), Failure> {
-    let prefix = prefix::find_or_make(choice.distro)?;
-    jobs::run(jobs(&prefix, &plugin::build(&prefix)?, &choice.only)?)?.close()
+pub fn run(args: &Args) -> Result<(), Failure> {
+    let prefix = prefix::find_or_make(args.distro)?;
+    jobs::run(jobs(&prefix, &plugin::build(&prefix)?, &args.only)?)?.close()
 }
 
 /// A job for each group whose name contains one of the comma-separated words of `only`.
@@ -42,7 +42,7 @@ pub fn jobs(prefix: &Prefix, lib: &Path, only: &str) -> Result<Vec<Job<'static>>
     machine::ensure("valgrind", &["valgrind"])?;
     let mut jobs = Vec::new();
     for program in compile::both(prefix, lib)? {
-        check_the_checker(&program, prefix, lib)?;
+        check_that_leaks_are_found(&program, prefix, lib)?;
         let groups = program.groups(prefix, lib)?;
         cases::check_words(&groups, only)?;
         for group in groups.iter().filter(|group| cases::is_chosen(group, only)) {
@@ -51,8 +51,8 @@ pub fn jobs(prefix: &Prefix, lib: &Path, only: &str) -> Result<Vec<Job<'static>>
             let domain = Domain::new();
             let command = under_memcheck(&program.command(prefix, lib, group, SUPPORT, &domain));
             jobs.push(Job::new("valgrind", move || {
-                let mut counts = run_one(&name, command, LIMIT, &log)?;
-                counts += domain.judge(&name);
+                let mut counts = run_one(&name, command, TIMEOUT, &log)?;
+                counts += domain.evaluate(&name);
                 Ok(counts)
             }));
         }
@@ -81,14 +81,14 @@ pub fn address_jobs(built: &Built) -> Result<Vec<Job<'_>>, Failure> {
     built.in_turn(|| run::run(&mut build))?;
     let tests = addresses(&built.prefix, &[])?;
     let log = paths::target().join("asan.log");
-    Ok(vec![Job::new("asan", move || run_one("asan", tests, LIMIT, &log)).alone()])
+    Ok(vec![Job::new("asan", move || run_one("asan", tests, TIMEOUT, &log)).alone()])
 }
 
 /// Checks that valgrind reports a program that loses memory. Otherwise the runs would prove nothing.
-fn check_the_checker(program: &Program, prefix: &Prefix, lib: &Path) -> Result<(), Failure> {
+fn check_that_leaks_are_found(program: &Program, prefix: &Prefix, lib: &Path) -> Result<(), Failure> {
     let domain = Domain::new();
     let mut command = under_memcheck(&program.command(prefix, lib, "--lossy", SUPPORT, &domain));
-    let found = command.output().map_err(|source| Failure::Start { what: run::shown(&command), source })?;
+    let found = command.output().map_err(|source| Failure::Start { what: run::command_line(&command), source })?;
     match found.status.code() {
         Some(9) => Ok(()),
         _ => Err(Failure::Advice(format!(

@@ -1,7 +1,7 @@
 //! Runs the test in Docker: builds an image with the plugin and starts the project of `docker/compose.yaml`. Afterwards
 //! it removes everything that it created.
 
-use super::plan::{Built, Choice};
+use super::plan::{Args, Built};
 use crate::counts::Counts;
 use crate::prefix::Prefix;
 use crate::run::{self, at, Failure};
@@ -11,18 +11,18 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 
 /// Whether Docker is running.
-pub fn is_there() -> bool {
+pub fn is_running() -> bool {
     run::output(&mut docker(["version", "--format", "{{.Server.Version}}"])).is_some()
 }
 
 /// Runs a storm in temporary containers.
-pub fn storm(built: &Built, choice: &Choice) -> Result<Counts, Failure> {
+pub fn storm(built: &Built, args: &Args) -> Result<Counts, Failure> {
     let name = format!("shoal-{}", std::process::id());
-    let project = Project { name, nodes: choice.nodes, second_host: built.bridge.is_some() };
+    let project = Project { name, nodes: args.nodes, second_host: built.bridge.is_some() };
     // Ctrl-C ends the child program that this task waits for. The task itself continues until it has removed the
     // containers.
-    interrupt::after(|| {
-        let (outcome, left) = (project.storm(built, choice), project.leave());
+    interrupt::defer(|| {
+        let (outcome, left) = (project.storm(built, args), project.remove());
         if let (Err(why), Err(_)) = (&outcome, &left) {
             eprintln!("xtask: {why}");
         }
@@ -55,7 +55,7 @@ fn find_base(built: &Built, asked: Option<&str>, own: &str) -> Result<String, Fa
     if let Some(official) = official_base(&built.prefix) {
         return Ok(official);
     }
-    if interrupt::has_come() {
+    if interrupt::is_pending() {
         return Err(Failure::Interrupted);
     }
     eprintln!("xtask: the official image of ROS 2 cannot be pulled; building one from Debian packages");
@@ -130,10 +130,10 @@ struct Project {
 }
 
 impl Project {
-    fn storm(&self, built: &Built, choice: &Choice) -> Result<Counts, Failure> {
-        build_image(built, choice.base.as_deref(), &self.name)?;
+    fn storm(&self, built: &Built, args: &Args) -> Result<Counts, Failure> {
+        build_image(built, args.base.as_deref(), &self.name)?;
         quietly(self.compose()?.args(["up", "--no-start"]))?;
-        built.storm("docker", choice, &["--project", &self.name])
+        built.storm("docker", args, &["--project", &self.name])
     }
 
     /// The command for Compose, which is either a part of Docker or a separate program.
@@ -155,7 +155,7 @@ impl Project {
     }
 
     /// Removes the project and the image, and checks that both are gone.
-    fn leave(&self) -> Result<(), Failure> {
+    fn remove(&self) -> Result<(), Failure> {
         quietly(self.compose()?.args(["down", "--volumes", "--timeout", "0"]))?;
         // There is no image if the build has failed.
         let _ = run::output(&mut docker(["rmi", &self.name]));

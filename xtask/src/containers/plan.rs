@@ -10,11 +10,11 @@ use std::process::Command;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 /// How much longer than the requested seconds a whole run may take.
-const PATIENCE: Duration = Duration::from_secs(900);
+const TIMEOUT_MARGIN: Duration = Duration::from_secs(900);
 
 /// What to run, and for how long.
 #[derive(clap::Args)]
-pub struct Choice {
+pub struct Args {
     /// How many seconds to pause and kill containers
     #[arg(long, default_value_t = 30)]
     pub seconds: u32,
@@ -51,13 +51,13 @@ pub struct Built {
 impl Built {
     /// Runs the program that starts, pauses and kills containers and checks the results. `options` are extra arguments
     /// for that program.
-    pub fn storm(&self, engine: &str, choice: &Choice, options: &[&str]) -> Result<Counts, Failure> {
+    pub fn storm(&self, engine: &str, args: &Args, options: &[&str]) -> Result<Counts, Failure> {
         let now = || SystemTime::now().duration_since(UNIX_EPOCH).map_or(1, |since| since.as_millis() as u64);
         let mut storm = Command::new(&self.programs[0]);
         let out = paths::target().join("containers").join(engine);
         storm.arg("storm").arg("--out").arg(&out).args(options);
-        storm.args(["--seconds", &choice.seconds.to_string(), "--nodes", &choice.nodes.to_string()]);
-        let seed = choice.seed.unwrap_or_else(now);
+        storm.args(["--seconds", &args.seconds.to_string(), "--nodes", &args.nodes.to_string()]);
+        let seed = args.seed.unwrap_or_else(now);
         storm.args(["--seed", &seed.to_string()]);
         if let Some(bridge) = &self.bridge {
             storm.arg("--second-host").env("SHOAL_BRIDGE", bridge);
@@ -65,7 +65,7 @@ impl Built {
         let plugin = self.plugin.parent().map(PathBuf::from);
         let folders = plugin.into_iter().chain(self.prefix.library_dirs());
         storm.env("LD_LIBRARY_PATH", std::env::join_paths(folders).unwrap_or_default()).env_remove("LD_PRELOAD");
-        let limit = PATIENCE + Duration::from_secs(choice.seconds.into());
+        let limit = TIMEOUT_MARGIN + Duration::from_secs(args.seconds.into());
         run_one(
             &format!("containers in {engine}, seed {seed}"),
             storm,

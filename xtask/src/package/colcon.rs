@@ -15,8 +15,8 @@ use std::process::Command;
 use std::time::Duration;
 
 /// The time limit of the build. Most of cargo's output is already in the target folder.
-const BUILD: Duration = Duration::from_secs(600);
-const USE: Duration = Duration::from_secs(120);
+const BUILD_TIMEOUT: Duration = Duration::from_secs(600);
+const RUN_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Builds the workspace, then runs the user package's programs and the demo on the installed files.
 pub fn test(robot: &Robot) -> Result<Counts, Failure> {
@@ -30,7 +30,7 @@ pub fn test(robot: &Robot) -> Result<Counts, Failure> {
     let mut colcon = robot.shell()?;
     colcon.current_dir(&workspace.0).args(["colcon", "build", "--event-handlers", "console_direct+"]);
     colcon.env("CMAKE_EXPORT_COMPILE_COMMANDS", "ON").env(WITH_BRIDGE, "OFF");
-    counts += run_one("colcon_builds_the_package_and_its_user", colcon, BUILD, &log("colcon-build"))?;
+    counts += run_one("colcon_builds_the_package_and_its_user", colcon, BUILD_TIMEOUT, &log("colcon-build"))?;
     let flags = std::fs::read_to_string(workspace.0.join("build/rmw_shoal/compile_commands.json"));
     counts += verdict("the_c_code_of_the_package_is_optimized", flags.is_ok_and(|flags| flags.contains(" -O")));
     let place = workspace.0.join("install/rmw_shoal");
@@ -41,9 +41,9 @@ pub fn test(robot: &Robot) -> Result<Counts, Failure> {
     let domain = Domain::new();
     shell.env("SHOAL_DIR", domain.path());
     shell.args(["-c", &format!("{job} && {}", programs.join(" && "))]);
-    counts += run_one("a_colcon_workspace_runs_the_demo", shell, USE, &log("colcon-demo"))?;
+    counts += run_one("a_colcon_workspace_runs_the_demo", shell, RUN_TIMEOUT, &log("colcon-demo"))?;
     let any = on_each_rmw(prefix, &workspace.0);
-    counts += run_one("a_program_with_the_extensions_runs_on_any_rmw", any, USE, &log("colcon-any-rmw"))?;
+    counts += run_one("a_program_with_the_extensions_runs_on_any_rmw", any, RUN_TIMEOUT, &log("colcon-any-rmw"))?;
     Ok(counts)
 }
 

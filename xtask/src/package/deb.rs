@@ -113,7 +113,7 @@ pub(super) fn build(
 }
 
 /// How long a build, or apt and the demo, may take.
-const LIMIT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);
 
 /// Builds the packages as users do, installs them with apt into a clean root, and runs the demo there.
 pub fn test(robot: &Robot, bridge: &Path) -> Result<Counts, Failure> {
@@ -133,7 +133,7 @@ pub fn test(robot: &Robot, bridge: &Path) -> Result<Counts, Failure> {
         xtask.arg(format!("/proc/{}/exe", std::process::id())).arg("package").args(flag);
         xtask.arg("--for-test").arg(&folder).env(WITH_BRIDGE, bridge);
         let log = paths::packages().join(format!("deb-build{}.log", flag.unwrap_or_default()));
-        counts += run_one("a_debian_package_is_built_without_pypi", xtask, LIMIT, &log)?;
+        counts += run_one("a_debian_package_is_built_without_pypi", xtask, TIMEOUT, &log)?;
     }
     if prefix.wheels {
         stand_in(prefix, &folder)?;
@@ -152,7 +152,7 @@ pub fn test(robot: &Robot, bridge: &Path) -> Result<Counts, Failure> {
     if prefix.wheels {
         shell.arg(&prefix.root).arg(&root);
     }
-    counts += run_one(NAME, shell, LIMIT, &paths::packages().join("deb-demo.log"))?;
+    counts += run_one(NAME, shell, TIMEOUT, &paths::packages().join("deb-demo.log"))?;
     let _ = std::fs::remove_dir_all(&folder);
     Ok(counts)
 }

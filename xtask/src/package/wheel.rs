@@ -14,7 +14,7 @@ use std::process::Command;
 use std::time::Duration;
 
 /// How long installing and using the wheel may take, even on a busy machine.
-const LIMIT: Duration = Duration::from_secs(240);
+const TIMEOUT: Duration = Duration::from_secs(240);
 
 /// Builds the wheel with pip, as users do, and returns its path. It replaces earlier builds of the same wheel in `out`.
 /// `ready` is a prebuilt bridge to include, whatever `SHOAL_WITH_BRIDGE` is set to.
@@ -43,6 +43,6 @@ pub fn job<'a>(prefix: &'a Prefix, other: &'a Prefix, bridge: PathBuf) -> Job<'a
         let wheel = build(Package::Plugin, prefix, Some(bridge), &paths::packages())?;
         let mut command = Suite::new("wheel", prefix, None).command_for("wheel");
         command.arg("--wheel").arg(wheel).arg("--prefix").arg(&prefix.root).arg("--other").arg(&other.root);
-        run_one("wheel", command, LIMIT, &paths::target().join("wheel.log"))
+        run_one("wheel", command, TIMEOUT, &paths::target().join("wheel.log"))
     })
 }
