@@ -1,14 +1,11 @@
 //! The programs that several stages need. Each is built once, when the first stage asks for it.
 
 use crate::desktop::{Desktop, User};
-use crate::interrupt;
-use crate::paths;
-use crate::plugin;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::Failure;
 use crate::rust_tests::{self, TestProgram};
 use crate::test_build::Packages;
-use crate::toolchain;
+use crate::{interrupt, paths, plugin, toolchain};
 use std::path::{Path, PathBuf};
 use std::sync::{Mutex, OnceLock};
 

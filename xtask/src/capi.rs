@@ -6,14 +6,13 @@ mod compile;
 mod coverage;
 pub mod sanitize;
 
-use crate::cases;
 use crate::counts::Counts;
 use crate::desktop::User;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::{self, at, Failure};
-use crate::{env, paths, plugin};
+use crate::{cases, env, paths, plugin};
 use coverage::Coverage;
 use shoal_test_support::TempDir;
 use std::path::Path;

@@ -6,9 +6,8 @@ mod plan;
 
 use crate::counts::Counts;
 use crate::jobs::{self, Job};
-use crate::prefix;
 use crate::run::{self, Failure};
-use crate::{machine, paths, plugin};
+use crate::{machine, paths, plugin, prefix};
 use plan::Built;
 use std::path::PathBuf;
 

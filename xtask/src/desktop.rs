@@ -2,10 +2,9 @@
 //! stage, the desktop's user runs the default tests.
 
 use crate::counts::{Counts, Skip};
-use crate::env;
-use crate::paths;
 use crate::prefix::Prefix;
 use crate::run::{self, at, Failure};
+use crate::{env, paths};
 use shoal_test_support::{through, TempDir};
 use std::io::{BufRead, BufReader};
 use std::os::unix::process::CommandExt;

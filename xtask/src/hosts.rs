@@ -2,12 +2,11 @@
 
 use crate::built::{Built, Size};
 use crate::cases::{self, Case, Suite};
-use crate::env;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Prefix};
 use crate::run::{self, at, Failure};
-use crate::{bench, needs, paths};
+use crate::{bench, env, needs, paths};
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 

@@ -7,12 +7,11 @@ mod release;
 
 use crate::built::Built;
 use crate::counts::Counts;
-use crate::env;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Prefix};
 use crate::run::{self, at, Failure};
-use crate::{cases, paths};
+use crate::{cases, env, paths};
 use release::{home, Release};
 use std::path::{Path, PathBuf};
 use std::process::Command;

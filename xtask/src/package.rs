@@ -9,13 +9,12 @@ mod tools;
 pub mod wheel;
 
 use crate::counts::Counts;
-use crate::env;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Distro, Prefix};
 use crate::run::{at, Failure};
 use crate::test_build::Packages;
-use crate::{machine, paths, requirements};
+use crate::{env, machine, paths, requirements};
 use deb::Architecture;
 use robot::Robot;
 use std::path::{Path, PathBuf};

@@ -1,10 +1,8 @@
 //! Builds librmw_shoal.so, `shoal` and `shoal-bridge`.
 
-use crate::paths;
 use crate::prefix::Prefix;
-use crate::progress;
 use crate::run::{self, at, Failure};
-use crate::toolchain;
+use crate::{paths, progress, toolchain};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 

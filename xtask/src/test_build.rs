@@ -1,9 +1,8 @@
 //! The build in target/debug, which has the Rust tests and unoptimized programs.
 
-use crate::plugin;
 use crate::prefix::Prefix;
-use crate::progress;
 use crate::run::{self, Failure};
+use crate::{plugin, progress};
 use std::process::{Command, Stdio};
 
 /// The features for a `cargo test` of the workspace with crash points. It also builds the storm.

@@ -31,7 +31,8 @@ impl Times {
 
     /// The usual percentiles in µs, and the count.
     pub fn summary(&self) -> Value {
-        json!({ "p50": self.micros(0.5), "p99": self.micros(0.99), "p99.9": self.micros(0.999), "samples": self.count() })
+        let [p50, p99, p999] = [0.5, 0.99, 0.999].map(|quantile| self.micros(quantile));
+        json!({ "p50": p50, "p99": p99, "p99.9": p999, "samples": self.count() })
     }
 
     /// The median in ns.

@@ -1,7 +1,6 @@
 //! The entities of a node: those of every rclcpp node, and the topics of its workload.
 
-use super::workload::Options;
-use super::workload::{Topic, Workload};
+use super::workload::{Options, Topic, Workload};
 use crate::rmw_api::{Client, MessageType, Profile, Publisher, Result, Service, ServiceType, Session, Subscription};
 
 /// The services that every rclcpp node has.

@@ -98,7 +98,8 @@ mod tests {
 
     #[test]
     fn a_connected_socket_is_no_listener() {
-        let sockets = "heading\n0: 0100007F:1D17 00000000:0000 0A 0:0 0:0 0 0 0 1\n1: 0100007F:1D17 0100007F:9C40 01 0:0 0:0 0 0 0 2";
+        let sockets = "heading\n0: 0100007F:1D17 00000000:0000 0A 0:0 0:0 0 0 0 1\n\
+            1: 0100007F:1D17 0100007F:9C40 01 0:0 0:0 0 0 0 2";
         let sockets = TcpNetEntries::from_read(sockets.as_bytes(), procfs::current_system_info()).expect("two sockets");
         assert_eq!(listeners(&sockets.0), 1);
     }

@@ -1,8 +1,7 @@
 //! A context with one node.
 
 use super::error::{check, failure, Error, Result};
-use super::library::Rmw;
-use super::library::{Extensions, Functions};
+use super::library::{Extensions, Functions, Rmw};
 use rmw_shoal::sys;
 use std::ffi::{CStr, CString};
 use std::ptr::{null, null_mut};

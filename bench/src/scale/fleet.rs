@@ -1,7 +1,6 @@
 //! Starts and ends the processes that produce load, sends them commands and reads their answers.
 
-use super::options::Client;
-use super::options::Trial;
+use super::options::{Client, Trial};
 use anyhow::{Context as _, Result};
 use clap::ValueEnum;
 use shoal_bench_harness::child::{self, lines, ChildProcess};

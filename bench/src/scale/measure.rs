@@ -1,8 +1,7 @@
 //! Runs a trial and measures it.
 
 use super::fleet::Fleet;
-use super::options::Client;
-use super::options::Trial;
+use super::options::{Client, Trial};
 use super::outcome::{EventDelivery, Outcome, Quantiles, Steady};
 use anyhow::{Context as _, Result};
 use indicatif::ProgressBar;

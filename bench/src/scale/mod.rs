@@ -15,8 +15,7 @@ use anyhow::{bail, Context as _, Result};
 use indicatif::{ProgressBar, ProgressStyle};
 use measure::SetupFailed;
 use nix::sys::resource::{getrlimit, setrlimit, Resource};
-use options::Trial;
-use options::BASELINE;
+use options::{Trial, BASELINE};
 use outcome::Outcome;
 use shoal_bench_harness::target::Target;
 

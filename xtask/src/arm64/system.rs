@@ -3,9 +3,7 @@
 //! The machine has no disk and no network. Its files are in an initial RAM disk, and the tests print to its console.
 
 use super::selection::{Emulator, Listed, Selection};
-use super::tools;
-use super::tools::Tools;
-use super::tools::SLOWDOWN;
+use super::tools::{self, Tools, SLOWDOWN};
 use crate::counts::Counts;
 use crate::debian::Packages;
 use crate::env::quoted;

@@ -3,12 +3,11 @@
 
 use super::{compile, Args, Domain, Program};
 use crate::built::Built;
-use crate::cases;
 use crate::jobs::{self, Job};
 use crate::logged::run_one;
 use crate::prefix::{self, Prefix};
 use crate::run::{self, Failure};
-use crate::{machine, paths, plugin};
+use crate::{cases, machine, paths, plugin};
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;

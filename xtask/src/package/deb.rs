@@ -2,18 +2,15 @@
 //! each, and `packaging/debian/package.cmake` has their Debian metadata.
 
 use super::cross;
-use super::robot;
-use super::robot::Robot;
-use super::tools;
-use super::tools::Package;
-use super::tools::WITH_BRIDGE;
+use super::robot::{self, Robot};
+use super::tools::{self, Package, WITH_BRIDGE};
 use crate::capi::Domain;
 use crate::counts::Counts;
 use crate::logged::run_one;
-use crate::paths::children;
+use crate::machine;
+use crate::paths::{self, children};
 use crate::prefix::{Distro, Prefix};
 use crate::run::{self, at, Failure};
-use crate::{machine, paths};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;

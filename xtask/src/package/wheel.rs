@@ -1,14 +1,13 @@
 //! The wheels `rmw-shoal` and `rmw-shoal-bridge`, for ROS 2 from PyPI. A `pyproject.toml` lists the files of each.
 
-use super::tools::Package;
-use super::tools::WITH_BRIDGE;
+use super::tools::{Package, WITH_BRIDGE};
 use crate::cases::Suite;
 use crate::jobs::Job;
 use crate::logged::run_one;
-use crate::paths::children;
+use crate::paths::{self, children};
+use crate::plugin;
 use crate::prefix::Prefix;
 use crate::run::{self, at, Failure};
-use crate::{paths, plugin};
 use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;

@@ -1,8 +1,7 @@
 //! Measures the time from a publish until the reader's wait returns, at several rates. One reader spins for a moment
 //! before it sleeps, the other sleeps at once. The comparison shows what spinning gains and what it costs.
 
-use super::common::Summary;
-use super::common::{profile, publisher, Child, TOPIC};
+use super::common::{profile, publisher, Child, Summary, TOPIC};
 use shoal_bench_harness::clock::{cpu, now};
 use shoal_rmw::{sleep_at_once, wait_in, InterruptMode, Outcome, Result, Subscription, SubscriptionOptions, Waitable};
 use shoal_tests::own::{join, Number};

@@ -4,8 +4,7 @@
 //! its status), and all threads have reported that they are about to wait. A thread whose wait has returned sleeps
 //! until the others have returned, too.
 
-use super::common::Summary;
-use super::common::{profile, publisher, Child, TOPIC};
+use super::common::{profile, publisher, Child, Summary, TOPIC};
 use nix::sys::signal::{sigaction, SaFlags, SigAction, SigHandler, SigSet, Signal};
 use nix::unistd::Pid;
 use shoal_bench_harness::clock::now;
