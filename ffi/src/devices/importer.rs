@@ -129,7 +129,6 @@ pub fn this_process() -> Process {
 
 /// Whether a signal or a debugger has stopped a process. False if that is unknown.
 fn is_stopped(process: Process) -> bool {
-    let stat = procfs::read(format!("/proc/{}/stat", process.pid)).unwrap_or_default();
-    process.namespace == this_process().namespace
-        && stat.rsplit_once(") ").is_some_and(|(_, state)| state.starts_with(['T', 't']))
+    let stat = procfs::Stat::read(format!("/proc/{}/stat", process.pid));
+    process.namespace == this_process().namespace && stat.is_some_and(|stat| stat.is_stopped())
 }

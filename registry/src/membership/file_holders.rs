@@ -52,24 +52,9 @@ fn of(path: &Path) -> Vec<Holder> {
     found
 }
 
-/// Reads name and state from `stat`, which says `pid (name) state …`. The name may contain any character, even `)`.
 fn read_holder(pid: u32, process: &Path) -> Holder {
-    let stat = procfs::read(process.join("stat")).unwrap_or_default();
-    let (before, after) = stat.rsplit_once(')').unwrap_or_default();
-    let name = before.split_once('(').map_or("?", |(_, name)| name).to_owned();
-    Holder { pid, name, stopped: matches!(after.trim_start().chars().next(), Some('T' | 't')) }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use shoal_test_support::TempDir;
-
-    #[test]
-    fn a_process_whose_name_ends_inside_a_letter_has_a_name_and_a_state() {
-        let process = TempDir::on_disk();
-        std::fs::write(process.join("stat"), b"7 (cam\xc3) T 1").expect("written");
-        let holder = read_holder(7, &process);
-        assert_eq!((holder.name.as_str(), holder.stopped), ("cam\u{fffd}", true));
+    match procfs::Stat::read(process.join("stat")) {
+        Some(stat) => Holder { pid, stopped: stat.is_stopped(), name: stat.name },
+        None => Holder { pid, name: "?".into(), stopped: false },
     }
 }

@@ -56,8 +56,5 @@ pub fn show_warnings() {
 
 /// A shell without job control keeps `command &` in its own process group, but starts the command with SIGQUIT ignored.
 fn is_background_job_of_a_script() -> bool {
-    let status = shoal_shm::procfs::read("/proc/self/status").unwrap_or_default();
-    let ignored = status.lines().find_map(|line| u64::from_str_radix(line.strip_prefix("SigIgn:")?.trim(), 16).ok());
-    let ignores_quit = ignored.is_some_and(|mask| mask & (1 << (Signal::SIGQUIT as u32 - 1)) != 0);
-    ignores_quit && !std::io::stdin().is_terminal()
+    shoal_shm::procfs::ignores_signal(Signal::SIGQUIT as i32) && !std::io::stdin().is_terminal()
 }

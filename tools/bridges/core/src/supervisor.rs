@@ -212,15 +212,13 @@ fn watch(mut worker: Child, events: &Receiver<Event>) -> io::Result<End> {
 
 /// The CPU time of a process.
 fn cpu_ticks(pid: u32) -> Option<u64> {
-    let stat = procfs::read(format!("/proc/{pid}/stat")).ok()?;
-    stat.rsplit_once(") ")?.1.split(' ').skip(11).take(2).map(|ticks| ticks.parse::<u64>().ok()).sum()
+    Some(procfs::Stat::read(format!("/proc/{pid}/stat"))?.cpu_ticks)
 }
 
 /// Whether a thread of a process can run. On an overloaded computer, a worker that does not hang may get little CPU time.
 fn wants_cpu(pid: u32) -> bool {
     let threads = std::fs::read_dir(format!("/proc/{pid}/task")).into_iter().flatten().flatten();
-    let mut stats = threads.filter_map(|thread| procfs::read(thread.path().join("stat")).ok());
-    stats.any(|stat| stat.rsplit_once(") ").is_some_and(|(_, fields)| fields.starts_with('R')))
+    threads.filter_map(|thread| procfs::Stat::read(thread.path().join("stat"))).any(|stat| stat.is_runnable())
 }
 
 #[cfg(test)]

@@ -108,11 +108,11 @@ impl Process {
 
     /// `None`: the thread has ended, or the kernel keeps no such statistics.
     pub fn cpu_times(&self, thread: u32) -> Option<CpuTimes> {
-        let read = |file| procfs::read(self.folder.join(format!("task/{thread}/{file}"))).ok();
-        let statistics = read("schedstat")?;
+        let task = self.folder.join(format!("task/{thread}"));
+        let statistics = procfs::read(task.join("schedstat")).ok()?;
         let (ran, rest) = statistics.split_once(' ')?;
         let (waited, _) = rest.split_once(' ')?;
-        let is_runnable = read("stat")?.rsplit_once(") ")?.1.starts_with('R');
+        let is_runnable = procfs::Stat::read(task.join("stat"))?.is_runnable();
         Some(CpuTimes { ran: ran.parse().ok()?, waited: waited.parse().ok()?, is_runnable })
     }
 

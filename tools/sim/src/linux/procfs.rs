@@ -2,6 +2,7 @@
 
 use crate::protocol::Timespec;
 use nix::unistd::Pid;
+use shoal_shm::procfs::{mask_has_signal, Stat};
 use std::fs::{read, read_to_string, File};
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -20,24 +21,16 @@ pub enum Activity {
     Dead,
 }
 
-/// The fields of a file `stat` from the state on. The last four are CPU times.
-fn stat(path: String) -> Option<Vec<String>> {
-    let text = read(path).ok()?;
-    let text = String::from_utf8_lossy(&text);
-    Some(text.rsplit_once(") ")?.1.split(' ').take(15).map(String::from).collect())
-        .filter(|all: &Vec<_>| all.len() == 15)
-}
-
 /// What a thread does. `Dead` means that its files are closed, and that its parent is being told.
 pub fn activity(tid: Pid, is_leader: bool) -> Activity {
     const EXITING_OR_SIGNALED: u64 = 0x604;
-    let Some(fields) = stat(format!("/proc/{tid}/task/{tid}/stat")) else { return Activity::Dead };
-    match fields[0].as_str() {
-        "Z" if is_leader => Activity::Dead,
-        "T" => Activity::Stopped,
-        "t" => Activity::Traced,
+    let Some(stat) = Stat::read(format!("/proc/{tid}/task/{tid}/stat")) else { return Activity::Dead };
+    match stat.state {
+        'Z' if is_leader => Activity::Dead,
+        'T' => Activity::Stopped,
+        't' => Activity::Traced,
         // A thread that was preempted on its way to sleep has this state, too. The second file tells the two apart.
-        "S" if fields[6].parse().is_ok_and(|flags: u64| flags & EXITING_OR_SIGNALED == 0) => {
+        'S' if stat.flags & EXITING_OR_SIGNALED == 0 => {
             let call = read_to_string(format!("/proc/{tid}/syscall")).unwrap_or_default();
             let number = call.split(' ').next().and_then(|number| number.parse().ok());
             number.filter(|number| *number >= 0).map_or(Activity::Busy, Activity::Sleeping)
@@ -67,17 +60,14 @@ pub fn threads(pid: Pid) -> Vec<Pid> {
 
 /// The CPU time of a thread.
 pub fn cpu_time(tid: Pid) -> Duration {
-    stat(format!("/proc/{tid}/task/{tid}/stat")).map_or(Duration::ZERO, |fields| total_time(&fields[11..13]))
+    Duration::from_millis(10 * Stat::read(format!("/proc/{tid}/task/{tid}/stat")).map_or(0, |stat| stat.cpu_ticks))
 }
 
 /// The CPU time of this process and of these others, with the children that they have waited for.
 pub fn family_cpu_time(others: Vec<Pid>) -> Duration {
     let pids = others.into_iter().chain([Pid::this()]);
-    pids.filter_map(|pid| Some(total_time(&stat(format!("/proc/{pid}/stat"))?[11..]))).sum()
-}
-
-fn total_time(ticks: &[String]) -> Duration {
-    Duration::from_millis(10 * ticks.iter().filter_map(|ticks| ticks.parse::<u64>().ok()).sum::<u64>())
+    let stats = pids.filter_map(|pid| Stat::read(format!("/proc/{pid}/stat")));
+    stats.map(|stat| Duration::from_millis(10 * (stat.cpu_ticks + stat.children_cpu_ticks))).sum()
 }
 
 /// The contents of `/proc/TID/status`. Empty if the thread is gone.
@@ -99,8 +89,7 @@ impl Status {
 
     /// Whether `SigCgt`, `SigIgn` or `SigBlk` has a signal.
     pub fn has_signal(&self, set: &str, signal: i32) -> bool {
-        let bits = self.field(set).and_then(|bits| u64::from_str_radix(bits, 16).ok());
-        bits.is_some_and(|bits| bits >> (signal - 1) & 1 != 0)
+        mask_has_signal(&self.0, set, signal)
     }
 }
 
