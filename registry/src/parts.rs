@@ -1,8 +1,6 @@
 //! The parts of the registry that a context can use. Each part borrows the [`Registry`].
 
-use crate::extensions::counters::Counters;
-use crate::extensions::lock_step::Turns;
-use crate::extensions::work_queue::Consumers;
+use crate::extensions::{Consumers, Counters, Turns};
 use crate::graph::end_state::Endings;
 use crate::graph::entity::SlotId;
 use crate::graph::own_slot::OwnSlot;

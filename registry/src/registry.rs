@@ -4,14 +4,16 @@
 //! `membership::lifecycle`. Every other job has a type of its own: see `parts`.
 
 use crate::diagnostics::loss_cause::LossCause;
+use crate::diagnostics::reader_stats::Skips;
 use crate::error::JoinError;
 use crate::graph::entity::SlotId;
 use crate::graph::lookup::Graph;
 use crate::graph::topic_index::TopicIndex;
 use crate::layout::bitmap;
-use crate::layout::Skips;
-use crate::layout::{effective_uid, random_u64, ContextEntry, ContextState, KnownSlot, Map, SlotWords, BLOCK};
-use crate::liveness::life_bytes::{LivenessLock, LivenessProbe};
+use crate::layout::{
+    effective_uid, open_process, random_u64, ContextEntry, ContextState, KnownSlot, Map, SlotWords, BLOCK,
+};
+use crate::liveness::{LivenessLock, LivenessProbe, Process};
 use crate::membership::domain_files::{Arrival, Entered};
 use crate::memory::closed_writers::store_sent;
 use crate::memory::hazards::HazardScan;
@@ -308,6 +310,25 @@ impl Registry {
     /// Whether a context is [alive](Self::context_alive), and has not been shut down.
     pub fn context_runs(&self, ctx: u16, ctx_id: u64) -> bool {
         self.context_alive(ctx, ctx_id) && !HazardScan::of(self.graph()).is_leaver(ctx)
+    }
+
+    /// The process of a live context. `None` if the process is in another PID namespace or runs on an older release, or
+    /// if the kernel cannot report on it.
+    pub fn process_of(&self, ctx: u16, ctx_id: u64) -> Option<Process> {
+        let entry = self.map.context(usize::from(ctx))?;
+        if entry.pid_namespace(ctx_id)? != self.entry()?.pid_namespace(self.id)? {
+            return None;
+        }
+        let process = Process(open_process(entry.process().0).ok()?);
+        // Check this last. If the context is still alive, no other process had its PID.
+        (process.status().is_ok() && self.context_alive(ctx, ctx_id)).then_some(process)
+    }
+
+    /// Counts the dead node in this slot, unless it is hidden or stands for a node of another computer.
+    pub(crate) fn count_death(&self, index: u32) {
+        if self.map.detail_of(index).is_some_and(|node| node.is_local_visible_node()) {
+            self.map.header().deaths().fetch_add(1, Ordering::Relaxed);
+        }
     }
 
     /// Whether this context holds the slot, in whatever state. Meaningless for a FREE or CLAIMED slot.

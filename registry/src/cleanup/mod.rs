@@ -5,5 +5,4 @@
 //! - `dead_domains`: removing domains whose processes were all killed
 
 pub(crate) mod context_files;
-pub(crate) mod dead_domains;
 pub(crate) mod reap;

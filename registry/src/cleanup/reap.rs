@@ -31,7 +31,7 @@ use crate::graph::lookup::Graph;
 use crate::graph::slots::Slots;
 use crate::layout::bitmap;
 use crate::layout::{ContextEntry, ContextState, SlotState, Word};
-use crate::liveness::life_bytes::{LivenessLock, LivenessProbe, REAPERS_BYTE};
+use crate::liveness::{LivenessLock, LivenessProbe, REAPERS_BYTE};
 use crate::memory::closed_budget::{Budget, Ended, Excess};
 use crate::memory::closed_writers::Lingering;
 use crate::memory::hazards::HazardScan;

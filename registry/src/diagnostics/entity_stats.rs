@@ -2,11 +2,11 @@
 
 use crate::diagnostics::loss_cause::LossCauses;
 use crate::diagnostics::observer::Observer;
-use crate::diagnostics::sample_ages::AgeSum;
+use crate::diagnostics::reader_stats::{AgeSum, Skips};
 use crate::graph::end_state::is_or_was;
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::snapshot::{parse, Copied, Detail};
-use crate::layout::{seqlock, DetailWords, Gone, Map, Skips, SlotState, Word};
+use crate::layout::{seqlock, DetailWords, Gone, Map, SlotState, Word};
 use crate::matching::hash::TopicHash;
 use crate::membership::capability::Capability;
 use shoal_shm::sync::{fence, Ordering};

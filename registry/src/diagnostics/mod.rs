@@ -11,7 +11,5 @@
 pub(crate) mod entity_stats;
 pub(crate) mod loss_cause;
 pub(crate) mod observer;
-pub(crate) mod ros_distribution;
-pub(crate) mod sample_ages;
-pub(crate) mod take_counts;
+pub(crate) mod reader_stats;
 pub(crate) mod version;

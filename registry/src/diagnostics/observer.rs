@@ -7,7 +7,7 @@ use crate::layout::{
     ContextState, Header, HotCell, Identity, Map, FILE, HEADER_LEN, LAYOUT_VERSION, LOCK, MAX_CONTEXTS, PRESENCE,
     REGISTRY_LEN,
 };
-use crate::liveness::life_bytes::LivenessProbe;
+use crate::liveness::LivenessProbe;
 use crate::membership::capability::Capabilities;
 use crate::removed_files::beacon::Beacon;
 use crate::removed_files::recovery::{self, Survivors};

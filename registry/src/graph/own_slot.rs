@@ -7,13 +7,12 @@
 use crate::graph::entity::{Kind, SlotId};
 use crate::layout::{Dropped, HotCell, Notice, Word};
 use crate::matching::hot_qos::{
-    ArrayUse, ARRAYS, ASKS, BACKLOG, BOUNDED, COPY, DAYS, FILTER, FIRST_SAMPLES, INTEREST, JOURNALED, KEYED, LIMITED,
-    WAITS,
+    ArrayUse, Interest, ARRAYS, ASKS, BACKLOG, BOUNDED, COPY, DAYS, FILTER, FIRST_SAMPLES, INTEREST, JOURNALED, KEYED,
+    LIMITED, WAITS,
 };
 use crate::registry::Registry;
 use crate::wakeup::announce::Announcer;
 use crate::wakeup::handshake::ask;
-use crate::wakeup::interest::Interest;
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::ending;
 use shoal_shm::sync::Ordering;

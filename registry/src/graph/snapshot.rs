@@ -58,6 +58,12 @@ impl Detail {
     pub fn is_passive(&self) -> bool {
         self.flags & (FLAG_PASSIVE | FLAG_REMOTE) == FLAG_PASSIVE
     }
+
+    /// Whether this is a node whose death matters: it is not hidden, and does not stand for a node of another computer.
+    pub fn is_local_visible_node(&self) -> bool {
+        let is_hidden = self.name.starts_with('_') || self.namespace().contains("/_");
+        self.kind == Kind::Node && !is_hidden && self.flags & FLAG_REMOTE == 0
+    }
 }
 
 /// How full a domain is.

@@ -19,10 +19,9 @@
 //! Only the process that has locked the context's life byte (a byte of a lock file, see `liveness`) changes the entry:
 //! the context itself, or the process that *reaps* it (cleans up after its death).
 
+use super::detail::{read_text, write_text};
 use super::sizes::{CONTEXT_LEN, HAZARDS};
-use super::text::{read_text, write_text};
-use crate::diagnostics::ros_distribution;
-use crate::diagnostics::version::Version;
+use crate::diagnostics::version::{distribution_of_word, own_distribution_word, Version};
 use crate::membership::capability::{Capabilities, Capability};
 use shoal_shm::doorbell::{Doorbells, DOORBELLS};
 use shoal_shm::sync::{fence, halves, AtomicU64, Ordering, EXHAUSTIVE};
@@ -152,7 +151,7 @@ impl<'a> ContextEntry<'a> {
 
     /// The ROS 2 distribution of the context `id`. `None` if that context has named none, or has left.
     pub(crate) fn distribution(&self, id: u64) -> Option<String> {
-        let name = ros_distribution::name_in(self.0[DISTRIBUTION].load(Ordering::Relaxed));
+        let name = distribution_of_word(self.0[DISTRIBUTION].load(Ordering::Relaxed));
         name.filter(|_| self.0[DISTRIBUTION_OWNER].load(Ordering::Relaxed) == id)
     }
 
@@ -205,7 +204,7 @@ impl<'a> ContextEntry<'a> {
         self.0[2].store(u64::from(pid) | u64::from(uid) << 32, Ordering::Relaxed);
         self.0[CAPABILITIES].store(Capabilities::OWN.word(id), Ordering::Relaxed);
         self.0[DISTRIBUTION_OWNER].store(id, Ordering::Relaxed);
-        self.0[DISTRIBUTION].store(ros_distribution::own_word(), Ordering::Relaxed);
+        self.0[DISTRIBUTION].store(own_distribution_word(), Ordering::Relaxed);
         self.0[VERSION].store(Version::OWN.word(), Ordering::Relaxed);
         for (word, value) in self.0[ENCLAVE..].iter().zip(text) {
             word.store(value, Ordering::Relaxed);

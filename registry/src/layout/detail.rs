@@ -12,7 +12,7 @@
 //!        79       closed at: graph generation when a data writer closed, 0 until then; not part of a copy
 //!        80..88   ends of a publisher's days (`shoal_shm::ending`); not part of a copy
 //!        80       of any other endpoint: the causes of its losses, one bit each
-//!        81..83   of a subscription: when it has skipped samples (`layout::skips`)
+//!        81..83   of a subscription: when it last skipped samples, and the longest time between two skips (`Skips`)
 //!        83       of a subscription: its request to read ahead (`wakeup::invitations`)
 //!        88..96   the record (`layout::record`); not part of a copy, like all later words
 //!        96       of a publisher: the descriptor of its key table
@@ -22,7 +22,6 @@
 //!        98..128  of a reader: the data writers that were dropped (`layout::dropped`)
 //! ```
 
-use super::text::{read_text, write_text};
 use crate::graph::entity::{Registration, SlotId};
 use crate::graph::identity::TypeHash;
 use crate::matching::hot_qos::{FLAG_LENIENT, FLAG_REMOTE};
@@ -36,6 +35,8 @@ pub(crate) const DETAIL_WORDS: usize = 80;
 pub(crate) const CLOSED_AT: usize = 79;
 /// The causes of a reader's losses. The word is cleared with the [`DAYS`], which only publishers have.
 pub(crate) const LOSS_CAUSES: usize = 80;
+/// When a subscription has skipped samples. These words are cleared with the [`DAYS`], too.
+pub(crate) const SKIPS: std::ops::Range<usize> = 81..83;
 /// A subscription's request to read ahead.
 pub(crate) const READ_AHEAD_REQUEST: usize = 83;
 /// The descriptor of a publisher's key table, after the record.
@@ -142,6 +143,38 @@ pub(crate) fn pack_detail(r: &Registration<'_>) -> Option<DetailWords> {
     Some(DetailWords(w))
 }
 
+/// Writes a string into `out` as UTF-8, and fills the rest with NUL. False when there is no room for a final NUL, or when
+/// the string contains one.
+pub(super) fn write_text(out: &mut [u64], text: &str) -> bool {
+    if text.len() >= out.len() * 8 || text.as_bytes().contains(&0) {
+        return false;
+    }
+    for (i, word) in out.iter_mut().enumerate() {
+        let mut bytes = [0; 8];
+        let rest = text.as_bytes().get(i * 8..).unwrap_or(&[]);
+        let n = rest.len().min(8);
+        bytes[..n].copy_from_slice(&rest[..n]);
+        *word = u64::from_le_bytes(bytes);
+    }
+    true
+}
+
+/// Reads a string up to its NUL. `None` when there is no NUL, or when the string is not UTF-8.
+pub(super) fn read_text(words: &[u64]) -> Option<String> {
+    let mut bytes = Vec::with_capacity(64);
+    for word in words {
+        let word = word.to_le_bytes();
+        match word.iter().position(|&b| b == 0) {
+            None => bytes.extend_from_slice(&word),
+            Some(end) => {
+                bytes.extend_from_slice(&word[..end]);
+                return String::from_utf8(bytes).ok();
+            }
+        }
+    }
+    None
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -171,5 +204,18 @@ mod tests {
         assert_eq!((d.qos(), d.flags()), (Some(r.qos), 5));
         assert!(pack_detail(&Registration { name: &"x".repeat(MAX_NAME), ..r }).is_some());
         assert!(pack_detail(&Registration { name: &"x".repeat(MAX_NAME + 1), ..r }).is_none());
+    }
+
+    #[test]
+    fn text_is_bounded_terminated_and_utf8() {
+        let mut words = [u64::MAX; 4];
+        assert!(write_text(&mut words, "/a/Ünïcode"));
+        assert_eq!(read_text(&words).as_deref(), Some("/a/Ünïcode"));
+        assert!(write_text(&mut words, &"x".repeat(31)));
+        assert_eq!(read_text(&words), Some("x".repeat(31)));
+        assert!(!write_text(&mut words, &"x".repeat(32)), "no room for the NUL");
+        assert!(!write_text(&mut words, "a\0b"));
+        assert_eq!(read_text(&[u64::MAX; 4]), None, "never ends");
+        assert_eq!(read_text(&[0x00ff]), None, "not UTF-8");
     }
 }

@@ -22,7 +22,7 @@
 //! [`response_table`]: HotCell::response_table
 
 use super::sizes::HOT_LEN;
-use crate::diagnostics::take_counts::Intake;
+use crate::diagnostics::reader_stats::Intake;
 use crate::matching::hot_qos::{HotQos, FINISHED};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::ending;

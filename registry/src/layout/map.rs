@@ -3,7 +3,7 @@
 //! sample) and a *detail slot* (names and QoS).
 
 use super::context::ContextEntry;
-use super::detail::{CLOSED_AT, DAYS, HISTORY, KEY_TABLE, LAST_SENT, LOSS_CAUSES};
+use super::detail::{CLOSED_AT, DAYS, HISTORY, KEY_TABLE, LAST_SENT, LOSS_CAUSES, SKIPS};
 use super::dropped::{Dropped, DROPPED};
 use super::header::Header;
 use super::hot::HotCell;
@@ -14,7 +14,6 @@ use super::sizes::{
     file_len, Table, BLOCK, BUCKETS, BUCKETS_AT, CONTEXTS, COUNTERS, COUNTERS_AT, DETAILS, DIRECTORY, GENERATIONS,
     HEADER_LEN, HOT, MAX_CONTEXTS, MAX_SLOTS, REGISTRY_LEN, SLOT_BATCH,
 };
-use super::skips::SKIPS;
 use super::word::Word;
 use crate::graph::entity::{Kind, Side};
 use crate::matching::hash::TopicHash;

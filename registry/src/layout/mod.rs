@@ -27,9 +27,7 @@ mod pinned;
 mod record;
 pub(crate) mod seqlock;
 mod sizes;
-mod skips;
 mod sys;
-mod text;
 mod word;
 
 pub(crate) use context::{ContextEntry, ContextState};
@@ -44,7 +42,6 @@ pub(crate) use sizes::{
     BLOCK, CONTEXT_BATCH, COUNTERS, DETAIL_LEN, FILE, GENERATIONS, HEADER_LEN, HOT_LEN, LAYOUT_VERSION, LOCK,
     MAX_CONTEXTS, MAX_SLOTS, PRESENCE, REGISTRY_LEN, SLOT_BATCH,
 };
-pub use skips::Skips;
 pub(crate) use sys::{effective_uid, exit_status, open_process, random_u64};
 pub use word::SlotState;
 pub(crate) use word::Word;

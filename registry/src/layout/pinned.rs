@@ -199,7 +199,7 @@ fn a_record() {
     record.lost(3);
     let expected = [(704, 5), (712, 0x3_0102), (720, 9), (728, 2), (736, 1), (744, 5000), (752, 5 << 24 | 1), (760, 3)];
     assert_eq!(written(&words), expected);
-    assert_eq!((super::detail::LOSS_CAUSES * 8, super::skips::SKIPS), (640, 81..83));
+    assert_eq!((super::detail::LOSS_CAUSES * 8, super::detail::SKIPS), (640, 81..83));
 }
 
 #[test]

@@ -20,7 +20,7 @@
 //! ```
 //! Word 89 stays after the slot was freed, until another tenant fills the slot.
 
-use crate::diagnostics::sample_ages::AgeSum;
+use crate::diagnostics::reader_stats::AgeSum;
 use crate::graph::entity::Kind;
 use shoal_shm::sync::{AtomicU64, Ordering};
 

@@ -17,6 +17,7 @@
 //!
 //! If a process dies at any of these steps, the kernel releases its lock, and rule 2 cleans up whatever it left.
 
+use crate::diagnostics::observer::ObserveError;
 use crate::error::JoinError;
 use crate::layout::{
     random_u64, Header, Identity, Map, FILE, HEADER_LEN, LAYOUT_VERSION, LOCK, PRESENCE, REGISTRY_LEN,
@@ -26,9 +27,9 @@ use crate::removed_files::beacon::{self, Beacon};
 use crate::removed_files::recovery::{self, Files, Survivors};
 use shoal_shm::crash_point;
 use shoal_shm::lock::LockFile;
-use shoal_shm::segment::{Access, DomainDir, OpenError, Segment};
+use shoal_shm::segment::{Access, DirError, DomainDir, OpenError, Segment};
 use std::io;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// How long to wait for another process that sets the domain up or removes it.
@@ -243,7 +244,7 @@ pub(crate) fn leave(dir: &DomainDir, lock: &LockFile, beacon: &Beacon) {
 }
 
 /// Releases the domain's lock. The last process that leaves removes all files, except those of survivors.
-pub(crate) fn exit(dir: &DomainDir, lock: &LockFile, has_survivors: bool) {
+fn exit(dir: &DomainDir, lock: &LockFile, has_survivors: bool) {
     // Release the shared lock first: when two processes leave at once, the one that tries later finds itself alone.
     lock.unlock(PRESENCE);
     crash_point!("registry.leave.unlocked");
@@ -281,4 +282,51 @@ pub(crate) fn clear_deserted(o: &JoinOptions, own: &DomainDir, prefix: &str) {
 fn wipe(dir: &DomainDir, has_survivors: bool) {
     // If a file cannot be removed, creating the registry fails, and the message names the path.
     dir.remove_files(|name| name != LOCK && (!has_survivors || name == FILE || name.starts_with(LOCK)));
+}
+
+/// A domain whose files still exist, although all its processes were killed: no process has locked its directory.
+pub struct Deserted {
+    dir: DomainDir,
+}
+
+impl Deserted {
+    /// Finds the domain's directory, if it exists and no process is in the domain. Works with any layout version, and
+    /// changes nothing.
+    ///
+    /// # Errors
+    /// The directory or its lock file cannot be examined.
+    pub fn find(root: &Path, access: Access, domain: &str) -> Result<Option<Deserted>, ObserveError> {
+        let dir = match DomainDir::open(root, access, domain) {
+            Err(DirError::Io { source, .. } | DirError::NoRoot { source, .. })
+                if source.kind() == io::ErrorKind::NotFound =>
+            {
+                return Ok(None)
+            }
+            other => other.map_err(ObserveError::Dir)?,
+        };
+        let fail = |source| ObserveError::Io { path: dir.path_of(LOCK), source };
+        let held = match LockFile::open_to_query(&dir, LOCK) {
+            // The directory's creator died before it created the lock file, or is about to create it. `remove` finds
+            // out which.
+            Err(e) if e.kind() == io::ErrorKind::NotFound => false,
+            other => other.map_err(fail)?.is_held_by_another(PRESENCE).map_err(fail)?,
+        };
+        Ok((!held && !beacon::is_inhabited(dir.path())).then_some(Deserted { dir }))
+    }
+
+    /// The domain's directory.
+    pub fn path(&self) -> &Path {
+        self.dir.path()
+    }
+
+    /// Removes the domain, as the last context that leaves would have done. False when somebody has joined it
+    /// meanwhile.
+    ///
+    /// # Errors
+    /// The lock file cannot be opened.
+    pub fn remove(self) -> io::Result<bool> {
+        let lock = LockFile::open(&self.dir, LOCK)?;
+        exit(&self.dir, &lock, false);
+        Ok(!self.dir.is_current())
+    }
 }

@@ -4,9 +4,9 @@
 use crate::cleanup::context_files::ContextFiles;
 use crate::cleanup::reap::{reaped, Reaper};
 use crate::error::JoinError;
-use crate::graph::entity::Side;
+use crate::graph::entity::{Registration, Side};
 use crate::graph::slots::Slots;
-use crate::layout::{ContextState, CONTEXT_BATCH, MAX_CONTEXTS, MAX_NAME};
+use crate::layout::{ContextState, SlotState, CONTEXT_BATCH, MAX_CONTEXTS, MAX_NAME};
 use crate::membership::clock::use_host_clock;
 use crate::membership::domain_files::{self, Arrival, JoinOptions};
 use crate::memory::hazards::HazardScan;
@@ -119,6 +119,27 @@ impl Registry {
         }
     }
 
+    /// Leaves the same trace as a process that is killed with a node of this name: the node counts among the
+    /// [`deaths`](crate::Graph::deaths), and a free slot has its name. The graph never shows the node. If this process
+    /// is killed on the way, its reaper does the same.
+    pub fn report_failed_node(&self, name: &str, namespace: &str) {
+        // The slots that this process has just given up tell `shoal why` which node had which endpoint. So keep them.
+        let free = (0..self.map.slots() as u32)
+            .filter(|&index| self.graph().word(index).is_some_and(|word| word.state() == Some(SlotState::Free)));
+        // Within one millisecond, the nodes that this process has already reported matter more.
+        let gone = |index| self.map.record(index).and_then(|record| record.gone());
+        let left_at = |&index: &u32| gone(index).map(|gone| (gone.at_ms, gone.died));
+        if let Some(index) = free.rev().min_by_key(left_at) {
+            self.hint.store(index as usize, Ordering::Relaxed);
+        }
+        let Ok(slot) = self.slots().claim(&Registration::of_node(name, namespace)) else { return };
+        self.count_death(slot.index);
+        if let Some(record) = self.map.record(slot.index) {
+            record.died(Deadline::now().nanos(), false);
+        }
+        self.slots().withdraw(slot);
+    }
+
     /// Starts this context's keeper, if the domain is open to a group. The keeper ends when the context leaves.
     pub fn start_keeper(self: &Arc<Self>) {
         fd_server::start(self);
@@ -209,7 +230,6 @@ impl Drop for Registry {
 mod tests {
     use super::*;
     use crate::error::ClaimError;
-    use crate::graph::entity::Registration;
     use crate::layout::{bitmap, MAX_SLOTS};
     use shoal_shm::segment::Access;
     use shoal_test_support::TempDir;
@@ -248,7 +268,7 @@ mod tests {
         fill_the_table(&first);
         // Suppress the periodic sweep for dead contexts.
         first.map.header().last_sweep().store(u64::MAX / 2, shoal_shm::sync::Ordering::Relaxed);
-        let living = crate::liveness::life_bytes::hold_all(&first.dir, 2..MAX_CONTEXTS);
+        let living = crate::liveness::hold_all(&first.dir, 2..MAX_CONTEXTS);
         let second = Registry::join(&options(&root)).expect("one of the dead makes room");
         assert_eq!(second.context_index(), 1);
         let refused = Registry::join(&options(&root)).err().expect("all the others live");

@@ -4,9 +4,8 @@
 //! Each kept sample has a [`Rank`], which is the one order in which samples give way when memory is short. Their readers
 //! then count them as lost. No reader would get a sample without a rank.
 
-use crate::matching::hot_qos::HotQos;
+use crate::matching::hot_qos::{HotQos, Interest};
 use crate::matching::qos::{History, Reliability, KEEP_ALL_DEPTH, SERVICE_DEPTH};
-use crate::wakeup::interest::Interest;
 
 /// How firmly a sample is kept. When memory is short, the samples of the lowest rank go first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]

@@ -6,7 +6,7 @@
 use crate::graph::entity::{Kind, SlotId};
 use crate::layout::bitmap;
 use crate::layout::MAX_CONTEXTS;
-use crate::liveness::life_bytes::{LivenessProbe, REAPERS_BYTE};
+use crate::liveness::{LivenessProbe, REAPERS_BYTE};
 use crate::matching::hot_qos::LIMITED;
 use crate::matching::qos::{History, Reliability};
 use crate::registry::Registry;

@@ -8,8 +8,6 @@
 //! - `graph_changes`: which changes of the graph were reported
 
 pub(crate) mod announce;
-pub(crate) mod graph_changes;
 pub(crate) mod handshake;
-pub(crate) mod interest;
 pub(crate) mod invitations;
 pub(crate) mod waker;

@@ -1,8 +1,7 @@
 //! Models: a reader finds the end of a stream or of a day (a session within a stream) only after its last sample, and
 //! does not miss it.
 
-use super::day::{end_day_with, Full, Strength};
-use super::{days, end_of, finish, last, WORDS};
+use super::{days, end_day_with, end_of, finish, last, Full, Strength, WORDS};
 use crate::model;
 use crate::sync::{fence, thread, Arc, AtomicU64, Ordering};
 use crate::unread::{mark, take_pending};

@@ -1,7 +1,7 @@
 //! A lock file, of which single bytes are locked.
 
-use super::fcntl::{fcntl, request};
 use super::fork::{borrowed, Guarded};
+use crate::segment::sys::{fcntl, lock_request};
 use crate::segment::{reopen, DomainDir, OpenError};
 use std::fs::{File, OpenOptions};
 use std::io;
@@ -126,7 +126,7 @@ impl LockFile {
 
     /// The length of the first lock of another open file that overlaps a range.
     fn first_lock_len(&self, start: u64, len: u64) -> io::Result<Option<libc::off64_t>> {
-        let mut request = request(libc::F_WRLCK, start)?;
+        let mut request = lock_request(libc::F_WRLCK, start)?;
         request.l_len = len.try_into().map_err(io::Error::other)?;
         fcntl(self.guarded.fd()?, libc::F_OFD_GETLK, &mut request)?;
         Ok((i32::from(request.l_type) != libc::F_UNLCK).then_some(request.l_len))
@@ -143,7 +143,7 @@ impl LockFile {
     }
 
     fn set(&self, kind: libc::c_int, byte: u64) -> io::Result<bool> {
-        let mut request = request(kind, byte)?;
+        let mut request = lock_request(kind, byte)?;
         match fcntl(self.guarded.fd()?, libc::F_OFD_SETLK, &mut request) {
             Ok(()) => Ok(true),
             Err(error) if matches!(error.raw_os_error(), Some(libc::EAGAIN | libc::EACCES)) => Ok(false),

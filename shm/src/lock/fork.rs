@@ -14,7 +14,7 @@
 //!
 //! These are std's atomics and not those of [`crate::sync`], because statics cannot hold loom's.
 
-use super::fcntl::unlock_all;
+use crate::segment::sys::unlock_all;
 use crate::sync::mutex::{Mutex, MutexGuard};
 use std::fs::File;
 use std::io;

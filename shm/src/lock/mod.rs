@@ -10,7 +10,6 @@
 //!
 //! Files, in order of dependency: `fcntl` (the system calls), `fork`, `file` ([`LockFile`]).
 
-mod fcntl;
 mod file;
 mod fork;
 #[cfg(test)]

@@ -104,8 +104,8 @@
 
 mod commit;
 mod desc;
-mod edge;
 mod grow;
+mod heads;
 mod memory;
 mod offering;
 mod payload;
@@ -113,19 +113,17 @@ mod reader;
 mod region;
 mod reservation;
 mod retire;
-mod segments;
 mod slot;
 mod strength;
 mod writer;
 
 pub use desc::{ChunkRef, RingDesc, MAX_STRIDE};
-pub use edge::{generation_after_commit, head_after_registering, heads_at_once, newest, plausible};
+pub use heads::{generation_after_commit, head_after_registering, heads_at_once, newest, plausible};
 pub use memory::BlockAllocator;
 pub(crate) use offering::retire_for_owner;
 pub use payload::{InlineBuf, Loan, Payload};
-pub use reader::{copy_start, preview, read, read_loan, read_meta, read_size, Preview, ReadError};
+pub use reader::{copy_start, preview, read, read_loan, read_meta, read_size, Preview, ReadError, Segments};
 pub use reservation::{Body, Reservation};
-pub use segments::Segments;
 pub use slot::{SlotMeta, HEADER, MAX_SEQUENCE};
 pub use strength::{Full, Strength};
 pub use writer::{Writer, MAX_WINDOW};

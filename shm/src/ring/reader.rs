@@ -4,14 +4,44 @@
 
 use super::desc::{ChunkRef, RingDesc};
 use super::payload::{Buffer, InlineBuf, Loan, LoanedBody, Payload};
-use super::segments::Segments;
 use super::slot::{
     classify, committed, retired, BodyLocation, Header, Slot, SlotMeta, SlotStatus, HEADER, MAX_SEQUENCE,
 };
 use super::strength::{Full, Strength};
+use crate::arena::Arena;
 use crate::crash_point;
 use crate::hazard::{Announcement, Hazard, HazardSlot};
 use crate::sync::{AtomicU64, Ordering};
+
+/// The segments of one owner, as a reader sees them. The owner may write, shrink or unlink them at any time, so every
+/// access is checked.
+pub trait Segments {
+    /// `n` words from byte `offset` of a segment, only for loading. `None` if not all of them are mapped, or they are
+    /// not aligned.
+    fn words(&self, segment: u16, offset: u64, n: usize) -> Option<&[AtomicU64]>;
+    /// The `len` bytes from byte `offset` of a segment. `None` if not all of them are mapped.
+    fn bytes(&self, segment: u16, offset: u64, len: usize) -> Option<Payload<'_>>;
+
+    /// The body of a loan (a sample that a reader keeps) that was read from these segments. `None` if the body is no
+    /// longer mapped.
+    fn body_of<'a>(&'a self, loan: &'a Loan<'_>) -> Option<Payload<'a>> {
+        match &loan.body {
+            LoanedBody::Chunk(chunk, _) => self.bytes(chunk.segment(), chunk.body(), loan.len),
+            LoanedBody::Copy(words) => Some(Payload::in_words(words, loan.len)),
+        }
+    }
+}
+
+/// The owner can read its own memory as its peers do.
+impl Segments for Arena {
+    fn words(&self, segment: u16, offset: u64, n: usize) -> Option<&[AtomicU64]> {
+        self.segment(segment)?.words(usize::try_from(offset).ok()?, n)
+    }
+
+    fn bytes(&self, segment: u16, offset: u64, len: usize) -> Option<Payload<'_>> {
+        Payload::in_segment(self.segment(segment)?, usize::try_from(offset).ok()?, len)
+    }
+}
 
 /// How often a reader retries because the ring has moved. No ring moves that often: each move doubles the capacity,
 /// which is at most 2^31, or follows a shortage of memory.

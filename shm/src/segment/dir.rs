@@ -7,7 +7,6 @@ use super::access::{Access, Sharing, ATTEMPTS};
 use super::error::{DirError, OpenError};
 use super::level::{self, enter, not_opened, verify};
 use super::sys;
-use super::viewpoint::Viewpoint;
 use parent::Root;
 use std::fs::{File, Metadata, OpenOptions, Permissions};
 use std::io;
@@ -365,6 +364,26 @@ impl DomainDir {
     pub(super) fn file(&self) -> &File {
         &self.dir
     }
+}
+
+/// The root directory and the mount namespace of a thread, as far as they can be found out. They decide where an
+/// absolute path leads.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+struct Viewpoint {
+    root: Option<(u64, u64)>,
+    namespace: Option<u64>,
+}
+
+impl Viewpoint {
+    fn current() -> Viewpoint {
+        let root = std::fs::metadata("/").ok().map(|found| (found.dev(), found.ino()));
+        Viewpoint { root, namespace: mount_namespace() }
+    }
+}
+
+/// The number of this thread's mount namespace. `None` without `/proc`.
+pub fn mount_namespace() -> Option<u64> {
+    std::fs::metadata("/proc/thread-self/ns/mnt").ok().map(|found| found.ino())
 }
 
 fn open_root(root: &Path) -> Result<File, DirError> {

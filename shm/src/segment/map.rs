@@ -7,8 +7,7 @@
 //! later is locked from then on.
 
 use super::fault::{Guard, MAX_MAPPING_BYTES};
-use super::protection::Protection;
-use super::sys;
+use super::sys::{self, Protection};
 use std::fs::File;
 use std::io;
 use std::os::fd::AsRawFd;

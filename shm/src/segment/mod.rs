@@ -22,17 +22,15 @@ mod fault;
 mod level;
 mod map;
 mod owned;
-mod protection;
 mod snapshot;
 mod socket;
 pub(crate) mod sys;
 #[cfg(test)]
 pub(crate) mod tests;
 mod view;
-mod viewpoint;
 
 pub use access::Access;
-pub use dir::DomainDir;
+pub use dir::{mount_namespace, DomainDir};
 pub use error::{with_remedy, CreateError, DirError, OpenError, REMOVED};
 pub use fault::has_lost_pages;
 pub use owned::Segment;
@@ -40,4 +38,3 @@ pub use snapshot::Snapshot;
 pub use socket::{receive_files, send_files};
 pub use sys::{reopen, Space};
 pub use view::View;
-pub use viewpoint::mount_namespace;

@@ -4,7 +4,7 @@ use std::ffi::CStr;
 use std::fs::File;
 use std::io;
 use std::ops::Range;
-use std::os::fd::{AsRawFd, FromRawFd, IntoRawFd};
+use std::os::fd::{AsRawFd, FromRawFd, IntoRawFd, RawFd};
 
 /// Large ranges are reserved in steps of this many bytes. Before Linux 6.11 any signal interrupts fallocate in tmpfs,
 /// and the kernel then undoes the whole call.
@@ -264,4 +264,71 @@ pub(crate) fn temporary_name(finished: &str) -> io::Result<String> {
 pub(crate) fn finished_name(temporary: &str) -> Option<&str> {
     let (name, random) = temporary.rsplit_once('~')?;
     (random.len() == 16 && random.bytes().all(|byte| byte.is_ascii_hexdigit())).then_some(name)
+}
+
+/// What this process may do with the memory of a mapping.
+#[derive(Clone, Copy, Debug, Eq, PartialEq)]
+pub(crate) enum Protection {
+    /// Read only.
+    Read,
+    /// Read and write. All processes that map the file see the writes.
+    ReadWrite,
+    /// Read, and write to a private copy. The kernel copies a page at the first write to it. Until then the mapping
+    /// costs no more than a read-only one.
+    Edit,
+}
+
+impl Protection {
+    /// The access of a new mapping, for `mmap`.
+    pub(super) fn access(self) -> libc::c_int {
+        match self {
+            // The first write to an editable mapping is a fault, whose handler notes the edit and allows writing.
+            Protection::Read | Protection::Edit => libc::PROT_READ,
+            Protection::ReadWrite => libc::PROT_READ | libc::PROT_WRITE,
+        }
+    }
+
+    /// Whether writes reach the file, as a flag for `mmap`.
+    pub(super) fn sharing(self) -> libc::c_int {
+        match self {
+            Protection::Read | Protection::ReadWrite => libc::MAP_SHARED,
+            Protection::Edit => libc::MAP_PRIVATE,
+        }
+    }
+}
+
+/// Gives up every lock that an open file description has.
+pub(crate) fn unlock_all(fd: RawFd) {
+    if let Ok(mut all) = lock_request(libc::F_UNLCK, 0) {
+        // A length of 0 means up to the end of the file, however long it is.
+        all.l_len = 0;
+        // Unlocking cannot fail, and the caller closes the file afterwards anyway.
+        let _ = fcntl(fd, libc::F_OFD_SETLK, &mut all);
+    }
+}
+
+/// A request for a lock (or an unlock) of one byte.
+pub(crate) fn lock_request(kind: libc::c_int, byte: u64) -> io::Result<libc::flock64> {
+    let invalid = |_| io::Error::from_raw_os_error(libc::EINVAL);
+    Ok(libc::flock64 {
+        l_type: kind as libc::c_short,
+        l_whence: libc::SEEK_SET as libc::c_short,
+        l_start: libc::off64_t::try_from(byte).map_err(invalid)?,
+        l_len: 1,
+        l_pid: 0,
+    })
+}
+
+/// Calls fcntl, and retries if a signal interrupts the call.
+pub(crate) fn fcntl(fd: RawFd, command: libc::c_int, request: &mut libc::flock64) -> io::Result<()> {
+    loop {
+        // SAFETY: an open descriptor and a request that lives through the call.
+        if unsafe { libc::fcntl(fd, command, std::ptr::from_mut(request)) } >= 0 {
+            return Ok(());
+        }
+        let error = io::Error::last_os_error();
+        if error.raw_os_error() != Some(libc::EINTR) {
+            return Err(error);
+        }
+    }
 }

@@ -7,7 +7,7 @@ use super::dir::DomainDir;
 use super::error::OpenError;
 use super::fault::has_lost_pages;
 use super::map::Mapping;
-use super::protection::Protection;
+use super::sys::Protection;
 use crate::sync::{words_at, AtomicU64};
 use std::fs::{File, Metadata};
 use std::os::unix::fs::MetadataExt;

@@ -10,7 +10,7 @@
 //! The thread stores an event and then the count. An observer loads the count, the events, and the count again, and
 //! discards the events that the thread may have overwritten by then. A thread that dies in between loses one event.
 
-use super::stall::{Stall, MIN_DIFFERENCE};
+use super::event::{Stall, MIN_DIFFERENCE};
 use crate::sync::{AtomicU64, Ordering, EXHAUSTIVE};
 
 const THREAD: usize = 0;

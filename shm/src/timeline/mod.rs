@@ -10,17 +10,10 @@
 mod event;
 mod lane;
 mod reader;
-mod stall;
 #[cfg(all(test, not(loom)))]
 mod tests;
 mod writer;
 
-pub use event::{Event, Step};
+pub use event::{Event, Stall, Step};
 pub use reader::{Follower, NewEvents};
-pub use stall::Stall;
-pub use writer::Timeline;
-
-/// The name of the file with the timeline of a context.
-pub fn file_name(context: u64) -> String {
-    format!("{context:016x}.timeline")
-}
+pub use writer::{file_name, Timeline};

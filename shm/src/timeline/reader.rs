@@ -1,9 +1,8 @@
 //! Reads the timeline of another context. The reader stores nothing, so the context cannot notice it.
 
-use super::event::Event;
+use super::event::{Event, Stall};
 use super::lane::{Lane, WORDS};
-use super::stall::Stall;
-use super::writer::{LANE_BYTES, MAX_LANES};
+use super::writer::{file_name, LANE_BYTES, MAX_LANES};
 use crate::futex::Deadline;
 use crate::segment::{DomainDir, View};
 
@@ -33,7 +32,7 @@ pub struct NewEvents {
 impl Follower {
     /// Maps the file of the context with this id, with the lanes that it has now. Older releases have no such file.
     pub fn open(&mut self, dir: &DomainDir, context: u64) {
-        self.view = View::open(dir, &super::file_name(context)).ok();
+        self.view = View::open(dir, &file_name(context)).ok();
         let lanes = self.view.as_ref().map_or(0, |view| view.len() / LANE_BYTES);
         self.next.resize(lanes.min(MAX_LANES), 0);
     }

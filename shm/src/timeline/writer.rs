@@ -20,6 +20,11 @@ pub(super) const LANE_BYTES: usize = WORDS * 8;
 /// A bit that no handle of a thread has. It stays set if there was no memory for the lane.
 const NO_LANE: usize = 1;
 
+/// The name of the file with the timeline of a context.
+pub fn file_name(context: u64) -> String {
+    format!("{context:016x}.timeline")
+}
+
 /// The timeline of a context. It records nothing until it has a [file](Self::create_file).
 #[derive(Debug)]
 pub struct Timeline {
@@ -49,7 +54,7 @@ impl Timeline {
     /// The same as for [`Segment::create`].
     pub fn create_file(&self, dir: &DomainDir, context: u64) -> Result<(), CreateError> {
         let len = (MAX_LANES * LANE_BYTES).next_multiple_of(page_size());
-        let file = Segment::create_growing_to_read(dir, &super::file_name(context), len)?;
+        let file = Segment::create_growing_to_read(dir, &file_name(context), len)?;
         self.file.get_or_init(|| file);
         Ok(())
     }

@@ -8,8 +8,8 @@
 //! `polling` (which threads may poll or yield), `idle` (notes by which a wait skips idle items).
 
 mod doorbells;
-mod guard;
 mod idle;
+mod interrupt;
 #[cfg(test)]
 mod models;
 mod outcome;
@@ -20,8 +20,8 @@ mod tests;
 mod trigger;
 
 pub use doorbells::{enlist, interruption, wake, DoorbellTable, Enlisted, Interruption};
-pub use guard::{ArmError, Interrupt};
 pub use idle::{IdleNote, Revision};
+pub use interrupt::{ArmError, Interrupt};
 pub use outcome::Outcome;
 pub use polling::{give_way, poll_until, usable_cpus, Scheduling};
 pub use trigger::Trigger;

@@ -3,7 +3,7 @@
 
 use super::Strength;
 use crate::model;
-use crate::ring::edge::heads_with;
+use crate::ring::heads::heads_with;
 use crate::ring::Full;
 use crate::sync::{thread, Arc, AtomicU64, Ordering};
 

@@ -1,7 +1,7 @@
 //! Publishing, joining and reading together: each sample is delivered once, as history or live.
 
-use super::super::edge::{generation_with, head_with, newest};
 use super::super::grow::FIRST_LOG2;
+use super::super::heads::{generation_with, head_with, newest};
 use super::super::testing::Bench;
 use super::super::{Full, ReadError, Strength};
 use super::{ModelReader, WeakPublished, WeakRegistered};

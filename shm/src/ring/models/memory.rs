@@ -1,8 +1,8 @@
 //! Models of chunks (the memory of large samples): when their memory is used again, when it goes back to the file
 //! system, and the segments in which they are.
 
-use super::super::edge::newest;
 use super::super::grow::FIRST_LOG2;
+use super::super::heads::newest;
 use super::super::testing::{body, id_of, Bench, Cell, OWNER};
 use super::super::{retire_for_owner, BlockAllocator, Full, Payload, ReadError, Segments, SlotMeta, Strength, Writer};
 use super::{ModelReader, Unpublished, WeakAnnounced, WeakRetired, NOT_THERE};

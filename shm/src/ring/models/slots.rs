@@ -1,8 +1,8 @@
 //! Models with one slot, one head (the last committed sequence number), one joining reader, and one move of the ring to
 //! a larger region.
 
-use super::super::edge::{generation_with, head_with, newest};
 use super::super::grow::FIRST_LOG2;
+use super::super::heads::{generation_with, head_with, newest};
 use super::super::reader::preview_with;
 use super::super::testing::Bench;
 use super::super::{Full, ReadError, Strength};

@@ -3,11 +3,10 @@
 //! On such a file system the options of the mount decide who may read and write, and every file shows the same owner
 //! and mode. So this process neither sets nor checks them.
 
-use super::{check_name, open_root, DomainDir};
+use super::{check_name, open_root, DomainDir, Viewpoint};
 use crate::segment::access::Access;
 use crate::segment::error::DirError;
 use crate::segment::sys;
-use crate::segment::viewpoint::Viewpoint;
 use std::fs::File;
 use std::io::ErrorKind;
 use std::path::Path;

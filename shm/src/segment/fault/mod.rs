@@ -28,8 +28,7 @@
 #[cfg(all(test, not(loom)))]
 mod tests;
 
-use super::protection::Protection;
-use super::sys::page_size;
+use super::sys::{page_size, Protection};
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU16, AtomicU64, AtomicUsize, Ordering};
 use std::sync::OnceLock;

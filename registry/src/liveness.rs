@@ -1,5 +1,8 @@
-//! How a process finds out whether a context is alive. Each context exclusively locks one byte of a lock file, its
-//! *life byte*, and the kernel releases that lock when the context's process dies.
+//! Whether the process of a context is alive, and how it has ended. The kernel knows both. The QoS policy "liveliness" is
+//! a different thing.
+//!
+//! Each context exclusively locks one byte of a lock file, its life byte. The kernel releases that lock when the
+//! context's process dies.
 //!
 //! To answer a question about one byte, the kernel goes through all locks of the file. With a thousand contexts in one
 //! file, checking all of them would take a million steps. So the first 64 contexts use the file `lock`, and each
@@ -9,10 +12,12 @@
 //! Somebody else may remove these files, though. `lock` is the only one that all members keep open, so every context
 //! also locks its byte there. A probe asks `lock` about a later context only if the context's own file says "dead".
 
-use crate::layout::{LOCK, MAX_CONTEXTS};
+use crate::layout::{exit_status, open_process, LOCK, MAX_CONTEXTS};
 use shoal_shm::lock::LockFile;
 use shoal_shm::segment::DomainDir;
 use std::io;
+use std::os::fd::OwnedFd;
+use std::process::{Command, ExitStatus};
 use std::sync::Arc;
 
 /// How many contexts share a lock file.
@@ -112,6 +117,28 @@ impl<'a> LivenessProbe<'a> {
             }
         };
         Ok(&self.open.insert(open).1)
+    }
+}
+
+/// The process of another context. The handle stays valid after the process has ended.
+pub struct Process(pub(crate) OwnedFd);
+
+impl Process {
+    /// Whether this kernel reports how a process has ended, as Linux does from 6.15 on. This tries it with a child
+    /// process, because Linux 6.13 and 6.14 answer for a live process only. `None`: no child can be started or awaited.
+    pub fn kernel_reports_status() -> Option<bool> {
+        let mut child = Command::new("/bin/sh").args(["-c", "exit"]).env_clear().spawn().ok()?;
+        let process = open_process(child.id()).map(Process);
+        child.wait().ok()?;
+        Some(matches!(process.and_then(|process| process.status()), Ok(Some(_))))
+    }
+
+    /// How the process has ended. `None` until its parent has waited for it.
+    ///
+    /// # Errors
+    /// The process has ended, and the kernel is older than Linux 6.15.
+    pub fn status(&self) -> io::Result<Option<ExitStatus>> {
+        exit_status(&self.0)
     }
 }
 
