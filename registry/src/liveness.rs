@@ -21,7 +21,7 @@ use std::process::{Command, ExitStatus};
 use std::sync::Arc;
 
 /// How many contexts share a lock file.
-const TOGETHER: usize = 64;
+const CONTEXTS_PER_FILE: usize = 64;
 
 /// The byte of `lock` on which a reaper has a shared lock while it may hold the life byte of a dead context. It follows
 /// the byte of the lock-step player.
@@ -29,7 +29,7 @@ pub(crate) const REAPERS_BYTE: u64 = 2 + MAX_CONTEXTS as u64;
 
 /// The file that contains the life byte of context `index`.
 fn file_of(index: usize) -> String {
-    match index / TOGETHER {
+    match index / CONTEXTS_PER_FILE {
         0 => LOCK.to_owned(),
         n => format!("{LOCK}.{n}"),
     }
@@ -46,7 +46,7 @@ pub(crate) struct LivenessLock {
     lock: Arc<LockFile>,
     byte: u64,
     /// The context's own lock file, if that is not `lock`. Closing the file releases the byte there.
-    further: Option<LockFile>,
+    group_file: Option<LockFile>,
 }
 
 impl LivenessLock {
@@ -57,9 +57,9 @@ impl LivenessLock {
         if !lock.try_exclusive(byte)? {
             return Ok(None);
         }
-        let mut held = LivenessLock { lock: lock.clone(), byte, further: None };
-        if index >= TOGETHER && !dir.is_removed() {
-            let file = held.further.insert(LockFile::open(dir, &file_of(index))?);
+        let mut held = LivenessLock { lock: lock.clone(), byte, group_file: None };
+        if index >= CONTEXTS_PER_FILE && !dir.is_removed() {
+            let file = held.group_file.insert(LockFile::open(dir, &file_of(index))?);
             if !file.try_exclusive(byte)? {
                 return Ok(None);
             }
@@ -70,7 +70,7 @@ impl LivenessLock {
 
 impl Drop for LivenessLock {
     fn drop(&mut self) {
-        self.further = None;
+        self.group_file = None;
         self.lock.unlock(self.byte);
     }
 }
@@ -95,12 +95,12 @@ impl<'a> LivenessProbe<'a> {
         let byte = byte_of(index);
         let held = self.file(index).and_then(|file| file.is_held_by_another(byte));
         held.unwrap_or_else(|error| error.kind() != io::ErrorKind::NotFound)
-            || (index >= TOGETHER && self.lock.is_held_by_another(byte).unwrap_or(true))
+            || (index >= CONTEXTS_PER_FILE && self.lock.is_held_by_another(byte).unwrap_or(true))
     }
 
     /// The lock file of this context, opened if necessary.
     fn file(&mut self, index: usize) -> io::Result<&LockFile> {
-        let group = index / TOGETHER;
+        let group = index / CONTEXTS_PER_FILE;
         if group == 0 {
             return Ok(self.lock);
         }
@@ -145,10 +145,10 @@ impl Process {
 /// Locks the life bytes of many contexts, and opens each lock file only once.
 #[cfg(test)]
 pub(crate) fn hold_all(dir: &DomainDir, contexts: std::ops::Range<usize>) -> Vec<LockFile> {
-    let groups = contexts.start / TOGETHER..contexts.end.div_ceil(TOGETHER);
+    let groups = contexts.start / CONTEXTS_PER_FILE..contexts.end.div_ceil(CONTEXTS_PER_FILE);
     let hold = |group: usize| {
-        let file = LockFile::open(dir, &file_of(group * TOGETHER)).expect("a lock file");
-        let own = contexts.start.max(group * TOGETHER)..contexts.end.min((group + 1) * TOGETHER);
+        let file = LockFile::open(dir, &file_of(group * CONTEXTS_PER_FILE)).expect("a lock file");
+        let own = contexts.start.max(group * CONTEXTS_PER_FILE)..contexts.end.min((group + 1) * CONTEXTS_PER_FILE);
         assert!(own.into_iter().all(|index| file.try_exclusive(byte_of(index)).expect("a lock")));
         file
     };

@@ -19,7 +19,7 @@ use crate::memory::closed_writers::store_sent;
 use crate::memory::hazards::HazardScan;
 use crate::removed_files::beacon::Beacon;
 use crate::removed_files::warnings::Removals;
-use crate::wakeup::handshake::ask;
+use crate::wakeup::handshake::set_request;
 use parking_lot::Mutex;
 use shoal_shm::crash_point;
 use shoal_shm::doorbell::{DoorbellId, Doorbells, Parked, Parking, DOORBELLS};
@@ -30,7 +30,7 @@ use shoal_shm::segment::DomainDir;
 use shoal_shm::sync::{AtomicUsize, Ordering};
 use shoal_shm::timeline::{Step, Timeline};
 use shoal_shm::turn::TurnCell;
-use shoal_shm::wait::Enlisted;
+use shoal_shm::wait::RegisteredDoorbells;
 use std::collections::BTreeSet;
 use std::os::unix::fs::MetadataExt;
 use std::os::unix::net::UnixDatagram;
@@ -45,7 +45,7 @@ pub struct Registry {
     turn_cell: Option<TurnCell<'static>>,
     /// This context's entry in the process's doorbell table, through which interruptions and guard conditions ring its
     /// doorbells. The doorbells are in `map`, so this field is declared, and therefore dropped, before `map`.
-    enlisted: Option<Enlisted>,
+    registered: Option<RegisteredDoorbells>,
     timeline: Arc<Timeline>,
     pub(crate) map: Map,
     topic_index: TopicIndex,
@@ -83,7 +83,7 @@ impl Registry {
         Registry {
             hazards: HazardTable::new(&[]),
             turn_cell: None,
-            enlisted: None,
+            registered: None,
             timeline: Arc::default(),
             map,
             topic_index: TopicIndex::new(),
@@ -116,7 +116,7 @@ impl Registry {
         // SAFETY: `own_turn_cell` hands out copies only with the Registry's lifetime, and the Registry owns `map`.
         self.turn_cell = unsafe { self.map.turn_cell_unbounded(usize::from(index)) };
         // SAFETY: it is a field declared before `map`, so it is dropped before the words are unmapped.
-        self.enlisted = unsafe { self.map.enlist_doorbells(usize::from(index), self.timeline.clone()) };
+        self.registered = unsafe { self.map.register_doorbells(usize::from(index), self.timeline.clone()) };
         self.index = index;
         self.incarnation = incarnation;
         self.id = id;
@@ -271,7 +271,7 @@ impl Registry {
     /// The number by which [`shoal_shm::wait::wake`] finds this context's doorbells. It may be used after the context
     /// is gone.
     pub fn doorbell_place(&self) -> usize {
-        self.enlisted.as_ref().map_or(usize::MAX, Enlisted::place)
+        self.registered.as_ref().map_or(usize::MAX, RegisteredDoorbells::place)
     }
 
     /// Parks the calling thread at its doorbell of this context. The caller must then check for work before it sleeps.
@@ -344,7 +344,7 @@ impl Registry {
         if let Some((word, bit)) = bitmap::bit_of(self.map.header().watch(), usize::from(self.index)) {
             // ORDERING(registry.watch): pairs with `announce`: either the changing context sees the bit, or we see the
             // new generation.
-            ask(word, bit);
+            set_request(word, bit);
         }
     }
 

@@ -6,7 +6,8 @@ use std::thread::{Builder, JoinHandle};
 
 /// Signals of faults that a thread causes itself. If they were blocked they would end the process, for example when a
 /// page of a shared file is gone.
-const OF_A_FAULT: [libc::c_int; 5] = [libc::SIGBUS, libc::SIGSEGV, libc::SIGFPE, libc::SIGILL, libc::SIGTRAP];
+pub(crate) const FAULT_SIGNALS: [libc::c_int; 5] =
+    [libc::SIGBUS, libc::SIGSEGV, libc::SIGFPE, libc::SIGILL, libc::SIGTRAP];
 
 /// Starts a thread that blocks all signals, so that they go to the user's threads. The signals of its own faults stay
 /// unblocked, even if the calling thread blocks them.
@@ -19,7 +20,7 @@ pub fn spawn(builder: Builder, work: impl FnOnce() + Send + 'static) -> io::Resu
     // numbers and SIG_SETMASK none of the calls fails.
     unsafe {
         libc::sigfillset(others.as_mut_ptr());
-        for signal in OF_A_FAULT {
+        for signal in FAULT_SIGNALS {
             libc::sigdelset(others.as_mut_ptr(), signal);
         }
         libc::pthread_sigmask(libc::SIG_SETMASK, others.as_ptr(), before.as_mut_ptr());

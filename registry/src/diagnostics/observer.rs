@@ -128,7 +128,7 @@ pub struct Observer {
     pub(crate) lock: LockFile,
     dir: Arc<DomainDir>,
     registry: Metadata,
-    has_names: bool,
+    is_linked: bool,
 }
 
 impl Observer {
@@ -186,18 +186,18 @@ impl Observer {
     fn of_files(dir: DomainDir, lock: LockFile, file: &File) -> Result<Observer, ObserveError> {
         let view = View::of_file(&dir, FILE, file, REGISTRY_LEN).map_err(ObserveError::Open)?;
         let registry = dir.verify_file(file, FILE).map_err(ObserveError::Open)?;
-        let has_names = dir.names_file(FILE, file) && lock.is_named(&dir, LOCK);
+        let is_linked = dir.names_file(FILE, file) && lock.is_named(&dir, LOCK);
         let path = dir.path_of(FILE);
         match view.words(0, HEADER_LEN / 8).and_then(Header::of).map(|header| header.identity()) {
             Some(Identity::OtherVersion(theirs)) => {
-                let alive = signs_of_life(&dir, &lock);
+                let alive = count_live_contexts(&dir, &lock);
                 return Err(ObserveError::Version { path, theirs, ours: LAYOUT_VERSION, alive });
             }
             Some(Identity::Ours) => {}
             _ => return Err(ObserveError::Damaged { path }),
         }
         let map = Map::read_only(view).ok_or(ObserveError::Damaged { path })?;
-        Ok(Observer { map, lock, dir: Arc::new(dir), registry, has_names })
+        Ok(Observer { map, lock, dir: Arc::new(dir), registry, is_linked })
     }
 
     /// The device and inode of the registry file.
@@ -207,7 +207,7 @@ impl Observer {
 
     /// Whether the domain has members although its lock file or registry was removed.
     pub fn has_lost_names(&self) -> bool {
-        !self.has_names && self.is_inhabited()
+        !self.is_linked && self.is_inhabited()
     }
 
     /// Whether somebody has removed a file with messages of this endpoint's context.
@@ -234,7 +234,7 @@ impl Observer {
 
     /// How many contexts are alive, counted by their locks instead of from the context table.
     pub fn signs_of_life(&self) -> usize {
-        signs_of_life(&self.dir, &self.lock)
+        count_live_contexts(&self.dir, &self.lock)
     }
 
     /// Every context that has an entry. This takes one system call for each context.
@@ -301,14 +301,14 @@ pub fn has_survivors(path: &Path, observer: Option<&Observer>) -> bool {
         let named = || path.join(LOCK).metadata().map_or(0, |found| found.ino());
         let own = observer.filter(|observer| observer.is_inhabited()).map_or_else(named, |it| it.lock.inode());
         Beacon::open(path, own).is_ok_and(|beacon| beacon.sees_others())
-            || recovery::in_proc(path).iter().any(|process| !process.uses_lock(own))
+            || recovery::members_in_proc(path).iter().any(|process| !process.uses_lock(own))
     };
     // A domain that is created during the first check looks like survivors.
     check() && check()
 }
 
 /// Counts the locks that live contexts hold.
-fn signs_of_life(dir: &DomainDir, lock: &LockFile) -> usize {
+fn count_live_contexts(dir: &DomainDir, lock: &LockFile) -> usize {
     let mut probe = LivenessProbe::new(dir, lock);
     (0..MAX_CONTEXTS).filter(|&i| probe.is_alive(i)).count()
 }

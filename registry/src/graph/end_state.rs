@@ -24,15 +24,15 @@ pub enum Ending {
 pub struct Days {
     /// How many days have ended since the publisher was created.
     pub count: u64,
-    ends: [u64; ending::MARKS],
+    ends: [u64; ending::KEPT_DAYS],
 }
 
 impl Days {
     /// The last sequence number of a day that has ended. Days count from 1. For a day whose end is no longer stored,
     /// returns the end of the oldest day that is still stored.
     pub fn end_of(&self, day: u64) -> u64 {
-        let day = day.max(self.count.saturating_sub(ending::MARKS as u64 - 1));
-        self.ends[(day % ending::MARKS as u64) as usize]
+        let day = day.max(self.count.saturating_sub(ending::KEPT_DAYS as u64 - 1));
+        self.ends[(day % ending::KEPT_DAYS as u64) as usize]
     }
 }
 
@@ -83,7 +83,7 @@ impl<'a> Endings<'a> {
         if count <= known || hot.ctx_id() != ctx_id {
             return None;
         }
-        let mut ends = [0; ending::MARKS];
+        let mut ends = [0; ending::KEPT_DAYS];
         for (day, end) in (0..).zip(&mut ends) {
             *end = ending::end_of(words, day);
         }

@@ -324,13 +324,13 @@ impl<'a> Graph<'a> {
     /// search.
     #[inline]
     pub fn writers_generation(self, topic: TopicHash) -> u64 {
-        seen(self.map.writers_gen(topic))
+        load_generation(self.map.writers_gen(topic))
     }
 
     /// Like [`writers_generation`](Self::writers_generation), for the subscriptions and services in the topic's bucket.
     #[inline]
     pub fn readers_generation(self, topic: TopicHash) -> u64 {
-        seen(self.map.readers_gen(topic))
+        load_generation(self.map.readers_gen(topic))
     }
 
     /// Like [`readers_generation`](Self::readers_generation), for a data writer that has just committed a sample. A
@@ -343,7 +343,7 @@ impl<'a> Graph<'a> {
     /// A counter that increases with every change of the graph.
     #[inline]
     pub fn graph_generation(self) -> u64 {
-        seen(self.map.header().graph_generation())
+        load_generation(self.map.header().graph_generation())
     }
 
     /// How many contexts have left the domain. When the count changes, this process may still have memory of a departed
@@ -361,7 +361,7 @@ impl<'a> Graph<'a> {
 }
 
 #[inline]
-fn seen(generation: &AtomicU64) -> u64 {
+fn load_generation(generation: &AtomicU64) -> u64 {
     // ORDERING(registry.generation): Acquire; pairs with `announce`: what changed is visible.
     generation.load(Ordering::Acquire)
 }

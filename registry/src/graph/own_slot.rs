@@ -7,12 +7,12 @@
 use crate::graph::entity::{Kind, SlotId};
 use crate::layout::{Dropped, HotCell, Notice, Word};
 use crate::matching::hot_qos::{
-    ArrayUse, Interest, ARRAYS, ASKS, BACKLOG, BOUNDED, COPY, DAYS, FILTER, FIRST_SAMPLES, INTEREST, JOURNALED, KEYED,
-    LIMITED, WAITS,
+    ArrayUse, Interest, ARRAYS, ASKS_PROGRESS, BACKLOG, BOUNDED, COPY, DAYS, FILTER, FIRST_SAMPLES, INTEREST,
+    JOURNALED, KEYED, LIMITED, WAITS,
 };
 use crate::registry::Registry;
 use crate::wakeup::announce::Announcer;
-use crate::wakeup::handshake::ask;
+use crate::wakeup::handshake::set_request;
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::ending;
 use shoal_shm::sync::Ordering;
@@ -52,7 +52,7 @@ impl<'a> OwnSlot<'a> {
     pub fn want(self, interest: Interest) {
         // ORDERING(registry.interest): pairs with `announce`: either the change sees the wake-up request, or we see the
         // generation.
-        self.with_own(|hot| ask(hot.flags(), interest.0 << INTEREST));
+        self.with_own(|hot| set_request(hot.flags(), interest.0 << INTEREST));
     }
 
     /// From now on, peers that send to this endpoint ring the given doorbell. The caller must then park at that
@@ -98,7 +98,7 @@ impl<'a> OwnSlot<'a> {
     pub fn set_kept_depth(self, samples: u32) {
         let Some((word, hot)) = self.held() else { return };
         hot.set_depth(samples);
-        Announcer::of(self.registry.graph()).tell_peers(Kind::Subscription, word.topic(), None);
+        Announcer::of(self.registry.graph()).increment_topic_generation(Kind::Subscription, word.topic(), None);
     }
 
     /// Makes the topic's publishers keep the samples that a subscription of this context has not acknowledged, beyond
@@ -138,24 +138,24 @@ impl<'a> OwnSlot<'a> {
     /// Asks the readers of a publisher of this context to report how far they have read. This call increments the
     /// topic's generation, so the readers search the topic again and find the request.
     pub fn ask_progress(self) {
-        self.tell_readers(ASKS);
+        self.announce_flag(ASKS_PROGRESS);
     }
 
     /// Tells the readers of a publisher of this context that its messages are in a journal on disk, too. They find out
     /// in the same way as with [`ask_progress`](Self::ask_progress).
     pub fn tell_journal(self) {
-        self.tell_readers(JOURNALED);
+        self.announce_flag(JOURNALED);
     }
 
     /// Tells the readers of a publisher of this context that it has got a key table, in the same way.
     pub fn tell_keys(self) {
-        self.tell_readers(KEYED);
+        self.announce_flag(KEYED);
     }
 
-    fn tell_readers(self, bit: u64) {
+    fn announce_flag(self, bit: u64) {
         let Some((word, hot)) = self.held() else { return };
         hot.flags().fetch_or(bit, Ordering::Relaxed);
-        Announcer::of(self.registry.graph()).tell_peers(Kind::Publisher, word.topic(), None);
+        Announcer::of(self.registry.graph()).increment_topic_generation(Kind::Publisher, word.topic(), None);
     }
 
     /// Asks the readers of a publisher of this context to copy its samples instead of holding them, or ends that

@@ -43,7 +43,7 @@ impl<'a> Slots<'a> {
         if self.registry.is_forked() {
             return Err(ClaimError::Forked);
         }
-        let detail = checked(r)?;
+        let detail = checked_detail(r)?;
         let (index, incarnation) = self.take_slot(r.kind)?;
         crash_point!("registry.claim.claimed");
         let topic = TopicHash::of(r.name);
@@ -59,7 +59,7 @@ impl<'a> Slots<'a> {
     /// Shows a slot of this context in the graph (JOINING → LIVE). Any other slot is left alone.
     pub fn publish(self, s: SlotId) {
         // ORDERING(registry.joined): Release, after the reader has loaded the heads; pairs with `has_joined`.
-        if let Some(word) = self.step(s, &[SlotState::Joining], SlotState::Live) {
+        if let Some(word) = self.change_state(s, &[SlotState::Joining], SlotState::Live) {
             crash_point!("registry.publish.live");
             Announcer::of(self.graph).announce_slot(&Search::directory(self.graph), s.index, word);
         }
@@ -90,7 +90,7 @@ impl<'a> Slots<'a> {
     /// Sets a slot of this context to CLOSED. If this returns the new word, the caller must call `finish_closing` or
     /// `finish_all`.
     pub(crate) fn begin_closing(self, s: SlotId) -> Option<Word> {
-        let word = self.step(s, &[SlotState::Joining, SlotState::Live], SlotState::Closed)?;
+        let word = self.change_state(s, &[SlotState::Joining, SlotState::Live], SlotState::Closed)?;
         crash_point!("registry.close.closed");
         Some(word)
     }
@@ -98,7 +98,7 @@ impl<'a> Slots<'a> {
     /// Sets a slot of this context to DYING. If this returns the new word, the caller must call `finish_dying` or
     /// `finish_all`.
     pub(crate) fn begin_dying(self, s: SlotId) -> Option<Word> {
-        let word = self.step(s, &[SlotState::Joining, SlotState::Live, SlotState::Closed], SlotState::Dying)?;
+        let word = self.change_state(s, &[SlotState::Joining, SlotState::Live, SlotState::Closed], SlotState::Dying)?;
         self.registry.owned.lock().remove(&s.index);
         Some(word)
     }
@@ -152,7 +152,7 @@ impl<'a> Slots<'a> {
     }
 
     /// Changes the state of a slot of this context if it is one of `from`. Returns the new word on success.
-    fn step(self, s: SlotId, from: &[SlotState], to: SlotState) -> Option<Word> {
+    fn change_state(self, s: SlotId, from: &[SlotState], to: SlotState) -> Option<Word> {
         if self.registry.is_forked() || !self.registry.owns(s.index) {
             return None;
         }
@@ -248,7 +248,7 @@ impl<'a> Slots<'a> {
 
     /// Withdraws every slot of this context, or closes it while a reader still wants its samples. Returns how many
     /// slots stay closed.
-    pub(crate) fn give_up(self) -> usize {
+    pub(crate) fn withdraw_or_close_all(self) -> usize {
         let mut slots: Vec<_> =
             self.registry.owned.lock().iter().filter_map(|&index| Some((index, self.graph.word(index)?))).collect();
         let lingering = Lingering::of(self.graph, slots.len());
@@ -273,7 +273,7 @@ impl<'a> Slots<'a> {
 }
 
 /// Packs the detail of a registration. Fails if a name is too long or contains a NUL.
-fn checked(r: &Registration<'_>) -> Result<DetailWords, ClaimError> {
+fn checked_detail(r: &Registration<'_>) -> Result<DetailWords, ClaimError> {
     let second = if r.kind == Kind::Node { "namespace" } else { "type name" };
     for (what, name) in [("name", r.name), (second, r.type_name)] {
         if name.len() > MAX_NAME || name.contains('\0') {

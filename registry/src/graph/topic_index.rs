@@ -74,7 +74,7 @@ impl Directory for Map {
 
 /// The steps of the protocol. A loom model overrides one of them with a weaker one, to show that it is needed.
 trait Strength {
-    // ORDERING(registry.index): Acquire; pairs with `tell`: the directory has each slot that this generation counts.
+    // ORDERING(registry.index): Acquire; pairs with `increment_generation`: the directory has each slot that this generation counts.
     const GENERATION: Ordering = Ordering::Acquire;
 
     // ORDERING(registry.index): Acquire; pairs with the store that ends a slot. Other threads do not read the word of a
@@ -184,7 +184,7 @@ mod models {
     use crate::graph::entity::Kind;
     use crate::layout::{seqlock, SlotState};
     use crate::matching::hash::TopicHash;
-    use crate::wakeup::handshake::tell;
+    use crate::wakeup::handshake::increment_generation;
     use shoal_shm::model;
     use shoal_shm::sync::{thread, Arc, Mutex};
 
@@ -221,7 +221,7 @@ mod models {
         /// Returns the generation before the join.
         fn join(&self, slot: usize) -> u64 {
             seqlock::store(&self.directory[slot], Word::of(SlotState::Joining, Kind::Publisher, 0, TopicHash(0)));
-            tell(&self.generations[LIST])
+            increment_generation(&self.generations[LIST])
         }
 
         fn search<S: Strength>(&self, lists: &mut Lists) -> Vec<u16> {

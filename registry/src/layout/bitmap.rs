@@ -140,8 +140,8 @@ mod models {
             claim: "a writer that no longer finds a reader finds the mark of `keep_payloads`, whichever thread set it",
             scenes: [|| holders_and_writer(set_once, || fence(Ordering::Acquire))],
             twins: [
-                "the fence before the look": || holders_and_writer(set_once, || ()) => "misses a kept payload",
-                "each thread's own look at the mark":
+                "the fence before the load": || holders_and_writer(set_once, || ()) => "misses a kept payload",
+                "each thread's own check of the mark":
                     || holders_and_writer(|_, _| (), || fence(Ordering::Acquire)) => "misses a kept payload"
             ],
         }
@@ -152,7 +152,7 @@ mod models {
             edges: ["registry.leavers"],
             claim: "a writer that no longer finds a reader's slot finds the context's mark, and so its hazards",
             scenes: [|| leaver_and_writer(|| fence(Ordering::Acquire))],
-            twins: ["the fence before the look": || leaver_and_writer(|| ()) => "a reader that left is nowhere"],
+            twins: ["the fence before the load": || leaver_and_writer(|| ()) => "a reader that left is nowhere"],
         }
     }
 }

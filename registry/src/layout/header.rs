@@ -27,7 +27,7 @@ const CONTEXTS: usize = 17;
 const WATCH: usize = 64;
 const LEAVERS: usize = 128;
 const TAKEN: usize = 192;
-const KEEPERS: usize = 256;
+const HOLDERS: usize = 256;
 const SIZES: u64 = MAX_SLOTS as u64 | (MAX_CONTEXTS as u64) << 32;
 
 /// The memory orders of the header. A loom model overrides one of them with a weaker one, to show that it is needed.
@@ -150,7 +150,7 @@ impl<'a> Header<'a> {
     }
 
     /// 1 once a process has alerted the others that the registry or the lock file has lost its name.
-    pub(crate) fn names_alerted(&self) -> &'a AtomicU64 {
+    pub(crate) fn unlink_alerted(&self) -> &'a AtomicU64 {
         &self.0[57]
     }
 
@@ -166,7 +166,7 @@ impl<'a> Header<'a> {
 
     /// The bitmap of the contexts that may read samples of publishers to which they no longer subscribe.
     pub(crate) fn holders(&self) -> &'a [AtomicU64] {
-        &self.0[KEEPERS..KEEPERS + MAX_CONTEXTS / 64]
+        &self.0[HOLDERS..HOLDERS + MAX_CONTEXTS / 64]
     }
 
     /// The bitmap of the context entries that are not free.

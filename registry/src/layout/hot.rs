@@ -256,17 +256,17 @@ mod models {
         let asserted = HotCell::of(&scene.0).expect("a whole cell").last_assertion();
         let sleeps = asserted == 0 && scene.1.fetch_or(0, Ordering::Relaxed) == armed;
         let rang = publisher.join().expect("the publisher");
-        assert!(!sleeps || rang, "{UNHEARD}");
+        assert!(!sleeps || rang, "{MISSED}");
     }
 
-    const UNHEARD: &str = "the subscription sleeps and does not hear that its publisher lives";
+    const MISSED: &str = "the subscription sleeps and misses its publisher's assertion";
 
     model! {
-        an_assertion_is_heard {
+        an_assertion_is_not_missed {
             edges: ["liveliness.assert", "park.ring"],
-            claim: "a subscription that waits sees its publisher's assertion in its look, or is rung for it",
+            claim: "a subscription that waits sees its publisher's assertion in its check, or is woken for it",
             scenes: [|| first_assertion(|doorbell| doorbell.wake())],
-            twins: ["the fence before the ring": || first_assertion(|doorbell| doorbell.wake_after_fence()) => UNHEARD],
+            twins: ["the fence before the ring": || first_assertion(|doorbell| doorbell.wake_after_fence()) => MISSED],
         }
     }
 }

@@ -24,7 +24,7 @@ use shoal_shm::segment::{has_lost_pages, CreateError, Segment, View};
 use shoal_shm::sync::{AtomicU64, Ordering};
 use shoal_shm::timeline::Timeline;
 use shoal_shm::turn::TurnCell;
-use shoal_shm::wait::{enlist, Enlisted};
+use shoal_shm::wait::{register_doorbells, RegisteredDoorbells};
 use std::ptr::NonNull;
 use std::sync::atomic::AtomicUsize;
 use std::sync::Arc;
@@ -72,9 +72,9 @@ impl Map {
         Map::over(RegistryMemory::Observed(view), file_len(SLOT_BATCH))
     }
 
-    /// `None` if the file has fewer than `least` bytes, or lacks a part of what comes before the first slot.
-    fn over(memory: RegistryMemory, least: usize) -> Option<Map> {
-        let len = least.max(file_len(0));
+    /// `None` if the file has fewer than `min_len` bytes, or lacks a part of what comes before the first slot.
+    fn over(memory: RegistryMemory, min_len: usize) -> Option<Map> {
+        let len = min_len.max(file_len(0));
         let (start, mapped) = match &memory {
             RegistryMemory::Joined(segment) => (segment.bytes_mut_ptr(0, len)?.cast_const(), segment.len()),
             RegistryMemory::Observed(view) => (view.bytes_ptr(0, len)?, view.len()),
@@ -391,11 +391,15 @@ impl Map {
     ///
     /// # Safety
     /// The caller must drop the result before it drops this `Map`.
-    pub(crate) unsafe fn enlist_doorbells(&self, index: usize, timeline: Arc<Timeline>) -> Option<Enlisted> {
+    pub(crate) unsafe fn register_doorbells(
+        &self,
+        index: usize,
+        timeline: Arc<Timeline>,
+    ) -> Option<RegisteredDoorbells> {
         let doorbells = self.context(index)?.doorbells()?;
         // SAFETY: the words stay mapped until the Map is dropped, and the caller promises to drop the result before
         // that.
-        Some(unsafe { enlist(doorbells, timeline) })
+        Some(unsafe { register_doorbells(doorbells, timeline) })
     }
 }
 

@@ -5,7 +5,7 @@ use super::sizes::{BUCKETS_AT, CONTEXTS, COUNTERS_AT, DETAILS, DIRECTORY, HOT};
 use super::*;
 use crate::graph::identity::TypeHash;
 use crate::matching::hot_qos::{
-    HotQos, ARRAYS, ASKS, BOUNDED, COPY, DAYS, FINISHED, INTEREST, JOURNALED, REMOTE, WAITS,
+    HotQos, ARRAYS, ASKS_PROGRESS, BOUNDED, COPY, DAYS, FINISHED, INTEREST, JOURNALED, REMOTE, WAITS,
 };
 use crate::matching::qos::{Durability, History, Liveliness, Qos, Reliability};
 use crate::membership::capability::{Capabilities, Capability};
@@ -80,7 +80,7 @@ fn the_header() {
     assert_eq!(counters.map(|word| offset(&words[0], word)), [64, 192, 256, 264]);
     assert_eq!(offset(&words[0], header.deaths()), 272);
     assert_eq!(offset(&words[0], header.alert()), 448);
-    assert_eq!(offset(&words[0], header.names_alerted()), 456);
+    assert_eq!(offset(&words[0], header.unlink_alerted()), 456);
     let bitmaps = [header.watch(), header.leavers(), header.taken(), header.holders()];
     let places = bitmaps.map(|bitmap| (offset(&words[0], &bitmap[0]), bitmap.len()));
     assert_eq!(places, [(512, 64), (1024, 64), (1536, 64), (2048, 64)]);
@@ -155,7 +155,7 @@ fn a_hot_cell() {
 
 #[test]
 fn the_flags_of_a_hot_cell() {
-    let flags = [FINISHED, ASKS, BOUNDED, WAITS, DAYS, JOURNALED, REMOTE, COPY];
+    let flags = [FINISHED, ASKS_PROGRESS, BOUNDED, WAITS, DAYS, JOURNALED, REMOTE, COPY];
     assert_eq!(flags, [16, 17, 18, 19, 20, 23, 24, 25].map(|bit| 1 << bit));
     assert_eq!((INTEREST, ARRAYS, FLAG_REMOTE), (12, 21, 2));
     let interests = [Interest::MATCHED, Interest::INCOMPATIBLE_QOS, Interest::INCOMPATIBLE_TYPE, Interest::ENDINGS];

@@ -233,7 +233,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_record_tells_how_a_tenant_read_and_how_it_left() {
+    fn a_record_shows_how_a_tenant_read_and_how_it_left() {
         let words: Vec<AtomicU64> = (0..128).map(|_| AtomicU64::new(u64::MAX)).collect();
         let record = Record::of(&words).expect("a whole slot");
         record.begin(5);

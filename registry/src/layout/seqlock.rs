@@ -10,7 +10,7 @@ use super::word::{SlotState, Word};
 use shoal_shm::sync::{fence, AtomicU64, Ordering};
 
 /// How often a state change is tried again when another thread of the owner changes the same slot.
-const TRIES: usize = 64;
+const MAX_TRIES: usize = 64;
 
 /// The steps of the protocol. A loom model overrides one of them with a weaker one, to show that it is needed.
 pub(crate) trait Strength {
@@ -84,7 +84,7 @@ pub(crate) fn advance(cell: &AtomicU64, incarnation: u32, from: &[SlotState], to
 }
 
 fn advance_with<S: Strength>(cell: &AtomicU64, incarnation: u32, from: &[SlotState], to: SlotState) -> Option<Word> {
-    for _ in 0..TRIES {
+    for _ in 0..MAX_TRIES {
         let seen = load(cell);
         if seen.incarnation() != incarnation || !from.contains(&seen.state()?) {
             return None;

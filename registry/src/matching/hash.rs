@@ -19,27 +19,27 @@ impl TopicHash {
     /// The hash of a plain ROS name such as `/chatter`.
     pub fn of(name: &str) -> TopicHash {
         // Avoid 0: the directory word of every free slot has the hash 0, and would match.
-        TopicHash((mix(absorb(BASIS, name.as_bytes())) & HASH_MASK).max(1))
+        TopicHash((mix(fnv1a(BASIS, name.as_bytes())) & HASH_MASK).max(1))
     }
 }
 
 /// Hashes topic, type name and type hash into one word, which is never 0. Endpoints whose keys differ do not match.
 pub fn match_key(topic: &str, type_name: &str, type_hash: &TypeHash) -> u64 {
-    let mut h = absorb(BASIS, topic.as_bytes());
+    let mut h = fnv1a(BASIS, topic.as_bytes());
     // No name contains a NUL, so a NUL separator gives ("ab", "c") and ("a", "bc") different keys.
-    h = absorb(h, &[0]);
-    h = absorb(h, type_name.as_bytes());
-    h = absorb(h, &[0, type_hash.version]);
-    h = absorb(h, &type_hash.value);
+    h = fnv1a(h, &[0]);
+    h = fnv1a(h, type_name.as_bytes());
+    h = fnv1a(h, &[0, type_hash.version]);
+    h = fnv1a(h, &type_hash.value);
     mix(h).max(1)
 }
 
 /// The hash of any name.
 pub(crate) fn name_hash(name: &[u8]) -> u64 {
-    mix(absorb(BASIS, name))
+    mix(fnv1a(BASIS, name))
 }
 
-fn absorb(mut h: u64, bytes: &[u8]) -> u64 {
+fn fnv1a(mut h: u64, bytes: &[u8]) -> u64 {
     for &b in bytes {
         h = (h ^ u64::from(b)).wrapping_mul(PRIME);
     }
@@ -62,7 +62,7 @@ mod tests {
     fn hashes_are_the_same_in_every_build() {
         assert_eq!(TopicHash::of("/chatter").0, 0x81_dcaa);
         assert_eq!(match_key("/t", "a/msg/B", &TypeHash { version: 1, value: [7; 32] }), 0x695a_1f21_b902_0c10);
-        assert_eq!(absorb(BASIS, b"a"), 0xaf63_dc4c_8601_ec8c, "published FNV-1a test vector");
+        assert_eq!(fnv1a(BASIS, b"a"), 0xaf63_dc4c_8601_ec8c, "published FNV-1a test vector");
         assert!(TopicHash::of("/rosout").0 <= HASH_MASK);
     }
 

@@ -22,7 +22,7 @@ impl Interest {
 
     pub(crate) const ALL: u64 = 15;
     /// The interests that are affected when a matched peer disappears.
-    pub(crate) const WENT: Interest = Interest(1 | 8);
+    pub(crate) const PEER_LEFT: Interest = Interest(1 | 8);
 
     /// Whether the two sets have an interest in common.
     pub fn meets(self, other: Interest) -> bool {
@@ -34,7 +34,7 @@ impl Interest {
 pub(crate) const FINISHED: u64 = 1 << 16;
 
 /// A publisher sets this bit to ask its readers how far they have read.
-pub(crate) const ASKS: u64 = 1 << 17;
+pub(crate) const ASKS_PROGRESS: u64 = 1 << 17;
 
 /// A subscription sets this bit when it has a bound: a limit on how far it may lag behind. Publishers then keep no more
 /// samples for it than the depth in its hot cell, whatever its history setting, and do not wait until it has read them.
@@ -205,7 +205,7 @@ impl HotQos {
 
     /// Whether the publisher asks its readers how far they have read.
     pub fn asks_progress(self) -> bool {
-        self.0 & ASKS != 0
+        self.0 & ASKS_PROGRESS != 0
     }
 
     /// Whether publishers must wait a while before they exceed this subscription's bound.

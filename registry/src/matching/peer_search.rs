@@ -15,7 +15,7 @@ use shoal_shm::unread;
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// For fewer slots than this, a search for each is cheaper than a snapshot, and allocates nothing.
-const SNAPSHOT_FROM: usize = 64;
+const MIN_SLOTS_FOR_SNAPSHOT: usize = 64;
 
 /// Where to find the peers of a slot.
 pub(crate) struct Search<'a> {
@@ -29,7 +29,7 @@ type Key = (u64, u8);
 
 /// Sorts the closed data writers of a topic: by group, and then the one with the oldest samples first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-struct Rank {
+struct SortKey {
     /// The data writers of a group match the same readers, so the samples of one can replace those of another.
     group: u64,
     /// When a publisher sent its newest sample. 0: unknown.
@@ -50,7 +50,7 @@ struct Snapshot {
     /// The slots of live contexts.
     slots: Vec<(Key, u32)>,
     /// The CLOSED slots, each once for each kind of [`Times`].
-    closed: Vec<(Key, Rank)>,
+    closed: Vec<(Key, SortKey)>,
     /// The classes of the publishers that followers had not subscribed to before the lists were made.
     newcomers: u64,
 }
@@ -75,7 +75,7 @@ impl<'a> Search<'a> {
     /// joined after this call. That endpoint sees whatever the caller stored before the call, so it needs no wake-up.
     pub(crate) fn for_slots(graph: Graph<'a>, count: usize) -> Self {
         let mut search = Self::directory(graph);
-        if count >= SNAPSHOT_FROM {
+        if count >= MIN_SLOTS_FOR_SNAPSHOT {
             search.snapshot = Some(search.read_snapshot());
         }
         search
@@ -95,7 +95,7 @@ impl<'a> Search<'a> {
             if word.state() == Some(SlotState::Closed) {
                 let slot = SlotId { index: slot, incarnation: word.incarnation() };
                 for times in [Times::Same, Times::Any] {
-                    snapshot.closed.push((key(word.topic(), kind), self.rank(slot, kind, hot, times)));
+                    snapshot.closed.push((key(word.topic(), kind), self.sort_key(slot, kind, hot, times)));
                 }
             } else if self.graph.is_live_entry(hot.owner().0, hot.ctx_id()) {
                 snapshot.slots.push((key(word.topic(), kind), slot));
@@ -130,36 +130,36 @@ impl<'a> Search<'a> {
         classes & unread::class_of(slot) != 0
     }
 
-    /// How many closed data writers of the same topic and [group](Rank::group) have newer samples than this one.
+    /// How many closed data writers of the same topic and [group](SortKey::group) have newer samples than this one.
     pub(crate) fn successors(&self, slot: u32, word: Word, hot: &HotCell, times: Times) -> usize {
         let Some(kind) = word.kind().filter(|_| word.state() == Some(SlotState::Closed)) else { return 0 };
         let topic = word.topic();
-        let mine = self.rank(SlotId { index: slot, incarnation: word.incarnation() }, kind, hot, times);
-        let last = Rank { last_sent: u64::MAX, closed_at: u64::MAX, ..mine };
+        let mine = self.sort_key(SlotId { index: slot, incarnation: word.incarnation() }, kind, hot, times);
+        let last = SortKey { last_sent: u64::MAX, closed_at: u64::MAX, ..mine };
         match &self.snapshot {
             None => {
                 let mut later = 0;
                 self.graph.for_each_matching(kind, topic, hot.match_key(), &mut |f| {
                     if f.state == SlotState::Closed {
-                        let other = self.rank(f.slot, kind, f.hot, times);
+                        let other = self.sort_key(f.slot, kind, f.hot, times);
                         later += usize::from(mine < other && other <= last);
                     }
                 });
                 later
             }
             Some(Snapshot { closed, .. }) => {
-                let up_to = |rank| closed.partition_point(|entry| *entry <= (key(topic, kind), rank));
+                let up_to = |sort_key| closed.partition_point(|entry| *entry <= (key(topic, kind), sort_key));
                 up_to(last) - up_to(mine)
             }
         }
     }
 
-    fn rank(&self, slot: SlotId, kind: Kind, hot: &HotCell, times: Times) -> Rank {
+    fn sort_key(&self, slot: SlotId, kind: Kind, hot: &HotCell, times: Times) -> SortKey {
         let closed_at = self.graph.closing_order(slot.index);
         let mut group = DefaultHasher::new();
         (hot.match_key(), times).hash(&mut group);
         if kind != Kind::Publisher {
-            return Rank { group: group.finish(), last_sent: 0, closed_at };
+            return SortKey { group: group.finish(), last_sent: 0, closed_at };
         }
         // An older release leaves the time of the slot's previous owner, which is before the slot was filled again.
         let last_sent = self.graph.map.last_sent(slot.index).map(load_sent);
@@ -169,7 +169,7 @@ impl<'a> Search<'a> {
             Times::Any => Qos { depth: 0, deadline: 0, lifespan: 0, lease: 0, ..qos },
         });
         (offered, hot.qos().is_keyed(), hot.has_samples(), last_sent.is_some()).hash(&mut group);
-        Rank { group: group.finish(), last_sent: last_sent.unwrap_or(0), closed_at }
+        SortKey { group: group.finish(), last_sent: last_sent.unwrap_or(0), closed_at }
     }
 }
 

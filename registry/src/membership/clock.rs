@@ -9,7 +9,9 @@ use std::fs::{read_link, read_to_string};
 /// Makes [`Deadline`] use the host's clock. A process calls this each time that it enters a domain, because it may be a
 /// forked child in a new time namespace. Where `/proc` does not show the offset, the last known offset stays in use.
 pub(crate) fn use_host_clock() {
-    let Some(offset) = read_to_string("/proc/self/timens_offsets").ok().as_deref().and_then(monotonic) else { return };
+    let Some(offset) = read_to_string("/proc/self/timens_offsets").ok().as_deref().and_then(monotonic_offset) else {
+        return;
+    };
     // The file describes the namespace of the process's future children. After `unshare`, that differs from the
     // process's own namespace.
     let is_own = || read_link("/proc/self/ns/time").ok() == read_link("/proc/self/ns/time_for_children").ok();
@@ -20,7 +22,7 @@ pub(crate) fn use_host_clock() {
 
 /// Parses the offset of CLOCK_MONOTONIC from `timens_offsets`, in nanoseconds. Each line has a clock, seconds and
 /// nanoseconds. Linux 5.6 gives the clock by number instead of by name.
-fn monotonic(offsets: &str) -> Option<i64> {
+fn monotonic_offset(offsets: &str) -> Option<i64> {
     offsets.lines().find_map(|line| {
         let mut words = line.split_whitespace();
         words.next().filter(|clock| matches!(*clock, "monotonic" | "1"))?;
@@ -35,8 +37,8 @@ mod tests {
 
     #[test]
     fn the_offset_is_that_of_the_monotonic_clock_and_may_be_negative() {
-        assert_eq!(monotonic("boottime 7 0\nmonotonic       86400         5\n"), Some(86_400_000_000_005));
-        assert_eq!(monotonic("1 -2 500000000\n7 9 0\n"), Some(-1_500_000_000));
-        assert_eq!(monotonic("boottime 7 0\n"), None);
+        assert_eq!(monotonic_offset("boottime 7 0\nmonotonic       86400         5\n"), Some(86_400_000_000_005));
+        assert_eq!(monotonic_offset("1 -2 500000000\n7 9 0\n"), Some(-1_500_000_000));
+        assert_eq!(monotonic_offset("boottime 7 0\n"), None);
     }
 }

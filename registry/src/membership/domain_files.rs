@@ -33,7 +33,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// How long to wait for another process that sets the domain up or removes it.
-const MAX_WAIT: Duration = Duration::from_secs(5);
+const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Which domain to join, and as whom.
 #[derive(Clone, Debug)]
@@ -63,7 +63,7 @@ pub(crate) enum Arrival {
     Joined,
     Created,
     /// The process has created a second domain, beside survivors that it cannot reach.
-    Beside,
+    SecondDomain,
 }
 
 /// Enters the domain. Waits at most five seconds for processes that are setting it up or removing it.
@@ -71,19 +71,19 @@ pub(crate) fn enter(o: &JoinOptions) -> Result<Entered, JoinError> {
     let mut start = Instant::now();
     // The first pause is random, so that two processes do not retry in step.
     let mut pause = Duration::from_micros(200 + random_u64().unwrap_or(0) % 300);
-    let mut is_out_of_reach = false;
+    let mut is_unreachable = false;
     loop {
-        let path = match try_enter(o, is_out_of_reach)? {
-            Attempt::In(entered) => return Ok(*entered),
-            Attempt::Again(path) => path,
-            Attempt::OutOfReach(path) if is_out_of_reach => return Err(JoinError::Removed { path }),
-            Attempt::OutOfReach(_) => {
-                is_out_of_reach = true;
+        let path = match try_enter(o, is_unreachable)? {
+            Attempt::Entered(entered) => return Ok(*entered),
+            Attempt::Retry(path) => path,
+            Attempt::Unreachable(path) if is_unreachable => return Err(JoinError::Removed { path }),
+            Attempt::Unreachable(_) => {
+                is_unreachable = true;
                 start = Instant::now();
                 continue;
             }
         };
-        if start.elapsed() >= MAX_WAIT {
+        if start.elapsed() >= JOIN_TIMEOUT {
             let path = path.join(LOCK);
             return Err(JoinError::Busy { waited: start.elapsed(), who: file_holders::describe(&path), path });
         }
@@ -93,30 +93,30 @@ pub(crate) fn enter(o: &JoinOptions) -> Result<Entered, JoinError> {
 }
 
 enum Attempt {
-    In(Box<Entered>),
+    Entered(Box<Entered>),
     /// Another process is creating or removing the domain with this directory.
-    Again(PathBuf),
+    Retry(PathBuf),
     /// The domain with this directory has survivors, which this process cannot join.
-    OutOfReach(PathBuf),
+    Unreachable(PathBuf),
 }
 
 /// Tries once to enter. With `may_split`, creates the domain even if it has survivors.
 fn try_enter(o: &JoinOptions, may_split: bool) -> Result<Attempt, JoinError> {
     let dir = DomainDir::open_or_create(&o.root, o.access, &o.domain)?;
     let fail = |what, source| JoinError::Io { what, path: dir.path().to_owned(), source };
-    let again = || Ok(Attempt::Again(dir.path().to_owned()));
+    let retry = || Ok(Attempt::Retry(dir.path().to_owned()));
     let lock = match LockFile::open(&dir, LOCK) {
-        Err(e) if e.kind() == io::ErrorKind::NotFound => return again(),
+        Err(e) if e.kind() == io::ErrorKind::NotFound => return retry(),
         other => other.map_err(|e| fail("open the lock file", e))?,
     };
     crash_point!("registry.join.opened");
     let alone = lock.try_exclusive(PRESENCE).map_err(|e| fail("lock", e))?;
     let inside = alone || lock.try_shared(PRESENCE).map_err(|e| fail("lock", e))?;
     if !inside || !lock.still_named(&dir, LOCK) {
-        return again();
+        return retry();
     }
     crash_point!("registry.join.inside");
-    let has_survivors = (alone || !dir.has(FILE)) && beacon::is_inhabited(dir.path());
+    let has_survivors = (alone || !dir.has(FILE)) && beacon::has_members(dir.path());
     if has_survivors && !(alone && may_split) {
         if alone {
             // This is not the survivors' lock file, so no process may use it with their registry.
@@ -128,28 +128,28 @@ fn try_enter(o: &JoinOptions, may_split: bool) -> Result<Attempt, JoinError> {
     let arrival = match (alone, has_survivors) {
         (false, _) => Arrival::Joined,
         (true, false) => Arrival::Created,
-        (true, true) => Arrival::Beside,
+        (true, true) => Arrival::SecondDomain,
     };
     let found = Beacon::open(dir.path(), lock.inode()).map_err(|e| fail("open the directories above", e));
     let found = found.and_then(|beacon| {
-        let map = if alone { Some(settle(&dir, &lock, arrival)?) } else { open(&dir, &lock)? };
+        let map = if alone { Some(create_registry(&dir, &lock, arrival)?) } else { open_registry(&dir, &lock)? };
         Ok(map.map(|map| (map, beacon)))
     });
     match found {
         Ok(Some((map, beacon))) => {
-            beacon.light();
-            Ok(Attempt::In(Box::new(Entered { dir, lock, map, beacon, arrival })))
+            beacon.acquire();
+            Ok(Attempt::Entered(Box::new(Entered { dir, lock, map, beacon, arrival })))
         }
-        Ok(None) => again(),
+        Ok(None) => retry(),
         Err(e) => {
-            exit(&dir, &lock, has_survivors);
+            unlock_and_clean_up(&dir, &lock, has_survivors);
             Err(e)
         }
     }
 }
 
 /// Tries once to enter a domain that has members and both of its files. Waits for nobody, and creates no domain.
-pub(crate) fn visit(o: &JoinOptions) -> Option<Entered> {
+pub(crate) fn enter_existing(o: &JoinOptions) -> Option<Entered> {
     let dir = DomainDir::open(&o.root, o.access, &o.domain).ok().filter(|dir| dir.has(LOCK))?;
     let lock = LockFile::open(&dir, LOCK).ok()?;
     // Ask first: a newcomer would take a visitor on an unused lock file for a member.
@@ -157,9 +157,9 @@ pub(crate) fn visit(o: &JoinOptions) -> Option<Entered> {
     if !has_members() || !lock.try_shared(PRESENCE).ok()? || !lock.still_named(&dir, LOCK) || !has_members() {
         return None;
     }
-    let map = open(&dir, &lock).ok()??;
+    let map = open_registry(&dir, &lock).ok()??;
     let beacon = Beacon::open(dir.path(), lock.inode()).ok()?;
-    beacon.light();
+    beacon.acquire();
     Some(Entered { dir, lock, map, beacon, arrival: Arrival::Joined })
 }
 
@@ -168,8 +168,8 @@ fn join_survivors(dir: DomainDir) -> Result<Attempt, JoinError> {
     let path = dir.path().to_owned();
     let Files { lock, registry } = match recovery::find(&path, Some(&dir)) {
         Survivors::Reachable(files) => files,
-        Survivors::None => return Ok(Attempt::Again(path)),
-        Survivors::OutOfReach => return Ok(Attempt::OutOfReach(path)),
+        Survivors::None => return Ok(Attempt::Retry(path)),
+        Survivors::Unreachable => return Ok(Attempt::Unreachable(path)),
     };
     let fail = |source| JoinError::Io { what: "use the removed lock file", path: path.clone(), source };
     dir.verify_file(&lock, LOCK)?;
@@ -177,20 +177,20 @@ fn join_survivors(dir: DomainDir) -> Result<Attempt, JoinError> {
     let lock = LockFile::reopen(&lock).map_err(fail)?;
     // No named file shows this process to newcomers, so it lights its beacon before the survivors can all have left.
     let beacon = Beacon::open(&path, lock.inode()).map_err(fail)?;
-    beacon.light();
+    beacon.acquire();
     if !lock.try_shared(PRESENCE).map_err(fail)? || !lock.is_held_by_another(PRESENCE).map_err(fail)? {
-        return Ok(Attempt::Again(path));
+        return Ok(Attempt::Retry(path));
     }
     let segment = Segment::reopen(&registry, dir.path_of(FILE), HEADER_LEN, REGISTRY_LEN)?;
-    Ok(match check(&dir, &lock, segment)? {
-        Some(map) => Attempt::In(Box::new(Entered { dir, lock, map, beacon, arrival: Arrival::Joined })),
-        None => Attempt::Again(path),
+    Ok(match check_header(&dir, &lock, segment)? {
+        Some(map) => Attempt::Entered(Box::new(Entered { dir, lock, map, beacon, arrival: Arrival::Joined })),
+        None => Attempt::Retry(path),
     })
 }
 
 /// Creates the registry. The caller is alone here, so it first removes the leftovers of dead processes.
-fn settle(dir: &DomainDir, lock: &LockFile, arrival: Arrival) -> Result<Map, JoinError> {
-    wipe(dir, arrival == Arrival::Beside);
+fn create_registry(dir: &DomainDir, lock: &LockFile, arrival: Arrival) -> Result<Map, JoinError> {
+    wipe(dir, arrival == Arrival::SecondDomain);
     crash_point!("registry.join.wiped");
     let map = Map::create(Segment::create_growing(dir, FILE, REGISTRY_LEN)?)?;
     crash_point!("registry.join.reserved");
@@ -205,15 +205,15 @@ fn settle(dir: &DomainDir, lock: &LockFile, arrival: Arrival) -> Result<Map, Joi
 }
 
 /// Maps the registry that other processes of the domain have created. `None` if the registry is unfinished (rule 3).
-fn open(dir: &DomainDir, lock: &LockFile) -> Result<Option<Map>, JoinError> {
+fn open_registry(dir: &DomainDir, lock: &LockFile) -> Result<Option<Map>, JoinError> {
     match Segment::open_growing(dir, FILE, HEADER_LEN, REGISTRY_LEN) {
         Err(OpenError::Missing { .. } | OpenError::TooSmall { .. }) => Ok(None),
-        other => check(dir, lock, other?),
+        other => check_header(dir, lock, other?),
     }
 }
 
 /// Checks the header of a registry. `None` if the registry is unfinished.
-fn check(dir: &DomainDir, lock: &LockFile, segment: Segment) -> Result<Option<Map>, JoinError> {
+fn check_header(dir: &DomainDir, lock: &LockFile, segment: Segment) -> Result<Option<Map>, JoinError> {
     let path = || dir.path().join(FILE);
     let identity = segment.words(0, HEADER_LEN / 8).and_then(Header::of).map(|h| h.identity());
     match identity {
@@ -229,22 +229,22 @@ fn check(dir: &DomainDir, lock: &LockFile, segment: Segment) -> Result<Option<Ma
 
 /// Makes a member leave its domain.
 pub(crate) fn leave(dir: &DomainDir, lock: &LockFile, beacon: &Beacon) {
-    beacon.put_out();
+    beacon.release();
     let has_others = beacon.sees_others();
     if lock.is_named(dir, LOCK) {
-        return exit(dir, lock, has_others);
+        return unlock_and_clean_up(dir, lock, has_others);
     }
     // The last survivor cleans up under a new lock file, as a newcomer would.
     lock.unlock(PRESENCE);
     if !has_others && !lock.is_held_by_another(PRESENCE).unwrap_or(true) {
         if let Ok(named) = LockFile::open(dir, LOCK) {
-            exit(dir, &named, false);
+            unlock_and_clean_up(dir, &named, false);
         }
     }
 }
 
 /// Releases the domain's lock. The last process that leaves removes all files, except those of survivors.
-fn exit(dir: &DomainDir, lock: &LockFile, has_survivors: bool) {
+fn unlock_and_clean_up(dir: &DomainDir, lock: &LockFile, has_survivors: bool) {
     // Release the shared lock first: when two processes leave at once, the one that tries later finds itself alone.
     lock.unlock(PRESENCE);
     crash_point!("registry.leave.unlocked");
@@ -273,7 +273,7 @@ pub(crate) fn clear_deserted(o: &JoinOptions, own: &DomainDir, prefix: &str) {
         }
         let Ok(dir) = DomainDir::open_or_create(&o.root, o.access, &name) else { continue };
         if let Ok(lock) = LockFile::open(&dir, LOCK) {
-            exit(&dir, &lock, false);
+            unlock_and_clean_up(&dir, &lock, false);
         }
     }
 }
@@ -311,7 +311,7 @@ impl Deserted {
             Err(e) if e.kind() == io::ErrorKind::NotFound => false,
             other => other.map_err(fail)?.is_held_by_another(PRESENCE).map_err(fail)?,
         };
-        Ok((!held && !beacon::is_inhabited(dir.path())).then_some(Deserted { dir }))
+        Ok((!held && !beacon::has_members(dir.path())).then_some(Deserted { dir }))
     }
 
     /// The domain's directory.
@@ -326,7 +326,7 @@ impl Deserted {
     /// The lock file cannot be opened.
     pub fn remove(self) -> io::Result<bool> {
         let lock = LockFile::open(&self.dir, LOCK)?;
-        exit(&self.dir, &lock, false);
+        unlock_and_clean_up(&self.dir, &lock, false);
         Ok(!self.dir.is_current())
     }
 }

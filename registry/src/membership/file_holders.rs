@@ -9,7 +9,7 @@ use std::path::Path;
 use shoal_shm::procfs;
 
 /// How many processes the message lists.
-const LISTED: usize = 5;
+const MAX_LISTED: usize = 5;
 
 /// A process that has the file open.
 struct Holder {
@@ -21,25 +21,25 @@ struct Holder {
 /// Describes the processes that have the file open, and what to do about them. Processes of other users are not
 /// visible.
 pub(crate) fn describe(path: &Path) -> String {
-    let mut holders = of(path);
+    let mut holders = holders_of(path);
     if holders.is_empty() {
         return "no process of this user has it open; check the processes of other users (fuser, as root)".into();
     }
     holders.sort_by_key(|holder| !holder.stopped);
     let mut text = String::from("it is open in");
-    for (number, holder) in holders.iter().take(LISTED).enumerate() {
+    for (number, holder) in holders.iter().take(MAX_LISTED).enumerate() {
         let (comma, stopped) = (if number > 0 { "," } else { "" }, if holder.stopped { ", stopped" } else { "" });
         // Writing to a String cannot fail.
         let _ = write!(text, "{comma} process {} ({}{stopped})", holder.pid, holder.name);
     }
-    if holders.len() > LISTED {
-        let _ = write!(text, " and {} more", holders.len() - LISTED);
+    if holders.len() > MAX_LISTED {
+        let _ = write!(text, " and {} more", holders.len() - MAX_LISTED);
     }
     text + "; continue the one that is stopped (kill -CONT), or kill it"
 }
 
 /// The processes that have the file open.
-fn of(path: &Path) -> Vec<Holder> {
+fn holders_of(path: &Path) -> Vec<Holder> {
     let Ok(file) = metadata(path) else { return Vec::new() };
     let is_it = |link: &Path| metadata(link).is_ok_and(|open| (open.dev(), open.ino()) == (file.dev(), file.ino()));
     let mut found = Vec::new();

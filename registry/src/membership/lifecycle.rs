@@ -15,7 +15,7 @@ use crate::registry::Registry;
 use crate::removed_files::detection::FileCheck;
 use crate::removed_files::fd_server::{self, Keeper};
 use crate::wakeup::announce::Announcer;
-use crate::wakeup::handshake::tell;
+use crate::wakeup::handshake::increment_generation;
 use shoal_shm::crash_point;
 use shoal_shm::futex::Deadline;
 use shoal_shm::lock::fork_generation;
@@ -24,7 +24,7 @@ use shoal_shm::sync::Ordering;
 use std::sync::Arc;
 
 /// The least time between two *sweeps* (checks for dead contexts) of a domain by any of its processes, in milliseconds.
-const SWEEP_INTERVAL: u64 = 100;
+const SWEEP_INTERVAL_MS: u64 = 100;
 
 impl Registry {
     /// Joins a domain, and creates it if nobody is there.
@@ -57,7 +57,7 @@ impl Registry {
         } else {
             registry.sweep();
         }
-        if registry.arrival == Arrival::Beside {
+        if registry.arrival == Arrival::SecondDomain {
             FileCheck::of(&registry).report_survivors();
         } else {
             FileCheck::of(&registry).check_files();
@@ -70,7 +70,7 @@ impl Registry {
     pub fn try_join(o: &JoinOptions) -> Option<Arc<Registry>> {
         use_host_clock();
         let fork = fork_generation();
-        let mut registry = Registry::without_entry(domain_files::visit(o)?, fork);
+        let mut registry = Registry::without_entry(domain_files::enter_existing(o)?, fork);
         registry.take_entry("/").ok()?.then(|| Arc::new(registry))
     }
 
@@ -93,7 +93,7 @@ impl Registry {
             let Some(word) = self.graph().word(index).filter(|word| word.is_readable()) else { continue };
             if word.kind().is_some_and(|kind| kind.side() == Side::DataReader) && self.owns(index) {
                 // ORDERING(registry.generation): a data writer that sees the new generation sees the bit.
-                tell(self.map.readers_gen(word.topic()));
+                increment_generation(self.map.readers_gen(word.topic()));
             }
         }
     }
@@ -153,7 +153,7 @@ impl Registry {
         let last = stamp.load(Ordering::Relaxed);
         // The stamp may be ahead of our clock: a process without /proc does not know the offset of its time namespace.
         // So compare the absolute difference: such a process then sweeps too often instead of too rarely.
-        if now.abs_diff(last) < SWEEP_INTERVAL || self.is_forked() {
+        if now.abs_diff(last) < SWEEP_INTERVAL_MS || self.is_forked() {
             FileCheck::of(self).heed_alert();
         } else if stamp.compare_exchange(last, now, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
             self.sweep_now();
@@ -208,10 +208,10 @@ impl Drop for Registry {
         self.hide();
         let files = ContextFiles::of(self, self.index, self.id);
         files.unlink_timeline();
-        let mut kept = Slots::of(self).give_up();
+        let mut kept = Slots::of(self).withdraw_or_close_all();
         if kept > 0 {
             // The newer ones of the data writers that were just closed may replace the older ones.
-            kept = Slots::of(self).give_up();
+            kept = Slots::of(self).withdraw_or_close_all();
         }
         crash_point!("registry.leave.slots");
         Announcer::of(self.graph()).unwatch(index);
@@ -248,7 +248,7 @@ mod tests {
     }
 
     #[test]
-    fn a_full_domain_says_what_is_full() {
+    fn a_full_domain_reports_what_is_full() {
         let root = TempDir::in_shared_memory();
         let registry = Registry::join(&options(&root)).expect("an empty domain");
         // Each step of growth would search the whole table first, which takes long without optimization.

@@ -59,8 +59,8 @@ impl Budget {
 
     /// The data writers that exceed the budget.
     fn excess(self, mut ended: Vec<Ended>) -> Vec<Ended> {
-        ended.sort_unstable_by_key(|writer| (writer.channel, Reverse(writer.closed_at)));
-        let of_each_topic = ended.chunk_by(|one, next| one.channel == next.channel);
+        ended.sort_unstable_by_key(|writer| (writer.match_key, Reverse(writer.closed_at)));
+        let of_each_topic = ended.chunk_by(|one, next| one.match_key == next.match_key);
         let mut ranked: Vec<(usize, &Ended)> = of_each_topic.flat_map(|writers| writers.iter().enumerate()).collect();
         ranked.sort_unstable_by_key(|(newer, writer)| (*newer, Reverse(writer.closed_at)));
         // The rank of each context's best data writer, and the bytes of its files.
@@ -115,7 +115,7 @@ pub(crate) struct Ended {
     /// The bytes in the files of its context, if that has ended too.
     files: Option<u64>,
     /// The hash of its topic and type.
-    channel: u64,
+    match_key: u64,
     closed_at: u64,
 }
 
@@ -130,7 +130,7 @@ impl Ended {
                 slot: SlotId { index, incarnation: word.incarnation() },
                 context,
                 files: graph.map.context(context.into())?.reaped_bytes(),
-                channel: hot.match_key(),
+                match_key: hot.match_key(),
                 closed_at: graph.closing_order(index),
             })
         };
@@ -146,11 +146,11 @@ mod tests {
 
     /// The positions of the excess among data writers that ended in this order. Each has a context, a topic and files.
     fn excess(writers: &[(u16, u64, Option<u64>)]) -> Vec<u32> {
-        let ended = writers.iter().zip(0..).map(|(&(context, channel, files), index)| Ended {
+        let ended = writers.iter().zip(0..).map(|(&(context, match_key, files), index)| Ended {
             slot: SlotId { index, incarnation: 0 },
             context,
             files,
-            channel,
+            match_key,
             closed_at: index.into(),
         });
         let mut excess: Vec<u32> = BUDGET.excess(ended.collect()).iter().map(|writer| writer.slot.index).collect();

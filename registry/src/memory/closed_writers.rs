@@ -71,7 +71,7 @@ impl<'a> Lingering<'a> {
         let with_any_times = LazyCell::new(|| count_newer(Times::Any));
         self.for_each_behind(index, word, &mut |reader| {
             let facts = ReaderFacts::of(reader.hot.qos(), u64::MAX);
-            let endings = if facts.reads_streams && has_ended(word, hot) { ENDINGS_KEPT } else { 0 };
+            let endings = if facts.reads_streams && has_ended(word, hot) { MAX_KEPT_ENDINGS } else { 0 };
             let has_times = reader.hot.qos().has_deadline() || reader.hot.qos().has_lease();
             let newer = if has_times { *with_same_times } else { *with_any_times };
             if retention(&writer, &facts).wanted().max(endings) > newer as u64 {
@@ -82,11 +82,11 @@ impl<'a> Lingering<'a> {
 
     /// Whether a follower may still have to subscribe to this data writer.
     fn awaits_follower(&self, index: u32, word: Word, hot: &HotCell) -> bool {
-        word.kind() == Some(Kind::Publisher) && self.has_news(index, hot) && self.search.is_newcomer(index)
+        word.kind() == Some(Kind::Publisher) && self.has_samples_or_losses(index, hot) && self.search.is_newcomer(index)
     }
 
     /// Whether a data writer has samples, or is a bridge's proxy whose readers have to read how many it has lost.
-    fn has_news(&self, index: u32, hot: &HotCell) -> bool {
+    fn has_samples_or_losses(&self, index: u32, hot: &HotCell) -> bool {
         let record = self.graph.map.record(index).filter(|_| hot.qos().is_remote());
         hot.has_samples() || record.is_some_and(|it| it.lost_on_the_way() > 0 || it.lost_history() > 0)
     }
@@ -96,8 +96,8 @@ impl<'a> Lingering<'a> {
         let (Some(kind), Some(hot)) = (word.kind().and_then(Kind::lingers_for), self.graph.map.hot(index)) else {
             return;
         };
-        let (has_news, is_ended) = (self.has_news(index, hot), has_ended(word, hot));
-        if !has_news && !is_ended {
+        let (has_samples_or_losses, is_ended) = (self.has_samples_or_losses(index, hot), has_ended(word, hot));
+        if !has_samples_or_losses && !is_ended {
             return;
         }
         let writer = SlotId { index, incarnation: word.incarnation() };
@@ -106,7 +106,7 @@ impl<'a> Lingering<'a> {
             let is_later =
                 || self.dropped_for(reader).is_some_and(|words| words.ignores(self.graph.closing_order(index)));
             if is_behind
-                && (has_news || wants_endings(reader.hot))
+                && (has_samples_or_losses || wants_endings(reader.hot))
                 && !is_later()
                 && self.do_match((writer, hot), reader)
             {
@@ -198,7 +198,7 @@ impl<'a> Lingering<'a> {
 }
 
 /// How many ended publishers of a topic are kept for a reader that watches for ends of streams but does not take them.
-const ENDINGS_KEPT: u64 = 64;
+const MAX_KEPT_ENDINGS: u64 = 64;
 
 /// Whether a reader wants to know how the streams of its publishers end.
 fn wants_endings(reader: &HotCell) -> bool {

@@ -27,7 +27,7 @@ const BYTES: u64 = 1 << 32;
 
 /// The beacons of one domain, as seen by a process with a certain lock file.
 pub(crate) struct Beacon {
-    places: Vec<BeaconDir>,
+    dirs: Vec<BeaconDir>,
 }
 
 /// A directory that has beacons.
@@ -50,13 +50,13 @@ impl BeaconDir {
         })
     }
 
-    /// The place on `/`, for the lock file with this device and inode.
+    /// The beacons on `/`, for the lock file with this device and inode.
     fn above_mounts(path: &Path, device: u64, lock: u64) -> Option<BeaconDir> {
         let name = std::path::absolute(path).ok()?.join(mount_namespace()?.to_string());
         BeaconDir::open(Path::new("/"), &name, name_hash(&device.to_le_bytes()).wrapping_add(lock)).ok()
     }
 
-    fn is_lit(&self) -> bool {
+    fn is_locked(&self) -> bool {
         self.file.has_byte_lock(self.own..self.own + 1)
     }
 }
@@ -65,36 +65,36 @@ impl Beacon {
     /// Opens the beacons of the domain with the directory `path`, which need not exist. `lock` is the inode of this
     /// process's lock file, or 0.
     pub(crate) fn open(path: &Path, lock: u64) -> io::Result<Beacon> {
-        let mut places = Vec::new();
+        let mut dirs = Vec::new();
         if let Some((root, name)) = split(path) {
-            places.push(BeaconDir::open(&root, &name, lock)?);
+            dirs.push(BeaconDir::open(&root, &name, lock)?);
             let top = top_of(&root);
             if top != root {
                 // The top directory may be closed to this user.
-                places.extend(BeaconDir::open(top, &root.join(name), lock).ok());
+                dirs.extend(BeaconDir::open(top, &root.join(name), lock).ok());
             }
-            places.extend(device_of(&root).and_then(|device| BeaconDir::above_mounts(path, device, lock)));
+            dirs.extend(device_of(&root).and_then(|device| BeaconDir::above_mounts(path, device, lock)));
         }
-        Ok(Beacon { places })
+        Ok(Beacon { dirs })
     }
 
     /// Shows that this process is in the domain.
-    pub(crate) fn light(&self) {
-        for place in &self.places {
+    pub(crate) fn acquire(&self) {
+        for dir in &self.dirs {
             // Some file systems cannot lock a directory. The domain works without its beacons.
-            let _ = place.file.try_shared(place.own);
+            let _ = dir.file.try_shared(dir.own);
         }
     }
 
-    pub(crate) fn put_out(&self) {
-        for place in &self.places {
-            place.file.unlock(place.own);
+    pub(crate) fn release(&self) {
+        for dir in &self.dirs {
+            dir.file.unlock(dir.own);
         }
     }
 
     /// Whether the domain has members with another lock file than this process.
     pub(crate) fn sees_others(&self) -> bool {
-        self.places.iter().any(|BeaconDir { file, bytes, own }| {
+        self.dirs.iter().any(|BeaconDir { file, bytes, own }| {
             file.has_byte_lock(bytes.start..*own) || file.has_byte_lock(own + 1..bytes.end)
         })
     }
@@ -103,14 +103,14 @@ impl Beacon {
 /// Whether a living process has joined the domain with the directory `path`, and has got this lock file.
 pub(crate) fn has_member_with(path: &Path, lock: &Metadata) -> bool {
     if split(path).and_then(|(root, _)| device_of(&root)) == Some(lock.dev()) {
-        Beacon::open(path, lock.ino()).is_ok_and(|beacon| beacon.places.iter().any(BeaconDir::is_lit))
+        Beacon::open(path, lock.ino()).is_ok_and(|beacon| beacon.dirs.iter().any(BeaconDir::is_locked))
     } else {
-        BeaconDir::above_mounts(path, lock.dev(), lock.ino()).is_some_and(|place| place.is_lit())
+        BeaconDir::above_mounts(path, lock.dev(), lock.ino()).is_some_and(|dir| dir.is_locked())
     }
 }
 
 /// Whether any process is in the domain with the directory `path`, which need not exist.
-pub(crate) fn is_inhabited(path: &Path) -> bool {
+pub(crate) fn has_members(path: &Path) -> bool {
     is_advertised(path) || Beacon::open(path, 0).is_ok_and(|beacon| beacon.sees_others())
 }
 

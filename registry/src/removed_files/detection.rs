@@ -49,43 +49,47 @@ impl<'a> FileCheck<'a> {
         }
         let alert = self.registry.map.header().alert().load(Ordering::Relaxed);
         let is_alerted = self.registry.removals.seen.swap(alert, Ordering::Relaxed) != alert;
-        if let Some(removal) = self.removed_names() {
-            self.note(removal);
+        if let Some(removal) = self.find_removal() {
+            self.record(removal);
         }
         if is_alerted
             && (alert == self.registry.id
                 || self.has_lost_segment(self.registry.id, |name| !self.registry.dir.has(name)))
         {
-            self.note(Removal::Segment(self.registry.id));
+            self.record(Removal::Segment(self.registry.id));
         }
         while let Some(removal) = self.registry.removals.next_to_log() {
             log::warn!("{}: {}", self.registry.dir.path().display(), removal.warning(self.registry.id));
         }
     }
 
-    fn removed_names(self) -> Option<Removal> {
+    fn find_removal(self) -> Option<Removal> {
         if self.registry.dir.is_lost() {
             return Some(if self.registry.dir.is_removed() { Removal::CutOff } else { Removal::Hidden });
         }
         let is_split = self.registry.beacon.sees_others();
         let has_registry = self.registry.map.file().is_some_and(|file| self.registry.dir.names_file(FILE, file));
         if has_registry && self.registry.lock.is_named(&self.registry.dir, LOCK) {
-            return is_split.then_some(Removal::Beside);
+            return is_split.then_some(Removal::SecondDomain);
         }
         if self.registry.dir.is_denied() {
             return Some(Removal::Denied);
         }
         // A newcomer of an older release has no beacon, but creates a registry.
         let is_replaced = !has_registry && self.registry.dir.has(FILE);
-        Some(if is_split || is_replaced || self.registry.dir.is_removed() { Removal::CutOff } else { Removal::Names })
+        Some(if is_split || is_replaced || self.registry.dir.is_removed() {
+            Removal::CutOff
+        } else {
+            Removal::Unlinked
+        })
     }
 
     /// Records a finding. If it is new, alerts the other contexts.
-    fn note(self, removal: Removal) {
+    fn record(self, removal: Removal) {
         if self.registry.removals.add(removal) {
             match removal {
                 // Each newcomer finds the missing names itself, and must not disturb real-time threads again.
-                Removal::Names if self.registry.map.header().names_alerted().swap(1, Ordering::Relaxed) != 0 => {}
+                Removal::Unlinked if self.registry.map.header().unlink_alerted().swap(1, Ordering::Relaxed) != 0 => {}
                 Removal::Segment(owner) => self.registry.map.alert(Some(owner)),
                 _ => self.registry.map.alert(None),
             }
@@ -97,13 +101,13 @@ impl<'a> FileCheck<'a> {
     /// For a context that has created its domain: searches `/proc` for survivors, and makes both sides log the split.
     /// This also finds survivors of older releases, which have no beacon.
     pub fn report_survivors(self) {
-        let mut others = recovery::in_proc(self.registry.dir.path());
+        let mut others = recovery::members_in_proc(self.registry.dir.path());
         others.retain(|process| !process.uses_lock(self.registry.lock.inode()));
         for other in &others {
             other.alert();
         }
-        if !others.is_empty() || self.registry.arrival == Arrival::Beside {
-            self.note(Removal::Beside);
+        if !others.is_empty() || self.registry.arrival == Arrival::SecondDomain {
+            self.record(Removal::SecondDomain);
         }
         self.check_files();
     }
@@ -121,14 +125,14 @@ impl<'a> FileCheck<'a> {
     #[cold]
     pub fn check_access(self) {
         if self.registry.dir.is_denied() {
-            self.note(Removal::Denied);
+            self.record(Removal::Denied);
         }
     }
 
     /// For a reader that knows that a missing segment of the context `owner` is still in use.
     #[cold]
     pub fn report_removed_segment(self, owner: u64) {
-        self.note(Removal::Segment(owner));
+        self.record(Removal::Segment(owner));
     }
 
     fn has_lost_segment(self, owner: u64, is_missing: impl Fn(&str) -> bool) -> bool {

@@ -82,7 +82,7 @@ pub(crate) fn start(registry: &Arc<Registry>) {
     let keeper = Keeper::of(registry);
     let weak = Arc::downgrade(registry);
     let builder = std::thread::Builder::new().name("shoal-keeper".into()).stack_size(STACK);
-    if let Err(error) = keeper.socket().and_then(|_| background::spawn(builder, move || keep(&weak))) {
+    if let Err(error) = keeper.socket().and_then(|_| background::spawn(builder, move || serve(&weak))) {
         keeper.stop();
         log::warn!(
             "this process cannot pass the files of {} on to other nodes ({error}), which they need if systemd removes \
@@ -93,7 +93,7 @@ pub(crate) fn start(registry: &Arc<Registry>) {
 }
 
 /// The keeper's thread. It does not keep the context alive while it sleeps.
-fn keep(registry: &Weak<Registry>) {
+fn serve(registry: &Weak<Registry>) {
     background::drop_real_time_priority();
     while let Some(socket) = registry.upgrade().and_then(|registry| Keeper::of(&registry).socket().ok()) {
         let request = receive_files(&*socket);

@@ -21,9 +21,9 @@ use std::time::{Duration, Instant};
 /// The ending of the name of a keeper's socket.
 pub(crate) const KEEPER: &str = ".keeper";
 /// How long to wait for an answer of a keeper, whose process may be stopped.
-const ANSWER_TIME: Duration = Duration::from_secs(3);
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the beacon of a killed process may outlast its other locks.
-const DYING_TIME: Duration = Duration::from_millis(500);
+const BEACON_RELEASE_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The two files that make a domain. They have to be opened again before use.
 pub(crate) struct Files {
@@ -36,26 +36,26 @@ pub(crate) enum Survivors {
     None,
     /// A process can join the survivors with these files.
     Reachable(Files),
-    OutOfReach,
+    Unreachable,
 }
 
 /// Searches for the members of a domain whose named files have no members. `dir` is the directory `path`, if it exists.
 pub(crate) fn find(path: &Path, dir: Option<&DomainDir>) -> Survivors {
-    if !beacon::is_inhabited(path) {
+    if !beacon::has_members(path) {
         return Survivors::None;
     }
     if let Some(files) = dir.and_then(ask_keepers) {
         return Survivors::Reachable(files);
     }
-    let processes = in_proc(path);
+    let processes = members_in_proc(path);
     if !processes.is_empty() {
         let reachable = processes.into_iter().find(|process| process.has_directory);
-        return reachable.map_or(Survivors::OutOfReach, |process| Survivors::Reachable(process.files));
+        return reachable.map_or(Survivors::Unreachable, |process| Survivors::Reachable(process.files));
     }
-    let end = Instant::now() + DYING_TIME;
-    while beacon::is_inhabited(path) {
+    let end = Instant::now() + BEACON_RELEASE_TIMEOUT;
+    while beacon::has_members(path) {
         if Instant::now() >= end {
-            return Survivors::OutOfReach;
+            return Survivors::Unreachable;
         }
         std::thread::sleep(Duration::from_millis(5));
     }
@@ -71,7 +71,7 @@ fn ask_keepers(dir: &DomainDir) -> Option<Files> {
     }
     // The wait ends at once if no keeper has got the request, or when all have dropped it.
     drop(theirs);
-    let end = Instant::now() + ANSWER_TIME;
+    let end = Instant::now() + ANSWER_TIMEOUT;
     loop {
         ours.set_read_timeout(Some(end.checked_duration_since(Instant::now())?)).ok()?;
         match receive_files(&ours) {
@@ -109,7 +109,7 @@ impl Process {
 }
 
 /// The visible members of all domains that have or had the directory `path`: one member for each lock file.
-pub(crate) fn in_proc(path: &Path) -> Vec<Process> {
+pub(crate) fn members_in_proc(path: &Path) -> Vec<Process> {
     let Some((root, name)) = beacon::split(path) else { return Vec::new() };
     let dir = root.join(name);
     let mut found: Vec<Process> = Vec::new();

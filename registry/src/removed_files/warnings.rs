@@ -11,13 +11,13 @@ const ADVICE: &str = "`shoal doctor` reports how to keep systemd from removing t
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Removal {
     /// `lock` or `registry` has lost its name, but newcomers can still join.
-    Names,
+    Unlinked,
     /// Newcomers start a second domain.
     CutOff,
     /// Newcomers start a second domain, because the path no longer leads to the directory, which still exists.
     Hidden,
     /// This context is in a second domain, beside survivors.
-    Beside,
+    SecondDomain,
     /// This process may no longer open the files.
     Denied,
     /// The context with this id has lost a segment.
@@ -28,7 +28,7 @@ impl Removal {
     /// The warning that the context with the id `own` logs.
     pub(crate) fn warning(self, own: u64) -> String {
         match self {
-            Removal::Names => format!(
+            Removal::Unlinked => format!(
                 "the registry or the lock file of this domain was removed while its nodes run. New nodes still join \
                  them, unless they run on an older rmw_shoal or cannot reach a running node. {ADVICE}"
             ),
@@ -36,7 +36,7 @@ impl Removal {
             Removal::Hidden => "the folder of this domain was renamed, or hidden by a mount, while its nodes run. Nodes \
                                 that start from now on do not see them: start all of them again"
                 .to_owned(),
-            Removal::Beside => format!(
+            Removal::SecondDomain => format!(
                 "nodes still run in this domain whose files were removed, renamed or hidden by a mount, so this process \
                  is in a second domain and does not see them: start those nodes again. {ADVICE}"
             ),
@@ -69,11 +69,11 @@ impl Removals {
     /// Records a finding, and returns whether it is news. Nothing is news after [`Removal::CutOff`].
     pub(crate) fn add(&self, removal: Removal) -> bool {
         let mut found = self.found.lock();
-        let is_news = !found.contains_key(&Removal::CutOff) && !found.contains_key(&removal);
-        if is_news {
+        let is_new = !found.contains_key(&Removal::CutOff) && !found.contains_key(&removal);
+        if is_new {
             found.insert(removal, false);
         }
-        is_news
+        is_new
     }
 
     pub(crate) fn has(&self, removal: Removal) -> bool {

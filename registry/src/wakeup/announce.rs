@@ -17,7 +17,7 @@ use crate::matching::hot_qos::Interest;
 use crate::matching::peer_search::Search;
 use crate::matching::qos::qos_compatible;
 use crate::registry::Registry;
-use crate::wakeup::handshake::tell;
+use crate::wakeup::handshake::increment_generation;
 use shoal_shm::sync::{fence, AtomicU64, Ordering};
 use std::sync::Arc;
 
@@ -36,20 +36,20 @@ impl<'a> Announcer<'a> {
     /// Increments the generations for a slot of this kind and topic, and wakes the contexts that watch the graph.
     /// `new_slot` is the slot's index if it has just become visible.
     pub(crate) fn announce(self, kind: Kind, topic: TopicHash, new_slot: Option<u32>) {
-        // ORDERING(registry.watch): the generations are incremented, then comes the fence of the last `tell`, then the
+        // ORDERING(registry.watch): the generations are incremented, then comes the fence of the last `increment_generation`, then the
         // bitmap and the wake-up requests are read; pairs with `watch_graph` and `want`. The same fence is between a
         // joiner's registration and its load of the heads, where it pairs with the fence that a publisher executes
         // after its commit.
-        self.tell_peers(kind, topic, new_slot);
-        tell(self.graph.map.header().graph_generation());
+        self.increment_topic_generation(kind, topic, new_slot);
+        increment_generation(self.graph.map.header().graph_generation());
         self.wake_watchers();
     }
 
     /// Increments the generation of an endpoint, so that its peers search the topic again. Wakes no thread.
-    pub(crate) fn tell_peers(self, kind: Kind, topic: TopicHash, new_slot: Option<u32>) {
+    pub(crate) fn increment_topic_generation(self, kind: Kind, topic: TopicHash, new_slot: Option<u32>) {
         if let Some(list) = generation_index(kind, topic) {
             // ORDERING(registry.generation): Release; a peer that sees the new generation sees what has changed.
-            let before = tell(&self.graph.map.generations()[list]);
+            let before = increment_generation(&self.graph.map.generations()[list]);
             self.graph.index.record_own_change(list, before, new_slot);
         }
     }
@@ -81,27 +81,27 @@ impl<'a> Announcer<'a> {
     fn wake_interested(self, search: &Search<'_>, index: u32, word: Word) {
         let Some(peers) = word.kind().and_then(Kind::topic_peer) else { return };
         let Some(hot) = self.graph.map.hot(index) else { return };
-        let came = word.state() == Some(SlotState::Live);
+        let has_joined = word.state() == Some(SlotState::Live);
         let own = SlotId { index, incarnation: word.incarnation() };
         search.for_each_peer(peers, word.topic(), 0, &mut |peer| {
             let wants = peer.hot.qos().interest();
             if wants == Interest::default() || peer.state == SlotState::Closed {
                 return;
             }
-            let concern = if peer.hot.match_key() != hot.match_key() {
-                if came {
+            let change = if peer.hot.match_key() != hot.match_key() {
+                if has_joined {
                     Interest::INCOMPATIBLE_TYPE
                 } else {
                     Interest::default()
                 }
-            } else if !came {
-                Interest::WENT
-            } else if self.is_met(own, hot, peer.slot, peer.hot, peers) {
+            } else if !has_joined {
+                Interest::PEER_LEFT
+            } else if self.is_compatible(own, hot, peer.slot, peer.hot, peers) {
                 Interest::MATCHED
             } else {
                 Interest::INCOMPATIBLE_QOS
             };
-            if wants.meets(concern) {
+            if wants.meets(change) {
                 if let Some(doorbell) = self.graph.doorbell_of(peer.hot.owner().0) {
                     doorbell.wake_after_fence();
                 }
@@ -128,7 +128,7 @@ impl<'a> Announcer<'a> {
     }
 
     /// Whether the QoS profiles of a slot and its peer are compatible.
-    fn is_met(self, own: SlotId, hot: &HotCell, peer: SlotId, peer_hot: &HotCell, peers: Kind) -> bool {
+    fn is_compatible(self, own: SlotId, hot: &HotCell, peer: SlotId, peer_hot: &HotCell, peers: Kind) -> bool {
         let (Some(mine), Some(theirs)) = (self.graph.profile(own, hot), self.graph.profile(peer, peer_hot)) else {
             return false;
         };
@@ -148,13 +148,13 @@ impl<'a> Announcer<'a> {
 pub struct GraphChanges {
     registry: Arc<Registry>,
     /// The graph's generation at the last report.
-    told: AtomicU64,
+    reported: AtomicU64,
 }
 
 impl GraphChanges {
     /// Starts tracking. All changes up to now count as reported.
     pub fn new(registry: &Arc<Registry>) -> GraphChanges {
-        GraphChanges { registry: registry.clone(), told: AtomicU64::new(registry.graph().graph_generation()) }
+        GraphChanges { registry: registry.clone(), reported: AtomicU64::new(registry.graph().graph_generation()) }
     }
 
     /// The registry with the graph.
@@ -164,15 +164,15 @@ impl GraphChanges {
 
     /// Whether there is a change to report.
     pub fn is_any(&self) -> bool {
-        // Load `told` with Acquire and before the generation: a thread that sees another thread's report then sees that
+        // Load `reported` with Acquire and before the generation: a thread that sees another thread's report then sees that
         // generation or a later one.
-        self.told.load(Ordering::Acquire) != self.registry.graph().graph_generation()
+        self.reported.load(Ordering::Acquire) != self.registry.graph().graph_generation()
     }
 
     /// Marks all changes as reported, and returns whether there were any. If several threads call this at once, only
     /// one gets true.
     pub fn report(&self) -> bool {
         let now = self.registry.graph().graph_generation();
-        self.told.swap(now, Ordering::AcqRel) != now
+        self.reported.swap(now, Ordering::AcqRel) != now
     }
 }

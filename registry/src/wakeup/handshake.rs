@@ -17,8 +17,8 @@ pub(crate) trait Strength {
 
     /// The fence between setting the bit and reading the generation.
     #[inline(always)]
-    fn asked() {
-        // ORDERING(registry.watch): pairs with `moved`: this process sees the new generation, or the other process sees
+    fn requested() {
+        // ORDERING(registry.watch): pairs with `incremented`: this process sees the new generation, or the other process sees
         // the bit.
         // ORDERING(registry.interest): the same argument holds for the interest bits of an endpoint.
         fence(Ordering::SeqCst);
@@ -26,9 +26,9 @@ pub(crate) trait Strength {
 
     /// The fence between incrementing the generation and reading the bits.
     #[inline]
-    fn moved() {
-        // ORDERING(registry.watch): pairs with `asked`.
-        // ORDERING(registry.interest): pairs with `asked`.
+    fn incremented() {
+        // ORDERING(registry.watch): pairs with `requested`.
+        // ORDERING(registry.interest): pairs with `requested`.
         fence(Ordering::SeqCst);
     }
 }
@@ -39,25 +39,25 @@ impl Strength for Full {}
 /// Sets request bits in a word that every process reads after a change. The caller must check for changes after this
 /// call.
 #[inline]
-pub(crate) fn ask(word: &AtomicU64, bits: u64) {
-    ask_with::<Full>(word, bits);
+pub(crate) fn set_request(word: &AtomicU64, bits: u64) {
+    set_request_with::<Full>(word, bits);
 }
 
-fn ask_with<S: Strength>(word: &AtomicU64, bits: u64) {
+fn set_request_with<S: Strength>(word: &AtomicU64, bits: u64) {
     word.fetch_or(bits, Ordering::Relaxed);
-    S::asked();
+    S::requested();
 }
 
 /// Increments the generation of what has changed, and returns its previous value. The caller must then read the request
 /// bits, for which relaxed loads are enough.
 #[inline]
-pub(crate) fn tell(generation: &AtomicU64) -> u64 {
-    tell_with::<Full>(generation)
+pub(crate) fn increment_generation(generation: &AtomicU64) -> u64 {
+    increment_generation_with::<Full>(generation)
 }
 
-fn tell_with<S: Strength>(generation: &AtomicU64) -> u64 {
+fn increment_generation_with<S: Strength>(generation: &AtomicU64) -> u64 {
     let before = generation.fetch_add(1, S::GENERATION);
-    S::moved();
+    S::incremented();
     before
 }
 
@@ -68,7 +68,7 @@ mod models {
     use shoal_shm::sync::{thread, Arc};
 
     const UNCHANGED: &str = "a generation without its change";
-    const MISSED: &str = "the change is neither seen nor told";
+    const MISSED: &str = "the change is neither seen nor notified";
 
     #[derive(Default)]
     struct Scene {
@@ -78,15 +78,15 @@ mod models {
         change: AtomicU64,
     }
 
-    fn one_asks_while_one_changes<S: Strength + 'static>() {
+    fn request_races_with_change<S: Strength + 'static>() {
         let scene = Arc::new(Scene::default());
         let theirs = scene.clone();
         let changer = thread::spawn(move || {
             theirs.change.store(1, Ordering::Relaxed);
-            tell_with::<S>(&theirs.generation);
+            increment_generation_with::<S>(&theirs.generation);
             theirs.requests.load(Ordering::Relaxed) != 0
         });
-        ask_with::<S>(&scene.requests, 4);
+        set_request_with::<S>(&scene.requests, 4);
         let seen = scene.generation.load(Ordering::Acquire) != 0;
         if seen {
             assert_eq!(scene.change.load(Ordering::Relaxed), 1, "{UNCHANGED}");
@@ -95,14 +95,14 @@ mod models {
         assert!(seen || woken, "{MISSED}");
     }
 
-    struct NoFenceAfterAsking;
-    impl Strength for NoFenceAfterAsking {
-        fn asked() {}
+    struct NoFenceAfterRequest;
+    impl Strength for NoFenceAfterRequest {
+        fn requested() {}
     }
 
-    struct NoFenceAfterMoving;
-    impl Strength for NoFenceAfterMoving {
-        fn moved() {}
+    struct NoFenceAfterIncrement;
+    impl Strength for NoFenceAfterIncrement {
+        fn incremented() {}
     }
 
     struct WeakGeneration;
@@ -111,13 +111,13 @@ mod models {
     }
 
     model! {
-        a_process_that_asks_sees_the_change_or_is_rung {
+        a_requester_sees_the_change_or_is_woken {
             edges: ["registry.watch", "registry.interest"],
-            claim: "a process that asks for changes sees a change in its look, or is rung for it",
-            scenes: [one_asks_while_one_changes::<Full>],
+            claim: "a process that asks for changes sees a change in its check, or is woken for it",
+            scenes: [request_races_with_change::<Full>],
             twins: [
-                "the fence after asking": one_asks_while_one_changes::<NoFenceAfterAsking> => MISSED,
-                "the fence after moving": one_asks_while_one_changes::<NoFenceAfterMoving> => MISSED,
+                "the fence after the request": request_races_with_change::<NoFenceAfterRequest> => MISSED,
+                "the fence after the increment": request_races_with_change::<NoFenceAfterIncrement> => MISSED,
             ],
         }
     }
@@ -125,9 +125,9 @@ mod models {
     model! {
         a_generation_comes_with_its_change {
             edges: ["registry.generation"],
-            claim: "a process that sees a generation moved finds the directory as it was changed",
-            scenes: [one_asks_while_one_changes::<Full>],
-            twins: ["the Release of the generation": one_asks_while_one_changes::<WeakGeneration> => UNCHANGED],
+            claim: "a process that sees a new generation finds the directory as it was changed",
+            scenes: [request_races_with_change::<Full>],
+            twins: ["the Release of the generation": request_races_with_change::<WeakGeneration> => UNCHANGED],
         }
     }
 }

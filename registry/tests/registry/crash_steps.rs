@@ -26,10 +26,10 @@ fn crash_at(root: &Root, role: &str, step: &str) -> Option<String> {
     name
 }
 
-/// The step at which a child was stopped or killed, as the child said before that.
+/// The step at which a child was stopped or killed, as the child logged before that.
 fn step_of(child: &mut Process) -> Option<String> {
-    let said = child.errors();
-    let line = said.lines().find(|line| line.starts_with("crash point "))?;
+    let errors = child.errors();
+    let line = errors.lines().find(|line| line.starts_with("crash point "))?;
     line.split_once(": ").map(|(_, name)| name.to_owned())
 }
 
@@ -86,8 +86,8 @@ fn a_visitor_that_sleeps_through_the_end_of_a_domain_finds_the_next_one_in_the_s
     stopped_visitor_and_returning_host(true);
 }
 
-/// What a survivor sees of a killed process before anybody looks for dead contexts: the number of contexts and slots in
-/// use, and the killed process's endpoints, as writers and readers find them.
+/// What a survivor sees of a killed process before any sweep: the number of contexts and slots in use, and the killed
+/// process's endpoints, as writers and readers find them.
 #[derive(Debug, PartialEq)]
 struct Seen(usize, usize, Vec<(Kind, SlotState)>);
 
@@ -97,7 +97,7 @@ fn seen(r: &Registry) -> Seen {
     Seen(r.graph().usage().contexts, r.graph().usage().slots, endpoints)
 }
 
-/// The generations that tell the peers of a topic to look again.
+/// The generations that make the peers of a topic search again.
 fn generations(r: &Registry) -> u64 {
     let topic = TopicHash::of("/crash");
     r.graph().writers_generation(topic) + r.graph().readers_generation(topic)
@@ -106,7 +106,7 @@ fn generations(r: &Registry) -> u64 {
 const ALONE: Usage = Usage { contexts: 1, slots: 0, slots_reserved: 64 };
 
 /// Kills a process at each of the steps, the first time that it gets there. A survivor must see what the row says, and
-/// its next look for dead contexts must remove it. With `announced`, that look must also tell the peers to look again.
+/// its next sweep must remove it. With `announced`, that sweep must also make the peers search again.
 fn leaves(steps: &[&str], what: &Seen, announced: bool) {
     let root = Root::new();
     let r = root.join();
@@ -118,13 +118,13 @@ fn leaves(steps: &[&str], what: &Seen, announced: bool) {
         let before = generations(&r);
         r.sweep_now();
         assert_eq!((r.graph().usage(), files(&r)), (ALONE, vec!["lock".into(), "registry".into()]), "{step}");
-        assert_eq!(generations(&r) != before, announced, "{step}: whether peers are told");
+        assert_eq!(generations(&r) != before, announced, "{step}: whether peers are notified");
         assert_eq!(root.join().context_index(), 1, "{step}: its place is free");
     }
 }
 
 #[test]
-fn who_dies_entering_a_domain_leaves_a_context_and_what_it_had_claimed() {
+fn a_process_killed_while_joining_leaves_a_context_and_what_it_had_claimed() {
     watchdog(300);
     use {Kind::Publisher, SlotState::*};
     leaves(&["registry.join.noted"], &Seen(1, 0, vec![]), false);
@@ -136,7 +136,7 @@ fn who_dies_entering_a_domain_leaves_a_context_and_what_it_had_claimed() {
 }
 
 #[test]
-fn who_dies_leaving_a_domain_leaves_closed_and_dying_slots_to_the_next_look() {
+fn a_process_killed_while_leaving_leaves_closed_and_dying_slots_to_the_next_sweep() {
     watchdog(300);
     use {Kind::Publisher, Kind::Subscription, SlotState::*};
     let closed = Seen(2, 3, vec![(Publisher, Closed), (Subscription, Live)]);
@@ -152,7 +152,7 @@ fn who_dies_leaving_a_domain_leaves_closed_and_dying_slots_to_the_next_look() {
 
 /// What an observer finds in a domain's directory.
 #[derive(Debug, PartialEq)]
-enum Look {
+enum DomainState {
     /// There is no registry.
     Nobody,
     /// There is a registry without a seal.
@@ -161,12 +161,12 @@ enum Look {
     Whole(usize),
 }
 
-fn look(root: &Root) -> Look {
+fn domain_state(root: &Root) -> DomainState {
     match Observer::open(root.path(), Access::Owner, DOMAIN) {
-        Err(ObserveError::Nobody { .. }) => Look::Nobody,
-        Err(ObserveError::Damaged { .. }) => Look::Unfinished,
+        Err(ObserveError::Nobody { .. }) => DomainState::Nobody,
+        Err(ObserveError::Damaged { .. }) => DomainState::Unfinished,
         Err(other) => panic!("{other}"),
-        Ok(observer) => Look::Whole(observer.usage().contexts),
+        Ok(observer) => DomainState::Whole(observer.usage().contexts),
     }
 }
 
@@ -179,22 +179,22 @@ fn is_deserted(root: &Root) -> bool {
 }
 
 #[test]
-fn who_dies_making_or_removing_a_domain_leaves_it_to_the_next_to_join() {
+fn a_process_killed_while_creating_or_removing_a_domain_leaves_it_to_the_next_joiner() {
     watchdog(300);
     let steps = [
-        ("registry.join.opened", Look::Nobody),
-        ("registry.join.inside", Look::Nobody),
-        ("registry.join.wiped", Look::Nobody),
-        ("registry.join.reserved", Look::Unfinished),
-        ("registry.join.sealed", Look::Whole(0)),
-        ("registry.leave.left", Look::Whole(1)),
-        ("registry.leave.unlocked", Look::Whole(1)),
-        ("registry.leave.wiped", Look::Nobody),
+        ("registry.join.opened", DomainState::Nobody),
+        ("registry.join.inside", DomainState::Nobody),
+        ("registry.join.wiped", DomainState::Nobody),
+        ("registry.join.reserved", DomainState::Unfinished),
+        ("registry.join.sealed", DomainState::Whole(0)),
+        ("registry.leave.left", DomainState::Whole(1)),
+        ("registry.leave.unlocked", DomainState::Whole(1)),
+        ("registry.leave.wiped", DomainState::Nobody),
     ];
     for (step, what) in steps {
         let root = Root::new();
         assert_eq!(crash_at(&root, "crash", step).as_deref(), Some(step), "it dies there");
-        assert_eq!((look(&root), is_deserted(&root)), (what, true), "{step}");
+        assert_eq!((domain_state(&root), is_deserted(&root)), (what, true), "{step}");
         let r = root.join();
         assert_eq!((r.graph().usage().contexts, r.graph().usage().slots), (1, 0), "{step}");
         assert_eq!(files(&r), ["lock", "registry"], "{step}");

@@ -10,7 +10,7 @@ fn observer(root: &Root) -> Observer {
 }
 
 #[test]
-fn who_left_can_be_named_until_another_takes_the_place() {
+fn a_departed_entity_can_be_named_until_its_slot_is_reused() {
     let root = Root::new();
     let (a, _stays) = (root.join(), root.join());
     let observer = observer(&root);
@@ -29,7 +29,7 @@ fn who_left_can_be_named_until_another_takes_the_place() {
 }
 
 #[test]
-fn who_was_killed_is_told_from_who_shut_down() {
+fn a_killed_process_is_distinguished_from_one_that_shut_down() {
     let root = Root::new();
     let stays = root.join();
     let mut peer = start_peer(&root, "live");

@@ -50,7 +50,7 @@ fn only_the_owner_changes_a_slot() {
 }
 
 #[test]
-fn a_change_moves_the_generation_of_its_side_and_rings_who_watches() {
+fn a_change_increments_the_generation_of_its_side_and_wakes_watchers() {
     let root = Root::new();
     let (a, b) = (root.join(), root.join());
     let t = TopicHash::of("/t");

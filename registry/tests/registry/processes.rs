@@ -11,7 +11,7 @@ use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
 #[test]
-fn a_publisher_whose_process_died_is_told_from_one_that_was_deleted() {
+fn a_publisher_whose_process_died_is_distinguished_from_a_deleted_one() {
     watchdog(60);
     let root = Root::new();
     let here = root.join();
@@ -243,7 +243,7 @@ fn a_full_file_system_is_an_error_that_names_the_bytes() {
 }
 
 #[test]
-fn who_is_kept_out_by_a_stopped_process_is_told_which() {
+fn the_error_of_a_blocked_join_names_the_stopped_process() {
     watchdog(60);
     let root = Root::new();
     let mut initialiser = start_peer(&root, "initialiser");

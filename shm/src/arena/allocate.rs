@@ -15,10 +15,10 @@ const DOUBLING: u64 = 128 << 10;
 const MAX_GROWTH: u64 = 64 << 20;
 
 /// Block sizes of at least this many bytes are rounded up to a multiple of this value.
-const COARSE: u64 = 4096;
+const LARGE_ALIGNMENT: u64 = 4096;
 
-/// Block offsets, and block sizes below [`COARSE`], are multiples of this many bytes.
-const GRAIN: u64 = 64;
+/// Block offsets, and block sizes below [`LARGE_ALIGNMENT`], are multiples of this many bytes.
+const ALIGNMENT: u64 = 64;
 
 impl Arena {
     /// Allocates a block of at least `len` bytes, whose pages are reserved in the file system. The block is not zeroed.
@@ -27,7 +27,7 @@ impl Arena {
     /// The file system is full, `len` is beyond the longest segment, the arena belongs to the parent of
     /// this process, or a system call fails. The arena is then as it was before.
     pub fn alloc(&mut self, len: usize) -> Result<Block, AllocError> {
-        self.usable()?;
+        self.check_not_forked()?;
         self.free_due();
         let rounded = rounded(len).ok_or(AllocError::TooLarge { asked: len as u64, most: MAX_SEGMENT })?;
         let block = match self.take_free(rounded)? {
@@ -50,7 +50,7 @@ impl Arena {
         if rounded(len).is_none_or(|len| len < min_offered) {
             return Ok((self.alloc(len)?, None));
         }
-        self.usable()?;
+        self.check_not_forked()?;
         // The entry comes first, because the block may take the last free page.
         self.entries.reserve(&self.backing);
         let block = self.alloc(len)?;
@@ -126,6 +126,6 @@ fn segment_for(needed: u64, reserved: u64, most: u64) -> u64 {
 /// Rounds `len` up to a block length. `None` if the block would be larger than the largest segment.
 fn rounded(len: usize) -> Option<u64> {
     let len = (len as u64).max(1);
-    let grain = if len < COARSE { GRAIN } else { COARSE };
-    len.checked_next_multiple_of(grain).filter(|&len| len <= MAX_SEGMENT)
+    let alignment = if len < LARGE_ALIGNMENT { ALIGNMENT } else { LARGE_ALIGNMENT };
+    len.checked_next_multiple_of(alignment).filter(|&len| len <= MAX_SEGMENT)
 }

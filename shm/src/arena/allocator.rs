@@ -28,9 +28,9 @@ pub struct Arena {
     pub(super) next_number: u32,
     pub(super) generation: u32,
     /// The blocks that were passed to [`free_later`](Self::free_later), each with the time of that call.
-    pub(super) leaving: VecDeque<(Instant, Block, Option<OwnEntry>)>,
+    pub(super) deferred: VecDeque<(Instant, Block, Option<OwnEntry>)>,
     /// The total length of those blocks.
-    pub(super) leaving_bytes: u64,
+    pub(super) deferred_bytes: u64,
     pub(super) entries: Entries,
     /// The blocks that were freed while an evictor was at work on them.
     pub(super) claimed: Vec<(Block, OwnEntry)>,
@@ -60,8 +60,8 @@ impl Arena {
             pool: Pool::default(),
             next_number: 0,
             generation: fork_generation(),
-            leaving: VecDeque::new(),
-            leaving_bytes: 0,
+            deferred: VecDeque::new(),
+            deferred_bytes: 0,
             entries: Entries::default(),
             claimed: Vec::new(),
             grace: GRACE,
@@ -106,7 +106,7 @@ impl Arena {
     }
 
     /// Fails if the arena belongs to the parent of this forked process.
-    pub(super) fn usable(&self) -> Result<(), AllocError> {
+    pub(super) fn check_not_forked(&self) -> Result<(), AllocError> {
         if self.generation != fork_generation() {
             return Err(AllocError::Forked);
         }

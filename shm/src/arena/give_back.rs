@@ -62,13 +62,13 @@ impl Arena {
         if let Some(entry) = entry.as_ref().and_then(OwnEntry::get) {
             entry.offer_spare::<Full>(Some(Deadline::after(self.grace).nanos()));
         }
-        self.leaving_bytes += block.len;
-        self.leaving.push_back((Instant::now(), block, entry));
+        self.deferred_bytes += block.len;
+        self.deferred.push_back((Instant::now(), block, entry));
     }
 
     /// How many bytes are in blocks that were passed to [`free_later`](Self::free_later) and are not freed yet.
     pub fn leaving(&self) -> u64 {
-        self.leaving_bytes
+        self.deferred_bytes
     }
 
     /// Frees the blocks from [`free_later`](Self::free_later) whose delay has passed, and those with which an evictor
@@ -77,21 +77,21 @@ impl Arena {
         for (block, entry) in std::mem::take(&mut self.claimed) {
             self.free_offered(block, Some(entry));
         }
-        let due = self.leaving.iter().take_while(|(since, ..)| since.elapsed() >= self.grace).count();
+        let due = self.deferred.iter().take_while(|(since, ..)| since.elapsed() >= self.grace).count();
         // An evictor may be about to retire a sample in the old region of a ring.
         if due == 0 || self.entries.may_touch_a_ring() {
             return;
         }
         let mut has_freed_large = false;
         for _ in 0..due {
-            if let Some((_, block, entry)) = self.leaving.pop_front() {
-                self.leaving_bytes -= block.len;
+            if let Some((_, block, entry)) = self.deferred.pop_front() {
+                self.deferred_bytes -= block.len;
                 has_freed_large |= block.len >= LARGE;
                 self.free_offered(block, entry);
             }
         }
         // Other processes could evict these blocks until now, and the owner may make no further call.
-        if has_freed_large && self.usable().is_ok() {
+        if has_freed_large && self.check_not_forked().is_ok() {
             self.give_back(0);
         }
     }
@@ -99,7 +99,7 @@ impl Arena {
     /// Gives free memory back to the file system, if there is more than [`KEEP`].
     pub fn tidy(&mut self) {
         self.free_due();
-        if self.pool.idle() > KEEP && self.usable().is_ok() {
+        if self.pool.idle() > KEEP && self.check_not_forked().is_ok() {
             self.give_back(KEEP / 2);
         }
     }
@@ -112,7 +112,7 @@ impl Arena {
     /// Releases all free memory to the file system: unlinks the entirely free segments except the first, and releases
     /// the pages of the other free extents.
     pub fn trim(&mut self) {
-        if self.usable().is_ok() {
+        if self.check_not_forked().is_ok() {
             self.free_due();
             self.give_back(0);
         }

@@ -21,7 +21,7 @@ const ENTRIES_PER_LINE: usize = LINE / 8 / ENTRY_WORDS;
 
 /// The size of a table with an entry for every possible writer of a domain. Only a broken peer has a longer table, and
 /// searching one could take as long as reading the peer's whole file.
-const LINES_MAX: u64 = (1 << 16) / ENTRIES_PER_LINE as u64;
+const MAX_LINES: u64 = (1 << 16) / ENTRIES_PER_LINE as u64;
 
 /// The memory orders of the table. A loom model overrides one of them with a weaker one, to show that it is needed.
 trait Strength {
@@ -54,23 +54,23 @@ pub struct AckTable {
 
 impl AckTable {
     /// Replaces the table with a new one for `writers`, which are pairs of a key and the last sequence number read.
-    /// Stores the location of the new table in `name`.
+    /// Stores the location of the new table in `desc_word`.
     ///
     /// # Errors
     /// There is no memory. The old table stays.
     pub fn rebuild(
         &mut self,
         arena: &mut impl BlockAllocator,
-        name: &AtomicU64,
+        desc_word: &AtomicU64,
         writers: &[(u64, u64)],
     ) -> Result<(), AllocError> {
-        self.rebuild_with::<Full>(arena, name, writers)
+        self.rebuild_with::<Full>(arena, desc_word, writers)
     }
 
     fn rebuild_with<S: Strength>(
         &mut self,
         arena: &mut impl BlockAllocator,
-        name: &AtomicU64,
+        desc_word: &AtomicU64,
         writers: &[(u64, u64)],
     ) -> Result<(), AllocError> {
         let log2_lines = writers.len().div_ceil(ENTRIES_PER_LINE).max(1).next_power_of_two().trailing_zeros();
@@ -86,7 +86,7 @@ impl AckTable {
         crash_point!("acks.filled");
         self.generation += 1;
         let desc = RingDesc::pack(block.segment, block.offset, log2_lines, LINE, self.generation);
-        name.store(desc.map_or(0, RingDesc::word), S::NAMED);
+        desc_word.store(desc.map_or(0, RingDesc::word), S::NAMED);
         crash_point!("acks.named");
         S::replaced();
         if let Some(old) = self.block.replace(block) {
@@ -125,22 +125,22 @@ impl AckTable {
     }
 }
 
-/// The last sequence number that a reader has read of the writer with this `key`. `name` is the word that locates the
+/// The last sequence number that a reader has read of the writer with this `key`. `desc_word` is the word that locates the
 /// reader's table. `None` if the table is being replaced, or is invalid.
-pub fn read_by(segments: &dyn Segments, name: &AtomicU64, key: u64) -> Option<u64> {
-    read_by_with::<Full>(segments, name, key)
+pub fn read_by(segments: &dyn Segments, desc_word: &AtomicU64, key: u64) -> Option<u64> {
+    read_by_with::<Full>(segments, desc_word, key)
 }
 
-fn read_by_with<S: Strength>(segments: &dyn Segments, name: &AtomicU64, key: u64) -> Option<u64> {
+fn read_by_with<S: Strength>(segments: &dyn Segments, desc_word: &AtomicU64, key: u64) -> Option<u64> {
     // ORDERING(acks.table): Acquire: the table's entries come before its name. Pairs with `AckTable::rebuild`.
-    let word = name.load(Ordering::Acquire);
-    let desc = RingDesc::checked(word).filter(|desc| desc.stride() == LINE && desc.capacity() <= LINES_MAX)?;
+    let word = desc_word.load(Ordering::Acquire);
+    let desc = RingDesc::checked(word).filter(|desc| desc.stride() == LINE && desc.capacity() <= MAX_LINES)?;
     let count = usize::try_from(desc.capacity()).ok()?.checked_mul(LINE / 8)?;
     let words = segments.words(desc.segment(), desc.offset(), count)?;
     let own = |entry: &&[AtomicU64]| entry[0].load(Ordering::Relaxed) == key;
     let read = words.chunks_exact(ENTRY_WORDS).find(own).map_or(0, |entry| acked(&entry[1]));
     S::after_read();
-    (name.load(Ordering::Relaxed) == word).then_some(read)
+    (desc_word.load(Ordering::Relaxed) == word).then_some(read)
 }
 
 #[cfg(test)]

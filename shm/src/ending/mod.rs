@@ -21,17 +21,17 @@
 //! A day is a session within a stream: the writer marks the end of the session, and the stream continues.
 //!
 //! The writer has eight words, which it alone writes: how many days have ended, and the last sequence number of each of
-//! the newest [`MARKS`] days.
+//! the newest [`KEPT_DAYS`] days.
 //!
 //! ## Rules
 //! 1. To end a day, the writer stores its last committed sequence number as the end of the day, then stores the new
 //!    count, and then notifies its readers as after a commit (it executes a fence, marks itself as unread at each
 //!    reader, and wakes them).
-//! 2. A reader loads the count first and an end second, so it finds the end of each counted day. If more than [`MARKS`]
+//! 2. A reader loads the count first and an end second, so it finds the end of each counted day. If more than [`KEPT_DAYS`]
 //!    days have ended since, it finds the end of a later day instead, which is never a smaller number.
 //!
 //! So a day ends for a reader only after the reader has read all samples of that day. A reader that checks only
-//! occasionally still finds each of the last [`MARKS`] ends. It misses none, because the writer sets the reader's
+//! occasionally still finds each of the last [`KEPT_DAYS`] ends. It misses none, because the writer sets the reader's
 //! unread mark after storing the count.
 //!
 //! ## When the writer dies
@@ -62,10 +62,10 @@ pub fn last(word: &AtomicU64, bit: u64, head: &AtomicU64) -> Option<u64> {
 }
 
 /// How many of the newest days have their end stored.
-pub const MARKS: usize = 7;
+pub const KEPT_DAYS: usize = 7;
 
 /// How many words a writer needs for its days: the count and the ends. They start as zeros.
-pub const WORDS: usize = MARKS + 1;
+pub const WORDS: usize = KEPT_DAYS + 1;
 
 /// The memory order of the end of a day. A loom model overrides it with a weaker one, to show that it is needed.
 trait Strength {
@@ -83,7 +83,7 @@ pub fn end_day(words: &[AtomicU64; WORDS], day: u64, last: u64) {
 }
 
 fn end_day_with<S: Strength>(words: &[AtomicU64; WORDS], day: u64, last: u64) {
-    mark_of(words, day).store(last, Ordering::Relaxed);
+    end_word(words, day).store(last, Ordering::Relaxed);
     crash_point!("day.marked");
     words[0].store(day, S::COUNTED);
     crash_point!("day.counted");
@@ -98,12 +98,12 @@ pub fn days(words: &[AtomicU64; WORDS]) -> u64 {
 /// The last sequence number of `day` (counted from 1), which [`days`] must have counted. If that end was overwritten,
 /// returns the end of a later day.
 pub fn end_of(words: &[AtomicU64; WORDS], day: u64) -> u64 {
-    mark_of(words, day).load(Ordering::Relaxed)
+    end_word(words, day).load(Ordering::Relaxed)
 }
 
 /// The word with the end of a day.
-fn mark_of(words: &[AtomicU64; WORDS], day: u64) -> &AtomicU64 {
-    &words[1 + (day % MARKS as u64) as usize]
+fn end_word(words: &[AtomicU64; WORDS], day: u64) -> &AtomicU64 {
+    &words[1 + (day % KEPT_DAYS as u64) as usize]
 }
 
 #[cfg(all(test, not(loom)))]

@@ -17,7 +17,7 @@ struct Scene {
     draining: AtomicU64,
 }
 
-fn tell(scene: &Scene) {
+fn mark_reader(scene: &Scene) {
     fence(Ordering::SeqCst);
     mark(&scene.pending, 1);
 }
@@ -31,15 +31,15 @@ fn read_against_finish(finish: fn(&Scene), last: fn(&Scene) -> Option<u64>) {
         thread::spawn(move || {
             scene.head.store(1, Ordering::Release);
             finish(&scene);
-            tell(&scene);
+            mark_reader(&scene);
         })
     };
     let early = last(&scene);
     assert!(matches!(early, None | Some(1)), "{EARLY}: {early:?}");
-    let looked = take_pending(&scene.pending, &scene.draining) != 0;
-    assert!(!looked || last(&scene) == Some(1), "the mark came before the end that it tells of");
+    let was_marked = take_pending(&scene.pending, &scene.draining) != 0;
+    assert!(!was_marked || last(&scene) == Some(1), "the mark came before the end that it announces");
     producer.join().unwrap();
-    let marked = looked || take_pending(&scene.pending, &scene.draining) != 0;
+    let marked = was_marked || take_pending(&scene.pending, &scene.draining) != 0;
     assert!(marked && last(&scene) == Some(1), "the end was missed");
 }
 
@@ -66,7 +66,7 @@ model! {
         claim: "a reader finds the end of a stream only after its last sample, and does not miss it",
         scenes: [|| read_against_finish(finished, last_of)],
         twins: [
-            "the look at the bit before the head": || read_against_finish(finished, head_before_bit) => EARLY,
+            "the load of the bit before the head": || read_against_finish(finished, head_before_bit) => EARLY,
             "the Release of the end": || read_against_finish(finished_without_release, last_of) => EARLY,
         ],
     }
@@ -100,10 +100,10 @@ fn read_against_end_of_day<S: Strength>(read: ReadDays) {
     };
     let (early, end) = read(&scene.days);
     assert!(early == 0 || end == 1 && scene.head.load(Ordering::Relaxed) == 1, "{SHORT}: {early} {end}");
-    let looked = take_pending(&scene.pending, &scene.draining) != 0;
-    assert!(!looked || read(&scene.days) == (1, 1), "the mark came before the end that it tells of");
+    let was_marked = take_pending(&scene.pending, &scene.draining) != 0;
+    assert!(!was_marked || read(&scene.days) == (1, 1), "the mark came before the end that it announces");
     producer.join().unwrap();
-    let marked = looked || take_pending(&scene.pending, &scene.draining) != 0;
+    let marked = was_marked || take_pending(&scene.pending, &scene.draining) != 0;
     assert!(marked && read(&scene.days) == (1, 1), "the end of the day was missed");
 }
 
@@ -127,7 +127,7 @@ model! {
         claim: "a reader finds the end of a day only after the last sample of that day, and does not miss it",
         scenes: [|| read_against_end_of_day::<Full>(count_then_end)],
         twins: [
-            "the look at the count before the end": || read_against_end_of_day::<Full>(end_then_count) => SHORT,
+            "the load of the count before the end": || read_against_end_of_day::<Full>(end_then_count) => SHORT,
             "the Release of the count": || read_against_end_of_day::<Uncounted>(count_then_end) => SHORT,
         ],
     }

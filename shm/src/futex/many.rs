@@ -36,7 +36,7 @@ pub fn wait_any(words: &[(&AtomicU32, u32)], deadline: Option<Deadline>) -> Wait
     match words {
         [] => wait(&AtomicU32::new(0), 0, deadline),
         [(word, expected)] => wait(word, *expected, deadline),
-        _ if words.len() > MAX_WORDS || NO_WAITV.load(Ordering::Relaxed) => poll_in_turns(words, deadline),
+        _ if words.len() > MAX_WORDS || NO_WAITV.load(Ordering::Relaxed) => poll_words(words, deadline),
         _ => wait_many(words, deadline),
     }
 }
@@ -57,13 +57,13 @@ fn wait_many(words: &[(&AtomicU32, u32)], deadline: Option<Deadline>) -> WaitEnd
     let unknown = matches!(std::io::Error::last_os_error().raw_os_error(), Some(libc::ENOSYS | libc::EPERM));
     if result < 0 && unknown {
         NO_WAITV.store(true, Ordering::Relaxed);
-        return poll_in_turns(words, deadline);
+        return poll_words(words, deadline);
     }
     end_of(result)
 }
 
 /// The fallback for futex_waitv: repeatedly checks all words, and sleeps on the first word for a short time.
-pub(super) fn poll_in_turns(words: &[(&AtomicU32, u32)], deadline: Option<Deadline>) -> WaitEnd {
+pub(super) fn poll_words(words: &[(&AtomicU32, u32)], deadline: Option<Deadline>) -> WaitEnd {
     loop {
         if words.iter().any(|(word, expected)| word.load(Ordering::Relaxed) != *expected) {
             return WaitEnd::Changed;

@@ -1,4 +1,4 @@
-use super::many::poll_in_turns;
+use super::many::poll_words;
 use super::{wait, wait_any, wake_all, Deadline, WaitEnd};
 use crate::sync::{AtomicU32, Ordering};
 use crate::testing::domain;
@@ -36,7 +36,7 @@ fn a_deadline_ends_every_sleep() {
     assert_eq!(wait(&words[0], 0, soon()), WaitEnd::TimedOut);
     assert!(start.elapsed() >= Duration::from_millis(19));
     assert_eq!(wait_any(&both, soon()), WaitEnd::TimedOut);
-    assert_eq!(poll_in_turns(&both, soon()), WaitEnd::TimedOut);
+    assert_eq!(poll_words(&both, soon()), WaitEnd::TimedOut);
     assert_eq!(wait_any(&[], soon()), WaitEnd::TimedOut);
     assert!(start.elapsed() >= Duration::from_millis(70));
 }
@@ -63,7 +63,7 @@ fn any_of_several_words_wakes() {
             std::thread::spawn(move || {
                 let both = [(&words[0], 0), (&words[1], 0)];
                 if turns {
-                    poll_in_turns(&both, None)
+                    poll_words(&both, None)
                 } else {
                     wait_any(&both, None)
                 }

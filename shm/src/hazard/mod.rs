@@ -71,7 +71,7 @@ use std::sync::Arc;
 const MAX_HAZARDS: usize = 62;
 
 /// How many hazard words are never given to loans. An ordinary read needs a word for only a moment.
-const KEPT_FOR_READS: usize = 6;
+const RESERVED_FOR_READS: usize = 6;
 
 /// The hazard table of a context, as its own process uses it.
 #[derive(Clone)]
@@ -91,19 +91,19 @@ impl<'a> HazardTable<'a> {
     /// Acquires one hazard word, which can announce one chunk at a time. `None` if all words are in use.
     #[inline]
     pub fn acquire(&self) -> Option<HazardSlot<'_>> {
-        self.acquire_beside(0)
+        self.acquire_leaving_free(0)
     }
 
     /// Like [`acquire`](Self::acquire), for a word that may be in use for a long time. Also returns `None` if the only
     /// free words are those reserved for ordinary reads.
     #[inline]
     pub fn acquire_for_loan(&self) -> Option<HazardSlot<'_>> {
-        self.acquire_beside(KEPT_FOR_READS)
+        self.acquire_leaving_free(RESERVED_FOR_READS)
     }
 
     /// Acquires the first free hazard word, unless it is among the last `others`.
     #[inline]
-    fn acquire_beside(&self, others: usize) -> Option<HazardSlot<'_>> {
+    fn acquire_leaving_free(&self, others: usize) -> Option<HazardSlot<'_>> {
         let usable = MAX_HAZARDS.min(self.words.len().saturating_sub(1));
         let mut taken = self.taken.load(Ordering::Relaxed);
         loop {

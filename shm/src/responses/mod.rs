@@ -25,7 +25,7 @@ const IN_USE: usize = 4;
 /// doubles the table.
 const MAX_MOVES: usize = 32;
 /// The most entries that a client searches. A larger table is a sign of a broken peer.
-const ENTRIES_MAX: u64 = 1 << 16;
+const MAX_ENTRIES: u64 = 1 << 16;
 
 /// The memory orders of the table. A loom model overrides one of them with a weaker one, to show that it is needed.
 trait Strength {
@@ -66,27 +66,27 @@ pub struct ResponseTable {
 
 impl ResponseTable {
     /// Creates a table of twice the size of `old` with the same entries, or with four entries if there is no `old`.
-    /// Stores the new table's location in `name`. The caller may free the old table later.
+    /// Stores the new table's location in `desc_word`. The caller may free the old table later.
     ///
     /// # Errors
     /// There is no memory. Nothing has changed.
     pub fn replaced(
         arena: &mut impl BlockAllocator,
-        name: &AtomicU64,
+        desc_word: &AtomicU64,
         old: Option<&ResponseTable>,
     ) -> Result<ResponseTable, AllocError> {
-        ResponseTable::replaced_with::<Full>(arena, name, old)
+        ResponseTable::replaced_with::<Full>(arena, desc_word, old)
     }
 
     fn replaced_with<S: Strength>(
         arena: &mut impl BlockAllocator,
-        name: &AtomicU64,
+        desc_word: &AtomicU64,
         old: Option<&ResponseTable>,
     ) -> Result<ResponseTable, AllocError> {
         let larger = ResponseTable::grown(arena, old)?;
         crash_point!("responses.table_copied");
         if let Some(desc) = larger.descriptor() {
-            name.store(desc.word(), S::NAMED);
+            desc_word.store(desc.word(), S::NAMED);
         }
         crash_point!("responses.table_named");
         S::replaced();
@@ -220,12 +220,12 @@ impl Entry<'_> {
     }
 
     /// Whether the table has not been replaced since this entry was found, so that what was read through the entry is
-    /// valid. `name` is the word that locates the service's table.
-    pub fn is_current(&self, name: &AtomicU64) -> bool {
+    /// valid. `desc_word` is the word that locates the service's table.
+    pub fn is_current(&self, desc_word: &AtomicU64) -> bool {
         // ORDERING(responses.table): a client that has read reused memory of an old table also sees the new table's
         // location.
         fence(Ordering::Acquire);
-        name.load(Ordering::Relaxed) == self.table
+        desc_word.load(Ordering::Relaxed) == self.table
     }
 }
 
@@ -238,12 +238,12 @@ pub struct TableView<'a> {
 impl<'a> TableView<'a> {
     /// `None`: there is no valid table, or it has just been replaced. Checks every size, because a peer wrote the table.
     #[inline(always)]
-    pub fn open(segments: &'a (impl Segments + ?Sized), name: &AtomicU64) -> Option<Self> {
-        // ORDERING(responses.table): Acquire: a new table's entries come before its location in `name`. Pairs with
+    pub fn open(segments: &'a (impl Segments + ?Sized), desc_word: &AtomicU64) -> Option<Self> {
+        // ORDERING(responses.table): Acquire: a new table's entries come before its location in `desc_word`. Pairs with
         // ResponseTable::replaced.
-        let table = name.load(Ordering::Acquire);
+        let table = desc_word.load(Ordering::Acquire);
         let desc = RingDesc::checked(table)?;
-        if desc.stride() != ENTRY_BYTES || desc.capacity() > ENTRIES_MAX {
+        if desc.stride() != ENTRY_BYTES || desc.capacity() > MAX_ENTRIES {
             return None;
         }
         let entries = usize::try_from(desc.capacity()).ok()?;
@@ -261,12 +261,12 @@ impl<'a> TableView<'a> {
     }
 
     /// Works like [`Entry::is_current`].
-    pub fn is_current(&self, name: &AtomicU64) -> bool {
-        Entry { words: &[], table: self.table }.is_current(name)
+    pub fn is_current(&self, desc_word: &AtomicU64) -> bool {
+        Entry { words: &[], table: self.table }.is_current(desc_word)
     }
 }
 
-/// Finds the entry of `client` in the table that `name` locates, and loads the head of the client's ring. `hint` is the
+/// Finds the entry of `client` in the table that `desc_word` locates, and loads the head of the client's ring. `hint` is the
 /// index at which the entry was found last time.
 ///
 /// The search is repeated if the table was replaced meanwhile. An old table may be gone or overwritten, so it cannot
@@ -274,24 +274,25 @@ impl<'a> TableView<'a> {
 #[inline(always)]
 pub fn find_head<'a>(
     segments: &'a (impl Segments + ?Sized),
-    name: &AtomicU64,
+    desc_word: &AtomicU64,
     client: [u8; 16],
     hint: &mut usize,
 ) -> Option<(Entry<'a>, u64)> {
-    find_head_with::<Full>(segments, name, client, hint)
+    find_head_with::<Full>(segments, desc_word, client, hint)
 }
 
 #[inline(always)]
 fn find_head_with<'a, S: Strength>(
     segments: &'a (impl Segments + ?Sized),
-    name: &AtomicU64,
+    desc_word: &AtomicU64,
     client: [u8; 16],
     hint: &mut usize,
 ) -> Option<(Entry<'a>, u64)> {
     for _ in 0..MAX_MOVES {
-        let table = name.load(Ordering::Relaxed);
-        let found = find_entry::<S>(segments, name, client, hint).map(|entry| (entry.words[HEAD].load(S::SEEN), entry));
-        if name.load(Ordering::Relaxed) == table {
+        let table = desc_word.load(Ordering::Relaxed);
+        let found =
+            find_entry::<S>(segments, desc_word, client, hint).map(|entry| (entry.words[HEAD].load(S::SEEN), entry));
+        if desc_word.load(Ordering::Relaxed) == table {
             return found.map(|(head, entry)| (entry, plausible(head)));
         }
     }
@@ -302,11 +303,11 @@ fn find_head_with<'a, S: Strength>(
 #[inline(always)]
 fn find_entry<'a, S: Strength>(
     segments: &'a (impl Segments + ?Sized),
-    name: &AtomicU64,
+    desc_word: &AtomicU64,
     client: [u8; 16],
     hint: &mut usize,
 ) -> Option<Entry<'a>> {
-    let view = TableView::open(segments, name)?;
+    let view = TableView::open(segments, desc_word)?;
     let wanted = words_of(client);
     let is_own = |Entry { words, .. }: &Entry<'_>| {
         words[IN_USE].load(S::SEEN) == 1 && (words[0].load(S::SEEN), words[1].load(S::SEEN)) == wanted

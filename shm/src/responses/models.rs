@@ -100,7 +100,7 @@ model! {
         twins: [
             "the Release of the table's name": || growing_table::<WeakName>(HEAD) => ASTRAY,
             "the fence before the old table's memory is used again": || growing_table::<NoFenceOfTheService>(HEAD) => ASTRAY,
-            "the Acquire of the look at an entry": || growing_table::<WeakLoad>(HEAD) => ASTRAY,
+            "the Acquire of the load of an entry": || growing_table::<WeakLoad>(HEAD) => ASTRAY,
         ],
     }
 }

@@ -51,8 +51,8 @@ pub(super) fn heads_with<S: Strength>(heads: &[&AtomicU64]) -> Option<Vec<u64>> 
     // head, the second round sees A's. Pairs with `Writer::commit`.
     let first: Vec<u64> = heads.iter().map(|head| head.load(S::FIRST_ROUND)).collect();
     let same = |(head, first): (&&AtomicU64, &u64)| head.load(Ordering::Acquire) == *first;
-    let stood_still = !S::SECOND_ROUND || heads.iter().zip(&first).all(same);
-    stood_still.then(|| first.into_iter().map(plausible).collect())
+    let is_unchanged = !S::SECOND_ROUND || heads.iter().zip(&first).all(same);
+    is_unchanged.then(|| first.into_iter().map(plausible).collect())
 }
 
 #[inline]

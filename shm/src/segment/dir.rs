@@ -24,7 +24,7 @@ pub struct DomainDir {
     domain: String,
     path: PathBuf,
     /// From where `path` has led to the directory.
-    viewpoint: Viewpoint,
+    mount_view: MountView,
     access: Access,
     /// Whether the directory's file system stores an owner and a mode for each file.
     has_owners: bool,
@@ -63,7 +63,7 @@ impl DomainDir {
                         path,
                         access,
                         has_owners: true,
-                        viewpoint: Viewpoint::current(),
+                        mount_view: MountView::current(),
                     });
                 }
             }
@@ -97,7 +97,7 @@ impl DomainDir {
             path,
             access,
             has_owners: true,
-            viewpoint: Viewpoint::current(),
+            mount_view: MountView::current(),
         })
     }
 
@@ -138,7 +138,7 @@ impl DomainDir {
     /// Whether the path means to this thread what it means to a new process. It does not after a `chroot`, in another
     /// mount namespace, or if it is relative, because the working directory may have changed.
     fn can_follow_path(&self) -> bool {
-        self.path.is_absolute() && self.path.try_exists().is_ok() && self.viewpoint == Viewpoint::current()
+        self.path.is_absolute() && self.path.try_exists().is_ok() && self.mount_view == MountView::current()
     }
 
     /// Whether this process may no longer open the directory's files, as after a change of its user.
@@ -369,15 +369,15 @@ impl DomainDir {
 /// The root directory and the mount namespace of a thread, as far as they can be found out. They decide where an
 /// absolute path leads.
 #[derive(Clone, Copy, Debug, Eq, PartialEq)]
-struct Viewpoint {
+struct MountView {
     root: Option<(u64, u64)>,
     namespace: Option<u64>,
 }
 
-impl Viewpoint {
-    fn current() -> Viewpoint {
+impl MountView {
+    fn current() -> MountView {
         let root = std::fs::metadata("/").ok().map(|found| (found.dev(), found.ino()));
-        Viewpoint { root, namespace: mount_namespace() }
+        MountView { root, namespace: mount_namespace() }
     }
 }
 

@@ -105,16 +105,16 @@ const OPEN_FILES: &str = "raise the limit of open files (ulimit -n), or close so
 const ADDRESS_SPACE: &str = "raise the address-space limit (ulimit -v) or vm.max_map_count";
 
 /// The text of an I/O error, with advice if the process has run out of file descriptors.
-pub fn with_remedy(answer: &io::Error) -> String {
-    match answer.raw_os_error() {
-        Some(libc::EMFILE | libc::ENFILE) => format!("{answer}: {OPEN_FILES}"),
-        _ => answer.to_string(),
+pub fn with_remedy(error: &io::Error) -> String {
+    match error.raw_os_error() {
+        Some(libc::EMFILE | libc::ENFILE) => format!("{error}: {OPEN_FILES}"),
+        _ => error.to_string(),
     }
 }
 
 /// Advice for an I/O error. `usual` is the advice for errors that have no specific advice.
-fn remedy(answer: &io::Error, usual: &'static str) -> &'static str {
-    match answer.raw_os_error() {
+fn remedy(error: &io::Error, usual: &'static str) -> &'static str {
+    match error.raw_os_error() {
         Some(libc::EACCES | libc::EPERM | libc::EROFS | libc::ENOTDIR) => OTHER_DIRECTORY,
         Some(libc::EMFILE | libc::ENFILE) => OPEN_FILES,
         Some(libc::ENOSPC | libc::EDQUOT) => "free space there, or make the file system larger",
@@ -176,14 +176,14 @@ pub enum CreateError {
 }
 
 /// No descriptor in shared memory can address a byte beyond this offset, so a longer file cannot be a segment.
-const LONGEST_SEGMENT: u64 = 1 << 37;
+const MAX_SEGMENT_LEN: u64 = 1 << 37;
 
 impl OpenError {
     /// Whether opening failed because this process has too many files open or too little memory. The file itself may be
     /// fine, so a later attempt may succeed.
     pub fn is_refusal(&self) -> bool {
         match self {
-            OpenError::AddressSpace { needed, .. } => *needed <= LONGEST_SEGMENT,
+            OpenError::AddressSpace { needed, .. } => *needed <= MAX_SEGMENT_LEN,
             OpenError::Io { source, .. } => {
                 matches!(source.raw_os_error(), Some(libc::EMFILE | libc::ENFILE | libc::ENOMEM))
             }

@@ -102,26 +102,26 @@ impl Segment {
         Segment::open_growing(dir, name, len, len)
     }
 
-    /// Maps `len` bytes of an existing file that has at least `least` bytes and may grow. Pages that other processes
+    /// Maps `len` bytes of an existing file that has at least `min_len` bytes and may grow. Pages that other processes
     /// [reserve](Self::reserve_pages) are accessible at once. The registry is such a file: all processes of a domain
     /// share it.
     ///
     /// # Errors
     /// The same as for [`open_rw`](Self::open_rw).
-    pub fn open_growing(dir: &DomainDir, name: &str, least: usize, len: usize) -> Result<Segment, OpenError> {
+    pub fn open_growing(dir: &DomainDir, name: &str, min_len: usize, len: usize) -> Result<Segment, OpenError> {
         let (file, found) = dir.open_file(name, libc::O_RDWR)?;
-        Segment::map(file, &found, dir.path_of(name), least, len)
+        Segment::map(file, &found, dir.path_of(name), min_len, len)
     }
 
     /// Like [`open_growing`](Self::open_growing), for a file that may have been removed. `path` is for messages.
     ///
     /// # Errors
-    /// The file cannot be opened again, is shorter than `least`, or cannot be mapped.
-    pub fn reopen(file: &File, path: PathBuf, least: usize, len: usize) -> Result<Segment, OpenError> {
+    /// The file cannot be opened again, is shorter than `min_len`, or cannot be mapped.
+    pub fn reopen(file: &File, path: PathBuf, min_len: usize, len: usize) -> Result<Segment, OpenError> {
         let fail = |source| OpenError::Io { what: "open", path: path.clone(), source };
         let file = sys::reopen(file, libc::O_RDWR | libc::O_NONBLOCK).map_err(fail)?;
         let found = file.metadata().map_err(fail)?;
-        Segment::map(file, &found, path, least, len)
+        Segment::map(file, &found, path, min_len, len)
     }
 
     /// The mapped file. `None` for heap memory.
@@ -132,16 +132,16 @@ impl Segment {
         }
     }
 
-    fn map(file: File, found: &Metadata, path: PathBuf, least: usize, len: usize) -> Result<Segment, OpenError> {
-        if found.len() < least as u64 {
-            return Err(OpenError::TooSmall { path, len: found.len(), needed: least as u64 });
+    fn map(file: File, found: &Metadata, path: PathBuf, min_len: usize, len: usize) -> Result<Segment, OpenError> {
+        if found.len() < min_len as u64 {
+            return Err(OpenError::TooSmall { path, len: found.len(), needed: min_len as u64 });
         }
         let map = Mapping::new(&file, len, Protection::ReadWrite).map_err(|source| OpenError::AddressSpace {
             needed: len as u64,
             path: path.clone(),
             source,
         })?;
-        Ok(Segment { memory: SegmentMemory::Mapped { map, file, path }, len, file_len: AtomicUsize::new(least) })
+        Ok(Segment { memory: SegmentMemory::Mapped { map, file, path }, len, file_len: AtomicUsize::new(min_len) })
     }
 
     /// Zeroed heap memory of `len` bytes, rounded up to whole words. For tests and models.

@@ -11,7 +11,7 @@ use std::os::fd::{AsRawFd, FromRawFd, IntoRawFd, RawFd};
 const FALLOCATE_STEP: u64 = 16 << 20;
 
 /// The shortest step of a reservation: one page. Reserving one page is faster than any periodic signal.
-const SHORTEST_STEP: u64 = 4096;
+const MIN_STEP: u64 = 4096;
 
 /// The longest name of a file, and its NUL.
 const NAME_SIZE: usize = 256;
@@ -131,7 +131,7 @@ pub(super) fn in_steps(len: u64, mut reserve: impl FnMut(u64, u64) -> io::Result
         let step = most.min(len - done);
         match reserve(done, step) {
             Ok(()) => done += step,
-            Err(error) if error.kind() == io::ErrorKind::Interrupted => most = (step / 2).max(SHORTEST_STEP),
+            Err(error) if error.kind() == io::ErrorKind::Interrupted => most = (step / 2).max(MIN_STEP),
             Err(error) => return Err(error),
         }
     }
@@ -198,9 +198,9 @@ fn fallocate(file: &File, mode: libc::c_int, offset: u64, len: u64) -> io::Resul
     }
 }
 
-/// Calls `show` with each name in a directory. `show` may remove what it is called with. Left out are "." and "..", and
+/// Calls `visit` with each name in a directory. `visit` may remove what it is called with. Left out are "." and "..", and
 /// names that are not UTF-8: this crate made none of those.
-pub(crate) fn each_name(dir: &File, show: &mut dyn FnMut(&str)) -> io::Result<()> {
+pub(crate) fn each_name(dir: &File, visit: &mut dyn FnMut(&str)) -> io::Result<()> {
     // Reading moves the position in the directory, so this needs an open file description of its own.
     let fd = open_at(dir, ".", libc::O_RDONLY | libc::O_DIRECTORY, 0)?.into_raw_fd();
     // SAFETY: the descriptor is open and is owned by the stream from here on.
@@ -211,13 +211,13 @@ pub(crate) fn each_name(dir: &File, show: &mut dyn FnMut(&str)) -> io::Result<()
         drop(unsafe { File::from_raw_fd(fd) });
         return Err(error);
     }
-    let result = read_names(stream, show);
+    let result = read_names(stream, visit);
     // SAFETY: the stream is open and not used afterwards.
     unsafe { libc::closedir(stream) };
     result
 }
 
-fn read_names(stream: *mut libc::DIR, show: &mut dyn FnMut(&str)) -> io::Result<()> {
+fn read_names(stream: *mut libc::DIR, visit: &mut dyn FnMut(&str)) -> io::Result<()> {
     loop {
         // SAFETY: errno is this thread's own.
         unsafe { *libc::__errno_location() = 0 };
@@ -231,7 +231,7 @@ fn read_names(stream: *mut libc::DIR, show: &mut dyn FnMut(&str)) -> io::Result<
         let name = unsafe { CStr::from_ptr(std::ptr::addr_of!((*entry).d_name).cast()) };
         match name.to_str() {
             Ok("." | "..") | Err(_) => {}
-            Ok(name) => show(name),
+            Ok(name) => visit(name),
         }
     }
 }

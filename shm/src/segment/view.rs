@@ -33,13 +33,13 @@ impl View {
         View::open_growing(dir, name, 0)
     }
 
-    /// Like [`open`](Self::open), but maps at least `least` bytes, because the file may grow. Do not read beyond the
+    /// Like [`open`](Self::open), but maps at least `min_len` bytes, because the file may grow. Do not read beyond the
     /// end of the file: such a page then stays zero for this view, even when the file has grown.
     ///
     /// # Errors
     /// The same as for [`open`](Self::open).
-    pub fn open_growing(dir: &DomainDir, name: &str, least: usize) -> Result<View, OpenError> {
-        View::open_for(dir, name, least, Protection::Read)
+    pub fn open_growing(dir: &DomainDir, name: &str, min_len: usize) -> Result<View, OpenError> {
+        View::open_for(dir, name, min_len, Protection::Read)
     }
 
     /// Like [`open`](Self::open), but the process may write to the view. That changes the view alone and not the file.
@@ -50,24 +50,24 @@ impl View {
         View::open_for(dir, name, 0, Protection::Edit)
     }
 
-    fn open_for(dir: &DomainDir, name: &str, least: usize, protection: Protection) -> Result<View, OpenError> {
+    fn open_for(dir: &DomainDir, name: &str, min_len: usize, protection: Protection) -> Result<View, OpenError> {
         let (file, found) = dir.open_file(name, libc::O_RDONLY)?;
-        View::map(&file, &found, dir.path_of(name), least, protection)
+        View::map(&file, &found, dir.path_of(name), min_len, protection)
     }
 
     /// Like [`open_growing`](Self::open_growing), for a file that is open for reading. It may have been removed.
     ///
     /// # Errors
     /// The same as for [`open`](Self::open).
-    pub fn of_file(dir: &DomainDir, name: &str, file: &File, least: usize) -> Result<View, OpenError> {
-        View::map(file, &dir.verify_file(file, name)?, dir.path_of(name), least, Protection::Read)
+    pub fn of_file(dir: &DomainDir, name: &str, file: &File, min_len: usize) -> Result<View, OpenError> {
+        View::map(file, &dir.verify_file(file, name)?, dir.path_of(name), min_len, Protection::Read)
     }
 
     fn map(
         file: &File,
         found: &Metadata,
         path: PathBuf,
-        least: usize,
+        min_len: usize,
         protection: Protection,
     ) -> Result<View, OpenError> {
         if found.len() == 0 {
@@ -78,7 +78,7 @@ impl View {
             path,
             source: std::io::Error::from_raw_os_error(libc::ENOMEM),
         };
-        let len = usize::try_from(found.len()).map_err(|_| too_big(path.clone()))?.max(least);
+        let len = usize::try_from(found.len()).map_err(|_| too_big(path.clone()))?.max(min_len);
         let map = if found.blocks() < found.len().div_ceil(BLOCK) {
             Mapping::with_holes(file, len, protection)
         } else {

@@ -57,7 +57,9 @@ impl Twin {
         let Twin { lacks, breaks, scene } = self;
         match refute(*scene) {
             None => panic!("the protocol without {lacks} survives every interleaving, so the model proves nothing"),
-            Some(said) => assert!(said.contains(breaks), "without {lacks} it fails, but not with '{breaks}': {said}"),
+            Some(message) => {
+                assert!(message.contains(breaks), "without {lacks} it fails, but not with '{breaks}': {message}")
+            }
         }
     }
 }

@@ -52,16 +52,16 @@ impl Lane<'_> {
 
     /// Call this before the `push` of an event that has a time.
     #[inline]
-    pub(super) fn notice_stall(self, word: u64) {
+    pub(super) fn detect_stall(self, word: u64) {
         let previous = self.0[NEWEST].load(Ordering::Relaxed);
         self.0[NEWEST].store(word, Ordering::Relaxed);
         if word > previous.wrapping_add(MIN_DIFFERENCE) {
-            self.keep_stall(word.wrapping_sub(previous));
+            self.record_stall(word.wrapping_sub(previous));
         }
     }
 
     #[cold]
-    fn keep_stall(self, difference: u64) {
+    fn record_stall(self, difference: u64) {
         let count = self.0[COUNT].load(Ordering::Relaxed);
         let load = |number: u64| self.0[RING + (number % EVENTS) as usize].load(Ordering::Relaxed);
         let earlier = (count.saturating_sub(EVENTS)..count).rev().map(load);

@@ -66,7 +66,7 @@ impl Timeline {
         let thread = this_thread();
         let Some(lane) = self.entries[0].lane_of(thread).or_else(|| self.lane_of_other_thread(thread)) else { return };
         if step.has_time() {
-            lane.notice_stall(word);
+            lane.detect_stall(word);
         }
         lane.push(word);
     }
@@ -92,7 +92,7 @@ impl Timeline {
     pub(crate) fn record_trigger(&self, subject: u16) {
         if let Some(lane) = self.own_lane() {
             let word = Event { step: Step::Trigger, subject, time: Deadline::now().nanos() }.word();
-            lane.notice_stall(word);
+            lane.detect_stall(word);
             lane.push(word);
         }
     }
@@ -123,7 +123,7 @@ impl Timeline {
         let index = self.entries.iter().position(claim)?;
         file.reserve_pages(0, ((index + 1) * LANE_BYTES).next_multiple_of(page_size())).ok()?;
         let words: &[AtomicU64; WORDS] = file.words(index * LANE_BYTES, WORDS)?.try_into().ok()?;
-        Lane(words).set_thread(ask_for_thread_id());
+        Lane(words).set_thread(gettid());
         self.entries[index].lane.store(std::ptr::from_ref(words).cast_mut(), Ordering::Relaxed);
         // A signal handler of this thread must not see the owner before the lane.
         compiler_fence(Ordering::Release);
@@ -148,12 +148,12 @@ impl Entry {
 
 fn thread_id() -> u32 {
     thread_local! {
-        static ID: u32 = ask_for_thread_id();
+        static ID: u32 = gettid();
     }
     ID.with(|id| *id)
 }
 
-fn ask_for_thread_id() -> u32 {
+fn gettid() -> u32 {
     // SAFETY: `gettid` takes no argument, and cannot fail.
     unsafe { libc::syscall(libc::SYS_gettid) as u32 }
 }

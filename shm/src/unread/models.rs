@@ -167,7 +167,7 @@ model! {
 model! {
     reads_end_before_memory_is_given_back {
         edges: ["drain.finish"],
-        claim: "a reader's last look at a sample comes before the writer uses its memory again",
+        claim: "a reader's last read of a sample comes before the writer uses its memory again",
         scenes: [closing::<Full>],
         twins: ["the Release at the end of the reads": closing::<Unordered> => Witness::RACE],
     }

@@ -52,7 +52,7 @@ fn a_mark_after_the_take_survives_the_finish() {
 }
 
 #[test]
-fn a_reader_that_has_read_everything_is_not_marked_when_it_is_asked_to_look_again() {
+fn a_recheck_does_not_mark_a_reader_that_has_read_everything() {
     let (pending, draining) = pair();
     assert_eq!(request_recheck(&pending, &draining, 1), Recheck::HasReadAll);
     assert!(!is_marked(&pending));

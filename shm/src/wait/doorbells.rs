@@ -4,13 +4,13 @@
 //! 1. The state word has the flag in bit 0. The other bits count interruptions, so that a waiter can find out whether
 //!    there was a new one. Any thread may raise the flag, also in a signal handler. [`DoorbellTable::resume`] lowers
 //!    it.
-//! 2. Before a thread parks at the doorbells of a context, the context *enlists* them: it puts a *ticket*, by which
+//! 2. Before a thread parks at the doorbells of a context, the context *enlists* them: it puts a *handle*, by which
 //!    their words can be found, into a free slot of the table.
-//! 3. To interrupt, a thread raises the flag, executes a fence, and *visits* each slot that has a ticket: it rings the
+//! 3. To interrupt, a thread raises the flag, executes a fence, and *visits* each slot that has a handle: it rings the
 //!    doorbells there. A waiter parks, which executes a fence, and then reads the flag. So the waiter sees the flag, or
-//!    the visitor sees the ticket and rings.
+//!    the visitor sees the handle and rings.
 //! 4. A visitor first *pins* the slot: it counts itself there. Then it executes a fence, and only then it reads the
-//!    ticket. A context that takes its ticket out clears it, executes a fence, and waits until nobody pins the slot.
+//!    handle. A context that takes its handle out clears it, executes a fence, and waits until nobody pins the slot.
 //!    After that nobody touches its doorbells, so it may unmap them.
 //! 5. A visit is short and never waits. A signal handler may run one in the very thread that waits in rule 4. The visit
 //!    is over before that thread continues.
@@ -34,23 +34,23 @@ const ONE: u64 = 2;
 /// The fences and memory orders of the protocol. A loom model overrides one of them with a weaker one, to show that it
 /// is needed.
 pub(super) trait Strength {
-    /// The fence between raising the flag and reading the tickets.
-    // ORDERING(interrupt.enlist): the flag is raised before the read of tickets and of PARKED. Pairs with the fence of
+    /// The fence between raising the flag and reading the handles.
+    // ORDERING(interrupt.enlist): the flag is raised before the read of handles and of PARKED. Pairs with the fence of
     // the park.
     // ORDERING(park.ring): the interrupt flag is the work that a parked thread checks for.
     fn raised() {
         fence(Ordering::SeqCst);
     }
 
-    /// The fence between pinning a slot and reading its ticket.
-    // ORDERING(interrupt.visit): pairs with `taken_out`: the visitor sees that the ticket is gone, or the context sees
+    /// The fence between pinning a slot and reading its handle.
+    // ORDERING(interrupt.visit): pairs with `taken_out`: the visitor sees that the handle is gone, or the context sees
     // the pin.
     // ORDERING(park.ring): a caller of `wake` stores its mark before the read of PARKED.
     fn pinned() {
         fence(Ordering::SeqCst);
     }
 
-    /// The fence between clearing a ticket and reading the pins.
+    /// The fence between clearing a handle and reading the pins.
     // ORDERING(interrupt.visit): pairs with `pinned`.
     fn taken_out() {
         fence(Ordering::SeqCst);
@@ -76,8 +76,8 @@ pub struct Interruption {
 /// The entry of one context in the table.
 #[derive(Debug)]
 struct Slot {
-    /// The address of the context's [`Listing`]. 0: the slot is free.
-    ticket: AtomicU64,
+    /// The address of the context's [`ContextRecord`]. 0: the slot is free.
+    handle: AtomicU64,
     /// How many threads are visiting this slot right now.
     pins: AtomicU32,
 }
@@ -92,26 +92,26 @@ pub struct DoorbellTable {
 impl DoorbellTable {
     /// A lowered flag and `n` empty slots.
     pub(crate) fn new(n: usize) -> DoorbellTable {
-        let slot = |_| Slot { ticket: AtomicU64::new(0), pins: AtomicU32::new(0) };
+        let slot = |_| Slot { handle: AtomicU64::new(0), pins: AtomicU32::new(0) };
         DoorbellTable { state: AtomicU64::new(0), slots: (0..n).map(slot).collect() }
     }
 
-    /// Puts a ticket, which is not 0, into a free slot, and returns the slot's index. `None`: all are taken.
-    pub(crate) fn enter(&self, ticket: u64) -> Option<usize> {
-        let enter = |slot: &Slot| slot.ticket.compare_exchange(0, ticket, Ordering::Release, Ordering::Relaxed).is_ok();
-        // ORDERING(interrupt.enlist): the ticket is stored before the fence of the park that follows. Pairs with
+    /// Puts a handle, which is not 0, into a free slot, and returns the slot's index. `None`: all are taken.
+    pub(crate) fn enter(&self, handle: u64) -> Option<usize> {
+        let enter = |slot: &Slot| slot.handle.compare_exchange(0, handle, Ordering::Release, Ordering::Relaxed).is_ok();
+        // ORDERING(interrupt.enlist): the handle is stored before the fence of the park that follows. Pairs with
         // `raised`.
         self.slots.iter().position(enter)
     }
 
-    /// Removes the ticket from a slot. When this returns, no thread uses the ticket's doorbells any more.
+    /// Removes the handle from a slot. When this returns, no thread uses the handle's doorbells any more.
     pub(crate) fn leave(&self, slot: usize) {
         self.leave_with::<Full>(slot);
     }
 
     pub(super) fn leave_with<S: Strength>(&self, slot: usize) {
         let Some(slot) = self.slots.get(slot) else { return };
-        slot.ticket.store(0, Ordering::Relaxed);
+        slot.handle.store(0, Ordering::Relaxed);
         S::taken_out();
         // ORDERING(interrupt.visit): Acquire: visitors are done with the doorbells before the caller continues. Pairs
         // with `VISITED`.
@@ -121,7 +121,7 @@ impl DoorbellTable {
         }
     }
 
-    /// Raises the flag, and calls `ring` with every ticket. Lock-free, and async-signal-safe if `ring` is.
+    /// Raises the flag, and calls `ring` with every handle. Lock-free, and async-signal-safe if `ring` is.
     pub(crate) fn interrupt(&self, ring: impl FnMut(u64)) {
         self.interrupt_with::<Full>(ring);
     }
@@ -137,12 +137,12 @@ impl DoorbellTable {
             state = now;
         }
         S::raised();
-        for slot in self.slots.iter().filter(|slot| slot.ticket.load(Ordering::Relaxed) != 0) {
+        for slot in self.slots.iter().filter(|slot| slot.handle.load(Ordering::Relaxed) != 0) {
             visit::<S>(slot, &mut ring);
         }
     }
 
-    /// Executes a fence and calls `ring` with the ticket in one slot, if there is one. Lock-free, and async-signal-safe
+    /// Executes a fence and calls `ring` with the handle in one slot, if there is one. Lock-free, and async-signal-safe
     /// if `ring` is.
     pub(crate) fn call(&self, slot: usize, ring: impl FnMut(u64)) {
         self.call_with::<Full>(slot, ring);
@@ -170,20 +170,20 @@ impl DoorbellTable {
     fn reset(&self) {
         self.resume();
         for slot in &self.slots {
-            slot.ticket.store(0, Ordering::Relaxed);
+            slot.handle.store(0, Ordering::Relaxed);
             slot.pins.store(0, Ordering::Relaxed);
         }
     }
 }
 
-/// Pins a slot and calls `ring` with its ticket, if there is one.
+/// Pins a slot and calls `ring` with its handle, if there is one.
 fn visit<S: Strength>(slot: &Slot, ring: &mut impl FnMut(u64)) {
     slot.pins.fetch_add(1, Ordering::Relaxed);
     S::pinned();
-    // Acquire: a thread that sees the ticket also sees the doorbells that the ticket points to.
-    let ticket = slot.ticket.load(Ordering::Acquire);
-    if ticket != 0 {
-        ring(ticket);
+    // Acquire: a thread that sees the handle also sees the doorbells that the handle points to.
+    let handle = slot.handle.load(Ordering::Acquire);
+    if handle != 0 {
+        ring(handle);
     }
     slot.pins.fetch_sub(1, S::VISITED);
 }
@@ -218,47 +218,47 @@ pub fn interruption() -> Interruption {
 
 /// Raises the flag of the process and wakes its parked threads. Async-signal-safe once [`process`] has been called.
 pub(super) fn interrupt_process() {
-    // SAFETY: the table has pinned the ticket's slot.
-    process().interrupt(|ticket| unsafe { Listing::of(ticket) }.wake(u16::MAX));
+    // SAFETY: the table has pinned the handle's slot.
+    process().interrupt(|handle| unsafe { ContextRecord::of(handle) }.wake(u16::MAX));
 }
 
-/// Rings the doorbells in the mask `names` of the context at this [`place`](Enlisted::place). The caller must have
+/// Rings the doorbells in the mask `names` of the context at this [`place`](RegisteredDoorbells::place). The caller must have
 /// stored its work. If that context has left, this rings nothing, or needlessly rings the context that has the place
 /// now. Async-signal-safe.
 pub fn wake(place: usize, names: u16) {
-    // SAFETY: the table has pinned the ticket's slot.
-    process().call(place, |ticket| unsafe { Listing::of(ticket) }.wake(names));
+    // SAFETY: the table has pinned the handle's slot.
+    process().call(place, |handle| unsafe { ContextRecord::of(handle) }.wake(names));
 }
 
 /// Works like [`wake`], and records the trigger in the timeline of that context.
 pub(super) fn wake_for_trigger(place: usize, names: u16, trigger: u16) {
-    process().call(place, |ticket| {
-        // SAFETY: the table has pinned the ticket's slot.
-        let listing = unsafe { Listing::of(ticket) };
-        listing.timeline.record_trigger(trigger);
-        listing.wake(names);
+    process().call(place, |handle| {
+        // SAFETY: the table has pinned the handle's slot.
+        let record = unsafe { ContextRecord::of(handle) };
+        record.timeline.record_trigger(trigger);
+        record.wake(names);
     });
 }
 
 /// What a visitor finds of a context.
 #[derive(Debug)]
-struct Listing {
+struct ContextRecord {
     /// The address of the context's doorbells.
     doorbells: usize,
     timeline: Arc<Timeline>,
 }
 
-impl Listing {
+impl ContextRecord {
     /// # Safety
-    /// `ticket` is from the table of the process, and its slot stays pinned during `'a`.
-    unsafe fn of<'a>(ticket: u64) -> &'a Listing {
-        // SAFETY: `enlist` has stored the address of a listing, which is freed only when its slot is not pinned.
-        unsafe { &*std::ptr::with_exposed_provenance(ticket as usize) }
+    /// `handle` is from the table of the process, and its slot stays pinned during `'a`.
+    unsafe fn of<'a>(handle: u64) -> &'a ContextRecord {
+        // SAFETY: `register_doorbells` has stored the address of a record, which is freed only when its slot is not pinned.
+        unsafe { &*std::ptr::with_exposed_provenance(handle as usize) }
     }
 
     fn wake(&self, names: u16) {
         let words = std::ptr::with_exposed_provenance::<[AtomicU32; DOORBELLS]>(self.doorbells);
-        // SAFETY: the caller of `enlist` keeps the words mapped as long as this listing exists.
+        // SAFETY: the caller of `register_doorbells` keeps the words mapped as long as this record exists.
         Doorbells(unsafe { &*words }).wake_named(names);
     }
 }
@@ -266,10 +266,10 @@ impl Listing {
 /// A context's entry in the table of the process. Dropping it removes the context's doorbells from the table.
 #[derive(Debug)]
 #[must_use = "dropping it takes the doorbells out"]
-pub struct Enlisted {
+pub struct RegisteredDoorbells {
     slot: Option<usize>,
     fork: u32,
-    _listing: Arc<Listing>,
+    _record: Arc<ContextRecord>,
 }
 
 /// Makes interruptions ring these doorbells, until the returned value is dropped. Call it before the first thread parks
@@ -277,13 +277,13 @@ pub struct Enlisted {
 ///
 /// # Safety
 /// The words stay mapped until the returned value has been dropped.
-pub unsafe fn enlist(doorbells: Doorbells<'_>, timeline: Arc<Timeline>) -> Enlisted {
-    let listing = Arc::new(Listing { doorbells: std::ptr::from_ref(doorbells.0).expose_provenance(), timeline });
-    let ticket = Arc::as_ptr(&listing).expose_provenance() as u64;
-    Enlisted { slot: process().enter(ticket), fork: fork_generation(), _listing: listing }
+pub unsafe fn register_doorbells(doorbells: Doorbells<'_>, timeline: Arc<Timeline>) -> RegisteredDoorbells {
+    let record = Arc::new(ContextRecord { doorbells: std::ptr::from_ref(doorbells.0).expose_provenance(), timeline });
+    let handle = Arc::as_ptr(&record).expose_provenance() as u64;
+    RegisteredDoorbells { slot: process().enter(handle), fork: fork_generation(), _record: record }
 }
 
-impl Enlisted {
+impl RegisteredDoorbells {
     /// The index of the context's entry, for [`wake`]. It is safe to pass the index to `wake` even after the context
     /// has left.
     pub fn place(&self) -> usize {
@@ -291,7 +291,7 @@ impl Enlisted {
     }
 }
 
-impl Drop for Enlisted {
+impl Drop for RegisteredDoorbells {
     fn drop(&mut self) {
         // A forked child has a new table, in which the slot may belong to another context.
         if self.fork == fork_generation() {

@@ -5,10 +5,7 @@ use std::io;
 use libc::c_int;
 
 use super::{doorbells, signals};
-
-/// Signals that report a fault, and so cannot be used to interrupt: the thread cannot continue, and returning from the
-/// handler would only raise the signal again.
-const OF_A_FAULT: [c_int; 5] = [libc::SIGSEGV, libc::SIGBUS, libc::SIGFPE, libc::SIGILL, libc::SIGTRAP];
+use crate::background::FAULT_SIGNALS;
 
 /// Why an [`Interrupt`] could not be created. None of its signals stays armed.
 #[derive(Debug, thiserror::Error)]
@@ -86,7 +83,8 @@ impl Drop for Interrupt {
 }
 
 fn arm(signal: c_int) -> Result<(), ArmError> {
-    if OF_A_FAULT.contains(&signal) {
+    // After a fault the thread cannot continue: returning from the handler would only raise the signal again.
+    if FAULT_SIGNALS.contains(&signal) {
         return Err(ArmError::Fault(signal));
     }
     signals::arm(signal).map_err(|source| ArmError::Refused { signal, source })

@@ -19,7 +19,7 @@ mod signals;
 mod tests;
 mod trigger;
 
-pub use doorbells::{enlist, interruption, wake, DoorbellTable, Enlisted, Interruption};
+pub use doorbells::{interruption, register_doorbells, wake, DoorbellTable, Interruption, RegisteredDoorbells};
 pub use idle::{IdleNote, Revision};
 pub use interrupt::{ArmError, Interrupt};
 pub use outcome::Outcome;

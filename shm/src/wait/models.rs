@@ -7,7 +7,7 @@ use crate::doorbell::Doorbell;
 use crate::model;
 use crate::sync::{fence, thread, Arc, AtomicU32, Ordering, Witness};
 
-const TICKET: u64 = 7;
+const HANDLE: u64 = 7;
 const ASLEEP: &str = "the waiter sleeps through the interruption";
 
 struct Scene {
@@ -25,19 +25,19 @@ impl Scene {
     /// Interrupts, and returns whether that woke a thread.
     fn interrupt<S: Strength>(&self) -> bool {
         let mut rang = false;
-        self.doorbells.interrupt_with::<S>(|ticket| rang |= self.wake(ticket));
+        self.doorbells.interrupt_with::<S>(|handle| rang |= self.wake(handle));
         rang
     }
 
     /// Rings the one doorbell, and returns whether that woke a thread.
     fn call<S: Strength>(&self, slot: usize) -> bool {
         let mut rang = false;
-        self.doorbells.call_with::<S>(slot, |ticket| rang |= self.wake(ticket));
+        self.doorbells.call_with::<S>(slot, |handle| rang |= self.wake(handle));
         rang
     }
 
-    fn wake(&self, ticket: u64) -> bool {
-        assert_eq!(ticket, TICKET);
+    fn wake(&self, handle: u64) -> bool {
+        assert_eq!(handle, HANDLE);
         self.mapping.read();
         let woken = Doorbell(&self.word).announce_with(|| ());
         if let Some(woken) = woken {
@@ -60,7 +60,7 @@ fn park_against_interrupt<S: Strength + 'static>(park_fence: fn()) {
         let scene = scene.clone();
         thread::spawn(move || scene.interrupt::<S>())
     };
-    let _slot = scene.doorbells.enter(TICKET);
+    let _slot = scene.doorbells.enter(HANDLE);
     let armed = Doorbell(&scene.word).arm_with(park_fence);
     let sleeps = !scene.doorbells.interruption().raised && scene.word.fetch_or(0, Ordering::Relaxed) == armed;
     let rang = interrupter.join().unwrap();
@@ -72,7 +72,7 @@ fn park_against_interrupt<S: Strength + 'static>(park_fence: fn()) {
 fn park_against_call<S: Strength + 'static>(park_fence: fn()) {
     let scene = Scene::new();
     let mark = Arc::new(AtomicU32::new(0));
-    let slot = scene.doorbells.enter(TICKET).unwrap();
+    let slot = scene.doorbells.enter(HANDLE).unwrap();
     let caller = {
         let (scene, mark) = (scene.clone(), mark.clone());
         thread::spawn(move || {
@@ -119,7 +119,7 @@ model! {
 /// A context leaves and unmaps its doorbell, while another thread finds the doorbell in the table and rings it.
 fn leave_against<S: Strength + 'static>(visit: fn(&Scene, usize) -> bool) {
     let scene = Scene::new();
-    let slot = scene.doorbells.enter(TICKET).unwrap();
+    let slot = scene.doorbells.enter(HANDLE).unwrap();
     let visitor = {
         let scene = scene.clone();
         thread::spawn(move || visit(&scene, slot))

@@ -25,10 +25,10 @@ use crate::lock::ForkSafe;
 struct Armed {
     signal: c_int,
     guards: usize,
-    /// The handler that ours replaced the first time. It is also stored in [`BENEATH`].
-    beneath: sigaction,
+    /// The handler that ours replaced the first time. It is also stored in [`ORIGINAL`].
+    original: sigaction,
     /// A handler that ours replaced when the signal was armed again later. That handler may still call ours.
-    above: Option<sigaction>,
+    later: Option<sigaction>,
 }
 
 static ARMED: ForkSafe<Vec<Armed>> = ForkSafe::new(Vec::new());
@@ -40,9 +40,9 @@ static INTERRUPTING: AtomicU64 = AtomicU64::new(0);
 
 /// For each signal, the handler that ours replaced the first time. It has the bit [`WITH_INFO`] if it takes three
 /// arguments.
-static BENEATH: [AtomicUsize; SIGNALS] = [const { AtomicUsize::new(libc::SIG_DFL) }; SIGNALS];
+static ORIGINAL: [AtomicUsize; SIGNALS] = [const { AtomicUsize::new(libc::SIG_DFL) }; SIGNALS];
 
-/// A flag in [`BENEATH`]. No address of a function has this bit set.
+/// A flag in [`ORIGINAL`]. No address of a function has this bit set.
 const WITH_INFO: usize = 1 << (usize::BITS - 1);
 
 type PlainHandler = extern "C" fn(c_int);
@@ -66,12 +66,12 @@ pub(super) fn arm(signal: c_int) -> io::Result<()> {
     match armed.iter_mut().find(|known| known.signal == signal) {
         Some(known) => {
             known.guards = 1;
-            known.above = Some(displaced).filter(|displaced| !is_ours(displaced));
+            known.later = Some(displaced).filter(|displaced| !is_ours(displaced));
         }
         None => {
             let flag = if displaced.sa_flags & libc::SA_SIGINFO == 0 { 0 } else { WITH_INFO };
-            BENEATH[signal as usize].store(displaced.sa_sigaction | flag, Ordering::Relaxed);
-            armed.push(Armed { signal, guards: 1, beneath: displaced, above: None });
+            ORIGINAL[signal as usize].store(displaced.sa_sigaction | flag, Ordering::Relaxed);
+            armed.push(Armed { signal, guards: 1, original: displaced, later: None });
         }
     }
     Ok(())
@@ -86,7 +86,7 @@ pub(super) fn disarm(signal: c_int) {
         return;
     }
     if replace(signal, None).is_ok_and(|now| is_ours(&now)) {
-        let displaced = armed[at].above.take().unwrap_or_else(|| armed.swap_remove(at).beneath);
+        let displaced = armed[at].later.take().unwrap_or_else(|| armed.swap_remove(at).original);
         // This cannot fail: the kernel has accepted the handler for this signal before.
         let _ = replace(signal, Some(&displaced));
     }
@@ -128,7 +128,7 @@ extern "C" fn on_signal(signal: c_int, info: *mut siginfo_t, context: *mut c_voi
     if INTERRUPTING.load(Ordering::Relaxed) & bit(signal) != 0 {
         return doorbells::interrupt_process();
     }
-    match BENEATH.get(signal as usize).map_or(libc::SIG_IGN, |beneath| beneath.load(Ordering::Relaxed)) {
+    match ORIGINAL.get(signal as usize).map_or(libc::SIG_IGN, |original| original.load(Ordering::Relaxed)) {
         libc::SIG_IGN => {}
         libc::SIG_DFL => default_of(signal),
         // SAFETY: the arguments are those that the handler would have got without ours.

@@ -3,7 +3,7 @@ use std::time::Duration;
 
 use parking_lot::Mutex;
 
-use super::{enlist, DoorbellTable, Interrupt};
+use super::{register_doorbells, DoorbellTable, Interrupt};
 use crate::doorbell::{DoorbellId, Doorbells, Parking, DOORBELLS};
 use crate::futex::{Deadline, WaitEnd};
 use shoal_test_support::{may, watchdog, Right};
@@ -119,8 +119,8 @@ fn a_signal_wakes_every_parked_thread_of_the_process() {
     let interrupt = Interrupt::new(&[libc::SIGUSR2]).unwrap();
     let words: [[AtomicU32; DOORBELLS]; 2] = Default::default();
     let parkings = [Parking::new(), Parking::new()];
-    // SAFETY: `words` outlives `enlisted`, which is dropped at the end of this block.
-    let enlisted = [0, 1].map(|i| unsafe { enlist(Doorbells(&words[i]), Default::default()) });
+    // SAFETY: `words` outlives `registered`, which is dropped at the end of this block.
+    let registered = [0, 1].map(|i| unsafe { register_doorbells(Doorbells(&words[i]), Default::default()) });
     std::thread::scope(|scope| {
         let sleepers = [0, 1].map(|i| {
             let (doorbells, parking, interrupt) = (Doorbells(&words[i]), &parkings[i], &interrupt);
@@ -144,7 +144,7 @@ fn a_signal_wakes_every_parked_thread_of_the_process() {
     });
     assert!(interrupt.interrupted());
     interrupt.resume();
-    drop(enlisted);
+    drop(registered);
 }
 
 #[test]
@@ -154,8 +154,8 @@ fn a_forked_child_starts_uninterrupted_and_wakes_nobody_of_its_parent() {
     let words: [AtomicU32; DOORBELLS] = Default::default();
     let word = &words[DOORBELLS - 1];
     word.store(crate::doorbell::PARKED, Ordering::Relaxed);
-    // SAFETY: `words` outlives `enlisted`.
-    let enlisted = unsafe { enlist(Doorbells(&words), Default::default()) };
+    // SAFETY: `words` outlives `registered`.
+    let registered = unsafe { register_doorbells(Doorbells(&words), Default::default()) };
     interrupt.interrupt();
     assert_ne!(word.swap(crate::doorbell::PARKED, Ordering::Relaxed), crate::doorbell::PARKED, "rung");
     // SAFETY: the child only uses atomics and leaves without any handler.
@@ -172,7 +172,7 @@ fn a_forked_child_starts_uninterrupted_and_wakes_nobody_of_its_parent() {
     unsafe { libc::waitpid(child, &mut status, 0) };
     assert_eq!(status, 0, "1: still interrupted, 2: the parent's doorbell was rung (times 256)");
     interrupt.resume();
-    drop(enlisted);
+    drop(registered);
 }
 
 /// Binds the calling thread to the first CPU, together with all others that call this.

@@ -20,7 +20,7 @@ use crate::sync::{fence, AtomicBool, AtomicU32, AtomicUsize, Backoff, Ordering};
 use crate::timeline::Event;
 
 /// The longest time that [`Trigger::outlast_pulls`] waits for a call of `pull` to return.
-const LONGEST_PULL: Duration = Duration::from_millis(100);
+const PULL_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The fence of the protocol. A model leaves it out.
 trait Strength {
@@ -65,7 +65,7 @@ impl Trigger {
         self.ended.fetch_add(1, Ordering::Release);
     }
 
-    /// From now on [`pull`](Self::pull) rings the doorbells at this [place](super::Enlisted::place). Call this before
+    /// From now on [`pull`](Self::pull) rings the doorbells at this [place](super::RegisteredDoorbells::place). Call this before
     /// parking there.
     pub fn ring_at(&self, place: usize) {
         self.place.store(place, Ordering::Relaxed);
@@ -119,7 +119,7 @@ impl Trigger {
     pub fn outlast_pulls(&self) {
         let begun = self.begun.load(Ordering::Relaxed);
         let (since, mut backoff) = (Instant::now(), Backoff::default());
-        while !self.has_ended(begun) && since.elapsed() < LONGEST_PULL {
+        while !self.has_ended(begun) && since.elapsed() < PULL_TIMEOUT {
             backoff.pause();
         }
     }
@@ -151,7 +151,7 @@ mod tests {
         std::thread::scope(|scope| {
             scope.spawn(|| trigger.ended.fetch_add(1, Ordering::Release));
             trigger.outlast_pulls();
-            assert!(!trigger.is_pulled() || since.elapsed() >= LONGEST_PULL);
+            assert!(!trigger.is_pulled() || since.elapsed() >= PULL_TIMEOUT);
         });
     }
 

@@ -76,7 +76,7 @@ fn reuse<S: Strength + 'static>() {
     consumer.join().expect("the consumer");
 }
 
-const UNTOLD: &str = "nobody tells of the last one";
+const UNREPORTED: &str = "no consumer reports the last item";
 
 /// Two consumers acknowledge the last two items, and then check whether all are acknowledged.
 fn last_two<S: Strength + 'static>() {
@@ -89,7 +89,7 @@ fn last_two<S: Strength + 'static>() {
     let theirs = scene.clone();
     let other = thread::spawn(move || finish(&theirs, 2, claims[1]));
     let mine = finish(&scene, 1, claims[0]);
-    assert!(other.join().expect("the other consumer") || mine, "{UNTOLD}");
+    assert!(other.join().expect("the other consumer") || mine, "{UNREPORTED}");
 }
 
 const CUT_SHORT: &str = "a claim runs out before its lease is over";
@@ -115,7 +115,7 @@ fn slow_status_check<S: Strength + 'static>() {
     claim(next, 100);
     let seen = cell.status_with::<S>(next, Clock { now: 105, lease }, |_| true);
     assert!(matches!(seen, ItemStatus::Busy(_)), "{CUT_SHORT}");
-    slow.join().expect("who looks");
+    slow.join().expect("the slow consumer");
 }
 
 struct SomeBits;
@@ -155,7 +155,7 @@ model! {
 model! {
     a_claim_holds_for_its_lease_whoever_looked_at_the_one_before {
         edges: ["claim.lease"],
-        claim: "no look at an earlier claim of a cell, however slow, cuts the lease of a later one short",
+        claim: "no check of an earlier claim of a cell, however slow, cuts the lease of a later one short",
         scenes: [slow_status_check::<Full>],
         twins: ["the whole claim in its tag": slow_status_check::<SomeBits> => CUT_SHORT],
     }
@@ -175,6 +175,6 @@ model! {
         edges: ["claim.last"],
         claim: "of two that acknowledge the last two items one sees that all are done",
         scenes: [last_two::<Full>],
-        twins: ["the fence after an acknowledgement": last_two::<NoFence> => UNTOLD],
+        twins: ["the fence after an acknowledgement": last_two::<NoFence> => UNREPORTED],
     }
 }

@@ -157,7 +157,7 @@ model! {
         scenes: [next_tenant::<Full>],
         twins: [
             "the fence after the claim": next_tenant::<NoClaimFence> => MIXED,
-            "the fence before the second look": next_tenant::<NoReadFence> => MIXED,
+            "the fence before the second load": next_tenant::<NoReadFence> => MIXED,
         ],
     }
 }

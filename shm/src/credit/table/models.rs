@@ -25,7 +25,7 @@ fn table_rebuilt<S: Strength + 'static>(word: usize) {
     reader.join().expect("the reader");
 }
 
-const NOT_READ: &str = "a writer is told what its reader never said";
+const NOT_READ: &str = "a writer finds what its reader never acknowledged";
 
 struct WeakName;
 impl Strength for WeakName {
@@ -45,12 +45,12 @@ impl Strength for NoFence {
 model! {
     a_table_of_acknowledgements_is_read_whole {
         edges: ["acks.table"],
-        claim: "a writer finds in a table that is made anew what its reader said, or nothing",
+        claim: "a writer finds in a rebuilt table what its reader acknowledged, or nothing",
         scenes: [|| table_rebuilt::<Full>(0), || table_rebuilt::<Full>(1)],
         twins: [
             "the Release of the table's name": || table_rebuilt::<WeakName>(0) => NOT_READ,
             "the fence before the old table's memory is used again": || table_rebuilt::<NoFenceOfTheReader>(1) => NOT_READ,
-            "the fence before the second look at the name": || table_rebuilt::<NoFence>(0) => NOT_READ,
+            "the fence before the second load of the descriptor": || table_rebuilt::<NoFence>(0) => NOT_READ,
         ],
     }
 }

@@ -47,7 +47,7 @@ fn a_table_longer_than_any_domain_needs_is_not_searched() {
 
 proptest::proptest! {
     #[test]
-    fn a_table_of_a_broken_reader_says_anything_but_ends_nobody(desc: u64, words in proptest::collection::vec(0..u64::MAX, 64)) {
+    fn a_damaged_table_of_a_reader_does_not_crash_the_writer(desc: u64, words in proptest::collection::vec(0..u64::MAX, 64)) {
         let memory = OneSegment(words.into_iter().map(AtomicU64::new).collect());
         for desc in [desc, desc & 0x0001_ffff_ffff_ffff | 1 << 48, 1 << 48 | 3 << 15 | 1 << 10] {
             let read = read_by(&memory, &AtomicU64::new(desc), u64::MAX);

@@ -84,7 +84,7 @@ model! {
 model! {
     a_payload_is_reused_after_its_reader_is_done {
         edges: ["hazard.clear"],
-        claim: "a chunk that waited for a hazard is freed after its reader's last look",
+        claim: "a chunk that waited for a hazard is freed after its reader's last read",
         scenes: [|| payload_reuse::<Full, Full>(Ordering::Acquire)],
         twins: ["the Acquire of the scan": || payload_reuse::<Full, Full>(Ordering::Relaxed) => Witness::RACE],
     }

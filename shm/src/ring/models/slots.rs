@@ -50,14 +50,14 @@ fn lapped_observer<W: Strength + Send + 'static, R: Strength>() {
     let mut bench: Bench<W> = Bench::on_heap(64 << FIRST_LOG2, 64, 1);
     bench.publish(1, 8).expect("room");
     let reader = ModelReader::of(&bench);
-    let look = || preview_with::<R>(&reader.peer, &reader.cell.desc, 1).map(|seen| seen.meta);
-    let whole = look().expect("it is there");
+    let peek = || preview_with::<R>(&reader.peer, &reader.cell.desc, 1).map(|seen| seen.meta);
+    let whole = peek().expect("it is there");
     let writer = thread::spawn(move || {
         for seq in 2..=LAST {
             assert_eq!(bench.publish(seq, 8).ok(), Some(seq));
         }
     });
-    assert!(look().is_none_or(|meta| meta == whole), "{TORN}");
+    assert!(peek().is_none_or(|meta| meta == whole), "{TORN}");
     writer.join().expect("the writer");
 }
 

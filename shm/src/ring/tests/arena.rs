@@ -98,30 +98,30 @@ fn a_ring_on_an_arena_lives_and_closes() {
 /// A reader reads slots without announcing them in a hazard word. If their pages had been released, and the file system
 /// were full, the read would end in SIGBUS.
 #[test]
-fn a_region_keeps_its_pages_for_readers_in_the_middle_of_a_look() {
+fn a_region_keeps_its_pages_for_readers_in_the_middle_of_a_read() {
     let mut ring = Ring::over(Arena::heap(), 64);
     ring.arena.set_grace(Duration::MAX);
     for seq in 1..=16 {
         ring.publish(seq, 400).unwrap();
     }
-    let look = |ring: &Ring, region: RingDesc| {
+    let peek = |ring: &Ring, region: RingDesc| {
         let own: &dyn Segments = &ring.arena;
         let slot = own.words(region.segment(), region.slot_offset(3), 64).unwrap();
         slot.iter().map(|word| word.load(Ordering::Relaxed)).collect::<Vec<_>>()
     };
     let old = RingDesc::checked(ring.desc.load(Ordering::Relaxed)).unwrap();
-    let before = look(&ring, old);
+    let before = peek(&ring, old);
     for seq in 17..=40 {
         ring.publish(seq, 400).unwrap();
     }
     let last = RingDesc::checked(ring.desc.load(Ordering::Relaxed)).unwrap();
     assert_ne!(old, last, "the ring has moved");
     ring.arena.trim();
-    assert_eq!(look(&ring, old), before, "outgrown");
+    assert_eq!(peek(&ring, old), before, "outgrown");
     let Ring { arena, writer, desc, .. } = &mut ring;
     assert!(writer.close(arena, desc, &mut |_| false));
     arena.trim();
-    assert_eq!(look(&ring, last)[1..], before[1..], "closed");
+    assert_eq!(peek(&ring, last)[1..], before[1..], "closed");
 }
 
 #[test]

@@ -123,7 +123,7 @@ fn a_chunk_announced_in_time_waits_in_limbo() {
 }
 
 #[test]
-fn a_chunk_reused_between_look_and_announcement_is_not_read() {
+fn a_chunk_reused_between_lookup_and_announcement_is_not_read() {
     on_both(ROOM, 64, 1, |bench| {
         let bench = shared(bench);
         bench.borrow_mut().publish(1, 500).unwrap();

@@ -3,7 +3,7 @@
 //! On such a file system the options of the mount decide who may read and write, and every file shows the same owner
 //! and mode. So this process neither sets nor checks them.
 
-use super::{check_name, open_root, DomainDir, Viewpoint};
+use super::{check_name, open_root, DomainDir, MountView};
 use crate::segment::access::Access;
 use crate::segment::error::DirError;
 use crate::segment::sys;
@@ -56,8 +56,8 @@ impl DomainDir {
         };
         let parent = level(&root_dir, &parent_name)?;
         let (dir, domain) = (level(&parent, domain)?, domain.to_owned());
-        let viewpoint = Viewpoint::current();
-        Ok(DomainDir { root: root_dir, parent, dir, parent_name, domain, path, viewpoint, access, has_owners: false })
+        let mount_view = MountView::current();
+        Ok(DomainDir { root: root_dir, parent, dir, parent_name, domain, path, mount_view, access, has_owners: false })
     }
 }
 

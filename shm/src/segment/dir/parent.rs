@@ -23,7 +23,7 @@ use std::time::Duration;
 
 /// How often to wait for other processes to remove their empty directories. In a sticky directory such as `/dev/shm`, a
 /// group member cannot remove the directory of another member, whose process may have died.
-const PATIENCE: usize = 100;
+const MAX_WAITS: usize = 100;
 const PAUSE: Duration = Duration::from_millis(1);
 
 /// The directory of all domains, as one user or group sees it.
@@ -49,7 +49,7 @@ impl Root<'_> {
             let chosen = match &own[..] {
                 [] => None,
                 [only] => Some(only),
-                [first, ..] => self.remove_empty(&own).or((attempt >= PATIENCE).then_some(first)),
+                [first, ..] => self.remove_empty(&own).or((attempt >= MAX_WAITS).then_some(first)),
             };
             opened = match (chosen, opened) {
                 (Some(chosen), Some(opened)) if *chosen == opened.1 => return Ok(opened),

@@ -94,32 +94,32 @@ impl Guard {
         let (first, units) = (start.addr() / UNIT, len.div_ceil(UNIT).max(1));
         let entry = (first as u64) << START_AT | (units as u64 - 1) << UNITS_AT | kind;
         let from = HINT.load(Ordering::Relaxed);
-        let place = (0..MAX_MAPPINGS)
+        let index = (0..MAX_MAPPINGS)
             .map(|i| (from + i) % MAX_MAPPINGS)
             .find(|&i| MAPPINGS[i].compare_exchange(0, entry, Ordering::Relaxed, Ordering::Relaxed).is_ok());
-        if let Some(place) = place {
-            FAULTS[place].store(0, Ordering::Relaxed);
+        if let Some(index) = index {
+            FAULTS[index].store(0, Ordering::Relaxed);
         }
-        HINT.store(place.map_or(0, |place| place + 1), Ordering::Relaxed);
-        Guard(place)
+        HINT.store(index.map_or(0, |index| index + 1), Ordering::Relaxed);
+        Guard(index)
     }
 
     /// False once this process has touched a missing page of the mapping.
     #[inline]
     pub(super) fn is_whole(&self) -> bool {
-        self.0.is_none_or(|place| MAPPINGS[place].load(Ordering::Relaxed) & LOST == 0)
+        self.0.is_none_or(|index| MAPPINGS[index].load(Ordering::Relaxed) & LOST == 0)
     }
 
     /// Whether this process has written to a mapping that may be edited.
     pub(super) fn is_edited(&self) -> bool {
-        self.0.is_some_and(|place| MAPPINGS[place].load(Ordering::Relaxed) & EDITED != 0)
+        self.0.is_some_and(|index| MAPPINGS[index].load(Ordering::Relaxed) & EDITED != 0)
     }
 }
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        if let Some(place) = self.0 {
-            MAPPINGS[place].store(0, Ordering::Relaxed);
+        if let Some(index) = self.0 {
+            MAPPINGS[index].store(0, Ordering::Relaxed);
         }
     }
 }
@@ -162,10 +162,10 @@ extern "C" fn on_fault(signal: libc::c_int, info: *mut libc::siginfo_t, context:
     let is_fault = code > 0;
     let is_handled = match signal {
         libc::SIGBUS => is_fault && patch(at.addr()),
-        _ => is_fault && let_edit(at.addr()),
+        _ => is_fault && allow_edit(at.addr()),
     };
     if !is_handled {
-        pass_on(is_fault, signal, info, context);
+        forward_signal(is_fault, signal, info, context);
     }
 }
 
@@ -183,22 +183,22 @@ fn last_unit(entry: u64) -> u64 {
 /// Replaces the missing page at `at` with a page of zeros. Returns false if the address is in no listed mapping, or if
 /// there is no memory.
 fn patch(at: usize) -> bool {
-    let Some((place, entry)) = find(at) else { return false };
-    MAPPINGS[place].fetch_or(LOST, Ordering::Relaxed);
+    let Some((index, entry)) = find(at) else { return false };
+    MAPPINGS[index].fetch_or(LOST, Ordering::Relaxed);
     HAS_LOST_PAGES.store(true, Ordering::Relaxed);
-    put_zeros(at, entry & (WRITABLE | EDITED) != 0)
+    map_zero_page(at, entry & (WRITABLE | EDITED) != 0)
 }
 
 /// Makes the mapping at `at` writable. Returns false if the mapping may not be edited, if it keeps faulting although it
 /// is writable, or if there is no memory.
 #[allow(deprecated, reason = "the oldest supported Rust lacks the new name `try_update`")]
-fn let_edit(at: usize) -> bool {
-    let Some((place, entry)) = find(at).filter(|(_, entry)| entry & EDITABLE != 0) else { return false };
+fn allow_edit(at: usize) -> bool {
+    let Some((index, entry)) = find(at).filter(|(_, entry)| entry & EDITABLE != 0) else { return false };
     let one_more = |faults| (faults < MAX_WRITE_FAULTS).then_some(faults + 1);
-    if FAULTS[place].fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_err() {
+    if FAULTS[index].fetch_update(Ordering::Relaxed, Ordering::Relaxed, one_more).is_err() {
         return false;
     }
-    MAPPINGS[place].fetch_or(EDITED, Ordering::Relaxed);
+    MAPPINGS[index].fetch_or(EDITED, Ordering::Relaxed);
     let start = std::ptr::without_provenance_mut::<libc::c_void>((entry >> START_AT) as usize * UNIT);
     let len = (last_unit(entry) as usize + 1) * UNIT;
     // SAFETY: the thread that faulted keeps the mapping, and a page that is written to becomes this process's own.
@@ -214,13 +214,13 @@ fn keeping_errno<R>(call: impl FnOnce() -> R) -> R {
     // SAFETY: the address of this thread's own errno.
     let errno = unsafe { &mut *libc::__errno_location() };
     let before = *errno;
-    let answer = call();
+    let result = call();
     *errno = before;
-    answer
+    result
 }
 
 /// Maps a page of zeros over the page in which an address is.
-fn put_zeros(at: usize, writable: bool) -> bool {
+fn map_zero_page(at: usize, writable: bool) -> bool {
     let page = PAGE.load(Ordering::Relaxed);
     let protection = libc::PROT_READ | if writable { libc::PROT_WRITE } else { 0 };
     let flags = libc::MAP_PRIVATE | libc::MAP_ANONYMOUS | libc::MAP_FIXED;
@@ -239,7 +239,7 @@ fn unblock(signal: libc::c_int) {
 }
 
 /// Does what the signal would have done without this handler.
-fn pass_on(is_fault: bool, signal: libc::c_int, info: *mut libc::siginfo_t, context: *mut libc::c_void) {
+fn forward_signal(is_fault: bool, signal: libc::c_int, info: *mut libc::siginfo_t, context: *mut libc::c_void) {
     let before = if signal == libc::SIGBUS { &BUS } else { &SEGV };
     let before = before.get().copied().unwrap_or_else(|| plain(libc::SIG_DFL));
     // The kernel resets a handler with SA_RESETHAND before calling it, so do the same. Crash reporters rely on that:

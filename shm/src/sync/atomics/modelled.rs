@@ -29,8 +29,8 @@ pub fn explore(f: impl Fn() + Send + Sync + 'static) -> u64 {
 /// The message with which `f` panics in some order of events. `None` if it never does.
 pub fn refute(f: impl Fn() + Send + Sync + 'static) -> Option<String> {
     let panic = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| explore(f))).err()?;
-    let said = panic.downcast_ref::<String>().cloned();
-    said.or_else(|| panic.downcast_ref::<&str>().map(ToString::to_string)).or_else(|| Some(String::new()))
+    let message = panic.downcast_ref::<String>().cloned();
+    message.or_else(|| panic.downcast_ref::<&str>().map(ToString::to_string)).or_else(|| Some(String::new()))
 }
 
 /// Represents memory that a protocol protects. The model fails if one thread reads the witness and another writes it
