@@ -104,7 +104,7 @@ impl<'a> Turns<'a> {
         Self { registry }
     }
 
-    /// Whether this context is in a lock-step run, or has still to clean up after one. One load of shared memory.
+    /// Whether this context is in a lock-step run, or still has to clean up after one. One load of shared memory.
     #[inline]
     pub fn is_in_lock_step(self) -> bool {
         self.registry.own_turn_cell().is_some_and(|cell| cell.is_set())
@@ -163,8 +163,7 @@ impl<'a> Consumers<'a> {
         Self { registry }
     }
 
-    /// This context as a consumer: its index and the low bits of its incarnation, which counts the contexts that have
-    /// used this index.
+    /// This context as a consumer: its index and the low bits of its incarnation.
     pub fn member(self) -> Member {
         member(self.registry.context_index(), self.registry.incarnation)
     }

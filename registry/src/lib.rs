@@ -4,28 +4,12 @@
 //! Each domain has one registry file, which every context maps. It contains a table of contexts and a dense directory
 //! of slots, one for each node and endpoint. Each slot has a hot cell (what peers touch for every sample) and a detail
 //! (what graph queries show). A context claims a slot by compare-and-swap, and is then the only one that writes it.
-//! Generation counters tell publishers and readers when to search for peers again. The kernel releases a context's lock
-//! when its process dies. Another context that notices this takes the lock and cleans up.
+//! Generation counters show publishers and readers when they have to search for peers again. The kernel releases a
+//! context's lock when its process dies. Another context that notices this takes the lock and cleans up.
 //!
-//! Each folder is one concept, and lists its files in order of dependency. Folders may use each other, but no files
+//! Start at [`Registry`] in `registry.rs`, and at `membership/lifecycle.rs`, where a context joins and leaves.
+//! `parts.rs` lists what a member can do, and `layout` describes the file. Folders may use each other, but no files
 //! import each other in a circle.
-//!
-//! | module | what it holds |
-//! |---|---|
-//! | `layout` | the registry file: where everything is, and checked access to it |
-//! | `graph` | nodes and endpoints: their identities, and reading and writing their slots |
-//! | `matching` | QoS profiles, hashes of names, and the search for an endpoint's peers |
-//! | `wakeup` | notifying other contexts of samples and of changes in the graph |
-//! | `registry` | [`Registry`]: a context's membership, on which all that a member does builds |
-//! | `membership` | joining and leaving a domain |
-//! | `liveness` | which processes are alive |
-//! | `cleanup` | cleaning up after processes that have left or died |
-//! | `memory` | which samples are kept, and what gives way when shared memory is short |
-//! | `removed_files` | keeping a domain together when its files are removed |
-//! | `diagnostics` | observers, and the statistics that they read |
-//! | `extensions` | shared counters, lock-step runs and work queues |
-//! | `error` | why joining or claiming failed |
-//! | `parts` | how a user of a [`Registry`] gets the types of these modules |
 
 mod cleanup;
 mod diagnostics;

@@ -1,5 +1,5 @@
-//! Whether the process of a context is alive, and how it has ended. The kernel knows both. The QoS policy "liveliness" is
-//! a different thing.
+//! Whether the process of a context is alive, and how it has ended. The kernel knows both. The QoS policy "liveliness"
+//! is a different thing.
 //!
 //! Each context exclusively locks one byte of a lock file, its life byte. The kernel releases that lock when the
 //! context's process dies.
@@ -10,7 +10,8 @@
 //! while any process holds that byte. So a name leads all members to the same file.
 //!
 //! Somebody else may remove these files, though. `lock` is the only one that all members keep open, so every context
-//! also locks its byte there. A probe asks `lock` about a later context only if the context's own file says "dead".
+//! also locks its byte there. A probe asks `lock` about a later context only if the context's own file shows it as
+//! dead.
 
 use crate::layout::{exit_status, open_process, LOCK, MAX_CONTEXTS};
 use shoal_shm::lock::LockFile;
@@ -108,7 +109,7 @@ impl<'a> LivenessProbe<'a> {
             Some(open) => open,
             None => {
                 let file = LockFile::open_to_query(self.dir, &file_of(index))?;
-                // If the domain was removed and created again, the opened file belongs to the new domain, and says
+                // If the domain was removed and created again, the opened file belongs to the new domain, and shows
                 // nothing about ours.
                 if !self.lock.still_named(self.dir, LOCK) {
                     return Err(io::ErrorKind::NotFound.into());

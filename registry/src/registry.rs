@@ -61,7 +61,7 @@ pub struct Registry {
     pub(crate) id: u64,
     /// What `fork_generation` returned when the context joined. In a forked child it returns another number.
     fork: u32,
-    /// Lets one thread of the process reap at a time: the kernel's lock does not tell threads apart.
+    /// Lets one thread of the process reap at a time: the kernel's lock does not distinguish threads.
     pub(crate) reaping: Mutex<()>,
     pub(crate) removals: Removals,
     /// The socket of this context's keeper, while that runs.
@@ -160,8 +160,7 @@ impl Registry {
         Ok(None)
     }
 
-    /// Frees an entry for the next context. The caller has locked the entry's life byte, the byte of a lock file that
-    /// shows whether its context is alive.
+    /// Frees an entry for the next context. The caller has locked the entry's life byte.
     pub(crate) fn free_entry(&self, entry: &ContextEntry<'_>, index: usize, last: u16) {
         entry.set(ContextState::Free, last.wrapping_add(1));
         crash_point!("registry.free.freed");

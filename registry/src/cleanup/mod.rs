@@ -1,8 +1,5 @@
-//! Cleaning up after processes that have left or died.
-//!
-//! - `context_files`: freeing the files of a context that has ended
-//! - `reap`: freeing the slots and the entry of a dead context
-//! - `dead_domains`: removing domains whose processes were all killed
+//! Cleaning up after contexts that have left or died. Start at `reap`, which frees the slots and the entry of a dead
+//! context. It calls `context_files` to free the files.
 
 pub(crate) mod context_files;
 pub(crate) mod reap;

@@ -1,25 +1,25 @@
 //! Cleaning up after contexts whose process died, or that left while readers still wanted their samples.
 //!
 //! A context is dead when its entry is not FREE and nobody holds its life byte (see `liveness`). The process that
-//! notices this (the *reaper*) locks the byte, so a dead context has exactly one reaper at a time. The reaper takes the
+//! notices this, the reaper, locks the byte, so a dead context has exactly one reaper at a time. The reaper takes the
 //! steps below. Each step may be repeated: if the reaper dies, the kernel releases the byte, the entry stays DEAD, and
 //! the next reaper starts from the first step.
 //!
 //! 1. Mark the entries of all dead contexts as DEAD, before reading any slot. So no reader in a dead context makes a
 //!    data writer keep samples.
-//! 2. Clear the context's watch bit (its request to be woken for graph changes) and its hazards (its announcements of
-//!    payloads that it reads).
+//! 2. Clear the context's watch bit (its request to be woken for graph changes) and its hazards.
 //! 3. Go through its slots. CLAIMED slots become free. Data writers with samples that a live reader wants are closed,
 //!    and stay. All other slots become DYING (which increments the change counters and wakes watchers) and then free.
 //!    If the context had not announced that it leaves, its publishers are marked as killed. Then clear the context's
 //!    mark as a leaver (a context that has announced that it leaves).
 //! 4. If no slot is left, empty and unlink the segment files, and free the entry, with the next incarnation. Otherwise
-//!    free the large blocks that the slots which stay do not need. The reaper may also [evict](Unread::Evict) the samples of the slots that stay.
+//!    free the large blocks that the slots which stay do not need. The reaper may also [evict](Unread::Evict) the
+//!    samples of the slots that stay.
 //!
 //! While a reaper holds a life byte, that context seems alive to other processes, although its memory is about to be
 //! free. So the reaper first takes a shared lock on [`REAPERS_BYTE`], and keeps that lock until it is done. A process
-//! that has swept, and then finds no such lock, knows that no other reaper is still at work on a context that it skipped.
-//! The kernel orders these locks, and releases them if the reaper dies.
+//! that has swept, and then finds no such lock, knows that no other reaper is still at work on a context that it
+//! skipped. The kernel orders these locks, and releases them if the reaper dies.
 //!
 //! A context that stays is marked as *reaped*. Later sweeps check all reaped contexts in one search, without a lock,
 //! and repeat the steps only for those with a slot that is no longer wanted, or that exceeds the budget (see
@@ -101,7 +101,7 @@ impl<'a> Reaper<'a> {
         self.review_reaped(unread, max_kept);
     }
 
-    /// Reaps again those reaped contexts of which something can go.
+    /// Reaps again those reaped contexts of which something can be freed.
     fn review_reaped(&self, unread: Unread, max_kept: usize) {
         let reaped = reaped(self.registry);
         if reaped.is_empty() {
@@ -262,7 +262,7 @@ impl<'a> Reaper<'a> {
     }
 
     /// Records that the slot's process ended without a shutdown. Readers that watch a publisher's liveliness use this
-    /// to tell a death from a deletion.
+    /// to distinguish a death from a deletion.
     fn mark_died(&self, index: u32, word: Word, end: End) {
         if word.kind() == Some(Kind::Node) && end == End::Failed {
             self.registry.count_death(index);

@@ -16,8 +16,8 @@ use shoal_shm::sync::{fence, Ordering};
 pub struct EntityStats {
     /// When the entity was created, in ns of CLOCK_MONOTONIC.
     pub since: u64,
-    /// For a subscription, service or client: when the newest sample or request that it has taken was sent. 0 if it has taken
-    /// none.
+    /// For a subscription, service or client: when the newest sample or request that it has taken was sent. 0 if it has
+    /// taken none.
     pub newest_taken: u64,
     /// For a subscription, service or client: how old that sample or request was when it was taken, in ns.
     pub last_age: u64,
@@ -83,7 +83,7 @@ impl Map {
         let cell = self.cell(index)?;
         let found = seqlock::load(cell);
         let gone = self.record(index)?.gone()?;
-        // The slot's directory word (state, kind and incarnation) as it was before the slot became free.
+        // The slot's directory word as it was before the slot became free.
         let word = match found.state()? {
             SlotState::Dying => found,
             SlotState::Free => {

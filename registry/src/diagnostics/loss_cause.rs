@@ -3,7 +3,7 @@
 /// Why messages are lost. The value is a bit of [`LossCauses`], and is never reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LossCause {
-    /// More came than KEEP_ALL, a service or a client keeps.
+    /// More messages arrived than KEEP_ALL, a service or a client keeps.
     Overflow = 0,
     /// They exceeded the bounds of the configuration file.
     Bounds = 1,
@@ -15,7 +15,7 @@ pub enum LossCause {
     Journal = 4,
     /// Their publisher has reached a limit of its keys.
     Keys = 5,
-    /// They are no messages of the reader's type.
+    /// They are not messages of the reader's type.
     Undecodable = 6,
     /// A bridge could not pass them on.
     OnTheWay = 7,

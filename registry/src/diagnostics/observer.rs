@@ -277,8 +277,7 @@ impl Observer {
         self.map.details().collect()
     }
 
-    /// The hot cell of a slot (the words that an endpoint's peers access for every sample), for reading only: the
-    /// mapping is read-only, so a store crashes the process.
+    /// The hot cell of a slot, for reading only: the mapping is read-only, so a store crashes the process.
     pub fn hot(&self, index: u32) -> Option<&HotCell> {
         self.map.hot(index)
     }

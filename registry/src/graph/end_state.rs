@@ -1,6 +1,6 @@
 //! How a publisher's stream ended: the publisher finished it, or the death of its process broke it.
 //!
-//! A publisher may also divide its stream into sessions, called "days". The stream continues after the end of a day.
+//! A publisher may also divide its stream into days. The stream continues after the end of a day.
 
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::lookup::Graph;
@@ -66,7 +66,7 @@ impl<'a> Endings<'a> {
         let (word, hot) = (self.graph.word(s.index)?, self.graph.map.hot(s.index)?);
         let ending = ending_of(hot).filter(|_| hot.ctx_id() == ctx_id);
         // ORDERING(registry.slot): Acquire fence; pairs with `fill`: if this thread has read data of the slot's next
-        // owner, it also sees the changed directory word, which identifies the owner.
+        // owner, it also sees the changed directory word.
         fence(Ordering::Acquire);
         let still = |word: Word| is_or_was(word, s);
         ending.filter(|_| still(word) && self.graph.word(s.index).is_some_and(still))
@@ -135,7 +135,7 @@ impl<'a> Endings<'a> {
     }
 
     /// Whether a context that no longer runs has ended by a shutdown. `node` is the slot of one of its nodes. False
-    /// also if the slot has a new owner, and so does not tell any more.
+    /// also if the slot has a new owner, and so no longer shows how the context ended.
     pub fn has_shut_down(self, ctx: u16, ctx_id: u64, node: SlotId) -> bool {
         let entry = self.graph.map.context(usize::from(ctx)).filter(|entry| entry.id() == ctx_id);
         let is_leaving = entry.is_some() && HazardScan::of(self.graph).is_leaver(ctx);

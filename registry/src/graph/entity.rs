@@ -19,8 +19,7 @@ pub enum Kind {
     Client = 5,
 }
 
-/// Whether an entity writes or reads a topic. Each side has its own generation counter (a count of its changes) in the
-/// topic's hash bucket.
+/// Whether an entity writes or reads a topic. Each side has its own generation counter in the topic's hash bucket.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]
 pub(crate) enum Side {
     DataWriter,

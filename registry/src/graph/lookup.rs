@@ -1,5 +1,5 @@
-//! Searching the directory, and reading single slots and contexts. Each node or endpoint has a slot. The *directory*
-//! has one word for each slot, with its state, kind, topic hash and *incarnation* (a count of the slot's uses).
+//! Searching the directory, and reading single slots and contexts. Each node or endpoint has a slot. The directory has
+//! one word for each slot, with its state, kind, topic hash and incarnation.
 //!
 //! Each result is read under the slot's directory word, which acts as a seqlock. So a result never mixes the data of
 //! two entities that used the same slot.
@@ -41,7 +41,7 @@ pub struct Found<'a> {
     pub kind: Kind,
     /// The state of the slot: JOINING, LIVE or CLOSED.
     pub state: SlotState,
-    /// The endpoint's hot cell: the words that peers access for every sample.
+    /// The endpoint's hot cell.
     pub hot: &'a HotCell,
 }
 
@@ -353,8 +353,8 @@ impl<'a> Graph<'a> {
         self.map.header().departures().load(Ordering::Relaxed)
     }
 
-    /// How many local nodes that are not hidden have ended without a shutdown and not with status 0, or were reported as
-    /// failed. A node may count twice. The count changes before the graph does.
+    /// How many local nodes that are not hidden have ended without a shutdown and not with status 0, or were reported
+    /// as failed. A node may count twice. The count changes before the graph does.
     pub fn deaths(self) -> u64 {
         self.map.header().deaths().load(Ordering::Relaxed)
     }

@@ -48,7 +48,7 @@ impl<'a> OwnSlot<'a> {
     }
 
     /// From now on, the changes that `interest` names wake this context (ring its doorbell). The caller must read the
-    /// topic's *generation* (its counter of changes) after this call.
+    /// topic's generation after this call.
     pub fn want(self, interest: Interest) {
         // ORDERING(registry.interest): pairs with `announce`: either the change sees the wake-up request, or we see the
         // generation.
@@ -141,13 +141,13 @@ impl<'a> OwnSlot<'a> {
         self.announce_flag(ASKS_PROGRESS);
     }
 
-    /// Tells the readers of a publisher of this context that its messages are in a journal on disk, too. They find out
-    /// in the same way as with [`ask_progress`](Self::ask_progress).
+    /// Informs the readers of a publisher of this context that its messages are in a journal on disk, too. They find
+    /// out in the same way as with [`ask_progress`](Self::ask_progress).
     pub fn tell_journal(self) {
         self.announce_flag(JOURNALED);
     }
 
-    /// Tells the readers of a publisher of this context that it has got a key table, in the same way.
+    /// Informs the readers of a publisher of this context that it has a key table, in the same way.
     pub fn tell_keys(self) {
         self.announce_flag(KEYED);
     }
@@ -164,7 +164,7 @@ impl<'a> OwnSlot<'a> {
         self.set_flag(COPY, asked);
     }
 
-    /// Tells evictors whether a publisher of this context keeps samples for other computers, and whether it keeps its
+    /// Shows evictors whether a publisher of this context keeps samples for other computers, and whether it keeps its
     /// first samples for a follower. Call this before the samples are offered.
     pub fn show_kept(self, has_backlog: bool, has_first_samples: bool) {
         let shown = self.hot().map(HotCell::qos);
@@ -175,7 +175,7 @@ impl<'a> OwnSlot<'a> {
         self.set_flag(FIRST_SAMPLES, has_first_samples);
     }
 
-    /// Tells evictors that a publisher of this context keeps only so many samples for late joiners. An evictor that
+    /// Shows evictors that a publisher of this context keeps only so many samples for late joiners. An evictor that
     /// reads an earlier limit keeps a sample longer, or takes one that late joiners then count as lost.
     pub fn limit_history(self, samples: u32) {
         if let Some(word) = self.registry.map.history(self.slot.index) {

@@ -34,8 +34,8 @@ impl<'a> Slots<'a> {
     }
 
     /// Claims a slot, fills it and makes it visible to peers. The slot is then JOINING: writers see it, but graph
-    /// queries do not show it. Before this returns, it increments the generations (the counters of changes), executes a
-    /// `fence(SeqCst)`, and wakes the contexts that watch the graph.
+    /// queries do not show it. Before this returns, it increments the generations, executes a `fence(SeqCst)`, and
+    /// wakes the contexts that watch the graph.
     ///
     /// # Errors
     /// See [`ClaimError`]. On an error no slot is taken.
@@ -200,7 +200,7 @@ impl<'a> Slots<'a> {
         seqlock::claim(self.graph.map.cell(index)?, seen, claimed).then_some((index, seen.incarnation()))
     }
 
-    /// Writes the hot cell (what peers access for every sample) and the detail (names and QoS) of a CLAIMED slot.
+    /// Writes the hot cell and the detail of a CLAIMED slot.
     fn fill(self, index: u32, r: &Registration<'_>, detail: &DetailWords) {
         if let Some(hot) = self.graph.map.hot(index) {
             let key = match_key(r.name, r.type_name, &r.type_hash);

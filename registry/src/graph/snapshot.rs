@@ -1,8 +1,8 @@
 //! Owned copies of the data in slots, read only from the mapped file. Both members and observers of a domain use this
 //! module.
 //!
-//! Each copy is read under the slot's directory word (its state and incarnation), which acts as a seqlock. So a copy
-//! never mixes the data of two entities that used the same slot.
+//! Each copy is read under the slot's directory word, which acts as a seqlock. So a copy never mixes the data of two
+//! entities that used the same slot.
 
 use crate::graph::entity::{gid, Kind, SlotId};
 use crate::graph::identity::{Gid, TypeHash};
@@ -14,7 +14,7 @@ use shoal_shm::sync::Ordering;
 /// An owned copy of everything that a node or endpoint has registered.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Detail {
-    /// The entity's index in the directory, and the incarnation of that slot, which counts the slot's uses.
+    /// The entity's index in the directory, and the incarnation of that slot.
     pub slot: SlotId,
     /// Node, publisher, subscription, service or client.
     pub kind: Kind,

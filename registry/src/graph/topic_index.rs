@@ -1,8 +1,7 @@
 //! A context's private index of the directory, so that a search for a topic's endpoints does not read every slot.
 //!
-//! Topics are hashed into buckets. Each bucket has one *generation* (a counter of changes) for its data writers, and
-//! one for its data readers. For each generation, the index has a list of slots and the value at which it made the
-//! list.
+//! Topics are hashed into buckets. Each bucket has one generation for its data writers, and one for its data readers.
+//! For each generation, the index has a list of slots and the value at which it made the list.
 //!
 //! # Why no search misses an endpoint
 //! 1. In every release, an endpoint first makes its slot visible, and then increments its generation. It has joined
@@ -74,7 +73,8 @@ impl Directory for Map {
 
 /// The steps of the protocol. A loom model overrides one of them with a weaker one, to show that it is needed.
 trait Strength {
-    // ORDERING(registry.index): Acquire; pairs with `increment_generation`: the directory has each slot that this generation counts.
+    // ORDERING(registry.index): Acquire; pairs with `increment_generation`: the directory has each slot that this
+    // generation counts.
     const GENERATION: Ordering = Ordering::Acquire;
 
     // ORDERING(registry.index): Acquire; pairs with the store that ends a slot. Other threads do not read the word of a

@@ -16,8 +16,8 @@
 //!       117        low half of ctx_id:32 | inode number of the process's PID namespace:32
 //!       118        the newest invitation to read ahead (any publisher may write it)
 //! ```
-//! Only the process that has locked the context's life byte (a byte of a lock file, see `liveness`) changes the entry:
-//! the context itself, or the process that *reaps* it (cleans up after its death).
+//! Only the process that has locked the context's life byte (see `liveness`) changes the entry: the context itself, or
+//! its reaper.
 
 use super::detail::{read_text, write_text};
 use super::sizes::{CONTEXT_LEN, HAZARDS};
@@ -61,8 +61,7 @@ pub(crate) enum ContextState {
     Dead = 4,
 }
 
-/// The first word of a context entry: its state and its incarnation, which counts the contexts that have used the
-/// entry.
+/// The first word of a context entry: its state and its incarnation.
 #[derive(Copy, Clone, Eq, PartialEq, Debug)]
 pub(crate) struct CtxWord(u64);
 
@@ -111,7 +110,8 @@ impl<'a> ContextEntry<'a> {
     }
 
     pub(crate) fn word(&self) -> CtxWord {
-        // ORDERING(registry.context): Acquire; pairs with `set`, so id, capabilities and enclave are those of this state.
+        // ORDERING(registry.context): Acquire; pairs with `set`, so id, capabilities and enclave are those of this
+        // state.
         CtxWord(self.0[0].load(Ordering::Acquire))
     }
 

@@ -47,7 +47,7 @@ pub(crate) const LAST_SENT: usize = 97;
 pub(crate) const HISTORY: usize = 98;
 /// A publisher's transfers, in a cache line of their own. They are cleared with a reader's dropped data writers.
 pub(crate) const TRANSFERS: std::ops::Range<usize> = 104..104 + shoal_shm::read_ahead::WORDS;
-/// The words that say where a publisher's days (sessions within its stream) ended.
+/// The words that say where a publisher's days ended.
 pub(crate) const DAYS: std::ops::Range<usize> = 80..80 + shoal_shm::ending::WORDS;
 /// Longest name, type name or namespace in bytes.
 pub(crate) const MAX_NAME: usize = 255;
@@ -143,8 +143,8 @@ pub(crate) fn pack_detail(r: &Registration<'_>) -> Option<DetailWords> {
     Some(DetailWords(w))
 }
 
-/// Writes a string into `out` as UTF-8, and fills the rest with NUL. False when there is no room for a final NUL, or when
-/// the string contains one.
+/// Writes a string into `out` as UTF-8, and fills the rest with NUL. False when there is no room for a final NUL, or
+/// when the string contains one.
 pub(super) fn write_text(out: &mut [u64], text: &str) -> bool {
     if text.len() >= out.len() * 8 || text.as_bytes().contains(&0) {
         return false;

@@ -1,4 +1,5 @@
-//! How a reader learns of ended data writers that were *dropped*: freed although the reader had not read them.
+//! How a reader learns of ended data writers that were dropped: their slots were freed although the reader had not read
+//! them.
 //!
 //! The process that drops a data writer knows how many samples it has sent, and only the reader knows how many of them
 //! it has read. The reader has read nothing of a data writer that it has never found, so those samples are added to a

@@ -9,15 +9,14 @@
 //!        32  how many contexts have gone    33  how often a shortage of memory was reported
 //!        34  how many nodes have died
 //!        56  the alert word, which changes when a process finds that files of the domain were removed
-//!        57  1 once a process has alerted the others that the registry or the lock file has lost its name
+//!        57  1 once a process has alerted the others that the registry or the lock file was unlinked
 //!        64..128  bitmap of the contexts that watch the graph: bit i % 64 of word i / 64 is context i
 //!       128..192  bitmap of the contexts that left while their process goes on: they may still read samples
 //!       192..256  bitmap of the context entries that are not free
 //!       256..320  bitmap of the contexts that may read samples of publishers to which they no longer subscribe
 //! ```
-//! The third bitmap shortens the search for a free entry and for dead contexts. Each entry has a *life byte* in a lock
-//! file (see `liveness`). The process that has locked this byte sets the entry's bit before it claims the entry, and
-//! clears the bit after it has freed the entry.
+//! The third bitmap shortens the search for a free entry and for dead contexts. The process that has locked an entry's
+//! life byte sets the entry's bit before it claims the entry, and clears the bit after it has freed the entry.
 
 use super::sizes::{HEADER_LEN, LAYOUT_VERSION, MAGIC, MAX_CONTEXTS, MAX_SLOTS, REGISTRY_LEN, SLOT_BATCH};
 use shoal_shm::sync::{AtomicU64, Ordering};
@@ -63,7 +62,7 @@ impl<'a> Header<'a> {
         Some(Header(words.get(..HEADER_LEN / 8)?.try_into().ok()?))
     }
 
-    /// *Seals* the file: marks it as finished, by writing the magic number.
+    /// Marks the file as finished, by writing the magic number.
     pub(crate) fn seal(&self) {
         self.seal_with::<Full>();
     }
@@ -142,14 +141,14 @@ impl<'a> Header<'a> {
         &self.0[34]
     }
 
-    /// Changes when a process finds that files of the domain were removed. If the file was a segment, the word is the id
-    /// of the segment's context.
+    /// Changes when a process finds that files of the domain were removed. If the file was a segment, the word is the
+    /// id of the segment's context.
     #[inline]
     pub(crate) fn alert(&self) -> &'a AtomicU64 {
         &self.0[56]
     }
 
-    /// 1 once a process has alerted the others that the registry or the lock file has lost its name.
+    /// 1 once a process has alerted the others that the registry or the lock file was unlinked.
     pub(crate) fn unlink_alerted(&self) -> &'a AtomicU64 {
         &self.0[57]
     }

@@ -37,9 +37,9 @@ const WORDS: usize = HOT_LEN / 8;
 /// The position of the mask of doorbells in word 6.
 const DOORBELLS_AT: u32 = 16;
 
-/// An endpoint's *hot cell*: the cache line of shared words that its peers access for every sample. Another entity may
-/// reuse the slot at any time. So a value that was read from the cell is valid only if the slot's directory word (its
-/// state and incarnation), or [`ctx_id`](HotCell::ctx_id), is unchanged afterwards.
+/// An endpoint's hot cell: the cache line of shared words that its peers access for every sample. Another entity may
+/// reuse the slot at any time. So a value that was read from the cell is valid only if the slot's directory word, or
+/// [`ctx_id`](HotCell::ctx_id), is unchanged afterwards.
 #[repr(transparent)]
 pub struct HotCell([AtomicU64; WORDS]);
 
@@ -62,8 +62,8 @@ impl HotCell {
         &self.0[0]
     }
 
-    /// For a publisher: when it last asserted its liveliness, in ns of CLOCK_MONOTONIC, or 0. The process that reaps
-    /// the publisher (cleans up after its death) adds [`DIED`]. No other process writes this word.
+    /// For a publisher: when it last asserted its liveliness, in ns of CLOCK_MONOTONIC, or 0. Its reaper adds [`DIED`].
+    /// No other process writes this word.
     pub(crate) fn asserted(&self) -> &AtomicU64 {
         &self.0[0]
     }
@@ -91,8 +91,8 @@ impl HotCell {
         &self.0[2]
     }
 
-    /// Stores [`intake`](Self::intake). A subscription that polls in vain must not take the cache line from its publishers,
-    /// so an unchanged value is not stored.
+    /// Stores [`intake`](Self::intake). A subscription that polls in vain must not take the cache line from its
+    /// publishers, so an unchanged value is not stored.
     #[inline]
     pub fn tell_intake(&self, now: Intake) {
         if self.intake().load(Ordering::Relaxed) != now.word() {

@@ -1,6 +1,5 @@
 //! The mapped registry file. It finds entries by index, and refuses those whose pages are not reserved. Each node or
-//! endpoint has a slot, which consists of a *directory word* (its state), a *hot cell* (what peers access for every
-//! sample) and a *detail slot* (names and QoS).
+//! endpoint has a slot, which consists of a directory word, a hot cell and a detail slot.
 
 use super::context::ContextEntry;
 use super::detail::{CLOSED_AT, DAYS, HISTORY, KEY_TABLE, LAST_SENT, LOSS_CAUSES, SKIPS};
@@ -303,7 +302,7 @@ impl Map {
         self.detail(index)?.get(KEY_TABLE)
     }
 
-    /// The words in which a publisher records where its days (sessions within its stream) ended.
+    /// The words in which a publisher records where its days ended.
     pub(crate) fn day_words(&self, index: u32) -> Option<&[AtomicU64; ending::WORDS]> {
         self.detail(index)?.get(DAYS)?.try_into().ok()
     }
@@ -364,8 +363,7 @@ impl Map {
         Ok(())
     }
 
-    /// The hazard words of one context (in which its readers announce the payloads that they read), with a lifetime
-    /// that the compiler does not check.
+    /// The hazard words of one context, with a lifetime that the compiler does not check.
     ///
     /// # Safety
     /// The caller must drop every copy of the slice before it drops this `Map`.

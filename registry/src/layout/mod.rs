@@ -9,10 +9,8 @@
 //! all others at once. The header counts the entries that have pages, and no process accesses an entry beyond those.
 //! Words are little endian, and every field is on an 8-byte grid.
 //!
-//! Files, in order of dependency: `sizes` (offsets of all tables), `text` (names in words), `sys` (system calls),
-//! `bitmap` (one bit for each context), `word` (the state of a slot), `seqlock` (how a slot is reused while others read
-//! it), `header`, `context`, `hot`, `detail`, `record` and `dropped` (one kind of entry each), `known` (the offsets of
-//! one slot), `map` (the mapped file, which finds entries by index).
+//! Start at `sizes`, which has the offsets of all tables, and at `map`, which finds their entries by index. Most other
+//! files describe one kind of entry. `word` and `seqlock` explain how a slot is reused while others read it.
 
 pub(crate) mod bitmap;
 mod context;

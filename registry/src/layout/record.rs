@@ -1,5 +1,5 @@
 //! The record of a slot: statistics of a node or endpoint for the `shoal` tool, and the losses that a bridge's proxy
-//! publisher passes on to its readers. The record is part of the *detail slot*, which also has the tenant's names and
+//! publisher passes on to its readers. The record is part of the detail slot, which also has the tenant's names and
 //! QoS.
 //!
 //! ```text
@@ -193,7 +193,8 @@ impl Record<'_> {
         self.load(REJECTED)
     }
 
-    /// How many messages of a remote publisher its proxy will never publish. Subscriptions add them to their lost event.
+    /// How many messages of a remote publisher its proxy will never publish. Subscriptions add them to their lost
+    /// event.
     pub fn lost_on_the_way(self) -> u64 {
         self.load(LOST_ON_THE_WAY)
     }

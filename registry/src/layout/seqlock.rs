@@ -1,5 +1,5 @@
-//! How a slot is reused while other processes read it: the *directory word*, which has the slot's state, is a seqlock
-//! over the slot's data (hot cell and detail slot). The *tenant* is the entity that uses the slot.
+//! How a slot is reused while other processes read it: the directory word is a seqlock over the slot's data (hot cell
+//! and detail slot).
 //!
 //! A new tenant claims the slot (the word changes), fills it, and publishes it (the word changes again). A reader loads
 //! the word, reads the slot, and loads the word again. The reader trusts what it read only if the second word has the
@@ -37,7 +37,7 @@ pub(crate) trait Strength {
         cell.compare_exchange(from.0, to.0, Ordering::AcqRel, Ordering::Relaxed).is_ok()
     }
 
-    /// The next incarnation. An incarnation counts the tenants of a slot.
+    /// The next incarnation.
     #[inline]
     fn next(incarnation: u32) -> u32 {
         incarnation.wrapping_add(1)

@@ -1,8 +1,7 @@
 //! Sizes and offsets of everything in the registry file.
 //!
-//! A block holds a part of each table: the directory (the state of each node's or endpoint's slot), the context
-//! entries, the hot cells (what peers access for every sample) and the details (names and QoS). [`Table::offset`] turns
-//! an index into an offset in the file.
+//! A block holds a part of each table: the directory, the context entries, the hot cells and the details.
+//! [`Table::offset`] turns an index into an offset in the file.
 
 /// Name of the registry file in a domain directory.
 pub(crate) const FILE: &str = "registry";

@@ -6,11 +6,11 @@
 //!
 //! 1. FREE → CLAIMED is a compare-and-swap. From then on only the owner changes the word and writes the slot's data:
 //!    the hot cell and the detail slot. Once the owner is dead, only the process that reaps it does so, while holding
-//!    the lock on the owner's life byte (the byte of a lock file that shows that a context is alive).
+//!    the lock on the owner's life byte.
 //! 2. CLAIMED → JOINING publishes hot cell and detail. The steps JOINING → LIVE → CLOSED keep kind, incarnation and
 //!    hash.
-//! 3. The last steps lead through DYING to FREE, with the next incarnation (a count of the slot's uses). So a process
-//!    that was reading the slot sees that the word has changed.
+//! 3. The last steps lead through DYING to FREE, with the next incarnation. So a process that was reading the slot sees
+//!    that the word has changed.
 
 use crate::graph::entity::Kind;
 use crate::matching::hash::{TopicHash, HASH_MASK};

@@ -1,5 +1,5 @@
 //! The QoS word of a hot cell: an endpoint's QoS profile packed into one word, together with flags that the endpoint
-//! sets for its peers. The endpoint's *detail slot* in the registry has the whole profile.
+//! sets for its peers. The endpoint's detail slot has the whole profile.
 
 use crate::matching::qos::{pick, Durability, History, Liveliness, Qos, Reliability};
 
@@ -43,8 +43,7 @@ pub(crate) const BOUNDED: u64 = 1 << 18;
 /// A bounded subscription sets this bit to make publishers wait a while before they exceed its bound.
 pub(crate) const WAITS: u64 = 1 << 19;
 
-/// A publisher sets this bit once it has ended a day (a session within its stream). Readers read its detail slot only
-/// if the bit is set.
+/// A publisher sets this bit once it has ended a day. Readers read its detail slot only if the bit is set.
 pub(crate) const DAYS: u64 = 1 << 20;
 
 /// The lower of the two bits of the endpoint's [`ArrayUse`]. Only observers read them.

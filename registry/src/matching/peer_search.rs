@@ -1,5 +1,5 @@
-//! Finds the peers of slots that change: by a search for each slot, or in one sorted copy of the *directory* (the
-//! registry's table of nodes and endpoints) for many slots.
+//! Finds the peers of slots that change: by a search for each slot, or in one sorted copy of the directory for many
+//! slots.
 //!
 //! A context that leaves or is cleaned up after its death may own thousands of endpoints of one topic. A search for
 //! each of them would take quadratic time.

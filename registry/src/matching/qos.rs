@@ -1,7 +1,7 @@
 //! Resolved QoS profiles, and the request/offer rules (DDS 1.4, section 2.2.3) by which two endpoints match.
 //!
-//! A QoS profile is stored twice: in full in the endpoint's *detail slot*, which graph queries read, and as one word
-//! ([`HotQos`](crate::HotQos)) in its *hot cell*, which peers read for every sample.
+//! A QoS profile is stored twice: in full in the endpoint's detail slot, which graph queries read, and as one word
+//! ([`HotQos`](crate::HotQos)) in its hot cell, which peers read for every sample.
 
 /// Which samples a data writer keeps.
 #[derive(Copy, Clone, Eq, PartialEq, Hash, Debug, Default)]
@@ -59,8 +59,8 @@ pub struct Qos {
     pub depth: u32,
     /// Whether samples may be dropped.
     pub reliability: Reliability,
-    /// A reliable reader and a best-effort writer match if both have this. A subscription has it if its program left the
-    /// reliability to the system. A publisher has it unless it is a proxy, or runs on 0.3.0 or older.
+    /// A reliable reader and a best-effort writer match if both have this. A subscription has it if its program left
+    /// the reliability to the system. A publisher has it unless it is a proxy, or runs on 0.3.0 or older.
     pub is_lenient: bool,
     /// Whether late readers get history.
     pub durability: Durability,

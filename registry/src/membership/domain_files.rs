@@ -35,7 +35,7 @@ use std::time::{Duration, Instant};
 /// How long to wait for another process that sets the domain up or removes it.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Which domain to join, and as whom.
+/// Which domain to join, and with which access and enclave.
 #[derive(Clone, Debug)]
 pub struct JoinOptions {
     /// Directory of all domains, `/dev/shm` unless configured.
@@ -152,7 +152,7 @@ fn try_enter(o: &JoinOptions, may_split: bool) -> Result<Attempt, JoinError> {
 pub(crate) fn enter_existing(o: &JoinOptions) -> Option<Entered> {
     let dir = DomainDir::open(&o.root, o.access, &o.domain).ok().filter(|dir| dir.has(LOCK))?;
     let lock = LockFile::open(&dir, LOCK).ok()?;
-    // Ask first: a newcomer would take a visitor on an unused lock file for a member.
+    // Check before locking: if this process locked an unused lock file, a newcomer would mistake it for a member.
     let has_members = || lock.is_held_by_another(PRESENCE).unwrap_or(false);
     if !has_members() || !lock.try_shared(PRESENCE).ok()? || !lock.still_named(&dir, LOCK) || !has_members() {
         return None;
@@ -175,7 +175,7 @@ fn join_survivors(dir: DomainDir) -> Result<Attempt, JoinError> {
     dir.verify_file(&lock, LOCK)?;
     dir.verify_file(&registry, FILE)?;
     let lock = LockFile::reopen(&lock).map_err(fail)?;
-    // No named file shows this process to newcomers, so it lights its beacon before the survivors can all have left.
+    // No named file shows this process to newcomers, so it locks its beacon before the survivors can all have left.
     let beacon = Beacon::open(&path, lock.inode()).map_err(fail)?;
     beacon.acquire();
     if !lock.try_shared(PRESENCE).map_err(fail)? || !lock.is_held_by_another(PRESENCE).map_err(fail)? {
@@ -249,7 +249,7 @@ fn unlock_and_clean_up(dir: &DomainDir, lock: &LockFile, has_survivors: bool) {
     lock.unlock(PRESENCE);
     crash_point!("registry.leave.unlocked");
     if lock.try_exclusive(PRESENCE).unwrap_or(false) && lock.still_named(dir, LOCK) {
-        // Members advertise the domain too, so only a process that is alone can tell that the others are survivors.
+        // Members advertise the domain too, so only a process that is alone knows that the others are survivors.
         let has_survivors = has_survivors || beacon::is_advertised(dir.path());
         wipe(dir, has_survivors);
         crash_point!("registry.leave.wiped");

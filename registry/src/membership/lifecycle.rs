@@ -1,5 +1,4 @@
-//! A context joins its domain, checks for dead contexts, and leaves. A context's *liveness lock* is the
-//! file lock that shows other processes that it is alive.
+//! A context joins its domain, sweeps it for dead contexts, and leaves.
 
 use crate::cleanup::context_files::ContextFiles;
 use crate::cleanup::reap::{reaped, Reaper};
@@ -23,7 +22,7 @@ use shoal_shm::segment::CreateError;
 use shoal_shm::sync::Ordering;
 use std::sync::Arc;
 
-/// The least time between two *sweeps* (checks for dead contexts) of a domain by any of its processes, in milliseconds.
+/// The least time between two sweeps of a domain by any of its processes, in milliseconds.
 const SWEEP_INTERVAL_MS: u64 = 100;
 
 impl Registry {
@@ -85,7 +84,8 @@ impl Registry {
     /// as deleted, not as killed. Takes no lock.
     ///
     /// The data writers then scan for their readers again, and leave out those of this context. They still check its
-    /// hazards, because the one bit says both. If the process dies before the announcement, the reaper makes it.
+    /// hazards, because the same bit also marks the context as a leaver. If the process dies before the announcement,
+    /// the reaper makes it.
     pub fn note_shutdown(&self) {
         HazardScan::of(self.graph()).set_leaver(usize::from(self.index));
         // The list of this context's slots has a lock, so this reads the directory.
@@ -123,7 +123,7 @@ impl Registry {
     /// [`deaths`](crate::Graph::deaths), and a free slot has its name. The graph never shows the node. If this process
     /// is killed on the way, its reaper does the same.
     pub fn report_failed_node(&self, name: &str, namespace: &str) {
-        // The slots that this process has just given up tell `shoal why` which node had which endpoint. So keep them.
+        // Keep the slots that this process has just freed: `shoal why` reads in them which node had which endpoint.
         let free = (0..self.map.slots() as u32)
             .filter(|&index| self.graph().word(index).is_some_and(|word| word.state() == Some(SlotState::Free)));
         // Within one millisecond, the nodes that this process has already reported matter more.
@@ -186,7 +186,7 @@ impl Registry {
     }
 }
 
-/// Whether a context has got no entry, because the table or the file system is full.
+/// Whether a context got no entry, because the table or the file system is full.
 fn is_full(entered: &Result<bool, JoinError>) -> bool {
     matches!(entered, Ok(false) | Err(JoinError::Create(CreateError::NoSpace { .. })))
 }

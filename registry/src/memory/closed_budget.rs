@@ -1,7 +1,7 @@
-//! The one budget of everything that has ended: destroyed data writers, and processes that have left unread samples.
+//! The common budget of everything that has ended: destroyed data writers, and processes that have left unread samples.
 //!
 //! Each of them keeps slots, a context entry and files, and makes every search and sweep longer. Data writers beyond
-//! the budget are *dropped*: their readers count the samples as lost. Each topic keeps its newest data writers first,
+//! the budget are dropped: their readers count the samples as lost. Each topic keeps its newest data writers first,
 //! so a topic with many ended processes does not push out the few of another topic.
 
 use crate::graph::entity::SlotId;
@@ -12,17 +12,18 @@ use shoal_shm::segment::DomainDir;
 use std::cmp::Reverse;
 use std::collections::{HashMap, HashSet};
 
-/// An ended process may stay for each so many bytes of the file system. A small one takes a tenth of that.
+/// The budget allows one ended process per this many bytes of the file system. A small process uses a tenth of that.
 const BYTES_PER_CONTEXT: u64 = 640 << 10;
 pub(crate) const MIN_CONTEXTS: usize = 16;
 const SLOTS_PER_CONTEXT: usize = 4;
 
-/// How much may stay.
+/// How many ended contexts, slots and bytes may stay.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Budget {
     contexts: usize,
     pub(crate) slots: usize,
-    /// The bytes of large files, once they are reached. So the last process that stays may exceed them.
+    /// Once the files have this many bytes, no further process with large files stays. The last one may exceed the
+    /// limit.
     bytes: u64,
 }
 
@@ -101,7 +102,8 @@ impl Budget {
 pub(crate) struct Excess {
     pub(crate) slot: SlotId,
     pub(crate) context: u16,
-    /// It exceeds even twice the budget, so it goes although a reader could only count an upper bound of its losses.
+    /// It exceeds even twice the budget, so it is dropped although a reader could only count an upper bound of its
+    /// losses.
     pub(crate) must_go: bool,
     /// It exceeds the budget only because the files of its context are too large.
     pub(crate) is_for_bytes: bool,

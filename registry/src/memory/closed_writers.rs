@@ -40,8 +40,7 @@ impl<'a> Lingering<'a> {
         }
     }
 
-    /// Like [`is_drained`](Self::is_drained), for a slot whose directory word (state, kind and topic hash) the caller
-    /// has just read.
+    /// Like [`is_drained`](Self::is_drained), for a slot whose directory word the caller has just read.
     pub(crate) fn is_unwanted(&self, index: u32, word: Word) -> bool {
         if self.graph.map.hot(index).is_some_and(|hot| self.awaits_follower(index, word, hot)) {
             return false;
@@ -121,7 +120,8 @@ impl<'a> Lingering<'a> {
         self.graph.map.dropped(reader.slot.index).filter(|_| capabilities.has(Capability::Dropped))
     }
 
-    /// Whether all readers that want a closed data writer would count its samples as lost: exactly, unless it `must_go`.
+    /// Whether all readers that want a closed data writer would count its samples as lost: exactly, unless it
+    /// `must_go`.
     pub(crate) fn may_drop(&self, index: u32, must_go: bool) -> bool {
         let Some(word) = self.graph.word(index) else { return false };
         let counts = |words: Dropped<'_>| must_go || words.can_count(self.graph.creation_time(index));
@@ -130,7 +130,7 @@ impl<'a> Lingering<'a> {
         may_drop
     }
 
-    /// Tells the readers that want a closed data writer what they lose. The caller then frees the slot. The
+    /// Reports to the readers that want a closed data writer what they lose. The caller then frees the slot. The
     /// readers have the data writer's mark, so they check it without a wake-up.
     pub(crate) fn report_dropped(&self, index: u32) {
         let (Some(word), Some(hot)) = (self.graph.word(index), self.graph.map.hot(index)) else { return };

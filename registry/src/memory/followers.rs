@@ -1,5 +1,5 @@
-//! A *follower* is a context that subscribes to new publishers and wants their first samples. A publisher keeps those
-//! samples until the follower has subscribed, even if the publisher ends at once.
+//! A new publisher keeps its first samples until each follower, such as a recorder, has subscribed, even if the
+//! publisher ends at once.
 //!
 //! A follower has a subscription slot under a [`follower_slot`] name: one for all topics, or one for each topic that it
 //! names. These slots stay in the state `Joining`, which the graph does not show. A publisher enters the graph and then
@@ -8,8 +8,9 @@
 //!
 //! A follower also holds one subscription slot named [`NEWCOMERS`], and uses its unread mask by the rules of
 //! [`shoal_shm::unread`]. A new publisher marks its class there before its first sample. The follower takes the marks,
-//! reads the publishers, subscribes, and then finishes the marks. Its new subscriptions have the classes of their unread
-//! samples by then. So a process that reads this mask first and the subscriptions second finds a mark in one of them.
+//! reads the publishers, subscribes, and then finishes the marks. Its new subscriptions have the classes of their
+//! unread samples by then. So a process that reads this mask first and the subscriptions second finds a mark in one of
+//! them.
 //!
 //! If the publisher dies before its mark, it has no sample. If the follower dies, its slot no longer counts.
 
@@ -19,7 +20,7 @@ use crate::graph::lookup::{Found, Graph};
 use crate::matching::hash::{match_key, TopicHash};
 use shoal_shm::unread;
 
-/// How the names of a follower's slots begin. It is no valid ROS name, so no real topic has it.
+/// How the names of a follower's slots begin. It is not a valid ROS name, so no real topic has it.
 pub const FOLLOWERS: &str = "*recorders";
 
 /// The name of the slot at which new publishers announce themselves to a follower.

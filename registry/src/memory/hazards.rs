@@ -1,10 +1,10 @@
 //! Checks whether any reader is still reading a payload, in which case its data writer must not reuse the memory.
 //!
-//! Readers announce a payload (a "chunk" of a segment) in the hazard words of their own context. A data writer checks
-//! the hazard words of the contexts of its matched readers. A context that has left has no endpoints through which
-//! writers could find it, but it may still hold a loan or be in the middle of a read. So a leaving context marks itself
-//! before its slots are freed, and writers also check the hazards of all marked contexts. A context that keeps payloads
-//! after their reader was destroyed marks itself too.
+//! Readers announce a chunk in the hazard words of their own context. A data writer checks the hazard words of the
+//! contexts of its matched readers. A context that has left has no endpoints through which writers could find it, but
+//! it may still hold a loan or be in the middle of a read. So a leaving context marks itself as a *leaver* before its
+//! slots are freed, and writers also check the hazards of all marked contexts. A context that keeps payloads after
+//! their reader was destroyed marks itself too.
 
 use crate::graph::lookup::Graph;
 use crate::layout::bitmap;

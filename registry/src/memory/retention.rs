@@ -1,8 +1,8 @@
 //! The one rule for which samples of a data writer are kept. The data writer applies it at each send, an evictor before
 //! it frees a sample of another process, and a reaper before it frees a data writer that has ended.
 //!
-//! Each kept sample has a [`Rank`], which is the one order in which samples give way when memory is short. Their readers
-//! then count them as lost. No reader would get a sample without a rank.
+//! Each kept sample has a [`Rank`], which is the one order in which samples are dropped when memory is short. Their
+//! readers then count them as lost. No reader would get a sample without a rank.
 
 use crate::matching::hot_qos::{HotQos, Interest};
 use crate::matching::qos::{History, Reliability, KEEP_ALL_DEPTH, SERVICE_DEPTH};
@@ -19,7 +19,7 @@ pub enum Rank {
     Queued,
     /// It was promised until its publisher ended. A publisher that restarts leaves such samples each time.
     Left,
-    /// No shortage takes it.
+    /// It is never dropped in a shortage.
     Promised,
 }
 
@@ -49,7 +49,7 @@ pub struct WriterFacts {
     pub history: u32,
     /// How many samples it keeps for readers that the registry does not show.
     pub backlog: u64,
-    /// It is KEEP_ALL.
+    /// The data writer is KEEP_ALL.
     pub keeps_all: bool,
     /// It is reliable and KEEP_ALL.
     pub is_lossless: bool,
@@ -78,7 +78,7 @@ pub struct ReaderFacts {
     pub is_lossless: bool,
     /// It tolerates losses.
     pub is_best_effort: bool,
-    /// It is told when a stream ends, and then relies on having all samples.
+    /// It is notified when a stream ends, and then relies on having all samples.
     pub reads_streams: bool,
 }
 
@@ -140,7 +140,7 @@ impl Retention {
         self.at_least(Rank::Expendable)
     }
 
-    /// The rank of the sample that so many `newer` ones follow.
+    /// The rank of a sample, given the number of `newer` samples.
     pub fn rank_of(self, newer: u64) -> Option<Rank> {
         Rank::ALL.into_iter().rfind(|rank| newer < self.at_least(*rank))
     }
@@ -161,7 +161,7 @@ pub fn retention(writer: &WriterFacts, reader: &ReaderFacts) -> Retention {
             kept.with(Rank::History, history).with(Rank::Promised, owed.max(promised_history))
         }
         Carries::Items(unacknowledged) => kept.with(Rank::Promised, unacknowledged),
-        // Somebody waits for each call.
+        // A client waits for each call.
         Carries::Calls => kept.with(Rank::Queued, reader.unread.min(reader.depth.max(SERVICE_DEPTH).into())),
         Carries::Journaled => kept,
     }

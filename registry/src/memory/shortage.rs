@@ -1,4 +1,4 @@
-//! What contexts tell each other when shared memory is short, and what an evictor needs to know of the others.
+//! What contexts signal to each other when shared memory is short, and what an evictor needs to know of the others.
 //!
 //! The signals are only hints, and need no memory ordering. A context that sees one late keeps some memory for
 //! one more message.
@@ -94,8 +94,8 @@ impl<'a> Shortage<'a> {
         }
     }
 
-    /// Hides the key table of an ended publisher, before its samples are evicted. A reader would take the samples that
-    /// are missing in a table for replaced ones. Without a table, it counts them as lost.
+    /// Hides the key table of an ended publisher, before its samples are evicted. If samples are missing in a table, a
+    /// reader assumes that newer ones have replaced them. Without a table, it counts them as lost.
     pub fn remove_key_table(self, index: u32) {
         let is_keyed = self.registry.map.hot(index).is_some_and(|hot| hot.qos().is_keyed());
         if let Some(table) = self.registry.map.key_table(index).filter(|_| is_keyed) {

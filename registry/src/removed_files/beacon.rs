@@ -2,15 +2,15 @@
 //!
 //! Each member holds a shared lock on one byte of the directory of all domains: its *beacon*. The upper half of the
 //! byte's number is a hash of the domain's name, and the lower half is the inode of the member's file `lock`. So one
-//! system call tells whether the domain has members with another lock file. `SHOAL_DIR` itself can be removed too, so a
+//! system call shows whether the domain has members with another lock file. `SHOAL_DIR` itself can be removed too, so a
 //! member has a second beacon on the top directory of the file system.
 //!
 //! A mount hides both of these. So a third beacon is on `/`. Its hash includes the mount namespace, because the same
 //! path may lead elsewhere in another one. Its lower half includes the device, because two file systems have the same
 //! inodes.
 //!
-//! A member lights its beacon after it has entered, and puts it out before it leaves. The kernel puts out the beacon of a
-//! killed process, perhaps a moment after it has released the process's other locks.
+//! A member locks its beacon after it has entered, and releases it before it leaves. The kernel releases the beacon of
+//! a killed process, perhaps a moment after it has released the process's other locks.
 
 use crate::matching::hash::name_hash;
 use shoal_shm::lock::LockFile;
@@ -100,7 +100,7 @@ impl Beacon {
     }
 }
 
-/// Whether a living process has joined the domain with the directory `path`, and has got this lock file.
+/// Whether a living process has joined the domain with the directory `path`, and uses this lock file.
 pub(crate) fn has_member_with(path: &Path, lock: &Metadata) -> bool {
     if split(path).and_then(|(root, _)| device_of(&root)) == Some(lock.dev()) {
         Beacon::open(path, lock.ino()).is_ok_and(|beacon| beacon.dirs.iter().any(BeaconDir::is_locked))

@@ -93,7 +93,7 @@ impl<'a> FileCheck<'a> {
                 Removal::Segment(owner) => self.registry.map.alert(Some(owner)),
                 _ => self.registry.map.alert(None),
             }
-            // The word may have had this value before, and this context has still to log the finding.
+            // The word may have had this value before, and this context still has to log the finding.
             self.registry.removals.seen.store(u64::MAX, Ordering::Relaxed);
         }
     }

@@ -1,10 +1,6 @@
-//! Keeping a domain together when somebody removes its files while it has members, as systemd does at a logout.
-//!
-//! - `beacon`: evidence of members that outlasts the domain's files
-//! - `recovery`: getting removed files from the members that have them open, the *survivors*
-//! - `warnings`: what a context logs about removed files
-//! - `detection`: noticing that files were removed
-//! - `fd_server`: the *keeper*, a thread that passes removed files on to other users
+//! Keeping a domain together when somebody removes its files while it has members, as systemd does at a logout. Start
+//! at `recovery`, in which a joining process gets the removed files from the members. `detection` shows how the members
+//! notice the removal.
 
 pub(crate) mod beacon;
 pub(crate) mod detection;

@@ -10,7 +10,7 @@ const ADVICE: &str = "`shoal doctor` reports how to keep systemd from removing t
 /// One finding.
 #[derive(Clone, Copy, Eq, Ord, PartialEq, PartialOrd)]
 pub(crate) enum Removal {
-    /// `lock` or `registry` has lost its name, but newcomers can still join.
+    /// `lock` or `registry` was unlinked, but newcomers can still join.
     Unlinked,
     /// Newcomers start a second domain.
     CutOff,
@@ -66,7 +66,7 @@ pub(crate) struct Removals {
 }
 
 impl Removals {
-    /// Records a finding, and returns whether it is news. Nothing is news after [`Removal::CutOff`].
+    /// Records a finding, and returns whether it is new. No finding counts as new after [`Removal::CutOff`].
     pub(crate) fn add(&self, removal: Removal) -> bool {
         let mut found = self.found.lock();
         let is_new = !found.contains_key(&Removal::CutOff) && !found.contains_key(&removal);

@@ -6,8 +6,8 @@
 //! 2. A context that changes a slot increments the generations, executes a fence, and then checks for requests.
 //!
 //! So either the requester sees the change, or the changing context sees the request and rings the doorbell. An
-//! endpoint is woken only for changes that concern it: thousands of endpoints that only want to hear of mismatches
-//! sleep through every other join.
+//! endpoint is woken only for changes that concern it: thousands of endpoints that only want to be notified of
+//! mismatches sleep through every other join.
 
 use crate::graph::entity::{Kind, SlotId};
 use crate::graph::lookup::Graph;
@@ -36,10 +36,10 @@ impl<'a> Announcer<'a> {
     /// Increments the generations for a slot of this kind and topic, and wakes the contexts that watch the graph.
     /// `new_slot` is the slot's index if it has just become visible.
     pub(crate) fn announce(self, kind: Kind, topic: TopicHash, new_slot: Option<u32>) {
-        // ORDERING(registry.watch): the generations are incremented, then comes the fence of the last `increment_generation`, then the
-        // bitmap and the wake-up requests are read; pairs with `watch_graph` and `want`. The same fence is between a
-        // joiner's registration and its load of the heads, where it pairs with the fence that a publisher executes
-        // after its commit.
+        // ORDERING(registry.watch): the generations are incremented, then comes the fence of the last
+        // `increment_generation`, then the bitmap and the wake-up requests are read; pairs with `watch_graph` and
+        // `want`. The same fence is between a joiner's registration and its load of the heads, where it pairs with the
+        // fence that a publisher executes after its commit.
         self.increment_topic_generation(kind, topic, new_slot);
         increment_generation(self.graph.map.header().graph_generation());
         self.wake_watchers();
@@ -164,8 +164,8 @@ impl GraphChanges {
 
     /// Whether there is a change to report.
     pub fn is_any(&self) -> bool {
-        // Load `reported` with Acquire and before the generation: a thread that sees another thread's report then sees that
-        // generation or a later one.
+        // Load `reported` with Acquire and before the generation: a thread that sees another thread's report then sees
+        // that generation or a later one.
         self.reported.load(Ordering::Acquire) != self.registry.graph().graph_generation()
     }
 

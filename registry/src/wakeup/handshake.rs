@@ -18,8 +18,8 @@ pub(crate) trait Strength {
     /// The fence between setting the bit and reading the generation.
     #[inline(always)]
     fn requested() {
-        // ORDERING(registry.watch): pairs with `incremented`: this process sees the new generation, or the other process sees
-        // the bit.
+        // ORDERING(registry.watch): pairs with `incremented`: this process sees the new generation, or the other
+        // process sees the bit.
         // ORDERING(registry.interest): the same argument holds for the interest bits of an endpoint.
         fence(Ordering::SeqCst);
     }

@@ -1,6 +1,6 @@
 //! How a publisher finds the subscriptions that [read ahead](shoal_shm::read_ahead), and tells their contexts to begin.
 //!
-//! A subscription *asks* by storing its own slot id in its detail. No earlier owner of the slot has left that value, so
+//! A subscription asks by storing its own slot id in its detail. No earlier owner of the slot has left that value, so
 //! a subscription of an older release never asks. A publisher takes the request away, stores an *invitation* in the
 //! subscription's context entry, and wakes the threads that wait for the subscription.
 //!

@@ -1,4 +1,4 @@
-//! Handing out blocks, and growing the arena when no free extent (a range of free bytes) is large enough.
+//! Handing out blocks, and growing the arena when no free extent is large enough.
 
 use super::allocator::Arena;
 use super::block::{Block, MAX_SEGMENT};
@@ -58,8 +58,7 @@ impl Arena {
     }
 
     /// Takes a block from the free extent that fits best. If the file system is too full to reserve the pages of that
-    /// extent again, takes the block from the best extent that has no holes (pages that were given back to the file
-    /// system).
+    /// extent again, takes the block from the best extent that has no holes.
     fn take_free(&mut self, len: u64) -> Result<Option<Block>, AllocError> {
         let Some(best) = self.pool.best_fit(len) else { return Ok(None) };
         match self.fill_holes(best) {

@@ -66,7 +66,7 @@ impl Backing {
         }
     }
 
-    /// Reserves the pages of a hole again. A hole is a range whose pages were released to the file system.
+    /// Reserves the pages of a hole again.
     pub(super) fn fill(&mut self, number: u16, segment: &Segment, hole: Range) -> Result<(), AllocError> {
         match self {
             Backing::Heap { left } => return spend(left, hole.len()),

@@ -47,10 +47,9 @@ impl Arena {
     /// Frees a block after a delay: its content stays intact for one second. The first call to the arena after that
     /// second frees the block.
     ///
-    /// This is for memory that peers read without a hazard (an announcement that keeps the memory from being freed),
-    /// such as the old region of a ring that has grown. A reader notices that the region is stale only after reading
-    /// it. If its pages had gone back to the file system by then, the read would take a new page, and on a full file
-    /// system it would end in SIGBUS.
+    /// This is for memory that peers read without a hazard, such as the old region of a ring that has grown. A reader
+    /// notices that the region is stale only after reading it. If its pages had gone back to the file system by then,
+    /// the read would take a new page, and on a full file system it would end in SIGBUS.
     pub fn free_later(&mut self, block: Block) {
         self.free_offered_later(block, None);
     }

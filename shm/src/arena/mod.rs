@@ -6,10 +6,10 @@
 //! process unlinks.
 //!
 //! # Terms
-//! - *Segment*: one file of shared memory, see [`crate::segment`]. An arena adds segments as it grows.
-//! - *Block*: memory that the caller of [`Arena::alloc`] has and has not freed yet.
-//! - *Free extent*: bytes between blocks.
-//! - *Hole*: pages inside a free extent that the arena gave back to the file system.
+//! - An arena adds [segments](crate::segment) as it grows.
+//! - A block is memory that the caller of [`Arena::alloc`] has and has not freed yet.
+//! - A free extent is a range of bytes between blocks.
+//! - A hole is a range of pages inside a free extent that the arena gave back to the file system.
 //!
 //! # Invariants
 //! - The free extents of a segment are disjoint, start at multiples of 64, and never touch: freeing merges neighbours.
@@ -17,10 +17,7 @@
 //! - A block has no hole, unless it was [offered](crate::offer) and evicted. So writing to a block that is not offered
 //!   cannot fail.
 //!
-//! # Files, lowest first
-//! `block` and `error` (what callers see), `ranges` and `pool` (which bytes are free), `backing` (where segments come
-//! from), `entries` (which let other processes free large blocks), `allocator` (the [`Arena`] itself), `give_back` (freeing), `allocate`; `spares` and `cache` (the blocks of
-//! one endpoint).
+//! Start at `allocator`, which has the [`Arena`]. Its two halves are in `allocate` and `give_back`.
 
 mod allocate;
 mod allocator;

@@ -9,8 +9,7 @@
 //!   waits for.
 //!
 //! # Rules
-//! 1. A writer without room stores `wanted`, parks at its doorbell (it announces at a futex word that it will sleep,
-//!    and executes a fence), reads `acked`, and sleeps.
+//! 1. A writer without room stores `wanted`, parks at its doorbell (which executes a fence), reads `acked`, and sleeps.
 //! 2. A reader stores `acked`, executes a fence, and reads `wanted`. If the reader has read up to `wanted`, it rings
 //!    the writer's doorbell.
 //!

@@ -1,13 +1,12 @@
 //! The table in which a reader acknowledges what it has read of each writer.
 //!
-//! The table is in the reader's own memory. A word in the reader's cell of the registry, called the table's *name*,
-//! gives its location in the format of a ring descriptor with 64-byte slots. An entry has two words,
-//! `{key of the writer | acked}`. A writer's key is unique in the domain. Only the reader writes the table. A writer
-//! that has run out of room maps the table and reads its entry. If a writer has no entry, the reader has read none of
-//! its samples.
+//! The table is in the reader's own memory. A descriptor in the reader's cell of the registry gives its location, as if
+//! it were a ring with 64-byte slots. An entry has two words, `{key of the writer | acked}`. A writer's key is unique
+//! in the domain. Only the reader writes the table. A writer that has run out of room maps the table and reads its
+//! entry. If a writer has no entry, the reader has read none of its samples.
 //!
 //! If the reader dies between any two stores, the writer sees a sequence number that is too low, until the reader is
-//! reaped (another process cleans up after it).
+//! reaped.
 
 use super::{acked, acknowledge};
 use crate::arena::{AllocError, Block};
@@ -25,18 +24,19 @@ const MAX_LINES: u64 = (1 << 16) / ENTRIES_PER_LINE as u64;
 
 /// The memory orders of the table. A loom model overrides one of them with a weaker one, to show that it is needed.
 trait Strength {
-    // ORDERING(acks.table): Release: the entries come before the name. Pairs with `read_by`.
+    // ORDERING(acks.table): Release: the entries come before the descriptor. Pairs with `read_by`.
     const NAMED: Ordering = Ordering::Release;
 
-    /// The fence between storing the name of a new table and reusing the old table's memory.
-    /// ORDERING(acks.table): pairs with `after_read`: a thread that read a word written after this sees the new name.
+    /// The fence between storing the descriptor of a new table and reusing the old table's memory.
+    /// ORDERING(acks.table): pairs with `after_read`: a thread that read a word written after this sees the new
+    /// descriptor.
     fn replaced() {
         fence(Ordering::Release);
     }
 
-    /// The fence between reading a table and loading its name for the second time.
+    /// The fence between reading a table and loading its descriptor for the second time.
     // ORDERING(acks.table): pairs with `replaced`: a thread that has read reused memory of an old table also sees the
-    // new name.
+    // new descriptor.
     fn after_read() {
         fence(Ordering::Acquire);
     }
@@ -125,14 +125,14 @@ impl AckTable {
     }
 }
 
-/// The last sequence number that a reader has read of the writer with this `key`. `desc_word` is the word that locates the
-/// reader's table. `None` if the table is being replaced, or is invalid.
+/// The last sequence number that a reader has read of the writer with this `key`. `desc_word` is the word that locates
+/// the reader's table. `None` if the table is being replaced, or is invalid.
 pub fn read_by(segments: &dyn Segments, desc_word: &AtomicU64, key: u64) -> Option<u64> {
     read_by_with::<Full>(segments, desc_word, key)
 }
 
 fn read_by_with<S: Strength>(segments: &dyn Segments, desc_word: &AtomicU64, key: u64) -> Option<u64> {
-    // ORDERING(acks.table): Acquire: the table's entries come before its name. Pairs with `AckTable::rebuild`.
+    // ORDERING(acks.table): Acquire: the table's entries come before its descriptor. Pairs with `AckTable::rebuild`.
     let word = desc_word.load(Ordering::Acquire);
     let desc = RingDesc::checked(word).filter(|desc| desc.stride() == LINE && desc.capacity() <= MAX_LINES)?;
     let count = usize::try_from(desc.capacity()).ok()?.checked_mul(LINE / 8)?;

@@ -6,15 +6,15 @@
 //!
 //! # The word
 //! - Bit 0, PARKED: a thread sleeps here, or is about to.
-//! - Bit 1, RUNG: somebody is ringing at this moment.
+//! - Bit 1, RUNG: a process is ringing at this moment.
 //! - The other 30 bits count the rings.
 //!
 //! # Rules
 //! 1. A thread that wants to sleep *arms* the doorbell: it sets PARKED and clears RUNG. Then it executes a fence and
 //!    checks for work (pending marks, guard conditions, the interrupt flag). If there is none, it sleeps, but only
 //!    while the word is still what it was when armed.
-//! 2. A process that has made work *rings*: it stores the work, executes a fence and reads the word. If PARKED is
-//!    clear, nobody sleeps, and no system call is needed. If PARKED is set, it *announces* (counts the ring and sets
+//! 2. A process that has made work rings: it stores the work, executes a fence and reads the word. If PARKED is
+//!    clear, nobody sleeps, and no system call is needed. If PARKED is set, it announces (counts the ring and sets
 //!    RUNG), wakes all sleepers, and then *settles*: it clears PARKED and RUNG, if the word is still what it announced.
 //!    Another process that rings before the doorbell is settled also announces and wakes. A process that rings
 //!    afterwards has nothing to do.
@@ -72,8 +72,7 @@
 //! assert!(!doorbell.is_parked());
 //! ```
 //!
-//! Files, in order of dependency: `word` (one doorbell), `parking` (the threads of a process at one doorbell), `set`
-//! (all of a context).
+//! Start at `word`, which implements these rules for one doorbell.
 
 #[cfg(test)]
 mod models;

@@ -1,5 +1,4 @@
-//! The threads of one process that are parked at one doorbell. A thread *arms* it, by setting the bit PARKED, before it
-//! sleeps.
+//! The threads of one process that are parked at one doorbell.
 
 use super::word::Doorbell;
 use crate::futex::{self, Deadline, WaitEnd};

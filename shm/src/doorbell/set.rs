@@ -1,13 +1,13 @@
 //! The doorbells of one context. There are several, so that a sample wakes only the threads that wait for it.
 //!
 //! # Rules
-//! 1. Each thread parks at one doorbell, given by its [`DoorbellId`]. Before it parks, it *names* this doorbell at each
-//!    endpoint for which it waits: it sets the doorbell's bit there.
-//! 2. A process that has made work for an endpoint executes a fence, reads the names at the endpoint, and rings those
+//! 1. Each thread parks at one doorbell, given by its [`DoorbellId`]. Before it parks, it sets this doorbell's bit in
+//!    the mask of each endpoint for which it waits.
+//! 2. A process that has made work for an endpoint executes a fence, reads the endpoint's mask, and rings those
 //!    doorbells. If it does not know which endpoint the work is for, it rings all doorbells of the context.
-//! 3. A name stays at the endpoint after the wait. At worst that costs a needless ring.
+//! 3. A bit stays in the mask after the wait. At worst that costs a needless ring.
 //!
-//! The waiter executes the fence of parking after it has stored the name and PARKED. So the ringer sees both, or the
+//! The waiter executes the fence of parking after it has stored the bit and PARKED. So the ringer sees both, or the
 //! waiter sees the work.
 
 use super::word::Doorbell;
@@ -41,7 +41,7 @@ impl DoorbellId {
         usize::from(self.0)
     }
 
-    /// The doorbell's *name*: its bit in a mask of doorbells.
+    /// The doorbell's bit in a mask of doorbells.
     pub fn name(self) -> u16 {
         1 << self.0
     }

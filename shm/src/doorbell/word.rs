@@ -13,8 +13,7 @@ pub(super) const RUNG: u32 = 2;
 /// What one ring adds to the word.
 pub(super) const ONE_RING: u32 = 4;
 
-/// A *doorbell* is a futex word on which threads *park* (sleep), and which any process can *ring* to wake them. This
-/// type refers to such a word, in shared memory or on the heap. The word starts as zero.
+/// Refers to the futex word of a doorbell, in shared memory or on the heap. The word starts as zero.
 #[derive(Clone, Copy, Debug)]
 pub struct Doorbell<'a>(pub &'a AtomicU32);
 

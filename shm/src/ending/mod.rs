@@ -1,8 +1,8 @@
 //! The end of a stream: the writer declares that no more samples follow, and a reader learns this only after the last
 //! sample.
 //!
-//! The protocol uses two words of the writer's registry cell: the ring's head (the last committed sequence number), and
-//! a word with a bit that means "finished".
+//! The protocol uses two words of the writer's registry cell: the ring's head, and a word with a bit that means
+//! "finished".
 //!
 //! # Rules
 //! 1. The writer finishes once. After its last commit it sets the bit, and then notifies its readers as after a commit
@@ -27,8 +27,8 @@
 //! 1. To end a day, the writer stores its last committed sequence number as the end of the day, then stores the new
 //!    count, and then notifies its readers as after a commit (it executes a fence, marks itself as unread at each
 //!    reader, and wakes them).
-//! 2. A reader loads the count first and an end second, so it finds the end of each counted day. If more than [`KEPT_DAYS`]
-//!    days have ended since, it finds the end of a later day instead, which is never a smaller number.
+//! 2. A reader loads the count first and an end second, so it finds the end of each counted day. If more than
+//!    [`KEPT_DAYS`] days have ended since, it finds the end of a later day instead, which is never a smaller number.
 //!
 //! So a day ends for a reader only after the reader has read all samples of that day. A reader that checks only
 //! occasionally still finds each of the last [`KEPT_DAYS`] ends. It misses none, because the writer sets the reader's

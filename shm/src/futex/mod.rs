@@ -3,8 +3,7 @@
 //! A futex is a 32-bit word on which the Linux kernel lets threads sleep. Here the words may be in memory that several
 //! processes have mapped, so no futex is PRIVATE. A signal ends a sleep, and the caller decides what that means.
 //!
-//! Files, in order of dependency: `deadline`, `one` (sleep on one word, wake its sleepers), `many` (sleep on several
-//! words at once).
+//! Start at [`wait`] and [`wake_all`]. [`wait_any`] sleeps on several words at once.
 
 mod deadline;
 mod many;

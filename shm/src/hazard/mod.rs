@@ -1,8 +1,8 @@
-//! Hazard pointers: how a reader announces that it is reading a chunk (the memory of a large sample), so that the
-//! writer does not reuse the chunk's memory.
+//! Hazard pointers: how a reader announces that it is reading a chunk, so that the writer does not reuse the chunk's
+//! memory.
 //!
 //! The reader must not write into the memory of the writer. So it writes the id of the chunk into a word of its *own*
-//! context, a *hazard*. The writer reads the hazards of its readers before it frees a chunk.
+//! context, a hazard. The writer reads the hazards of its readers before it frees a chunk.
 //!
 //! # The table
 //! Each context has a row of 64-bit words in the registry:
@@ -20,10 +20,9 @@
 //! 4. After its last read of the chunk, the reader clears the word with `Release`. A loan (a sample that the user reads
 //!    without a copy) keeps its word until the loan ends. A few words are never given to loans, so that ordinary reads
 //!    are always possible.
-//! 5. To free a chunk, the writer retires the ring's slot (marks it as no longer readable), executes a `SeqCst` fence,
-//!    and then searches the tables. If it finds the id, the chunk waits, and the writer searches again later. No new
-//!    reader can start to read the chunk, because its slot is retired. If the writer does not find the id, the chunk is
-//!    free.
+//! 5. To free a chunk, the writer retires the ring's slot, executes a `SeqCst` fence, and then searches the tables. If
+//!    it finds the id, the chunk waits, and the writer searches again later. No new reader can start to read the chunk,
+//!    because its slot is retired. If the writer does not find the id, the chunk is free.
 //!
 //! # When things go wrong
 //! If a reader dies, its words stay until another process removes its context. The chunks that it announced are freed

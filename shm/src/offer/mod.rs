@@ -1,9 +1,9 @@
 //! Offers: how a context lets other processes free its large blocks, even while it is idle or stopped.
 //!
-//! The owner has an *entry* for each block of at least [`LARGE`] bytes, in a file that all processes may write. The
-//! owner *offers* the block whenever it does not write to it: as a *sample*, which readers may still want, or as a
-//! *spare*. A process that needs memory (the *evictor*) *claims* the entry, and gives the block's pages back to the
-//! file system. One compare-and-swap decides whether the owner or the evictor gets the block, and neither waits.
+//! The owner has an entry for each block of at least [`LARGE`] bytes, in a file that all processes may write. The owner
+//! offers the block whenever it does not write to it: as a sample, which readers may still want, or as a *spare*. A
+//! process that needs memory, the evictor, claims the entry, and gives the block's pages back to the file system. One
+//! compare-and-swap decides whether the owner or the evictor gets the block, and neither waits.
 //!
 //! ```text
 //!                    owner                        evictor
@@ -18,7 +18,8 @@
 //! 2. The owner counts a block that it cannot withdraw as gone. The arena uses its range again only after the evictor
 //!    has finished.
 //! 3. The evictor retires a sample in its ring slot, fences, and checks the hazards, exactly as the owner would. So
-//!    readers, of whatever release, cannot tell the two apart. If a reader holds the block, the evictor leaves a SPARE.
+//!    readers, of whatever release, cannot distinguish the two. If a reader holds the block, the evictor leaves a
+//!    SPARE.
 //! 4. Before the owner moves a ring, it withdraws the ring's samples, and retires those that it cannot withdraw. It
 //!    frees the old region only while none of its entries is CLAIMED_SAMPLE. So the evictor's store always hits a slot.
 //!
@@ -223,7 +224,8 @@ impl Entry<'_> {
         self.0[STATE].store(state.next(SAMPLE).0, S::GIVEN);
     }
 
-    /// Offers a block that the owner no longer uses. A block that is OWNED has to stay until `used_at`, if that is given.
+    /// Offers a block that the owner no longer uses. A block that is OWNED has to stay until `used_at`, if that is
+    /// given.
     pub(crate) fn offer_spare<S: Strength>(self, used_at: Option<u64>) {
         let state = self.state::<S>();
         if state.tag() != OWNED {

@@ -1,13 +1,13 @@
 //! Read-ahead: a reader copies a long array out of a chunk while the writer is still copying it in.
 //!
-//! The writer has four words, which it alone writes. In them it *opens* a [`Transfer`]: where the array is, and how many
-//! of its bytes are written. The copy of a reader counts for nothing until the writer has *confirmed* that the transfer
+//! The writer has four words, which it alone writes. In them it opens a [`Transfer`]: where the array is, and how many
+//! of its bytes are written. The copy of a reader counts for nothing until the writer has confirmed that the transfer
 //! became a sample.
 //!
 //! # Rules
 //! 1. To open a transfer, the writer executes a fence, stores the array's place, and then a new number.
 //! 2. After each block it stores how many bytes are written, with `Release`. A reader copies no further.
-//! 3. After the commit it stores the transfer's number together with the sample's sequence number. Then it *closes* the
+//! 3. After the commit it stores the transfer's number together with the sample's sequence number. Then it closes the
 //!    transfer, as it does if the sample fails. So a failed transfer is never confirmed, even if the next sample gets
 //!    the same chunk and the same sequence number.
 //! 4. A reader loads the number and the place, announces the chunk in a [hazard](crate::hazard) word, executes a fence,

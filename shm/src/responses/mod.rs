@@ -1,7 +1,6 @@
-//! Responses: a service has a ring of its own for each client, and one table that leads to all of them. A ring's *head*
-//! is the sequence number of its last response.
+//! Responses: a service has a ring of its own for each client, and one table that leads to all of them.
 //!
-//! The table lies in the service's memory. An entry has 64 bytes,
+//! The table is in the service's memory. An entry has 64 bytes,
 //! `{name of the client: 2 words | head | ring descriptor | in use | 0 0 0}`. A client's name has 16 bytes and is
 //! unique in the whole domain. A word in the service's cell of the registry says where the table is, as if it were a
 //! ring of such entries. An entry keeps its index when the table grows.
@@ -236,7 +235,8 @@ pub struct TableView<'a> {
 }
 
 impl<'a> TableView<'a> {
-    /// `None`: there is no valid table, or it has just been replaced. Checks every size, because a peer wrote the table.
+    /// `None`: there is no valid table, or it has just been replaced. Checks every size, because a peer wrote the
+    /// table.
     #[inline(always)]
     pub fn open(segments: &'a (impl Segments + ?Sized), desc_word: &AtomicU64) -> Option<Self> {
         // ORDERING(responses.table): Acquire: a new table's entries come before its location in `desc_word`. Pairs with
@@ -266,8 +266,8 @@ impl<'a> TableView<'a> {
     }
 }
 
-/// Finds the entry of `client` in the table that `desc_word` locates, and loads the head of the client's ring. `hint` is the
-/// index at which the entry was found last time.
+/// Finds the entry of `client` in the table that `desc_word` locates, and loads the head of the client's ring. `hint`
+/// is the index at which the entry was found last time.
 ///
 /// The search is repeated if the table was replaced meanwhile. An old table may be gone or overwritten, so it cannot
 /// show whether the client has an entry.

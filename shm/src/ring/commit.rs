@@ -26,7 +26,8 @@ impl<S: Strength> Writer<S> {
         Reservation { size: size as u32, skip: 0, block: None }
     }
 
-    /// Like [`reserve`](Writer::reserve), but always with a chunk, so that the caller can write the body in place.
+    /// Like [`reserve`](Writer::reserve), but always with a chunk, so that the caller can write the body directly into
+    /// shared memory.
     #[inline(always)]
     pub fn reserve_chunk(&mut self, arena: &mut impl BlockAllocator, size: usize) -> Result<Reservation, AllocError> {
         let Ok(short) = u32::try_from(size) else {

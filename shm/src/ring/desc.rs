@@ -1,7 +1,6 @@
 //! Two packed words that locate memory of another process: the location of a ring, and the location of a sample's body.
 
-/// The size of a cache line in bytes. Regions (the slots of a ring) and chunks (the bodies of long samples) start at
-/// multiples of it.
+/// The size of a cache line in bytes. Regions and chunks start at multiples of it.
 pub const LINE: u64 = 64;
 
 /// The longest slot that a descriptor can name, in bytes.
@@ -77,7 +76,7 @@ impl RingDesc {
     }
 }
 
-/// Where the chunk of a long body lies in its owner's arena. From the high bit down: `{skip:16 | segment:16 | valid:1
+/// Where the chunk of a long body is in its owner's arena. From the high bit down: `{skip:16 | segment:16 | valid:1
 /// | offset/64:31}`
 ///
 /// The body begins `skip` bytes after the start of the chunk.

@@ -1,9 +1,9 @@
 //! How a writer that publishes and a reader that joins do not miss each other.
 //!
-//! The *generation* of a topic is a number that changes when a reader joins. The writer commits a sample, executes a
-//! fence, and then loads the generation. The reader changes the generation, executes a fence, and then loads the head
-//! (the last committed sequence number). So at least one of the two sees the other. Either the head that the reader
-//! starts from includes the sample, or the writer sees that there is a new reader and notifies it of the sample.
+//! The generation of a topic changes when a reader joins. The writer commits a sample, executes a fence, and then loads
+//! the generation. The reader changes the generation, executes a fence, and then loads the head. So at least one of the
+//! two sees the other. Either the head that the reader starts from includes the sample, or the writer sees that there
+//! is a new reader and notifies it of the sample.
 
 use super::slot::MAX_SEQUENCE;
 use super::strength::{Full, Strength};

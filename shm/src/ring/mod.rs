@@ -35,20 +35,18 @@
 //! ```
 //!
 //! # Terms
-//! - *Sequence number*: samples are counted from 1.
-//! - *Slot*: the place of one sample in the ring. Sample n is in slot `n & (capacity - 1)`.
-//! - *Region*: the memory that holds all slots. A ring that grows moves to a larger region.
-//! - *Window*: how many of the newest samples the writer keeps. It *retires* older ones.
-//! - *Body*: the bytes of the message. A short body is *inline*: it is in the slot. A long one is in a *chunk* of its
-//!   own.
-//! - *Head*: the last committed sequence number.
-//! - *Descriptor* ([`RingDesc`]): one word that says where the region is and how large it is. 0: no ring yet.
+//! Samples have sequence numbers, from 1 on, and sample n is in slot `n & (capacity - 1)`. The memory that holds all
+//! slots is the ring's *region*. A ring that grows moves to a larger region. The ring's descriptor ([`RingDesc`]) says
+//! where the region is and how large it is, or is 0 if there is no ring yet.
+//!
+//! The writer keeps a window of its newest samples, and retires older ones. The body of a short sample is inline: it is
+//! in the slot. A long body is in a chunk of its own.
 //!
 //! Head and descriptor are in the writer's cell of the registry, where every process can read them.
 //!
 //! # A slot
 //! A slot has `stride` bytes, a multiple of 64. Its words are relaxed atomics. The state word makes the slot a
-//! *seqlock*: a reader loads the state before and after copying the other words. If the state has changed, the reader
+//! seqlock: a reader loads the state before and after copying the other words. If the state has changed, the reader
 //! discards the copy.
 //!
 //! | byte | word |
@@ -77,7 +75,7 @@
 //!    checks that descriptor and state are unchanged. From then on the writer neither changes nor frees the chunk,
 //!    until the hazard is cleared.
 //! 6. The writer frees a chunk only when its slot is retired and, after a fence, no hazard names it. Until then the
-//!    chunk waits in the writer's *limbo* list. No reader can validate it any more.
+//!    chunk waits in the writer's limbo list. No reader can validate it any more.
 //! 7. To grow, the writer prepares the new region completely: it copies the slots of kept samples and marks the others
 //!    as retired or never used. Then it stores the descriptor, executes a fence, and frees the old region. A reader
 //!    that was reading the old region finds the descriptor changed, and checks again. A ring shrinks in the same way.
@@ -97,10 +95,8 @@
 //! `delivery` (all of them, from the publication to the take), `cut` (`ring.cut`) and `memory` (`hazard.reuse`,
 //! `hazard.clear`, and an arena that grows and gives back).
 //!
-//! # Files, lowest first
-//! `desc` and `slot` (the words), `memory` and `segments` (the traits through which writer and reader get memory),
-//! `strength` (the fences); the writer: `writer` (its state), `reservation`, `offering`, `grow`, `retire`, `commit`; the reader:
-//! `edge` (heads), `payload`, `reader`.
+//! # Where to start
+//! Read `slot` first. Then `commit` shows how the writer publishes a sample, and `reader` how a reader gets it.
 
 mod commit;
 mod desc;

@@ -1,5 +1,4 @@
-//! What a reader gets: the bytes of a body, and the buffer or hazard that keeps the body unchanged during the read. An
-//! *inline* body is stored in the ring's slot.
+//! What a reader gets: the bytes of a body, and the buffer or hazard that keeps the body unchanged during the read.
 
 use std::marker::PhantomData;
 
@@ -90,7 +89,8 @@ impl<'a> Payload<'a> {
     pub fn in_whole_view(view: &'a View, offset: usize, len: usize) -> Option<Self> {
         let payload = Self::in_view(view, offset, len)?;
         if let Some(last) = len.checked_sub(1) {
-            // SAFETY: the byte is mapped, and any value is valid. If its page is gone, the handler of the fault maps zeros.
+            // SAFETY: the byte is mapped, and any value is valid. If its page is gone, the handler of the fault maps
+            // zeros.
             unsafe { payload.ptr.add(last).read_volatile() };
         }
         // The handler runs in this thread, between the read and the check.

@@ -1,6 +1,5 @@
-//! Reading a sample from a ring. The ring is in the memory of another process, so every value in it is checked. A short
-//! body is *inline* in the sample's slot, and a long body is in a separate *chunk*. The reader *announces* a chunk in a
-//! *hazard* word, so that the writer does not reuse the chunk meanwhile.
+//! Reading a sample from a ring. The ring is in the memory of another process, so every value in it is checked. The
+//! reader announces a chunk in a hazard word, so that the writer does not reuse the chunk meanwhile.
 
 use super::desc::{ChunkRef, RingDesc};
 use super::payload::{Buffer, InlineBuf, Loan, LoanedBody, Payload};
@@ -331,7 +330,7 @@ fn copy_bytes(words: &[AtomicU64], within: usize, out: &mut [u8]) -> Option<()> 
 /// no word for that, the result is [`ReadError::Invalid`], although the sample may exist.
 ///
 /// `f` runs at most once. `desc` is in a slot of the registry, which may belong to another writer by now. So `f` must
-/// check that slot's directory word (its state and incarnation) again before it uses the body.
+/// check that slot's directory word again before it uses the body.
 #[inline(always)]
 pub fn read<R>(
     segs: &(impl Segments + ?Sized),

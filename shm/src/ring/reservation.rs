@@ -1,5 +1,4 @@
-//! Room for a sample that is not published yet. A short body is stored *inline*, in the ring's slot. A long body gets a
-//! *chunk* of its own.
+//! Room for a sample that is not published yet: a slot for a short body, or a chunk for a long one.
 
 use super::desc::ChunkRef;
 use super::memory::BlockAllocator;

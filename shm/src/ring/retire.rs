@@ -1,5 +1,5 @@
-//! Retiring samples: the writer marks a sample's slot as gone, and frees its chunk (the memory of a long body) as soon
-//! as no hazard names the chunk. A chunk that a hazard still names waits in the list `limbo`.
+//! Retiring samples: the writer marks a sample's slot as gone, and frees its chunk as soon as no hazard names the
+//! chunk. A chunk that a hazard still names waits in the list `limbo`.
 
 use super::memory::BlockAllocator;
 use super::strength::Strength;

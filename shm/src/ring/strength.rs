@@ -48,8 +48,7 @@ pub trait Strength {
         fence(Ordering::SeqCst);
     }
 
-    /// The writer calls this after a commit, before it loads the generation: a counter that changes when a reader
-    /// joins.
+    /// The writer calls this after a commit, before it loads the generation of the topic's readers.
     // ORDERING(ring.join): pairs with `registered`. Each side stores, fences and loads what the other stored. So the
     // writer sees the joiner, or the joiner sees the head.
     #[inline]
@@ -64,8 +63,7 @@ pub trait Strength {
         fence(Ordering::SeqCst);
     }
 
-    /// A reader calls this after storing a hazard (the id of the chunk that it is going to read), before it reads the
-    /// slot's state again.
+    /// A reader calls this after storing a hazard, before it reads the slot's state again.
     // ORDERING(hazard.reuse): pairs with `retired`. Each side stores, fences and loads what the other stored. So the
     // reader sees that the slot is retired, or the writer sees the hazard, or both.
     #[inline]
@@ -73,7 +71,7 @@ pub trait Strength {
         fence(Ordering::SeqCst);
     }
 
-    /// The writer calls this after retiring a slot (marking it as no longer readable), before it checks for hazards.
+    /// The writer calls this after retiring a slot, before it checks for hazards.
     // ORDERING(hazard.reuse): pairs with `announced`.
     #[inline]
     fn retired() {

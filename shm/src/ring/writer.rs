@@ -1,5 +1,4 @@
-//! The state of a ring that its writer keeps on the ordinary heap. A sample is *retired* when the writer no longer
-//! keeps it.
+//! The state of a ring that its writer keeps on the ordinary heap.
 
 use super::desc::{ChunkRef, LINE, MAX_STRIDE};
 use super::region::Region;

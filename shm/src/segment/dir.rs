@@ -23,7 +23,7 @@ pub struct DomainDir {
     parent_name: String,
     domain: String,
     path: PathBuf,
-    /// From where `path` has led to the directory.
+    /// The root directory and mount namespace in which `path` was resolved.
     mount_view: MountView,
     access: Access,
     /// Whether the directory's file system stores an owner and a mode for each file.

@@ -103,7 +103,8 @@ fn create_level(base: &File, name: &str, path: &Path, access: Access) -> Result<
     })
 }
 
-/// The mode that a new directory is made with. In a setgid directory of the group, the new one can inherit all it needs.
+/// The mode that a new directory is made with. In a setgid directory of the group, the new one can inherit all it
+/// needs.
 fn first_mode(base: &File, access: Access) -> u32 {
     let is_inherited = |found: Metadata| found.mode() & libc::S_ISGID != 0 && access == Access::Group(found.gid());
     if base.metadata().is_ok_and(is_inherited) {

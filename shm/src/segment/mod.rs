@@ -11,9 +11,7 @@
 //!   SIGBUS.
 //! - If a page is missing anyway, because somebody truncated the file, the page reads as zeros (module `fault`).
 //!
-//! Files, in order of dependency: `sys` (system calls), `access` (who may join), `error`, `mount_view`, `level` and
-//! `dir` (directories), `socket`, `protection`, `fault` and `map` (mappings), `owned` ([`Segment`]), `view` ([`View`]).
-//! `snapshot` copies mapped pages for a forked child.
+//! Start at `dir`, which has [`DomainDir`], and then read `owned` and `view`.
 
 mod access;
 mod dir;

@@ -198,8 +198,8 @@ fn fallocate(file: &File, mode: libc::c_int, offset: u64, len: u64) -> io::Resul
     }
 }
 
-/// Calls `visit` with each name in a directory. `visit` may remove what it is called with. Left out are "." and "..", and
-/// names that are not UTF-8: this crate made none of those.
+/// Calls `visit` with each name in a directory. `visit` may remove what it is called with. Left out are "." and "..",
+/// and names that are not UTF-8: this crate made none of those.
 pub(crate) fn each_name(dir: &File, visit: &mut dyn FnMut(&str)) -> io::Result<()> {
     // Reading moves the position in the directory, so this needs an open file description of its own.
     let fd = open_at(dir, ".", libc::O_RDONLY | libc::O_DIRECTORY, 0)?.into_raw_fd();
@@ -282,7 +282,7 @@ impl Protection {
     /// The access of a new mapping, for `mmap`.
     pub(super) fn access(self) -> libc::c_int {
         match self {
-            // The first write to an editable mapping is a fault, whose handler notes the edit and allows writing.
+            // The first write to an editable mapping is a fault, whose handler records the edit and allows writing.
             Protection::Read | Protection::Edit => libc::PROT_READ,
             Protection::ReadWrite => libc::PROT_READ | libc::PROT_WRITE,
         }

@@ -5,13 +5,12 @@
 //! crate, so the models check the code of the product and no copy of it.
 //!
 //! Protocols take their words as `&AtomicU64`, `&AtomicU32` or slices of them. So the same code runs in mapped memory,
-//! on the heap, and under loom. A loom atomic cannot be in mapped memory: there [`words_at`] and [`address`] answer
+//! on the heap, and under loom. A loom atomic cannot be in mapped memory: there [`words_at`] and [`address`] return
 //! `None`, and only heap memory works.
 //!
 //! `SeqCst` is used for fences only, because loom treats other `SeqCst` operations as weaker ones.
 //!
-//! Files, in order of dependency: `mutex` (which inherits priority), `atomics` (std or loom), `backoff` (waiting for a
-//! moment), `model` (the macro `model!`), `cached_flags` (flags that are valid for one generation).
+//! Start at `atomics`, which chooses between std and loom, and at `model`, which has the macro for models.
 
 mod atomics;
 mod backoff;

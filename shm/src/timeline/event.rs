@@ -28,7 +28,7 @@ pub enum Step {
     Trigger = 7,
     /// It returns from a wait with something to take and with other work, such as an intra-process message. No time.
     Both = 8,
-    /// It has got the lane of an ended thread, so the earlier events are those of that thread. No time.
+    /// It has taken over the lane of an ended thread, so the earlier events are those of that thread. No time.
     Inherit = 9,
 }
 
@@ -96,8 +96,8 @@ const DROPPED_LENGTH_BITS: u32 = 22;
 /// The last long time in which a thread has neither waited, taken nor sent. It outlasts the thread's events, which at a
 /// high rate cover only milliseconds.
 ///
-/// It is stored as one word, so that an observer never sees half of one: the word of the event with which the work began,
-/// in which the length replaces the 16 lowest bits of the time.
+/// It is stored as one word, so that an observer never sees half of one: the word of the event with which the work
+/// began, in which the length replaces the 16 lowest bits of the time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Stall {
     /// The subject of the take with which the work began. `None`: it began when a wait returned without a message.

@@ -4,8 +4,7 @@
 //! The context's timeline is a file of *lanes*. A thread claims a lane with its first event, and alone writes it. A
 //! thread that gets the handle of an ended thread continues that lane, and marks that at its first wait.
 //!
-//! Files, in order of dependency: `event`, `stall`, `lane` (the ring of one thread), `writer` ([`Timeline`]), `reader`
-//! ([`Follower`]).
+//! Start at `event`. The threads record events in a [`Timeline`], and an observer reads them with a [`Follower`].
 
 mod event;
 mod lane;

@@ -10,12 +10,12 @@
 //! # Rules
 //! 1. The player gives a turn, wakes the context, and waits until `finished` names that turn. Only then does it publish
 //!    again, or give a turn to any context.
-//! 2. A turn is *open* while the two words differ. The context hands messages to its user only during an open turn.
+//! 2. A turn is open while the two words differ. The context hands messages to its user only during an open turn.
 //! 3. The context sees all that was published before its turn was given. The player sees all that the context published
 //!    before it finished. So the turns of a run form one sequence, and the unread marks that the player reads between
 //!    two turns are exact.
 //! 4. The player ends a run by storing `ENDED`. The context then undoes what it changed for the run, and only after
-//!    that clears `given`. So one load tells the context whether it has anything to do with a run.
+//!    that clears `given`. So one load shows the context whether it has anything to do with a run.
 //! 5. The context also clears `given` when the player is dead. It clears by compare-and-swap, so it cannot erase a turn
 //!    that the next player has given.
 //!
@@ -130,7 +130,7 @@ impl<'a> TurnCell<'a> {
         TurnCell { given, finished }
     }
 
-    /// Whether the context is in a run, or has still to clean up after one. One load.
+    /// Whether the context is in a run, or still has to clean up after one. One load.
     #[inline]
     pub fn is_set(&self) -> bool {
         self.given.load(Ordering::Relaxed) != 0

@@ -1,4 +1,4 @@
-//! Models of turns, which the *player* of a lock-step run gives to one context at a time: each side sees what the other
+//! Models of turns, which the player of a lock-step run gives to one context at a time: each side sees what the other
 //! side did before, neither side sleeps through the other's store, and a context that leaves a dead player's run does
 //! not leave the next run.
 

@@ -20,7 +20,7 @@ pub enum Concern {
     WallTimer = 1,
     /// A thread that neither waits nor takes has worked, or will wake up by the wall clock.
     OwnThread = 2,
-    /// A sleeping thread was taken for done, although the kernel did not report what it sleeps for.
+    /// A sleeping thread was assumed to be done, although the kernel did not report what it sleeps for.
     UnknownSleep = 3,
 }
 

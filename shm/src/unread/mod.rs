@@ -1,7 +1,7 @@
 //! The unread mask: which writers a reader still has to read from, and when a writer that leaves may free its memory.
 //!
 //! A reader may have thousands of writers. Checking all their rings after each wake-up would take too long. So writers
-//! are grouped into 64 *classes* by their slot in the registry (slot index modulo 64), and a reader has a bit for each
+//! are grouped into 64 classes by their slot in the registry (slot index modulo 64), and a reader has a bit for each
 //! class. Writers that share a class cost the reader a needless check now and then, but never a sample.
 //!
 //! # The two words of a reader
@@ -12,12 +12,12 @@
 //!
 //! # The same two words of a writer
 //! Every endpoint has a cell in the registry with these two words, `HotCell::pending()` and `HotCell::draining()`. A
-//! *writer* has nothing to read, so in its cell the words mean something else, which has nothing to do with this
+//! writer has nothing to read, so in its cell the words mean something else, which has nothing to do with this
 //! module:
 //!
 //! | word | in a reader's cell | in a writer's cell |
 //! |---|---|---|
-//! | first | `pending` | when the writer last said that it is alive |
+//! | first | `pending` | when the writer last asserted its liveliness |
 //! | second | `draining` | `wanted` of [`credit`](crate::credit): the sample for whose acknowledgement it waits, or 0 |
 //!
 //! # Rules
@@ -26,9 +26,9 @@
 //!    it rang.
 //! 2. A reader calls [`take_pending`]. The bits enter `draining` *before* they leave `pending`. So anybody who reads
 //!    `pending` first and `draining` second finds each unread class in at least one of them.
-//! 3. The reader then reads the heads (last committed sequence numbers) of all writers in the classes that it got, and
-//!    reads their samples. It calls [`finish`] with the classes that it has read to the end. A sample that was
-//!    committed after the reader loaded the head has set a `pending` bit again.
+//! 3. The reader then reads the heads of all writers in the classes that it got, and reads their samples. It calls
+//!    [`finish`] with the classes that it has read to the end. A sample that was committed after the reader loaded the
+//!    head has set a `pending` bit again.
 //! 4. A writer that leaves publishes no more, and makes sure that its last sample is marked. It frees its memory only
 //!    when [`is_drained`] for each of its readers.
 //!
@@ -49,7 +49,7 @@ pub fn class_of(slot: u32) -> u64 {
     1 << (slot % 64)
 }
 
-/// Tells a reader that a writer of class `bit` has committed a sample. Returns whether the bit was clear before. The
+/// Notifies a reader that a writer of class `bit` has committed a sample. Returns whether the bit was clear before. The
 /// caller has executed a `fence(SeqCst)` since the commit, and must check the reader's doorbell in either case.
 #[inline]
 pub fn mark(pending: &AtomicU64, bit: u64) -> bool {

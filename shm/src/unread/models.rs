@@ -1,5 +1,5 @@
 //! Models of the unread mask: a writer that leaves never frees a sample that a reader has not read, and a reader misses
-//! none. The mask has one bit for each *class* (group of writers), which a writer sets to *mark* a new sample.
+//! none. The mask has one bit for each class (group of writers), which a writer sets to mark a new sample.
 
 use super::{drained_with, finish_with, idle_with, mark, take_with, Full, Strength};
 use crate::model;

@@ -4,7 +4,8 @@
 //! mark arrives. But a marked writer whose head is above the reader's watermark has a sample.
 //!
 //! # Rules
-//! 1. Only the holder of the reader's lock stores. It [`set`](Watermarks::set)s a watermark before that moves.
+//! 1. Only the holder of the reader's lock stores. It [`set`](Watermarks::set)s a watermark here before it advances the
+//!    reader's own.
 //! 2. It calls [`hide`](Watermarks::hide) when its list of writers changes, or when a take may skip samples.
 //! 3. [`show`](Watermarks::show) replaces all entries, and then stores the topic's generation at which the list was
 //!    made. While the topic has that generation, each slot of the list belongs to the same writer.

@@ -4,12 +4,12 @@
 //! 1. The state word has the flag in bit 0. The other bits count interruptions, so that a waiter can find out whether
 //!    there was a new one. Any thread may raise the flag, also in a signal handler. [`DoorbellTable::resume`] lowers
 //!    it.
-//! 2. Before a thread parks at the doorbells of a context, the context *enlists* them: it puts a *handle*, by which
-//!    their words can be found, into a free slot of the table.
-//! 3. To interrupt, a thread raises the flag, executes a fence, and *visits* each slot that has a handle: it rings the
+//! 2. Before a thread parks at the doorbells of a context, the context registers them: it puts a handle, by which their
+//!    words can be found, into a free slot of the table.
+//! 3. To interrupt, a thread raises the flag, executes a fence, and visits each slot that has a handle: it rings the
 //!    doorbells there. A waiter parks, which executes a fence, and then reads the flag. So the waiter sees the flag, or
 //!    the visitor sees the handle and rings.
-//! 4. A visitor first *pins* the slot: it counts itself there. Then it executes a fence, and only then it reads the
+//! 4. A visitor first pins the slot: it counts itself there. Then it executes a fence, and only then it reads the
 //!    handle. A context that takes its handle out clears it, executes a fence, and waits until nobody pins the slot.
 //!    After that nobody touches its doorbells, so it may unmap them.
 //! 5. A visit is short and never waits. A signal handler may run one in the very thread that waits in rule 4. The visit
@@ -45,7 +45,7 @@ pub(super) trait Strength {
     /// The fence between pinning a slot and reading its handle.
     // ORDERING(interrupt.visit): pairs with `taken_out`: the visitor sees that the handle is gone, or the context sees
     // the pin.
-    // ORDERING(park.ring): a caller of `wake` stores its mark before the read of PARKED.
+    // ORDERING(park.ring): a caller of `wake` stores its work before the read of PARKED.
     fn pinned() {
         fence(Ordering::SeqCst);
     }
@@ -222,9 +222,9 @@ pub(super) fn interrupt_process() {
     process().interrupt(|handle| unsafe { ContextRecord::of(handle) }.wake(u16::MAX));
 }
 
-/// Rings the doorbells in the mask `names` of the context at this [`place`](RegisteredDoorbells::place). The caller must have
-/// stored its work. If that context has left, this rings nothing, or needlessly rings the context that has the place
-/// now. Async-signal-safe.
+/// Rings the doorbells in the mask `names` of the context at this [index](RegisteredDoorbells::place). The caller must
+/// have stored its work. If that context has left, this rings nothing, or needlessly rings the context that has the
+/// index now. Async-signal-safe.
 pub fn wake(place: usize, names: u16) {
     // SAFETY: the table has pinned the handle's slot.
     process().call(place, |handle| unsafe { ContextRecord::of(handle) }.wake(names));
@@ -252,7 +252,8 @@ impl ContextRecord {
     /// # Safety
     /// `handle` is from the table of the process, and its slot stays pinned during `'a`.
     unsafe fn of<'a>(handle: u64) -> &'a ContextRecord {
-        // SAFETY: `register_doorbells` has stored the address of a record, which is freed only when its slot is not pinned.
+        // SAFETY: `register_doorbells` has stored the address of a record, which is freed only when its slot is not
+        // pinned.
         unsafe { &*std::ptr::with_exposed_provenance(handle as usize) }
     }
 

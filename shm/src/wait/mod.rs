@@ -3,9 +3,8 @@
 //! [`Outcome`] lists the reasons, for everything that waits. An [`Interrupt`] ends the waits of the process, also from
 //! a signal handler. A [`Trigger`] ends only the waits that check it.
 //!
-//! Files, in order of dependency: `outcome`, `doorbells` (the interrupt flag, and the table of futex words on which an
-//! interruption wakes threads), `signals` (the handlers that the process installs), `guard` ([`Interrupt`]), `trigger`,
-//! `polling` (which threads may poll or yield), `idle` (notes by which a wait skips idle items).
+//! Start at `doorbells`, which has the table through which interruptions and triggers wake sleeping threads. `polling`
+//! and `idle` make waits cheaper.
 
 mod doorbells;
 mod idle;

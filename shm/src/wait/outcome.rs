@@ -14,7 +14,7 @@ pub enum Outcome {
     Interrupted = 3,
     /// The publisher died without ending its stream, and the reader has taken everything that it had published.
     Broken = 4,
-    /// The publisher ended a session (a "day"), and the reader has taken everything before that. The stream continues.
+    /// The publisher ended a day, and the reader has taken everything before that. The stream continues.
     EndOfDay = 5,
     /// The reader fell further behind than its limits (in messages, bytes or age) allow. It gets nothing more from this
     /// publisher until it joins again.

@@ -4,8 +4,8 @@
 //! polls. Under SCHED_DEADLINE a yield gives up the rest of the period. A thread that has only one CPU does not poll
 //! either.
 //!
-//! Only a system call can tell how a thread is scheduled, and the scheduling may change at any time. So a thread asks
-//! the kernel at its first wait, before each yield, and after each poll that found nothing. A real-time thread neither
+//! Only a system call shows how a thread is scheduled, and the scheduling may change at any time. So a thread asks the
+//! kernel at its first wait, before each yield, and after each poll that found nothing. A real-time thread neither
 //! yields nor polls, so it never asks again.
 
 use crate::background::is_real_time;

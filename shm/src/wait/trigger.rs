@@ -1,14 +1,13 @@
-//! A trigger: a flag (the *mark*) that any thread or signal handler can set to end a wait of this process. A waiting
-//! thread parks at a doorbell of its context. The *place* is the context's index in the process's table of doorbells,
-//! and a doorbell's *name* is its bit in a mask.
+//! A trigger: a flag that any thread or signal handler can set to end a wait of this process. A waiting thread parks at
+//! a doorbell of its context.
 //!
 //! # Rules
-//! 1. [`pull`](Trigger::pull) sets the mark, executes a fence, and then rings the doorbells whose place and names the
-//!    trigger has.
-//! 2. A thread that waits first gives the trigger the place of its context's doorbells and the name of its own
-//!    doorbell. Then it parks (which executes a fence), and then checks the mark.
+//! 1. [`pull`](Trigger::pull) sets the flag, executes a fence, and then rings the doorbells that the trigger has
+//!    recorded.
+//! 2. A thread that waits first gives the trigger its context's index in the process's table of doorbells, and the bit
+//!    of its own doorbell. Then it parks (which executes a fence), and then checks the flag.
 //!
-//! So the thread finds the mark, or the puller finds the thread's doorbell and rings it.
+//! So the thread finds the flag, or the puller finds the thread's doorbell and rings it.
 //!
 //! The trigger owns nothing that belongs to a context. So it may be pulled after the context has left.
 
@@ -24,8 +23,8 @@ const PULL_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The fence of the protocol. A model leaves it out.
 trait Strength {
-    /// The fence between setting the mark and reading the place and the names.
-    // ORDERING(park.ring): here the mark is the work, and the place names the doorbells. Pairs with the fence of the
+    /// The fence between setting the flag and reading the index and the mask.
+    // ORDERING(park.ring): here the flag is the work, and the index locates the doorbells. Pairs with the fence of the
     // park.
     #[inline]
     fn marked() {
@@ -36,7 +35,7 @@ trait Strength {
 struct Full;
 impl Strength for Full {}
 
-/// A mark, and the doorbells to ring when it is set.
+/// A flag, and the doorbells to ring when it is set.
 #[derive(Debug, Default)]
 pub struct Trigger {
     set: AtomicBool,
@@ -44,14 +43,14 @@ pub struct Trigger {
     begun: AtomicU32,
     /// How many calls of [`pull`](Self::pull) have returned.
     ended: AtomicU32,
-    /// The place of the doorbells in the table of the process.
+    /// The index of the doorbells in the table of the process.
     place: AtomicUsize,
     /// The doorbells of the threads that have waited for this trigger, one bit each.
     names: AtomicU32,
 }
 
 impl Trigger {
-    /// Sets the mark and wakes waiting threads. Async-signal-safe: a few atomic operations, and one futex call for
+    /// Sets the flag and wakes waiting threads. Async-signal-safe: a few atomic operations, and one futex call for
     /// each doorbell at which a thread sleeps that has waited for this trigger.
     pub fn pull(&self) {
         self.pull_with::<Full>(|place, names| wake_for_trigger(place, names, Event::subject_of(self)));
@@ -65,8 +64,8 @@ impl Trigger {
         self.ended.fetch_add(1, Ordering::Release);
     }
 
-    /// From now on [`pull`](Self::pull) rings the doorbells at this [place](super::RegisteredDoorbells::place). Call this before
-    /// parking there.
+    /// From now on [`pull`](Self::pull) rings the doorbells at this [index](super::RegisteredDoorbells::place). Call
+    /// this before parking there.
     pub fn ring_at(&self, place: usize) {
         self.place.store(place, Ordering::Relaxed);
     }
@@ -80,13 +79,13 @@ impl Trigger {
         }
     }
 
-    /// Whether the mark is set.
+    /// Whether the flag is set.
     #[inline]
     pub fn is_set(&self) -> bool {
         self.set.load(Ordering::Acquire)
     }
 
-    /// Clears the mark, and forgets which doorbells to ring. No thread may be waiting for the trigger.
+    /// Clears the flag, and forgets which doorbells to ring. No thread may be waiting for the trigger.
     pub fn clear(&self) {
         self.set.store(false, Ordering::Relaxed);
         self.names.store(0, Ordering::Relaxed);
@@ -103,11 +102,11 @@ impl Trigger {
         self.ended.load(Ordering::Acquire).wrapping_sub(begun) as i32 >= 0
     }
 
-    /// Clears the mark, and returns whether it was set. It does not wait for the call of [`pull`](Self::pull) that set
-    /// the mark, which is often still under way: the kernel runs a woken thread in place of the one that woke it.
+    /// Clears the flag, and returns whether it was set. It does not wait for the call of [`pull`](Self::pull) that set
+    /// the flag, which is often still under way: the kernel runs a woken thread in place of the one that woke it.
     #[inline]
     pub fn take(&self) -> bool {
-        // Most marks are not set. Loading first avoids a write, which would take the cache line away from other waiting
+        // Most flags are not set. Loading first avoids a write, which would take the cache line away from other waiting
         // threads.
         self.set.load(Ordering::Relaxed) && self.set.swap(false, Ordering::AcqRel)
     }
@@ -129,7 +128,7 @@ impl Trigger {
 mod tests {
     use super::*;
 
-    /// A trigger on which a call of `pull` has set the mark, but has not returned yet.
+    /// A trigger on which a call of `pull` has set the flag, but has not returned yet.
     fn being_pulled() -> Trigger {
         let trigger = Trigger::default();
         trigger.begun.fetch_add(1, Ordering::Relaxed);

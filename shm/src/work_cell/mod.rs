@@ -8,7 +8,7 @@
 //! - `claim`, from the high bit down: `{item:28 | attempt:12 | member:22 | state:2}`. The state is free, claimed or
 //!   acknowledged. The member is the consumer that has claimed the item. Each claim counts the attempt up, so no two
 //!   claims of a cell are the same word. A consumer that has lost its claim therefore fails in everything that it tries
-//!   with it. No state is 0. So a cell of zeros is *lost*: somebody has truncated the file, and the state of the item
+//!   with it. No state is 0. So a cell of zeros is lost: somebody has truncated the file, and the state of the item
 //!   is unknown.
 //! - `lease`: `{tag:16 | end:48}`: when a claim runs out, in µs of CLOCK_MONOTONIC. The tag says which claim it is: it
 //!   is a hash of the whole `claim` word. 0: no claim has a lease. A consumer may stall before it writes the lease of
@@ -24,13 +24,13 @@
 //!    consumer has claimed the item since.
 //! 4. After an acknowledgement the consumer executes a fence, and then checks whether all items of a finished stream
 //!    are acknowledged. If two consumers acknowledge the last two items at once, at least one of them sees both, and
-//!    tells the others.
+//!    notifies the others.
 //!
 //! # When a consumer dies
 //! - After claiming an item, before writing the lease: others see that the consumer is dead, and take the item. If the
 //!   consumer is only stalled, the next consumer that checks the item writes the lease for it.
-//! - After an acknowledgement, before telling anybody: the producer and the other consumers notice when they next check
-//!   for dead processes.
+//! - After an acknowledgement, before notifying anybody: the producer and the other consumers notice when they next
+//!   check for dead processes.
 //!
 //! All cells of a producer are in one file: `table.rs`.
 

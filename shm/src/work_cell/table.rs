@@ -1,6 +1,5 @@
-//! The table of a work queue: a file beside its producer's segments, into which every consumer may write. The *window*
-//! is the maximum number of unacknowledged items. A *cell* records which consumer has claimed an item, and whether the
-//! item is acknowledged.
+//! The table of a work queue: a file beside its producer's segments, into which every consumer may write. It has a cell
+//! for each item of the window, which records which consumer has claimed an item, and whether the item is acknowledged.
 //!
 //! ```text
 //! byte 0   {lease in ms:32 | window:17 | magic:15}

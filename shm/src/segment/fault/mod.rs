@@ -1,22 +1,22 @@
 //! Handles the faults that reading or writing shared memory can cause in this process.
 //!
-//! *A page that is gone.* Somebody may truncate a mapped file, as its owner does before removing it. Or a page that was
+//! A page may be gone. Somebody may truncate a mapped file, as its owner does before removing it. Or a page that was
 //! given back is touched while the file system is full. The kernel responds to such a read with the signal SIGBUS,
 //! which would end the process. Checking the length first does not help, because the file can change right after the
 //! check.
 //!
-//! *A message that is edited.* A program may write into a message that it has on loan. The message is in its
-//! publisher's memory, which is mapped for reading only. The kernel responds to the first write with SIGSEGV.
+//! A message may be edited. A program may write into a message that it has on loan. The message is in its publisher's
+//! memory, which is mapped for reading only. The kernel responds to the first write with SIGSEGV.
 //!
 //! So this process installs a handler for both signals:
 //! 1. Each mapping is listed in the table [`MAPPINGS`] from the moment that it is made until just before it is
 //!    unmapped. A thread that faults in a mapping is using it, so the mapping is still listed.
-//! 2. If a page is gone, the handler maps a page of zeros in its place, which only this process sees. It notes in the
+//! 2. If a page is gone, the handler maps a page of zeros in its place, which only this process sees. It records in the
 //!    entry that the mapping is not whole any more, and the read runs again. The zeros are checked like everything that
 //!    a peer may have written.
-//! 3. If the mapping may be edited, the handler notes the edit and makes the mapping writable. The kernel then copies
+//! 3. If the mapping may be edited, the handler records the edit and makes the mapping writable. The kernel then copies
 //!    each page that the program writes to. A fault that is not a write, such as a jump into a message, repeats at
-//!    once. The signal does not tell the two apart on every CPU, so the handler counts: see [`MAX_WRITE_FAULTS`].
+//!    once. The signal does not distinguish the two on every CPU, so the handler counts: see [`MAX_WRITE_FAULTS`].
 //! 4. Every other fault goes to the handler that was installed before, or has its default effect.
 //!
 //! The handler calls only atomic operations and system calls, because nothing else is safe in a signal handler.

@@ -5,7 +5,7 @@ pub use std::sync::atomic::{fence, AtomicBool, AtomicU32, AtomicU64, AtomicUsize
 pub use std::sync::Arc;
 pub use std::thread;
 
-/// Whether a model explores every order of events (loom), or only runs its *scenes* (test scenarios) many times (std).
+/// Whether a model explores every order of events (loom), or only runs its scenes many times (std).
 pub const EXHAUSTIVE: bool = false;
 
 /// The size of an arena's first segment, in bytes.
