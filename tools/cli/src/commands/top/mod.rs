@@ -97,7 +97,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
 fn has_name_with(traffic: &Traffic, text: &str) -> bool {
     let topics = traffic.topics.iter().chain(&traffic.services).map(|topic| &topic.name);
     let nodes = traffic.contexts.iter().flat_map(|context| &context.nodes);
-    topics.chain(nodes).any(|name| name.contains(text))
+    topics.chain(nodes).any(|name| name.to_lowercase().contains(&text.to_lowercase()))
 }
 
 /// Prints a line of JSON for each measurement, until the output is closed.

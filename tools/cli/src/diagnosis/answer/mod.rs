@@ -41,7 +41,10 @@ impl Answer {
         let other_parts = action::findings(&topic, question.node.as_deref());
         let is_broken = !findings.is_empty() || other_parts.iter().any(|part| action::breaks(&topic, part));
         let has_evidence = has_evidence(&topic) && !is_broken;
-        findings.extend(quotas(topic.domain, topic.name));
+        // A quota may have cost only older messages, also if the publisher is silent now.
+        let has_taken = topic.readers.iter().any(|reader| reader.received().since_start.taken > 0);
+        let of_quota = if has_taken { Verdict::Partly } else { Verdict::No };
+        findings.extend(quotas(topic.domain, topic.name).into_iter().map(|finding| finding.means(of_quota)));
         findings.extend(topic_findings(&topic, true));
         findings.extend(other_parts);
         findings.extend(reported_problems(&topic));

@@ -12,6 +12,7 @@ use crate::diagnosis::timing::Work;
 use crate::format::{distinct, list};
 use shoal_registry::Kind;
 use shoal_rmw::action_names::{is_of_action, is_part, SEND_GOAL};
+use shoal_rmw::tools::remote_identity;
 use shoal_rmw::TypeHash;
 use std::collections::BTreeSet;
 
@@ -220,9 +221,10 @@ impl<'a> Topic<'a> {
     }
 }
 
-/// Two remote endpoints communicate directly, so this computer cannot see what they exchange.
+/// Two remote endpoints communicate directly, so this computer cannot see what they exchange. The
+/// messages of a forwarded endpoint do pass this computer, and that endpoint has no remote identity.
 fn are_both_remote(sender: Endpoint<'_>, reader: Endpoint<'_>) -> bool {
-    sender.is_remote() && reader.is_remote()
+    remote_identity(sender.detail).is_some() && remote_identity(reader.detail).is_some()
 }
 
 /// DDS announces a service without a type hash. A bridge shows such an endpoint again once it knows the hash, and the
