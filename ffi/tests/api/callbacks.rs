@@ -1,5 +1,6 @@
 //! What `tests/c/rmw/callbacks.c` does not check of callbacks: repeated calls, and the end of their entities.
 
+use crate::talk::Response;
 use std::ffi::c_void;
 use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicPtr, AtomicUsize, Ordering};
@@ -94,7 +95,7 @@ fn requests_and_responses_are_counted_though_nobody_waits() {
             let (mut got, mut taken) = (false, false);
             let code = sys::rmw_take_request(service, &mut info, (&raw mut got).cast(), &mut taken);
             assert_eq!((code, taken), (sys::RMW_RET_OK, true), "{}", take_error());
-            let mut answer = (true, Text::new("done"));
+            let mut answer = Response { success: true, message: Text::new("done") };
             let code = sys::rmw_send_response(service, &mut info.request_id, (&raw mut answer).cast());
             assert_eq!(code, sys::RMW_RET_OK, "{}", take_error());
             reaches(&answered, round);

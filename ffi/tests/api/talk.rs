@@ -180,9 +180,9 @@ struct Request {
 }
 
 #[repr(C)]
-struct Response {
-    success: bool,
-    message: Text,
+pub struct Response {
+    pub success: bool,
+    pub message: Text,
 }
 
 #[test]
