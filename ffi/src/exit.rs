@@ -146,7 +146,7 @@ fn leave_domains(has_succeeded: bool) {
     let Some(mut memberships) = MEMBERSHIPS.try_lock_for(LOCK_TIMEOUT) else { return };
     if has_succeeded {
         for context in memberships.contexts.iter().filter_map(|data| data.context().ok()) {
-            context.note_successful_exit();
+            context.record_successful_exit();
         }
     }
     if signal_handler::check_may_destroy().is_err() {

@@ -29,7 +29,7 @@ mod wakeup;
 pub use diagnostics::entity_stats::{Departed, EntityStats};
 pub use diagnostics::loss_cause::{LossCause, LossCauses};
 pub use diagnostics::observer::{has_survivors, layout_version, ContextLife, ContextView, ObserveError, Observer};
-pub use diagnostics::reader_stats::{AgeSum, Intake, Skips};
+pub use diagnostics::reader_stats::{AgeSum, Skips, TakeCounts};
 pub use diagnostics::version::{set_distribution, Version};
 pub use error::{ClaimError, JoinError};
 pub use extensions::{Consumers, Counters, PlayerLock, RunView, Turns, COUNTER_COUNT};
@@ -49,11 +49,11 @@ pub use matching::qos::{
     qos_compatible, Durability, History, Liveliness, PolicyKind, Qos, Reliability, KEEP_ALL_DEPTH, SERVICE_DEPTH,
 };
 pub use membership::capability::{Capabilities, Capability};
-pub use membership::domain_files::{Deserted, JoinOptions};
+pub use membership::domain_files::{AbandonedDomain, JoinOptions};
 pub use memory::closed_writers::Lingering;
 pub use memory::followers::{follower_slot, Followers, FOLLOWERS, NEWCOMERS};
 pub use memory::hazards::HazardScan;
-pub use memory::retention::{retention, Carries, Rank, ReaderFacts, Retention, WriterFacts};
+pub use memory::retention::{retention, Rank, ReaderFacts, Retention, SampleKind, WriterFacts};
 pub use memory::shortage::{Shortage, Unread};
 pub use registry::Registry;
 pub use removed_files::detection::FileCheck;

@@ -182,14 +182,14 @@ impl Registry {
 
     /// Records when a data writer of this context sent its newest sample, in ns of CLOCK_MONOTONIC.
     #[inline(always)]
-    pub fn note_sent(&self, writer: &KnownSlot, sent_at: u64) {
+    pub fn record_sent(&self, writer: &KnownSlot, sent_at: u64) {
         store_sent(self.slot_words().last_sent(writer), sent_at);
         self.timeline.record(Step::Send, writer.id.index as u16, sent_at);
     }
 
     /// Records that a reader of this context has just taken a sample that was sent at `sent_at`.
     #[inline(always)]
-    pub fn note_taken(&self, reader: &KnownSlot, sent_at: u64) {
+    pub fn record_taken(&self, reader: &KnownSlot, sent_at: u64) {
         let now = Deadline::now().nanos();
         self.slot_words().record(reader).took(sent_at, now);
         self.timeline.record(Step::Take, reader.id.index as u16, now);
@@ -197,14 +197,14 @@ impl Registry {
 
     /// Records that a reader of this context has skipped samples, as its depth asks.
     #[inline(never)]
-    pub fn note_skipped(&self, reader: SlotId) {
+    pub fn record_skipped(&self, reader: SlotId) {
         if let Some((record, skips)) = self.map.record(reader.index).zip(self.map.skips(reader.index)) {
             Skips::add(skips, record.newest().saturating_add(record.last_age()));
         }
     }
 
     /// Records that a reader of this context has lost samples although its QoS would have kept them.
-    pub fn note_lost(&self, reader: SlotId, count: u64, cause: LossCause) {
+    pub fn record_lost(&self, reader: SlotId, count: u64, cause: LossCause) {
         if let Some((record, causes)) = self.map.record(reader.index).zip(self.map.loss_causes(reader.index)) {
             causes.fetch_or(cause.bit(), Ordering::Relaxed);
             record.lost(count);
@@ -269,7 +269,7 @@ impl Registry {
 
     /// The number by which [`shoal_shm::wait::wake`] finds this context's doorbells. It may be used after the context
     /// is gone.
-    pub fn doorbell_place(&self) -> usize {
+    pub fn doorbell_index(&self) -> usize {
         self.registered.as_ref().map_or(usize::MAX, RegisteredDoorbells::place)
     }
 

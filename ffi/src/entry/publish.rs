@@ -76,7 +76,7 @@ fn publish_lent(
         }
         None => None,
     };
-    sender.tell_arrays(if written.is_some() { ArrayUse::ZeroCopy } else { ArrayUse::FellBack });
+    sender.set_array_use(if written.is_some() { ArrayUse::ZeroCopy } else { ArrayUse::FellBack });
     let sent = match written {
         Some(body) => sender.publish_room(lent, body, &traced),
         None => sender.publish(&Traced(typed, traced)),

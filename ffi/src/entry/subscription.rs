@@ -89,7 +89,7 @@ fn create(
         Subscription::new(&node, topic, info, queue, own)
     });
     if let Some(subscription) = made.as_ref().ok().filter(|_| message.has_numbers()) {
-        subscription.tell_arrays(ArrayUse::Copied);
+        subscription.set_array_use(ArrayUse::Copied);
     }
     let gid = made.as_ref().map_or(Gid::default(), |subscription| subscription.gid());
     let (subscription, profile, topic) = (node.node.add_new_sibling(made)?, actual_profile(qos), names::to_c(topic)?);

@@ -104,7 +104,7 @@ pub(super) fn take_in_place(
         Some(devices) => devices.take_bytes(&receiver, Some(in_place::MIN_ARRAY_BYTES), holder),
     }?;
     if taken.is_some() {
-        receiver.tell_arrays(if stayed { ArrayUse::ZeroCopy } else { ArrayUse::FellBack });
+        receiver.set_array_use(if stayed { ArrayUse::ZeroCopy } else { ArrayUse::FellBack });
     }
     trace::take(subscription, target.address(), taken.as_ref());
     Ok(taken)

@@ -52,7 +52,7 @@ fn destroy_guard(guard: InOut<sys::rmw_guard_condition_t>) -> Result<(), Failure
 }
 
 fn trigger_guard(guard: In<sys::rmw_guard_condition_t>) -> Result<(), Failure> {
-    guard.handle()?.trigger.pull();
+    guard.handle()?.trigger.fire();
     Ok(())
 }
 

@@ -66,7 +66,7 @@ impl PooledHandle {
     /// Whether the trigger is unused. A late trigger would set the next guard condition, and a wait would clear it. In
     /// a forked child neither of them ever ends.
     fn is_free(&self) -> bool {
-        self.destroyed.strong_count() == 0 && !self.data().trigger.is_pulled()
+        self.destroyed.strong_count() == 0 && !self.data().trigger.is_firing()
     }
 
     fn take_free() -> Option<PooledHandle> {

@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 use std::ffi::{c_char, CString};
 
-use shoal_message::cdr::{BorrowedArray, Heap, Words};
+use shoal_message::cdr::{BorrowedArray, ContainerLayout, Heap};
 use shoal_message::{FieldPath, Segment};
 
 use super::introspection::{
@@ -17,7 +17,7 @@ pub struct Array {
     /// The address of the sequence's container: a C sequence, a `std::vector` or a `rosidl::Buffer`.
     pub container: *mut u8,
     /// The memory layout of the container; `None` if the container cannot point to shared memory.
-    pub layout: Option<Words>,
+    pub layout: Option<ContainerLayout>,
     /// The size of an element in bytes.
     pub width: usize,
     /// The type of an element, as a format character like `B` (see `shoal_array_t`).

@@ -4,7 +4,7 @@
 //! The plugin does not use the introspection functions for these fields: they throw, even those for C, and those for C
 //! mistake a buffer object for its bytes.
 
-use shoal_message::cdr::{BufferFunctions, SequenceAccess, Words, MAX_REASON_BYTES};
+use shoal_message::cdr::{BufferFunctions, ContainerLayout, SequenceAccess, MAX_REASON_BYTES};
 
 use super::introspection::Member;
 use crate::sys::{
@@ -30,20 +30,20 @@ pub(super) fn in_cpp(member: &Member) -> Option<SequenceAccess> {
 }
 
 /// The memory layout of a sequence in a C message.
-pub(super) fn layout_in_c(member: &Member) -> Words {
-    const PLAIN: Words = Words::FirstSizeCapacity;
+pub(super) fn layout_in_c(member: &Member) -> ContainerLayout {
+    const PLAIN: ContainerLayout = ContainerLayout::CSequence;
     if member.is_rosidl_buffer_ {
-        Words::InBuffer(&PLAIN, shoal_bytes_words)
+        ContainerLayout::InBuffer(&PLAIN, shoal_bytes_words)
     } else {
         PLAIN
     }
 }
 
 /// The memory layout of a sequence in a C++ message.
-pub(super) fn layout_in_cpp(member: &Member) -> Words {
-    const PLAIN: Words = Words::FirstEndLimit;
+pub(super) fn layout_in_cpp(member: &Member) -> ContainerLayout {
+    const PLAIN: ContainerLayout = ContainerLayout::StdVector;
     if member.is_rosidl_buffer_ {
-        Words::InBuffer(&PLAIN, shoal_buffer_words)
+        ContainerLayout::InBuffer(&PLAIN, shoal_buffer_words)
     } else {
         PLAIN
     }

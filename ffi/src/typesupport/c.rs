@@ -2,7 +2,7 @@
 
 use std::ffi::c_void;
 
-use shoal_message::cdr::{Heap, Resize, SequenceAccess, StringAccess, Words};
+use shoal_message::cdr::{ContainerLayout, Heap, Resize, SequenceAccess, StringAccess};
 
 use super::introspection::{Binding, InitFunction, Member};
 use super::{buffers, test_device};
@@ -25,7 +25,7 @@ fn sequence(member: &Member, resize: Resize) -> Option<SequenceAccess> {
     Some(test_device::access(member).or(buffers::in_c(member)).unwrap_or(SequenceAccess::Struct { resize }))
 }
 
-fn container_layout(member: &Member) -> Option<Words> {
+fn container_layout(member: &Member) -> Option<ContainerLayout> {
     Some(buffers::layout_in_c(member))
 }
 

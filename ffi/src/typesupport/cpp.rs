@@ -6,7 +6,9 @@
 use std::ffi::c_void;
 use std::sync::OnceLock;
 
-use shoal_message::cdr::{BoolVectorFunctions, Heap, Resize, SequenceAccess, StringAccess, StringFunctions, Words};
+use shoal_message::cdr::{
+    BoolVectorFunctions, ContainerLayout, Heap, Resize, SequenceAccess, StringAccess, StringFunctions,
+};
 
 use super::buffers;
 use super::introspection::{Binding, InitFunction, Member};
@@ -52,7 +54,7 @@ fn sequence(member: &Member, resize: Resize) -> Option<SequenceAccess> {
     Some(SequenceAccess::Functions { size, get_const, get, resize, overwrite })
 }
 
-fn container_layout(member: &Member) -> Option<Words> {
+fn container_layout(member: &Member) -> Option<ContainerLayout> {
     has_known_vector_layout().then(|| buffers::layout_in_cpp(member))
 }
 

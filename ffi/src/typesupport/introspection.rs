@@ -7,7 +7,8 @@ use std::ffi::{c_char, c_void, CStr};
 use std::sync::Arc;
 
 use shoal_message::cdr::{
-    BoolVectorFunctions, CompileError, Extent, Field, Heap, Kind, Layout, Resize, SequenceAccess, StringAccess, Words,
+    BoolVectorFunctions, CompileError, ContainerLayout, Extent, Field, Heap, Kind, Layout, Resize, SequenceAccess,
+    StringAccess,
 };
 use thiserror::Error;
 
@@ -202,7 +203,7 @@ pub(super) struct Binding {
     /// Calls a type's init function on zeroed memory; false when it fails.
     pub call_init: unsafe fn(InitFunction, *mut c_void) -> bool,
     /// The memory layout of a sequence's container; `None` if the container cannot point to shared memory.
-    pub container_layout: fn(&Member) -> Option<Words>,
+    pub container_layout: fn(&Member) -> Option<ContainerLayout>,
     /// Where the memory of sequences comes from.
     pub heap: Heap,
     /// Set when the language packs sequences of booleans into bits.
@@ -305,7 +306,7 @@ fn extent(binding: &Binding, message: &str, name: &str, member: &Member) -> Resu
     }
     let missing = || broken(message, format!("sequence '{name}' has no functions to access its elements"));
     let access = sequence(binding, member).ok_or_else(missing)?;
-    Ok(Extent::Sequence { bound, access, words: container_layout(binding, member) })
+    Ok(Extent::Sequence { bound, access, layout: container_layout(binding, member) })
 }
 
 /// How to access the elements of a sequence; `None` when the introspection lacks a function.
@@ -315,7 +316,7 @@ pub(super) fn sequence(binding: &Binding, member: &Member) -> Option<SequenceAcc
 }
 
 /// The memory layout of a sequence's container, if the sequence has numbers and can be zero-copy.
-pub(super) fn container_layout(binding: &Binding, member: &Member) -> Option<Words> {
+pub(super) fn container_layout(binding: &Binding, member: &Member) -> Option<ContainerLayout> {
     scalar(member)?.format()?;
     (binding.container_layout)(member)
 }

@@ -1,7 +1,7 @@
 //! Replaces `buffers.rs` in the distributions before Lyrical, whose messages have no `rosidl::Buffer` fields (byte
 //! arrays that may be in the memory of a device).
 
-use shoal_message::cdr::{SequenceAccess, Words};
+use shoal_message::cdr::{ContainerLayout, SequenceAccess};
 
 use super::introspection::Member;
 
@@ -13,10 +13,10 @@ pub(super) fn in_cpp(_: &Member) -> Option<SequenceAccess> {
     None
 }
 
-pub(super) fn layout_in_c(_: &Member) -> Words {
-    Words::FirstSizeCapacity
+pub(super) fn layout_in_c(_: &Member) -> ContainerLayout {
+    ContainerLayout::CSequence
 }
 
-pub(super) fn layout_in_cpp(_: &Member) -> Words {
-    Words::FirstEndLimit
+pub(super) fn layout_in_cpp(_: &Member) -> ContainerLayout {
+    ContainerLayout::StdVector
 }

@@ -8,17 +8,17 @@ use std::ffi::c_void;
 
 /// What the three words of a container mean.
 #[derive(Clone, Copy, Debug)]
-pub enum Words {
+pub enum ContainerLayout {
     /// The first element, the number of elements, and the number for which there is memory: a sequence in C.
-    FirstSizeCapacity,
+    CSequence,
     /// The first element, the end of the last one, and the end of the memory: a `std::vector`.
-    FirstEndLimit,
+    StdVector,
     /// The container is a `rosidl::Buffer` or may hold one. The function returns where its words are, which have the
     /// given meaning, or NULL if a device has the elements. It does not throw.
-    InBuffer(&'static Words, unsafe extern "C" fn(*mut c_void) -> *mut c_void),
+    InBuffer(&'static ContainerLayout, unsafe extern "C" fn(*mut c_void) -> *mut c_void),
 }
 
-impl Words {
+impl ContainerLayout {
     /// Whether the container's three words are accessible now. They are not if the container's elements are in the
     /// memory of a device, such as a GPU.
     ///
@@ -35,10 +35,10 @@ impl Words {
     /// As for [`is_accessible`](Self::is_accessible).
     pub(super) unsafe fn find(self, container: *mut u8) -> (*mut [*mut u8; 3], bool) {
         match self {
-            Words::FirstSizeCapacity => (container.cast(), false),
-            Words::FirstEndLimit => (container.cast(), true),
+            ContainerLayout::CSequence => (container.cast(), false),
+            ContainerLayout::StdVector => (container.cast(), true),
             // SAFETY: the caller upholds the contract in this function's `# Safety` section.
-            Words::InBuffer(inner, find) => unsafe { inner.find(find(container.cast()).cast()) },
+            ContainerLayout::InBuffer(inner, find) => unsafe { inner.find(find(container.cast()).cast()) },
         }
     }
 }
@@ -64,10 +64,16 @@ impl BorrowedArray {
     ///
     /// # Safety
     /// `container` is an initialised container of numbers of this width, whose words are
-    /// [accessible](Words::is_accessible). Nobody else uses it during the call. Until [`empty`](Self::empty) or
+    /// [accessible](ContainerLayout::is_accessible). Nobody else uses it during the call. Until [`empty`](Self::empty) or
     /// [`restore`](Self::restore) nobody changes or destroys it, and nobody uses its elements unless they are valid at
     /// `first`.
-    pub unsafe fn new(container: *mut u8, layout: Words, first: *mut u8, len: usize, width: usize) -> BorrowedArray {
+    pub unsafe fn new(
+        container: *mut u8,
+        layout: ContainerLayout,
+        first: *mut u8,
+        len: usize,
+        width: usize,
+    ) -> BorrowedArray {
         // SAFETY: the caller upholds the contract in this function's `# Safety` section.
         let (words, are_addresses) = unsafe { layout.find(container) };
         let end = if are_addresses { first.wrapping_add(len * width) } else { std::ptr::without_provenance_mut(len) };
@@ -122,10 +128,10 @@ impl BorrowedArray {
     }
 }
 
-/// A sequence of numbers that is being decoded, and whose container is [accessible](Words::is_accessible).
+/// A sequence of numbers that is being decoded, and whose container is [accessible](ContainerLayout::is_accessible).
 pub(super) struct LongArray {
     pub(super) container: *mut u8,
-    pub(super) layout: Words,
+    pub(super) layout: ContainerLayout,
     /// The first element in the body.
     pub(super) from: *const u8,
     pub(super) len: usize,

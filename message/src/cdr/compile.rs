@@ -119,13 +119,13 @@ impl Compiler<'_> {
         match &field.extent {
             Extent::One => self.one(&field.kind, mem, path),
             Extent::Array(count) => self.array(&field.kind, *count, mem, path),
-            Extent::Sequence { bound, access, words } => {
+            Extent::Sequence { bound, access, layout } => {
                 let element = self.element(&field.kind, path)?;
                 if matches!(access, SequenceAccess::Buffer(_)) && !matches!(element, Element::Run(Run { len: 1, .. })) {
                     return Err(CompileError::NotBytes { message: self.root.to_owned(), field: path.to_owned() });
                 }
                 let after = Self::after_sequence(&element);
-                let layout = words.filter(|_| matches!(field.kind, Kind::Primitive { .. }));
+                let layout = layout.filter(|_| matches!(field.kind, Kind::Primitive { .. }));
                 let sequence = Sequence { access: *access, bound: bound.unwrap_or(usize::MAX), element, layout };
                 let field = self.name(path);
                 self.ops.push(Op::Sequence { mem, sequence, field });

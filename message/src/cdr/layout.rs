@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::access::{BoolVectorFunctions, SequenceAccess, StringAccess};
-use super::borrowed::Words;
+use super::borrowed::ContainerLayout;
 
 /// The memory of one message type.
 #[derive(Debug)]
@@ -64,7 +64,7 @@ pub enum Extent {
         /// How the sequence stores the address, number and capacity of its elements in three pointer-sized fields.
         /// `Some` only for a sequence of numbers that may be made to point to memory that it does not own, such as
         /// a received message, to avoid a copy.
-        words: Option<Words>,
+        layout: Option<ContainerLayout>,
     },
     /// A counted sequence of booleans that packs several into a byte. The field's kind is `Bool`.
     BoolVector {

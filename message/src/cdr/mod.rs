@@ -30,7 +30,7 @@ pub use access::{
     BoolVectorFunctions, BufferFunctions, RawSequence, Resize, SequenceAccess, Span, StringAccess, StringFunctions,
     MAX_REASON_BYTES,
 };
-pub use borrowed::{BorrowedArray, Words};
+pub use borrowed::{BorrowedArray, ContainerLayout};
 pub use encode::Progress;
 pub use error::{CompileError, DecodeError, EncodeError};
 pub use layout::{Extent, Field, Kind, Layout};

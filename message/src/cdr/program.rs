@@ -2,7 +2,7 @@
 //! operations convert between the structure and its body.
 
 use super::access::{BoolVectorFunctions, SequenceAccess, StringAccess};
-use super::borrowed::Words;
+use super::borrowed::ContainerLayout;
 
 /// The index of a field's path in the plan's list of names.
 pub(super) type FieldId = u32;
@@ -66,7 +66,7 @@ pub(super) struct Sequence {
     pub bound: usize,
     pub element: Element,
     /// Set if the elements are numbers that may be in memory that is not the container's.
-    pub layout: Option<Words>,
+    pub layout: Option<ContainerLayout>,
 }
 
 /// The elements of a sequence.

@@ -60,7 +60,7 @@ unsafe extern "C" fn resize(at: *mut c_void, len: usize) -> *mut c_void {
 }
 
 fn compile(width: usize) -> Result<Plan, CompileError> {
-    let extent = Extent::Sequence { bound: None, access: SequenceAccess::Buffer(&FUNCTIONS), words: None };
+    let extent = Extent::Sequence { bound: None, access: SequenceAccess::Buffer(&FUNCTIONS), layout: None };
     let fields = vec![Field { name: "data".into(), offset: 0, kind: Kind::Primitive { width }, extent }];
     Plan::compile(&Layout { name: "a/msg/B".into(), size_of: size_of::<Message>(), fields })
 }

@@ -3,7 +3,7 @@
 use super::reference::reference;
 use crate::common::cdr::model::{layout, Count, Flavour, Type, Value};
 use crate::common::cdr::object::{encode, size, Object};
-use shoal_message::cdr::{BorrowedArray, DecodeError, Plan, RawSequence, Words, ENCAPSULATION};
+use shoal_message::cdr::{BorrowedArray, ContainerLayout, DecodeError, Plan, RawSequence, ENCAPSULATION};
 
 const MIN_ARRAY_BYTES: usize = 16;
 
@@ -131,7 +131,7 @@ fn an_array_is_not_copied_when_it_lies_where_it_belongs() {
     out[found.clone()].copy_from_slice(&expected[found.clone()]);
     // SAFETY: the array lies in `out`, which exists until the container has its own memory again.
     let borrowed =
-        unsafe { BorrowedArray::new(container, Words::FirstSizeCapacity, out[found.start..].as_mut_ptr(), 100, 1) };
+        unsafe { BorrowedArray::new(container, ContainerLayout::CSequence, out[found.start..].as_mut_ptr(), 100, 1) };
     assert_eq!(encode(&plan, &object, &mut out), Ok(len));
     assert_eq!(out, expected);
     // SAFETY: nobody has changed the message.

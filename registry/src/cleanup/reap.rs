@@ -273,7 +273,7 @@ impl<'a> Reaper<'a> {
         if let Some(hot) = self.graph.map.hot(index).filter(|_| word.kind() == Some(Kind::Publisher)) {
             // ORDERING(registry.slot): this store comes before the slot's next state, which `Endings::died` reads
             // first.
-            hot.break_off();
+            hot.mark_broken();
         }
     }
 }

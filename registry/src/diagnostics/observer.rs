@@ -140,7 +140,7 @@ impl Observer {
         crate::membership::clock::use_host_clock();
         let named = Observer::open_named(root, access, domain);
         let is_empty = match &named {
-            Ok(observer) => !observer.is_inhabited(),
+            Ok(observer) => !observer.has_members(),
             Err(error) => matches!(error, ObserveError::Nobody { .. }),
         };
         if !is_empty {
@@ -158,7 +158,7 @@ impl Observer {
             // The members may have created the domain just now.
             _ => {
                 let named = Observer::open_named(root, access, domain).ok();
-                named.filter(Observer::is_inhabited).ok_or(ObserveError::Removed { path })
+                named.filter(Observer::has_members).ok_or(ObserveError::Removed { path })
             }
         }
     }
@@ -206,8 +206,8 @@ impl Observer {
     }
 
     /// Whether the domain has members although its lock file or registry was removed.
-    pub fn has_lost_names(&self) -> bool {
-        !self.is_linked && self.is_inhabited()
+    pub fn has_unlinked_files(&self) -> bool {
+        !self.is_linked && self.has_members()
     }
 
     /// Whether somebody has removed a file with messages of this endpoint's context.
@@ -222,7 +222,7 @@ impl Observer {
     }
 
     /// Whether any process is in the domain.
-    pub fn is_inhabited(&self) -> bool {
+    pub fn has_members(&self) -> bool {
         self.lock.is_held_by_another(PRESENCE).unwrap_or(true)
     }
 
@@ -233,7 +233,7 @@ impl Observer {
     }
 
     /// How many contexts are alive, counted by their locks instead of from the context table.
-    pub fn signs_of_life(&self) -> usize {
+    pub fn live_context_count(&self) -> usize {
         count_live_contexts(&self.dir, &self.lock)
     }
 
@@ -298,7 +298,7 @@ impl Observer {
 pub fn has_survivors(path: &Path, observer: Option<&Observer>) -> bool {
     let check = || {
         let named = || path.join(LOCK).metadata().map_or(0, |found| found.ino());
-        let own = observer.filter(|observer| observer.is_inhabited()).map_or_else(named, |it| it.lock.inode());
+        let own = observer.filter(|observer| observer.has_members()).map_or_else(named, |it| it.lock.inode());
         Beacon::open(path, own).is_ok_and(|beacon| beacon.sees_others())
             || recovery::members_in_proc(path).iter().any(|process| !process.uses_lock(own))
     };

@@ -5,17 +5,17 @@ use shoal_shm::sync::{AtomicU64, Ordering};
 
 /// Counts since the subscription joined. They wrap around, so only differences between them are meaningful.
 #[derive(Copy, Clone, PartialEq, Eq, Debug, Default)]
-pub struct Intake {
+pub struct TakeCounts {
     /// How many samples the user has taken.
     pub taken: u32,
     /// How many samples the subscription lost unread, because newer samples had replaced them.
     pub missed: u32,
 }
 
-impl Intake {
-    /// Unpacks a value of [`HotCell::intake`](crate::HotCell::intake).
-    pub fn of(word: u64) -> Intake {
-        Intake { taken: word as u32, missed: (word >> 32) as u32 }
+impl TakeCounts {
+    /// Unpacks a value of [`HotCell::take_counts`](crate::HotCell::take_counts).
+    pub fn of(word: u64) -> TakeCounts {
+        TakeCounts { taken: word as u32, missed: (word >> 32) as u32 }
     }
 
     /// Packs both counts into the word that is stored in shared memory.
@@ -25,8 +25,8 @@ impl Intake {
 
     /// The increase of both counts since the `earlier` reading.
     #[must_use]
-    pub fn since(self, earlier: Intake) -> Intake {
-        Intake { taken: self.taken.wrapping_sub(earlier.taken), missed: self.missed.wrapping_sub(earlier.missed) }
+    pub fn since(self, earlier: TakeCounts) -> TakeCounts {
+        TakeCounts { taken: self.taken.wrapping_sub(earlier.taken), missed: self.missed.wrapping_sub(earlier.missed) }
     }
 }
 
@@ -89,9 +89,12 @@ mod tests {
 
     #[test]
     fn changes_are_right_although_counts_wrap_around() {
-        let earlier = Intake { taken: u32::MAX, missed: 7 };
-        let now = Intake { taken: 2, missed: 7 };
-        assert_eq!(Intake::of(now.word()).since(Intake::of(earlier.word())), Intake { taken: 3, missed: 0 });
+        let earlier = TakeCounts { taken: u32::MAX, missed: 7 };
+        let now = TakeCounts { taken: 2, missed: 7 };
+        assert_eq!(
+            TakeCounts::of(now.word()).since(TakeCounts::of(earlier.word())),
+            TakeCounts { taken: 3, missed: 0 }
+        );
     }
 
     #[test]

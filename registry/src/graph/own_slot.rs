@@ -77,7 +77,7 @@ impl<'a> OwnSlot<'a> {
     /// Reports to observers what an endpoint of this context does with long arrays. Without a change this only reads
     /// one word.
     #[allow(deprecated, reason = "the oldest supported Rust lacks the new name `try_update`")]
-    pub fn tell_arrays(self, used: ArrayUse) {
+    pub fn set_array_use(self, used: ArrayUse) {
         if self.hot().is_some_and(|hot| hot.qos().array_use() != used) {
             let with_use = |word: u64| Some(word & !(3 << ARRAYS) | (used as u64) << ARRAYS);
             self.with_own(|hot| _ = hot.flags().fetch_update(Ordering::Relaxed, Ordering::Relaxed, with_use));
@@ -137,18 +137,18 @@ impl<'a> OwnSlot<'a> {
 
     /// Asks the readers of a publisher of this context to report how far they have read. This call increments the
     /// topic's generation, so the readers search the topic again and find the request.
-    pub fn ask_progress(self) {
+    pub fn request_progress(self) {
         self.announce_flag(ASKS_PROGRESS);
     }
 
     /// Informs the readers of a publisher of this context that its messages are in a journal on disk, too. They find
-    /// out in the same way as with [`ask_progress`](Self::ask_progress).
-    pub fn tell_journal(self) {
+    /// out in the same way as with [`request_progress`](Self::request_progress).
+    pub fn announce_journal(self) {
         self.announce_flag(JOURNALED);
     }
 
     /// Informs the readers of a publisher of this context that it has a key table, in the same way.
-    pub fn tell_keys(self) {
+    pub fn announce_keys(self) {
         self.announce_flag(KEYED);
     }
 
@@ -166,7 +166,7 @@ impl<'a> OwnSlot<'a> {
 
     /// Shows evictors whether a publisher of this context keeps samples for other computers, and whether it keeps its
     /// first samples for a follower. Call this before the samples are offered.
-    pub fn show_kept(self, has_backlog: bool, has_first_samples: bool) {
+    pub fn set_kept_flags(self, has_backlog: bool, has_first_samples: bool) {
         let shown = self.hot().map(HotCell::qos);
         if shown.is_some_and(|it| it.has_backlog() == has_backlog && it.has_first_samples() == has_first_samples) {
             return;
@@ -191,8 +191,8 @@ impl<'a> OwnSlot<'a> {
     }
 
     /// Like [`finish`](Self::finish), but readers find the stream broken.
-    pub fn break_off(self) {
-        self.end(HotCell::break_off);
+    pub fn mark_broken(self) {
+        self.end(HotCell::mark_broken);
     }
 
     fn end(self, how: fn(&HotCell)) {

@@ -62,7 +62,7 @@ impl Dropped<'_> {
     }
 
     /// Called by the reader after it has found new data writers. `now` is in ns of CLOCK_MONOTONIC.
-    pub fn note_found(self, now: u64) {
+    pub fn record_found(self, now: u64) {
         self.0[FOUND_AT].store(now, Ordering::Relaxed);
     }
 
@@ -148,7 +148,7 @@ mod models {
     /// A reaper drops a publisher with five samples. The reader has read two of them if it has found the publisher.
     fn dropping(found_at: u64, change: fn(&AtomicU64, Word)) {
         let words: [AtomicU64; NOTICES + 1] = std::array::from_fn(|_| AtomicU64::new(0));
-        Dropped(&words).note_found(found_at);
+        Dropped(&words).record_found(found_at);
         let scene = Arc::new((AtomicU64::new(word(SlotState::Closed).0), words));
         let theirs = scene.clone();
         let reaper = thread::spawn(move || {

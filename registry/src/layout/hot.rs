@@ -7,7 +7,7 @@
 //! | --- | --- | --- | --- | --- |
 //! | 0 | [`asserted`] | [`pending`] | [`pending`] | [`pending`] |
 //! | 1 | [`wake_at`] | [`draining`] | [`draining`] | [`draining`] |
-//! | 2 | [`head`] | [`intake`] | | [`head`] |
+//! | 2 | [`head`] | [`take_counts`] | | [`head`] |
 //! | 3 | [`ring`] | [`ack_table`] | [`response_table`] | [`ring`] |
 //! | 4 to 7 | match key, QoS and flags, owner and doorbells, context id | the same | the same | the same |
 //!
@@ -16,13 +16,13 @@
 //! [`wake_at`]: HotCell::wake_at
 //! [`draining`]: HotCell::draining
 //! [`head`]: HotCell::head
-//! [`intake`]: HotCell::intake
+//! [`take_counts`]: HotCell::take_counts
 //! [`ring`]: HotCell::ring
 //! [`ack_table`]: HotCell::ack_table
 //! [`response_table`]: HotCell::response_table
 
 use super::sizes::HOT_LEN;
-use crate::diagnostics::reader_stats::Intake;
+use crate::diagnostics::reader_stats::TakeCounts;
 use crate::matching::hot_qos::{HotQos, FINISHED};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::ending;
@@ -85,18 +85,18 @@ impl HotCell {
         &self.0[2]
     }
 
-    /// For a subscription: how many samples it has taken and missed, as a packed [`Intake`]. Only the
+    /// For a subscription: how many samples it has taken and missed, as a packed [`TakeCounts`]. Only the
     /// subscription writes this word.
-    pub fn intake(&self) -> &AtomicU64 {
+    pub fn take_counts(&self) -> &AtomicU64 {
         &self.0[2]
     }
 
-    /// Stores [`intake`](Self::intake). A subscription that polls in vain must not take the cache line from its
+    /// Stores [`take_counts`](Self::take_counts). A subscription that polls in vain must not take the cache line from its
     /// publishers, so an unchanged value is not stored.
     #[inline]
-    pub fn tell_intake(&self, now: Intake) {
-        if self.intake().load(Ordering::Relaxed) != now.word() {
-            self.intake().store(now.word(), Ordering::Relaxed);
+    pub fn store_take_counts(&self, now: TakeCounts) {
+        if self.take_counts().load(Ordering::Relaxed) != now.word() {
+            self.take_counts().store(now.word(), Ordering::Relaxed);
         }
     }
 
@@ -231,7 +231,7 @@ impl HotCell {
     /// Marks the publisher's process as dead. Usually the reaper calls this: it has learnt of the death from the
     /// kernel, so it also sees everything that the process stored before. A proxy publisher calls this itself when its
     /// original on another computer has died.
-    pub(crate) fn break_off(&self) {
+    pub(crate) fn mark_broken(&self) {
         ending::finish(self.asserted(), DIED);
     }
 }

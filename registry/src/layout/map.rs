@@ -102,7 +102,7 @@ impl Map {
         }
         for index in 0..self.header().contexts_high() {
             if let Some(doorbells) = self.context(index).and_then(|entry| entry.doorbells()) {
-                doorbells.wake_named(u16::MAX);
+                doorbells.wake_mask(u16::MAX);
             }
         }
     }

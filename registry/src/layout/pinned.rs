@@ -9,7 +9,7 @@ use crate::matching::hot_qos::{
 };
 use crate::matching::qos::{Durability, History, Liveliness, Qos, Reliability};
 use crate::membership::capability::{Capabilities, Capability};
-use crate::{gid, Intake, Interest, Kind, Registration, SlotId, TopicHash, FLAG_REMOTE};
+use crate::{gid, Interest, Kind, Registration, SlotId, TakeCounts, TopicHash, FLAG_REMOTE};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::segment::{Access, DomainDir, Segment};
 use shoal_shm::sync::{AtomicU64, Ordering};
@@ -138,14 +138,14 @@ fn the_capabilities() {
 fn a_hot_cell() {
     let words = zeros(64);
     let cell = HotCell::of(&words).expect("a cell");
-    let of_readers = [cell.pending(), cell.draining(), cell.intake(), cell.ack_table(), cell.response_table()];
+    let of_readers = [cell.pending(), cell.draining(), cell.take_counts(), cell.ack_table(), cell.response_table()];
     assert_eq!(of_readers.map(|word| offset(&words[0], word)), [0, 8, 16, 24, 24]);
     let of_writers = [cell.asserted(), cell.wake_at(), cell.head(), cell.ring()];
     assert_eq!(of_writers.map(|word| offset(&words[0], word)), [0, 8, 16, 24]);
     cell.reset(0x77, HotQos::pack(&QOS), (0xabc, 0x1122_3344), 0x99);
     cell.add_doorbell(DoorbellId::CALLBACKS);
-    cell.tell_intake(Intake { taken: 1, missed: 2 });
-    cell.break_off();
+    cell.store_take_counts(TakeCounts { taken: 1, missed: 2 });
+    cell.mark_broken();
     let owner = 0x1122_3344_8000_0abc;
     assert_eq!(
         written(&words),
@@ -217,7 +217,7 @@ fn what_has_ended() {
     let words = zeros(1024);
     let dropped = Dropped(&words[dropped::DROPPED]);
     dropped.ignore_closed_by(4);
-    dropped.note_found(9);
+    dropped.record_found(9);
     dropped.report(SlotId { index: 0xabcd, incarnation: 0x1122_3344 }, 9, 7);
     dropped.report(SlotId { index: 1, incarnation: 0 }, 10, 5);
     assert_eq!(written(&words), [(784, 4), (792, 9), (800, 5), (808, 0xabcd_3344_0000_0007)]);

@@ -285,17 +285,17 @@ fn wipe(dir: &DomainDir, has_survivors: bool) {
 }
 
 /// A domain whose files still exist, although all its processes were killed: no process has locked its directory.
-pub struct Deserted {
+pub struct AbandonedDomain {
     dir: DomainDir,
 }
 
-impl Deserted {
+impl AbandonedDomain {
     /// Finds the domain's directory, if it exists and no process is in the domain. Works with any layout version, and
     /// changes nothing.
     ///
     /// # Errors
     /// The directory or its lock file cannot be examined.
-    pub fn find(root: &Path, access: Access, domain: &str) -> Result<Option<Deserted>, ObserveError> {
+    pub fn find(root: &Path, access: Access, domain: &str) -> Result<Option<AbandonedDomain>, ObserveError> {
         let dir = match DomainDir::open(root, access, domain) {
             Err(DirError::Io { source, .. } | DirError::NoRoot { source, .. })
                 if source.kind() == io::ErrorKind::NotFound =>
@@ -311,7 +311,7 @@ impl Deserted {
             Err(e) if e.kind() == io::ErrorKind::NotFound => false,
             other => other.map_err(fail)?.is_held_by_another(PRESENCE).map_err(fail)?,
         };
-        Ok((!held && !beacon::has_members(dir.path())).then_some(Deserted { dir }))
+        Ok((!held && !beacon::has_members(dir.path())).then_some(AbandonedDomain { dir }))
     }
 
     /// The domain's directory.

@@ -86,7 +86,7 @@ impl Registry {
     /// The data writers then scan for their readers again, and leave out those of this context. They still check its
     /// hazards, because the same bit also marks the context as a leaver. If the process dies before the announcement,
     /// the reaper makes it.
-    pub fn note_shutdown(&self) {
+    pub fn record_shutdown(&self) {
         HazardScan::of(self.graph()).set_leaver(usize::from(self.index));
         // The list of this context's slots has a lock, so this reads the directory.
         for index in 0..self.map.slots() as u32 {
@@ -110,7 +110,7 @@ impl Registry {
 
     /// Records that this process exits with status 0. If the context does not leave, its nodes then do not count among
     /// the [`deaths`](crate::Graph::deaths). Takes no lock.
-    pub fn note_successful_exit(&self) {
+    pub fn record_successful_exit(&self) {
         if self.is_forked() || !self.has_entry() {
             return;
         }
@@ -154,7 +154,7 @@ impl Registry {
         // The stamp may be ahead of our clock: a process without /proc does not know the offset of its time namespace.
         // So compare the absolute difference: such a process then sweeps too often instead of too rarely.
         if now.abs_diff(last) < SWEEP_INTERVAL_MS || self.is_forked() {
-            FileCheck::of(self).heed_alert();
+            FileCheck::of(self).check_alert();
         } else if stamp.compare_exchange(last, now, Ordering::Relaxed, Ordering::Relaxed).is_ok() {
             self.sweep_now();
         }

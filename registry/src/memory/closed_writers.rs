@@ -9,7 +9,7 @@ use crate::matching::peer_search::{Search, Times};
 use crate::matching::qos::qos_compatible;
 use crate::membership::capability::Capability;
 use crate::memory::followers::Followers;
-use crate::memory::retention::{retention, Carries, ReaderFacts, WriterFacts};
+use crate::memory::retention::{retention, ReaderFacts, SampleKind, WriterFacts};
 use crate::wakeup::waker::Waker;
 use shoal_shm::sync::{fence, AtomicU64, Ordering};
 use shoal_shm::{crash_point, ring, unread};
@@ -60,9 +60,9 @@ impl<'a> Lingering<'a> {
 
     fn for_each_wanting_reader(&self, index: u32, word: Word, f: &mut dyn FnMut(&Found<'_>)) {
         let Some(hot) = self.graph.map.hot(index) else { return };
-        let carries = if word.kind() == Some(Kind::Publisher) { Carries::Messages } else { Carries::Calls };
+        let kind = if word.kind() == Some(Kind::Publisher) { SampleKind::Messages } else { SampleKind::Calls };
         let writer =
-            WriterFacts { carries, history: 0, backlog: 0, keeps_all: false, is_lossless: false, has_ended: true };
+            WriterFacts { kind, history: 0, backlog: 0, keeps_all: false, is_lossless: false, has_ended: true };
         // A newer publisher replaces nothing if it has other keys.
         let count_newer =
             |times| if hot.qos().is_keyed() { 0 } else { self.search.successors(index, word, hot, times) };

@@ -29,7 +29,7 @@ impl Rank {
 
 /// What the samples of a data writer are.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Carries {
+pub enum SampleKind {
     /// The messages of a topic.
     Messages,
     /// The messages of a topic that readers also find in a journal on disk.
@@ -44,7 +44,7 @@ pub enum Carries {
 #[derive(Clone, Copy, Debug)]
 pub struct WriterFacts {
     /// What its samples are.
-    pub carries: Carries,
+    pub kind: SampleKind,
     /// How many samples it keeps for late joiners.
     pub history: u32,
     /// How many samples it keeps for readers that the registry does not show.
@@ -61,7 +61,7 @@ impl WriterFacts {
     /// Whether its ring keeps samples for late joiners.
     #[inline]
     pub fn has_history(&self) -> bool {
-        self.history > 0 && self.carries == Carries::Messages
+        self.history > 0 && self.kind == SampleKind::Messages
     }
 }
 
@@ -154,16 +154,16 @@ pub fn retention(writer: &WriterFacts, reader: &ReaderFacts) -> Retention {
     let kept = Retention::default()
         .with(Rank::Expendable, history.max(writer.backlog))
         .with(reader.rank, reader.unread.min(reader.depth.into()));
-    match writer.carries {
-        Carries::Messages if writer.has_ended && !reader.reads_streams => kept.with(Rank::Left, owed),
-        Carries::Messages => {
+    match writer.kind {
+        SampleKind::Messages if writer.has_ended && !reader.reads_streams => kept.with(Rank::Left, owed),
+        SampleKind::Messages => {
             let promised_history = if writer.keeps_all { history } else { history.min(1) };
             kept.with(Rank::History, history).with(Rank::Promised, owed.max(promised_history))
         }
-        Carries::Items(unacknowledged) => kept.with(Rank::Promised, unacknowledged),
+        SampleKind::Items(unacknowledged) => kept.with(Rank::Promised, unacknowledged),
         // A client waits for each call.
-        Carries::Calls => kept.with(Rank::Queued, reader.unread.min(reader.depth.max(SERVICE_DEPTH).into())),
-        Carries::Journaled => kept,
+        SampleKind::Calls => kept.with(Rank::Queued, reader.unread.min(reader.depth.max(SERVICE_DEPTH).into())),
+        SampleKind::Journaled => kept,
     }
 }
 
@@ -174,7 +174,7 @@ mod tests {
     use crate::matching::qos::Qos;
 
     const PLAIN: WriterFacts = WriterFacts {
-        carries: Carries::Messages,
+        kind: SampleKind::Messages,
         history: 0,
         backlog: 0,
         keeps_all: false,
@@ -192,7 +192,7 @@ mod tests {
         let all = |unread| ReaderFacts { is_lossless: true, ..last(KEEP_ALL_DEPTH, unread) };
         let stream = |unread| ReaderFacts { reads_streams: true, ..all(unread) };
         let ended = |writer| WriterFacts { has_ended: true, ..writer };
-        let with = |carries, writer| WriterFacts { carries, ..writer };
+        let with = |kind, writer| WriterFacts { kind, ..writer };
         let endless = ReaderFacts { rank: Rank::Expendable, ..last(KEEP_ALL_DEPTH, 50) };
         // The counts are in the order of `Rank::ALL`.
         let table = [
@@ -212,12 +212,12 @@ mod tests {
             ("a promise does not", ended(LOSSLESS), all(50), [50, 50, 50, 50, 0]),
             ("but for a stream", ended(LOSSLESS), stream(50), [50, 50, 50, 50, 50]),
             ("a backlog", WriterFacts { backlog: 20, ..LATCHED }, last(10, SOME), [20, 10, 10, 1, 1]),
-            ("the disk has the history", with(Carries::Journaled, LATCHED), none, [3, 0, 0, 0, 0]),
-            ("and what is unread", with(Carries::Journaled, LOSSLESS), all(50), [50, 50, 50, 0, 0]),
-            ("items wait for any consumer", with(Carries::Items(7), LOSSLESS), none, [7, 7, 7, 7, 7]),
-            ("also after the end", ended(with(Carries::Items(7), LOSSLESS)), all(50), [50, 50, 50, 7, 7]),
-            ("a burst of calls", with(Carries::Calls, PLAIN), last(10, SOME), [4_096, 4_096, 4_096, 0, 0]),
-            ("calls that were read", with(Carries::Calls, LOSSLESS), all(0), [0, 0, 0, 0, 0]),
+            ("the disk has the history", with(SampleKind::Journaled, LATCHED), none, [3, 0, 0, 0, 0]),
+            ("and what is unread", with(SampleKind::Journaled, LOSSLESS), all(50), [50, 50, 50, 0, 0]),
+            ("items wait for any consumer", with(SampleKind::Items(7), LOSSLESS), none, [7, 7, 7, 7, 7]),
+            ("also after the end", ended(with(SampleKind::Items(7), LOSSLESS)), all(50), [50, 50, 50, 7, 7]),
+            ("a burst of calls", with(SampleKind::Calls, PLAIN), last(10, SOME), [4_096, 4_096, 4_096, 0, 0]),
+            ("calls that were read", with(SampleKind::Calls, LOSSLESS), all(0), [0, 0, 0, 0, 0]),
         ];
         for (case, writer, reader, counts) in table {
             assert_eq!(retention(&writer, &reader), Retention(counts), "{case}");

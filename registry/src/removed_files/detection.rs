@@ -26,7 +26,7 @@ impl<'a> FileCheck<'a> {
     /// Checks the files if a process has found a removal since the last call. Otherwise this is one load of shared
     /// memory. The caller must hold no lock, because the logger may wait for another thread.
     #[inline]
-    pub fn heed_alert(self) {
+    pub fn check_alert(self) {
         if self.registry.map.header().alert().load(Ordering::Relaxed)
             != self.registry.removals.seen.load(Ordering::Relaxed)
         {

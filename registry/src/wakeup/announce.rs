@@ -56,7 +56,7 @@ impl<'a> Announcer<'a> {
 
     /// Announces a change of the graph for a slot of this context, after data of that slot has changed outside the
     /// registry.
-    pub fn tell_graph(self, s: SlotId) {
+    pub fn announce_graph_change(self, s: SlotId) {
         if let Some((word, kind)) = self.graph.word(s.index).and_then(|word| Some((word, word.kind()?))) {
             self.announce(kind, word.topic(), None);
         }
@@ -163,7 +163,7 @@ impl GraphChanges {
     }
 
     /// Whether there is a change to report.
-    pub fn is_any(&self) -> bool {
+    pub fn has_changes(&self) -> bool {
         // Load `reported` with Acquire and before the generation: a thread that sees another thread's report then sees
         // that generation or a later one.
         self.reported.load(Ordering::Acquire) != self.registry.graph().graph_generation()

@@ -30,15 +30,15 @@ impl<'a> Waker<'a> {
     /// Wakes every thread that sleeps in a context.
     #[inline]
     pub fn wake(self, context: u16) {
-        self.wake_named(context, u16::MAX);
+        self.wake_mask(context, u16::MAX);
     }
 
     /// Wakes the threads of a context that sleep at the doorbells in the mask `names`. The caller must have read the
     /// mask with [`HotCell::doorbells`] after it got this waker.
     #[inline]
-    pub fn wake_named(self, context: u16, names: u16) {
+    pub fn wake_mask(self, context: u16, names: u16) {
         if let Some(doorbells) = self.0.doorbell_of(context) {
-            doorbells.wake_named(names);
+            doorbells.wake_mask(names);
         }
     }
 }

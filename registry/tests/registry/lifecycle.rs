@@ -134,7 +134,7 @@ fn a_context_stays_in_the_graph_after_its_shutdown_until_it_is_dropped() {
     assert!(!b.context_alive(a.context_index(), a.context_id() ^ 1));
     let (index, id) = (a.context_index(), a.context_id());
     assert!(b.context_runs(index, id));
-    a.note_shutdown();
+    a.record_shutdown();
     assert_eq!((b.graph().snapshot().len(), b.context_alive(index, id), b.context_runs(index, id)), (2, true, false));
     drop(a);
     assert_eq!(b.graph().snapshot(), []);

@@ -179,7 +179,7 @@ impl Context {
     /// As [`shutdown`](Self::shutdown).
     pub fn shutdown_ending_waits_at(&self, end: Deadline) -> Result<()> {
         self.check_not_forked()?;
-        self.registry.note_shutdown();
+        self.registry.record_shutdown();
         self.end_of_waits.store(end.nanos().max(1), Ordering::Relaxed);
         self.callbacks.mute();
         self.reader_revision.raise();
@@ -189,8 +189,8 @@ impl Context {
 
     /// Records that this process exits with status 0, so that its nodes do not count as dead even without a
     /// shutdown. The context stays usable.
-    pub fn note_successful_exit(&self) {
-        self.registry.note_successful_exit();
+    pub fn record_successful_exit(&self) {
+        self.registry.record_successful_exit();
     }
 
     pub(crate) fn join_options(&self) -> &JoinOptions {

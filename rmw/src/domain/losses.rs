@@ -75,7 +75,7 @@ impl Losses {
         if count == 0 {
             return;
         }
-        registry.note_lost(self.slot, count, cause);
+        registry.record_lost(self.slot, count, cause);
         if is_logged {
             let tally = &mut *self.tally.lock();
             self.raise(tally, cause, tally.totals[cause as usize].saturating_add(count));

@@ -58,14 +58,14 @@ impl GuardCondition {
     }
 
     fn of_kind(kind: GuardKind, context: &Arc<Context>, trigger: Arc<Trigger>) -> Arc<Self> {
-        trigger.ring_at(context.registry().doorbell_place());
+        trigger.ring_at(context.registry().doorbell_index());
         trigger.clear();
         Arc::new(Self { trigger, kind })
     }
 
     /// Sets the condition and wakes waiting threads. Async-signal-safe.
     pub fn trigger(&self) {
-        self.trigger.pull();
+        self.trigger.fire();
     }
 
     /// The trigger that sets the condition. The trigger stays valid without the condition and its context, so a caller
@@ -121,7 +121,7 @@ impl GuardCondition {
         let other = context.upgrade().filter(|other| !other.registry().is_forked());
         if other.is_none() {
             *context = Arc::downgrade(waiting);
-            self.trigger.ring_at(waiting.registry().doorbell_place());
+            self.trigger.ring_at(waiting.registry().doorbell_index());
             home.id.store(id, Ordering::Relaxed);
         }
         other
@@ -130,7 +130,7 @@ impl GuardCondition {
     pub(crate) fn is_set(&self) -> bool {
         let of_itself = || match &self.kind {
             GuardKind::User(_) => false,
-            GuardKind::Graph(changes) => changes.is_any(),
+            GuardKind::Graph(changes) => changes.has_changes(),
             GuardKind::Credit { is_there, .. } => is_there(),
         };
         self.trigger.is_set() || of_itself()

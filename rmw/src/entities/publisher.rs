@@ -149,11 +149,11 @@ impl Publisher {
     }
 
     /// Reports to tools that inspect the domain whether this publisher sends its arrays zero-copy or copies them.
-    pub fn tell_arrays(&self, used: ArrayUse) {
-        self.data_writer.context().registry().own(self.data_writer.slot()).tell_arrays(used);
+    pub fn set_array_use(&self, used: ArrayUse) {
+        self.data_writer.context().registry().own(self.data_writer.slot()).set_array_use(used);
     }
 
-    /// What [`tell_arrays`](Self::tell_arrays) has reported last.
+    /// What [`set_array_use`](Self::set_array_use) has reported last.
     pub fn array_use(&self) -> ArrayUse {
         self.data_writer.hot().qos().array_use()
     }
@@ -187,7 +187,7 @@ impl Publisher {
     #[inline(always)]
     pub(super) fn sent(&self, send: impl FnOnce() -> Result<u64>) -> Result<u64> {
         let context = self.data_writer.context();
-        context.registry().file_check().heed_alert();
+        context.registry().file_check().check_alert();
         let _calls = CallsBack(context);
         let has_events = self.events.depend_on_sends();
         let revived = has_events && self.assert_before_send();

@@ -227,8 +227,8 @@ impl Subscription {
 
     /// Reports to tools that inspect the domain whether this subscription takes long arrays of numbers zero-copy or
     /// copies them.
-    pub fn tell_arrays(&self, used: ArrayUse) {
-        self.registry().own(self.data_reader.slot()).tell_arrays(used);
+    pub fn set_array_use(&self, used: ArrayUse) {
+        self.registry().own(self.data_reader.slot()).set_array_use(used);
     }
 
     /// Whether the subscription must not be destroyed now, because the user has messages on loan, or another thread is

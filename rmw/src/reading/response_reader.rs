@@ -367,7 +367,7 @@ impl ResponseReader {
 
     /// Records the take of a response, and returns what the user learns of the response.
     fn describe(&mut self, context: &Context, meta: &SlotMeta) -> ServiceInfo {
-        context.registry().note_taken(&self.own_slot, meta.sent_at);
+        context.registry().record_taken(&self.own_slot, meta.sent_at);
         self.last_received = self.last_received.max(meta.sent_at);
         ServiceInfo {
             source_timestamp: meta.source_timestamp,

@@ -10,7 +10,7 @@ use std::sync::{Arc, Weak};
 
 use shoal_shm::lock::ForkSafe;
 use shoal_shm::sync::Mutex;
-use shoal_shm::wait::IdleNote;
+use shoal_shm::wait::IdleStamp;
 
 /// How many handles have ended. It needs no memory order: a handle that gets the address of an ended one is created
 /// after the count was raised, and its creator has to synchronize with a thread that waits for it.
@@ -61,13 +61,13 @@ pub struct Anchor {
     reference: AnchorRef,
     /// Only a mark can make the reader ready. The value is the index of its slot. With a valid note, a wait skips the
     /// reader without touching it.
-    pub(super) note: IdleNote,
+    pub(super) note: IdleStamp,
 }
 
 impl Anchor {
     /// An anchor for a publisher, subscription, service or client.
     pub fn new(entity: Weak<dyn Any + Send + Sync>) -> Anchor {
-        let note = IdleNote::default();
+        let note = IdleStamp::default();
         let spare = SPARE.lock().pop();
         if let Some((reference, mut place)) = spare.and_then(|spare| Some((spare, spare.place.try_lock()?))) {
             place.entity = Some(entity);

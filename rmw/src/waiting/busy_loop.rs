@@ -27,8 +27,8 @@ impl Progress {
     #[inline]
     pub(super) fn add(&mut self, subscription: &HotCell) {
         let identity = (std::ptr::from_ref(subscription).addr() as u64) << 36;
-        let intake = subscription.intake().load(Ordering::Relaxed);
-        self.0 = Some(self.0.unwrap_or(0).wrapping_add(intake).wrapping_add(identity));
+        let take_counts = subscription.take_counts().load(Ordering::Relaxed);
+        self.0 = Some(self.0.unwrap_or(0).wrapping_add(take_counts).wrapping_add(identity));
     }
 }
 

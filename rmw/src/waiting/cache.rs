@@ -25,7 +25,7 @@ use std::time::Duration;
 use shoal_registry::KnownCell;
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::timeline;
-use shoal_shm::wait::{IdleNote, Outcome};
+use shoal_shm::wait::{IdleStamp, Outcome};
 
 use super::active::{ActiveItem, ActiveItems, Entity, Wanted};
 use super::anchor::{ended_handles, Anchor};
@@ -322,11 +322,11 @@ impl CachedWait<'_> {
         let guards =
             ready.iter().filter_map(|position| entries.guards.get(position.checked_sub(entries.readers.len())?));
         for condition in guards.filter_map(|guard| guard.skipped.as_ref()) {
-            condition.shared_trigger().outlast_pulls();
+            condition.shared_trigger().wait_for_fire_calls();
         }
         for item in active.items.iter().filter(|item| ready.binary_search(&item.position).is_ok()) {
             if let Waitable::Guard(condition) = item.waitable() {
-                condition.shared_trigger().outlast_pulls();
+                condition.shared_trigger().wait_for_fire_calls();
             }
         }
     }
@@ -447,7 +447,7 @@ fn idle_until(item: Waitable<'_>, context: &Context) -> Option<PeersSeen> {
 
 /// Writes an item's note if later waits with this revision and context may skip the item.
 #[cold]
-fn write_note(note: &IdleNote, item: Option<Waitable<'_>>, revision: u64, context: &Context) {
+fn write_note(note: &IdleStamp, item: Option<Waitable<'_>>, revision: u64, context: &Context) {
     let Some(item) = item else { return };
     if !item.context_registry().is_some_and(|own| Arc::ptr_eq(own, context.registry())) {
         return;

@@ -11,7 +11,7 @@ use std::time::Duration;
 
 use shoal_shm::futex::Deadline;
 use shoal_shm::timeline::Step;
-use shoal_shm::wait::{give_way, Outcome};
+use shoal_shm::wait::{yield_unless_real_time, Outcome};
 
 use crate::domain::context::Context;
 use crate::domain::lock_step::gate::Gate;
@@ -148,7 +148,7 @@ fn give_way_if_stuck(context: &Context, items: &mut impl Items) {
     let progress = items.progress_of_skipped(context);
     let (items, ready) = items.with_results();
     if busy_loop::is_stuck(progress, items, ready) {
-        give_way();
+        yield_unless_real_time();
     }
 }
 
@@ -175,7 +175,7 @@ impl TimeLimit {
 /// works at a time), this first waits for the thread's turn.
 #[inline(always)]
 fn check(mode: InterruptMode, context: &Context, items: &mut impl Items, limit: &mut TimeLimit) -> Option<Outcome> {
-    context.registry().file_check().heed_alert();
+    context.registry().file_check().check_alert();
     if let Some(outcome) = context.gate().and_then(|gate| wait_for_turn(gate, mode, context, items, limit)) {
         return Some(outcome);
     }

@@ -180,8 +180,8 @@ pub(super) fn collect_ready(mode: InterruptMode, items: &[impl Item], ready: &mu
         *ready = !matches!(report, Report::Nothing);
         match report {
             Report::Nothing => {}
-            Report::Ready => found = found.filter(|outcome| outcome.goes_on()).or(Some(Outcome::Ready)),
-            Report::Stream(outcome) if outcome.goes_on() => found = Some(outcome),
+            Report::Ready => found = found.filter(|outcome| outcome.stream_continues()).or(Some(Outcome::Ready)),
+            Report::Stream(outcome) if outcome.stream_continues() => found = Some(outcome),
             Report::Stream(outcome) => found = found.or(Some(outcome)),
         }
     }

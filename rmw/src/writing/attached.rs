@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use shoal_registry::Carries;
+use shoal_registry::SampleKind;
 
 use crate::values::error::{Error, Result};
 use crate::values::messages::attachment::AttachmentHeader;
@@ -37,7 +37,7 @@ impl Attached<'_> {
             prepared.shrink(self.message_size);
         }
         let now = memory.context.registry().graph().readers_generation(memory.info.channel.topic);
-        if self.only_for.is_some_and(|known| known != now) || memory.facts.carries != Carries::Messages {
+        if self.only_for.is_some_and(|known| known != now) || memory.facts.kind != SampleKind::Messages {
             prepared.abandon(memory.cache, memory.writer);
             self.is_outdated.set(true);
             return Err(Error::Other("the readers have changed".into()));

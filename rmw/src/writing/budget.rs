@@ -9,7 +9,7 @@
 //! A sample is stored in a *slot* of the ring buffer, or in a *chunk* of its own if it is large. The ring keeps its
 //! newest *window* of samples. To *retire* a sample makes it unreadable, so that its memory can be reused.
 
-use shoal_registry::{Carries, HotCell, Rank, WriterFacts};
+use shoal_registry::{HotCell, Rank, SampleKind, WriterFacts};
 use shoal_shm::arena::{AllocError, Cache, KEEP};
 use shoal_shm::offer::{Route, LARGE};
 use shoal_shm::ring::{Reservation, Writer, HEADER};
@@ -318,7 +318,7 @@ impl RingMemory<'_> {
 
     /// Whether somebody waits for each sample.
     fn is_awaited(&self) -> bool {
-        self.facts.carries == Carries::Calls || self.context.registry().turns().is_in_lock_step()
+        self.facts.kind == SampleKind::Calls || self.context.registry().turns().is_in_lock_step()
     }
 
     #[inline]

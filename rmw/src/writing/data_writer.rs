@@ -14,7 +14,7 @@ use std::sync::Arc;
 
 use shoal_message::cdr::MIN_ARRAY_BYTES;
 use shoal_registry::{
-    retention, Carries, Durability, History, HotCell, HotQos, Kind, KnownSlot, OwnSlot, Qos, ReaderFacts, Record,
+    retention, Durability, History, HotCell, HotQos, Kind, KnownSlot, OwnSlot, Qos, ReaderFacts, Record, SampleKind,
     SlotId, WriterFacts,
 };
 use shoal_shm::arena::Cache;
@@ -95,9 +95,9 @@ impl Invalidate for WriterState {
 
 impl WriterState {
     fn set_mode(&mut self, mode: Mode) {
-        debug_assert!(self.facts.carries != Carries::Calls, "only a publisher has modes");
+        debug_assert!(self.facts.kind != SampleKind::Calls, "only a publisher has modes");
         self.rules = mode.rules();
-        self.facts.carries = mode.carries();
+        self.facts.kind = mode.kind();
         self.mode = mode;
     }
 
@@ -134,7 +134,7 @@ impl DataWriter {
     pub(crate) fn new(context: &Arc<Context>, info: WriterInfo, fixed_size: Option<usize>) -> Self {
         let is_latched = info.readers == Kind::Subscription && info.qos.durability == Durability::TransientLocal;
         let history = if is_latched { kept(info.qos.history, info.qos.depth) } else { 0 };
-        let carries = if info.readers == Kind::Service { Carries::Calls } else { Carries::Messages };
+        let kind = if info.readers == Kind::Service { SampleKind::Calls } else { SampleKind::Messages };
         let state = WriterState {
             decided: Decisions::default(),
             writer: Writer::new(context.registry().context_index(), stride_for(fixed_size), history.max(1)),
@@ -147,7 +147,7 @@ impl DataWriter {
             rules: Mode::Plain.rules(),
             keys: None,
             facts: WriterFacts {
-                carries,
+                kind,
                 history,
                 backlog: 0,
                 keeps_all: info.qos.history == History::KeepAll,
@@ -331,7 +331,7 @@ impl DataWriter {
             transfer.confirm(state.writer.head());
         }
 
-        registry.note_sent(&self.own_slot, state.writer.last_meta().sent_at);
+        registry.record_sent(&self.own_slot, state.writer.last_meta().sent_at);
         state.readers.notify(registry, info, state.writer.head());
 
         if let (true, Some(keys)) = (has_hooks, &mut state.keys) {
@@ -391,7 +391,7 @@ impl DataWriter {
         let (context, info) = (&self.context, &self.info);
         let backlog = readers.backlog(context, info, writer, size, budget.share());
         if let Some(window) = rules.queue_window {
-            facts.carries = Carries::Items(writer.head() - *acknowledged);
+            facts.kind = SampleKind::Items(writer.head() - *acknowledged);
             readers.decide_wanted(&facts, 1);
             let window = WindowRules { least: backlog.max(window as u32), ..WindowRules::default() };
             *decided = Decisions { generation: None, window, has_hooks: true };
@@ -435,8 +435,8 @@ impl DataWriter {
     }
 
     /// Works like [`finish`](Self::finish), but readers find the stream broken.
-    pub(crate) fn break_off(&self) -> Result<()> {
-        self.end(|own| own.break_off())
+    pub(crate) fn mark_broken(&self) -> Result<()> {
+        self.end(|own| own.mark_broken())
     }
 
     fn end(&self, how: fn(OwnSlot<'_>)) -> Result<()> {

@@ -38,7 +38,7 @@ impl Progress for Inviter<'_, '_> {
         for (subscription, cell) in asking {
             let context = cell.owner().0;
             if last_context != Some(context) && invitations.invite(self.info.slot, subscription, context) {
-                registry.waker().wake_named(context, cell.doorbells());
+                registry.waker().wake_mask(context, cell.doorbells());
                 last_context = Some(context);
                 free_cpus -= 1;
             }

@@ -3,7 +3,7 @@
 //! The oldest sample always goes first. Its [`Rank`] decides whether it may: the [budget](super::budget) drops unread
 //! samples at its share, and older history only at a higher limit. Nothing drops a promised sample.
 
-use shoal_registry::{retention, Carries, Qos, Rank, ReaderFacts, Registry, SlotId, WriterFacts};
+use shoal_registry::{retention, Qos, Rank, ReaderFacts, Registry, SampleKind, SlotId, WriterFacts};
 use shoal_shm::arena::Cache;
 use shoal_shm::ring::Writer;
 
@@ -34,7 +34,10 @@ impl KeptSamples<'_> {
         if self.writer.kept() <= firm.max(newest) {
             return false;
         }
-        if !is_expired && matches!(self.facts.carries, Carries::Messages | Carries::Calls) && self.readers.any_lossy() {
+        if !is_expired
+            && matches!(self.facts.kind, SampleKind::Messages | SampleKind::Calls)
+            && self.readers.any_lossy()
+        {
             count_drop_of_oldest(self.context.registry(), self.info.slot, self.writer, self.cache);
             if self.readers.firm_depth().is_some_and(|depth| depth < self.writer.kept()) {
                 self.warnings.drops_backlog(self.context, self.info.slot, self.writer.kept(), self.cache.in_use());
@@ -101,7 +104,7 @@ impl KeptSamples<'_> {
         let head = self.writer.head();
         let unread = head.saturating_sub(self.readers.least_read(self.context, self.info, head));
         let slowest = ReaderFacts { unread, is_lossless: true, ..ReaderFacts::default() };
-        if let Carries::Items(unacknowledged) = &mut self.facts.carries {
+        if let SampleKind::Items(unacknowledged) = &mut self.facts.kind {
             *unacknowledged = head - self.acknowledged;
         }
         usize::try_from(retention(self.facts, &slowest).at_least(rank)).unwrap_or(usize::MAX)

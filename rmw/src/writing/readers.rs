@@ -296,7 +296,7 @@ impl Readers {
         for reader in self.list.iter_mut().filter(|reader| reader.remote.is_some()) {
             in_transit = in_transit.max(reader.claimed(context, info, ring, size, share));
         }
-        context.registry().own(info.slot).show_kept(in_transit > 0, first_samples > 0);
+        context.registry().own(info.slot).set_kept_flags(in_transit > 0, first_samples > 0);
         in_transit.max(first_samples)
     }
 
@@ -539,7 +539,7 @@ impl Readers {
             names |= names_to_ring(registry, waker, reader.slot, words.cell(reader.cell));
             // The list is sorted by context, and each doorbell is rung once.
             if self.list.get(index + 1).is_none_or(|next| next.context != reader.context) {
-                waker.wake_named(reader.context, std::mem::take(&mut names));
+                waker.wake_mask(reader.context, std::mem::take(&mut names));
             }
         }
     }

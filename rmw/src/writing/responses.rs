@@ -134,7 +134,7 @@ impl Responses {
             writer.offer(&self.cache, Route { sender: self.service.word(), addressee: slot.word() }, |_| false);
         }
         let waker = registry.waker();
-        waker.wake_named(cell.owner().0, names_to_ring(registry, waker, slot, cell));
+        waker.wake_mask(cell.owner().0, names_to_ring(registry, waker, slot, cell));
         if self.cache.bytes() > KEEP {
             self.cache.tidy(mono_ns());
         }

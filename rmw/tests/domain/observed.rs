@@ -2,20 +2,20 @@
 
 use crate::common::*;
 use shoal_client::peek::Peek;
-use shoal_registry::{Intake, Kind, Observer};
+use shoal_registry::{Kind, Observer, TakeCounts};
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::tools::Place;
 use shoal_rmw::{Incoming, Subscription, SubscriptionOptions};
 use std::sync::Arc;
 
 /// The counts of the domain's only subscription.
-fn intake(domain: usize) -> Intake {
+fn take_counts(domain: usize) -> TakeCounts {
     let Place { root, access } = Place::from_environment().expect("a place");
     let observer = Observer::open(&root, access, &domain.to_string()).expect("somebody is there");
     let slots = observer.slots();
     let reader = slots.iter().find(|slot| slot.kind == Kind::Subscription).expect("a subscription");
     let hot = observer.hot(reader.slot.index).expect("its cell");
-    Intake::of(hot.intake().load(std::sync::atomic::Ordering::Relaxed))
+    TakeCounts::of(hot.take_counts().load(std::sync::atomic::Ordering::Relaxed))
 }
 
 #[test]
@@ -27,12 +27,12 @@ fn a_slow_subscription_shows_how_many_samples_it_took_and_missed() {
     for _ in 0..5 {
         send(&publisher, [1]);
     }
-    assert_eq!(intake(domain), Intake { taken: 0, missed: 0 }, "it has not looked yet");
+    assert_eq!(take_counts(domain), TakeCounts { taken: 0, missed: 0 }, "it has not looked yet");
     assert_eq!(take_all(&reader).len(), 2);
-    assert_eq!(intake(domain), Intake { taken: 2, missed: 3 });
+    assert_eq!(take_counts(domain), TakeCounts { taken: 2, missed: 3 });
     send(&publisher, [1]);
     take_all(&reader);
-    assert_eq!(intake(domain), Intake { taken: 3, missed: 3 }, "one that keeps up misses no more");
+    assert_eq!(take_counts(domain), TakeCounts { taken: 3, missed: 3 }, "one that keeps up misses no more");
 }
 
 /// Passes samples that begin with this byte.

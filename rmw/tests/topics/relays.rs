@@ -107,7 +107,7 @@ fn a_stream_that_is_broken_off_ends_behind_its_samples() {
     let (publisher, subscription) = (publisher(&near, "/t", depth(1)), subscription(&near, "/t", depth(1)));
     let event = || subscription.streams().take_event().expect("the context lives").map(|event| event.outcome);
     send(&publisher, [1]);
-    publisher.as_proxy().break_off().expect("the context lives");
+    publisher.as_proxy().mark_broken().expect("the context lives");
     drop(publisher);
     assert_eq!((event(), take_all(&subscription), event()), (None, vec![vec![1]], Some(Outcome::Broken)));
 }

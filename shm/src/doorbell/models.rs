@@ -94,7 +94,7 @@ fn waiter_that_names_its_doorbell(late: bool) {
     let ringer = thread::spawn(move || {
         theirs.work.store(1, Ordering::Relaxed);
         seq_cst();
-        Doorbells(&theirs.words).wake_named(theirs.names.load(Ordering::Relaxed) as u16)
+        Doorbells(&theirs.words).wake_mask(theirs.names.load(Ordering::Relaxed) as u16)
     });
     let (own, name) =
         (DoorbellId::CALLBACKS, || context.names.fetch_or(DoorbellId::CALLBACKS.name().into(), Ordering::Relaxed));

@@ -67,13 +67,13 @@ impl<'a> Doorbells<'a> {
 
     /// Like [`wake`](Self::wake), for a caller that has executed `fence(SeqCst)` since it stored its work.
     pub fn wake_after_fence(&self) -> bool {
-        self.wake_named(u16::MAX)
+        self.wake_mask(u16::MAX)
     }
 
     /// Wakes the threads that are parked at the doorbells whose bits are set in `names`. The caller must have stored
     /// its work, executed `fence(SeqCst)`, and then read `names`.
     #[inline]
-    pub fn wake_named(&self, names: u16) -> bool {
+    pub fn wake_mask(&self, names: u16) -> bool {
         let (mut left, mut woke) = (names, false);
         while left != 0 {
             woke |= self.at(DoorbellId(left.trailing_zeros() as u8)).wake_after_fence();

@@ -24,7 +24,7 @@ pub enum Step {
     Take = 5,
     /// It sends one.
     Send = 6,
-    /// It pulls a trigger. The subject identifies the trigger.
+    /// It fires a trigger. The subject identifies the trigger.
     Trigger = 7,
     /// It returns from a wait with something to take and with other work, such as an intra-process message. No time.
     Both = 8,

@@ -4,7 +4,7 @@
 //! The context's timeline is a file of *lanes*. A thread claims a lane with its first event, and alone writes it. A
 //! thread that gets the handle of an ended thread continues that lane, and marks that at its first wait.
 //!
-//! Start at `event`. The threads record events in a [`Timeline`], and an observer reads them with a [`Follower`].
+//! Start at `event`. The threads record events in a [`Timeline`], and an observer reads them with a [`TimelineReader`].
 
 mod event;
 mod lane;
@@ -14,5 +14,5 @@ mod tests;
 mod writer;
 
 pub use event::{Event, Stall, Step};
-pub use reader::{Follower, NewEvents};
+pub use reader::{NewEvents, TimelineReader};
 pub use writer::{file_name, Timeline};

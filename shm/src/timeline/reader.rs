@@ -8,7 +8,7 @@ use crate::segment::{DomainDir, View};
 
 /// Follows the timeline of one context.
 #[derive(Default)]
-pub struct Follower {
+pub struct TimelineReader {
     view: Option<View>,
     /// For each lane, the number of its next event.
     next: Vec<u64>,
@@ -29,7 +29,7 @@ pub struct NewEvents {
     pub stall: Option<Stall>,
 }
 
-impl Follower {
+impl TimelineReader {
     /// Maps the file of the context with this id, with the lanes that it has now. Older releases have no such file.
     pub fn open(&mut self, dir: &DomainDir, context: u64) {
         self.view = View::open(dir, &file_name(context)).ok();

@@ -16,8 +16,8 @@ fn timeline_in(root: &TempDir) -> (DomainDir, Timeline) {
     (dir, timeline)
 }
 
-fn follower(dir: &DomainDir) -> Follower {
-    let mut follower = Follower::default();
+fn follower(dir: &DomainDir) -> TimelineReader {
+    let mut follower = TimelineReader::default();
     follower.open(dir, CONTEXT);
     follower
 }

@@ -87,7 +87,7 @@ impl Timeline {
         }
     }
 
-    /// Records that the calling thread pulls a trigger, if the thread has a lane. Async-signal-safe: a handler that
+    /// Records that the calling thread fires a trigger, if the thread has a lane. Async-signal-safe: a handler that
     /// interrupts another step of its thread only loses an event.
     pub(crate) fn record_trigger(&self, subject: u16) {
         if let Some(lane) = self.own_lane() {

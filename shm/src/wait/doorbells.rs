@@ -260,7 +260,7 @@ impl ContextRecord {
     fn wake(&self, names: u16) {
         let words = std::ptr::with_exposed_provenance::<[AtomicU32; DOORBELLS]>(self.doorbells);
         // SAFETY: the caller of `register_doorbells` keeps the words mapped as long as this record exists.
-        Doorbells(unsafe { &*words }).wake_named(names);
+        Doorbells(unsafe { &*words }).wake_mask(names);
     }
 }
 

@@ -2,7 +2,7 @@
 //!
 //! # Rules
 //! 1. A thread that changes what a wait has to know about an item then [raises](Revision::raise) the revision.
-//! 2. A waiting thread reads the revision, examines an item, and [writes](IdleNote::write) the result with that
+//! 2. A waiting thread reads the revision, examines an item, and [writes](IdleStamp::write) the result with that
 //!    revision into the item's note.
 //! 3. A note holds only while the revision is unchanged. A waiting thread compares the revision in each of its checks.
 //!
@@ -41,12 +41,12 @@ impl Revision {
 
 /// What a wait has found out about one item, and at which revision.
 #[derive(Debug, Default)]
-pub struct IdleNote {
+pub struct IdleStamp {
     revision: AtomicU64,
     value: AtomicU32,
 }
 
-impl IdleNote {
+impl IdleStamp {
     /// Writes the note. `value` must be the same in each call.
     pub fn write(&self, revision: u64, value: u32) {
         // ORDERING(wait.note): Release: the value, and the counters that this thread has read, come before the note's
@@ -84,7 +84,7 @@ mod models {
             theirs.1.store(true, Ordering::Relaxed);
             theirs.0.raise_with(raised);
         });
-        let note = IdleNote::default();
+        let note = IdleStamp::default();
         let revision = scene.0.get();
         if !scene.1.load(Ordering::Relaxed) {
             note.write(revision, 7);
@@ -94,7 +94,7 @@ mod models {
     }
 
     fn read_while_written(written: Ordering) {
-        let note = Arc::new(IdleNote::default());
+        let note = Arc::new(IdleStamp::default());
         let theirs = note.clone();
         let writer = thread::spawn(move || theirs.write_with(1, 7, written));
         assert!(note.read(1).is_none_or(|value| value == 7), "{EMPTY}");

@@ -19,8 +19,8 @@ mod tests;
 mod trigger;
 
 pub use doorbells::{interruption, register_doorbells, wake, DoorbellTable, Interruption, RegisteredDoorbells};
-pub use idle::{IdleNote, Revision};
+pub use idle::{IdleStamp, Revision};
 pub use interrupt::{ArmError, Interrupt};
 pub use outcome::Outcome;
-pub use polling::{give_way, poll_until, usable_cpus, Scheduling};
+pub use polling::{poll_until, usable_cpus, yield_unless_real_time, Scheduling};
 pub use trigger::Trigger;

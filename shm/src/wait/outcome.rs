@@ -23,7 +23,7 @@ pub enum Outcome {
 
 impl Outcome {
     /// Whether more samples may follow after this outcome.
-    pub fn goes_on(self) -> bool {
+    pub fn stream_continues(self) -> bool {
         matches!(self, Outcome::EndOfDay | Outcome::Shed)
     }
 

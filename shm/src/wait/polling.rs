@@ -82,7 +82,7 @@ pub fn poll_until(start: Deadline, end: Deadline, mut found: impl FnMut() -> boo
 }
 
 /// Lets another thread have the CPU, unless the calling thread is a real-time thread.
-pub fn give_way() {
+pub fn yield_unless_real_time() {
     if Scheduling::checked() != Scheduling::RealTime {
         std::thread::yield_now();
     }
@@ -165,9 +165,9 @@ mod tests {
             return;
         }
         let scene = std::thread::spawn(|| {
-            give_way();
+            yield_unless_real_time();
             assert!(become_real_time());
-            give_way();
+            yield_unless_real_time();
             assert_eq!(Scheduling::of_thread(), Scheduling::RealTime);
         });
         scene.join().unwrap();

@@ -2,14 +2,14 @@
 //! a doorbell of its context.
 //!
 //! # Rules
-//! 1. [`pull`](Trigger::pull) sets the flag, executes a fence, and then rings the doorbells that the trigger has
+//! 1. [`fire`](Trigger::fire) sets the flag, executes a fence, and then rings the doorbells that the trigger has
 //!    recorded.
 //! 2. A thread that waits first gives the trigger its context's index in the process's table of doorbells, and the bit
 //!    of its own doorbell. Then it parks (which executes a fence), and then checks the flag.
 //!
-//! So the thread finds the flag, or the puller finds the thread's doorbell and rings it.
+//! So the thread finds the flag, or the firing thread finds the thread's doorbell and rings it.
 //!
-//! The trigger owns nothing that belongs to a context. So it may be pulled after the context has left.
+//! The trigger owns nothing that belongs to a context. So it may be fired after the context has left.
 
 use std::time::{Duration, Instant};
 
@@ -18,8 +18,8 @@ use crate::doorbell::DoorbellId;
 use crate::sync::{fence, AtomicBool, AtomicU32, AtomicUsize, Backoff, Ordering};
 use crate::timeline::Event;
 
-/// The longest time that [`Trigger::outlast_pulls`] waits for a call of `pull` to return.
-const PULL_TIMEOUT: Duration = Duration::from_millis(100);
+/// The longest time that [`Trigger::wait_for_fire_calls`] waits for a call of `fire` to return.
+const FIRE_TIMEOUT: Duration = Duration::from_millis(100);
 
 /// The fence of the protocol. A model leaves it out.
 trait Strength {
@@ -39,9 +39,9 @@ impl Strength for Full {}
 #[derive(Debug, Default)]
 pub struct Trigger {
     set: AtomicBool,
-    /// How many calls of [`pull`](Self::pull) have begun.
+    /// How many calls of [`fire`](Self::fire) have begun.
     begun: AtomicU32,
-    /// How many calls of [`pull`](Self::pull) have returned.
+    /// How many calls of [`fire`](Self::fire) have returned.
     ended: AtomicU32,
     /// The index of the doorbells in the table of the process.
     place: AtomicUsize,
@@ -52,11 +52,11 @@ pub struct Trigger {
 impl Trigger {
     /// Sets the flag and wakes waiting threads. Async-signal-safe: a few atomic operations, and one futex call for
     /// each doorbell at which a thread sleeps that has waited for this trigger.
-    pub fn pull(&self) {
-        self.pull_with::<Full>(|place, names| wake_for_trigger(place, names, Event::subject_of(self)));
+    pub fn fire(&self) {
+        self.fire_with::<Full>(|place, names| wake_for_trigger(place, names, Event::subject_of(self)));
     }
 
-    fn pull_with<S: Strength>(&self, ring: impl FnOnce(usize, u16)) {
+    fn fire_with<S: Strength>(&self, ring: impl FnOnce(usize, u16)) {
         self.begun.fetch_add(1, Ordering::Relaxed);
         self.set.store(true, Ordering::Release);
         S::marked();
@@ -64,13 +64,13 @@ impl Trigger {
         self.ended.fetch_add(1, Ordering::Release);
     }
 
-    /// From now on [`pull`](Self::pull) rings the doorbells at this [index](super::RegisteredDoorbells::place). Call
+    /// From now on [`fire`](Self::fire) rings the doorbells at this [index](super::RegisteredDoorbells::place). Call
     /// this before parking there.
     pub fn ring_at(&self, place: usize) {
         self.place.store(place, Ordering::Relaxed);
     }
 
-    /// From now on [`pull`](Self::pull) rings this doorbell. Call this before parking at it.
+    /// From now on [`fire`](Self::fire) rings this doorbell. Call this before parking at it.
     #[inline]
     pub fn listen(&self, doorbell: DoorbellId) {
         let name = u32::from(doorbell.name());
@@ -91,18 +91,18 @@ impl Trigger {
         self.names.store(0, Ordering::Relaxed);
     }
 
-    /// Whether a call of [`pull`](Self::pull) is in progress.
-    pub fn is_pulled(&self) -> bool {
+    /// Whether a call of [`fire`](Self::fire) is in progress.
+    pub fn is_firing(&self) -> bool {
         !self.has_ended(self.begun.load(Ordering::Relaxed))
     }
 
-    /// Whether at least `begun` calls of `pull` have returned.
+    /// Whether at least `begun` calls of `fire` have returned.
     fn has_ended(&self, begun: u32) -> bool {
         // Compare the difference of the counts, which stays correct when they wrap around.
         self.ended.load(Ordering::Acquire).wrapping_sub(begun) as i32 >= 0
     }
 
-    /// Clears the flag, and returns whether it was set. It does not wait for the call of [`pull`](Self::pull) that set
+    /// Clears the flag, and returns whether it was set. It does not wait for the call of [`fire`](Self::fire) that set
     /// the flag, which is often still under way: the kernel runs a woken thread in place of the one that woke it.
     #[inline]
     pub fn take(&self) -> bool {
@@ -111,14 +111,14 @@ impl Trigger {
         self.set.load(Ordering::Relaxed) && self.set.swap(false, Ordering::AcqRel)
     }
 
-    /// Sleeps until the calls of [`pull`](Self::pull) that have begun are over, for a limited time.
+    /// Sleeps until the calls of [`fire`](Self::fire) that have begun are over, for a limited time.
     ///
-    /// The pulling thread does not wake this thread, because the wake-up could preempt the pulling thread inside `pull`
+    /// The firing thread does not wake this thread, because the wake-up could preempt the firing thread inside `fire`
     /// again.
-    pub fn outlast_pulls(&self) {
+    pub fn wait_for_fire_calls(&self) {
         let begun = self.begun.load(Ordering::Relaxed);
         let (since, mut backoff) = (Instant::now(), Backoff::default());
-        while !self.has_ended(begun) && since.elapsed() < PULL_TIMEOUT {
+        while !self.has_ended(begun) && since.elapsed() < FIRE_TIMEOUT {
             backoff.pause();
         }
     }
@@ -128,8 +128,8 @@ impl Trigger {
 mod tests {
     use super::*;
 
-    /// A trigger on which a call of `pull` has set the flag, but has not returned yet.
-    fn being_pulled() -> Trigger {
+    /// A trigger on which a call of `fire` has set the flag, but has not returned yet.
+    fn still_firing() -> Trigger {
         let trigger = Trigger::default();
         trigger.begun.fetch_add(1, Ordering::Relaxed);
         trigger.set.store(true, Ordering::Release);
@@ -137,28 +137,28 @@ mod tests {
     }
 
     #[test]
-    fn a_pull_rings_only_the_doorbells_of_threads_that_have_waited() {
+    fn firing_rings_only_the_doorbells_of_threads_that_have_waited() {
         let (trigger, own) = (Trigger::default(), DoorbellId::of_thread());
-        trigger.pull_with::<Full>(|_, names| assert_eq!(names, 0));
+        trigger.fire_with::<Full>(|_, names| assert_eq!(names, 0));
         trigger.listen(own);
-        trigger.pull_with::<Full>(|_, names| assert_eq!(names, own.name()));
+        trigger.fire_with::<Full>(|_, names| assert_eq!(names, own.name()));
     }
 
     #[test]
     fn a_call_is_outlasted_until_it_is_over_or_the_time_is() {
-        let (trigger, since) = (being_pulled(), Instant::now());
+        let (trigger, since) = (still_firing(), Instant::now());
         std::thread::scope(|scope| {
             scope.spawn(|| trigger.ended.fetch_add(1, Ordering::Release));
-            trigger.outlast_pulls();
-            assert!(!trigger.is_pulled() || since.elapsed() >= PULL_TIMEOUT);
+            trigger.wait_for_fire_calls();
+            assert!(!trigger.is_firing() || since.elapsed() >= FIRE_TIMEOUT);
         });
     }
 
     #[test]
     fn a_call_that_never_returns_holds_nobody_up_for_ever() {
-        let trigger = being_pulled();
+        let trigger = still_firing();
         assert!(trigger.take());
-        trigger.outlast_pulls();
+        trigger.wait_for_fire_calls();
     }
 }
 
@@ -169,14 +169,14 @@ mod models {
     use crate::model;
     use crate::sync::{thread, Arc};
 
-    /// A thread waits in another context than the one that the trigger knew, while the trigger is pulled.
-    fn pull_against_move<S: Strength + 'static>() {
+    /// A thread waits in another context than the one that the trigger knew, while the trigger is fired.
+    fn fire_against_move<S: Strength + 'static>() {
         let scene = Arc::new((Trigger::default(), [AtomicU32::new(0), AtomicU32::new(0)]));
         let theirs = scene.clone();
-        let puller = thread::spawn(move || {
+        let firing = thread::spawn(move || {
             let (trigger, doorbells) = &*theirs;
             let mut rang = false;
-            trigger.pull_with::<S>(|place, names| rang = names != 0 && Doorbell(&doorbells[place]).wake());
+            trigger.fire_with::<S>(|place, names| rang = names != 0 && Doorbell(&doorbells[place]).wake());
             rang
         });
         let (trigger, doorbells) = &*scene;
@@ -184,11 +184,11 @@ mod models {
         trigger.listen(DoorbellId::CALLBACKS);
         let armed = Doorbell(&doorbells[1]).arm();
         let sleeps = !trigger.is_set() && doorbells[1].fetch_or(0, Ordering::Relaxed) == armed;
-        let rang = puller.join().expect("the puller");
+        let rang = firing.join().expect("the firing thread");
         assert!(!sleeps || rang, "{ASLEEP}");
     }
 
-    const ASLEEP: &str = "the waiter sleeps, and the puller rings elsewhere";
+    const ASLEEP: &str = "the waiter sleeps, and the firing thread rings elsewhere";
 
     struct NoFence;
     impl Strength for NoFence {
@@ -198,9 +198,9 @@ mod models {
     model! {
         a_trigger_rings_where_its_waiter_sleeps {
             edges: ["park.ring"],
-            claim: "a thread that gives a trigger its place and sleeps there is woken by the next pull",
-            scenes: [pull_against_move::<Full>],
-            twins: ["the fence between the mark and the look at the place": pull_against_move::<NoFence> => ASLEEP],
+            claim: "a thread that gives a trigger its place and sleeps there is woken when it fires next",
+            scenes: [fire_against_move::<Full>],
+            twins: ["the fence between the mark and the look at the place": fire_against_move::<NoFence> => ASLEEP],
         }
     }
 }

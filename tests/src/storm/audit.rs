@@ -41,7 +41,7 @@ impl Audit {
         let usage = registry.graph().usage();
         let dir = DomainDir::open_or_create(root, Access::Owner, &options.domain).expect("its directory");
         let observer = Observer::open(root, Access::Owner, &options.domain).expect("an observer");
-        let life_bytes = observer.signs_of_life() as u64 - 1;
+        let life_bytes = observer.live_context_count() as u64 - 1;
         let files = dir.names().expect("its files");
         let sizes = sizes_by_context(&dir, &files);
         let slots = registry.graph().snapshot();

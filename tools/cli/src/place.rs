@@ -67,7 +67,7 @@ impl Options {
         if is_empty {
             let others = neighbours(&root, access).into_iter().filter_map(|other| other.whose.access());
             let mut readable = others.filter_map(|access| Observer::open(&root, access, self.domain()).ok());
-            if let Some(theirs) = readable.find(Observer::is_inhabited) {
+            if let Some(theirs) = readable.find(Observer::has_members) {
                 return Ok(theirs);
             }
         }

@@ -27,7 +27,7 @@ pub fn lost_by(context: &Context, subscription: &Detail) -> Option<u64> {
 
 /// How far a subscription has read.
 #[derive(Clone, Copy, Debug)]
-pub struct Inbox {
+pub struct ReadProgress {
     /// When the newest message that it has taken was sent, in ns of CLOCK_MONOTONIC. 0 if it has taken none.
     pub newest_taken: u64,
     /// Whether a publisher has sent something that the subscription has not read to its end.
@@ -35,9 +35,9 @@ pub struct Inbox {
 }
 
 /// How far a subscription of any process has read. The answer means nothing once it has left the graph.
-pub fn inbox_of(context: &Context, subscription: &Detail) -> Option<Inbox> {
+pub fn read_progress_of(context: &Context, subscription: &Detail) -> Option<ReadProgress> {
     let graph = context.registry().graph();
     let hot = graph.hot(subscription.slot.index)?;
     let has_unread = !unread::is_drained(hot.pending(), hot.draining(), u64::MAX);
-    Some(Inbox { newest_taken: graph.record(subscription.slot)?.newest(), has_unread })
+    Some(ReadProgress { newest_taken: graph.record(subscription.slot)?.newest(), has_unread })
 }

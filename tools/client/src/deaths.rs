@@ -1,6 +1,6 @@
 //! Finds the nodes whose processes have failed.
 //!
-//! A process that calls `exit` reports its status itself: see [`Context::note_successful_exit`] and
+//! A process that calls `exit` reports its status itself: see [`Context::record_successful_exit`] and
 //! [`FailureReport`](shoal_rmw::FailureReport).
 //! A signal or `_exit` leaves no time for that. Such a process counts as failed if it had no shutdown, unless the
 //! kernel reports how it has ended.

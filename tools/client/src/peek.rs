@@ -32,7 +32,7 @@ pub enum Lag {
 
 /// What an observer can see of a sample.
 #[derive(Copy, Clone, PartialEq, Eq, Debug)]
-pub struct Newest {
+pub struct SamplePreview {
     /// The size of the sample's body in bytes.
     pub size: u32,
     /// When the sample was sent, in ns of CLOCK_MONOTONIC.
@@ -46,7 +46,7 @@ pub struct Newest {
     pub start: Option<[u8; 8]>,
 }
 
-impl Newest {
+impl SamplePreview {
     /// How long ago the sample was sent, in ns.
     pub fn age(&self) -> u64 {
         Deadline::now().nanos().saturating_sub(self.sent_at)
@@ -129,7 +129,7 @@ impl Peek {
     }
 
     /// The newest sample of a data writer; `None` when there is none.
-    pub fn newest(&self, domain: &Observer, data_writer: &Detail) -> Option<Newest> {
+    pub fn newest(&self, domain: &Observer, data_writer: &Detail) -> Option<SamplePreview> {
         let hot = cell_of(domain, data_writer)?;
         self.peers.read(data_writer.ctx_id, |memory| {
             let mut heads = (0..TRIES).map(|_| ring::newest(hot.head()));
@@ -137,7 +137,7 @@ impl Peek {
             let before = ring::preview(memory, hot.ring(), head.saturating_sub(1));
             let (sent_at, source_timestamp) = (seen.meta.sent_at, seen.meta.source_timestamp);
             let gap = before.map(|before| sent_at.saturating_sub(before.meta.sent_at));
-            Some(Newest { size: seen.size, sent_at, source_timestamp, gap, start: seen.start })
+            Some(SamplePreview { size: seen.size, sent_at, source_timestamp, gap, start: seen.start })
         })
     }
 
@@ -208,7 +208,7 @@ mod tests {
     #[test]
     fn a_regular_sender_has_a_pace_until_its_next_sample_is_late() {
         let second = 1_000_000_000;
-        let sent = |ago: u64, gap| Newest {
+        let sent = |ago: u64, gap| SamplePreview {
             size: 0,
             sent_at: Deadline::now().nanos() - ago,
             source_timestamp: 0,

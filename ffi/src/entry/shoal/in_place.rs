@@ -2,7 +2,7 @@
 
 use std::ffi::{c_char, c_void};
 
-use shoal_rmw::cdr::{BorrowedArray, Words};
+use shoal_rmw::cdr::{BorrowedArray, ContainerLayout};
 use shoal_rmw::ArrayUse;
 
 use crate::boundary::{exports, Failure, In, InOut};
@@ -59,7 +59,7 @@ exports! {
 }
 
 /// A sequence of numbers in a message, and the memory layout of its container.
-type Found = (Array, Words);
+type Found = (Array, ContainerLayout);
 
 fn take(
     subscription: In<sys::rmw_subscription_t>,
@@ -150,7 +150,7 @@ fn lend(
     let borrowed = unsafe { BorrowedArray::new(array.container, layout, room.array(), size, array.width) };
     in_place::set_arrays(at, Arrays::lent(&data.message, borrowed, room));
     if let Some(lender) = data.publisher.get().ok().filter(|lender| lender.array_use() == ArrayUse::None) {
-        lender.tell_arrays(ArrayUse::Copied);
+        lender.set_array_use(ArrayUse::Copied);
     }
     Ok(())
 }
@@ -169,7 +169,12 @@ fn is_sent(message: In<c_void>, sent: InOut<bool>) -> Result<(), Failure> {
 
 /// Measures how many bytes of the serialized message come before and after an array, with the current values of the
 /// other fields.
-fn measure(data: &PublisherData, message: InOut<c_void>, array: &Array, layout: Words) -> Result<Around, Failure> {
+fn measure(
+    data: &PublisherData,
+    message: InOut<c_void>,
+    array: &Array,
+    layout: ContainerLayout,
+) -> Result<Around, Failure> {
     let typed = Typed::new(&data.message.plan, message.shared())?;
     let Array { container, width, .. } = *array;
     // SAFETY: the container belongs to the message, which this call may write. Until `restore`, the container claims to

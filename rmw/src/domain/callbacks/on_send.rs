@@ -23,7 +23,7 @@ static IS_USED: AtomicBool = AtomicBool::new(false);
 /// Notes that this thread has sent something to an endpoint of its own context that has a callback. Returns false if
 /// the thread is exiting and so cannot make the call.
 #[inline(never)]
-fn note_sent(to: SlotId) -> bool {
+fn record_sent(to: SlotId) -> bool {
     if !IS_USED.load(Ordering::Relaxed) {
         IS_USED.store(true, Ordering::Relaxed);
     }
@@ -67,7 +67,7 @@ impl CallsBack<'_> {
 #[inline(always)]
 pub(crate) fn names_to_ring(registry: &Registry, _after_fence: Waker<'_>, to: SlotId, hot: &HotCell) -> u16 {
     let (names, callbacks) = (hot.doorbells(), DoorbellId::CALLBACKS.name());
-    let is_ours = names & callbacks != 0 && hot.ctx_id() == registry.context_id() && note_sent(to);
+    let is_ours = names & callbacks != 0 && hot.ctx_id() == registry.context_id() && record_sent(to);
     if is_ours {
         names & !callbacks
     } else {

@@ -115,7 +115,7 @@ impl State {
         }
         report.report(turn, schedule.concerns);
         cell.finish(turn, end);
-        registry.waker().wake_named(turn.player(), DoorbellId::CALLBACKS.name());
+        registry.waker().wake_mask(turn.player(), DoorbellId::CALLBACKS.name());
     }
 
     fn has_player(&mut self, registry: &Registry) -> bool {

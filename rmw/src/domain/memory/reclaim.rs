@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use shoal_registry::{Deserted, JoinOptions, Registry, Unread};
+use shoal_registry::{AbandonedDomain, JoinOptions, Registry, Unread};
 use shoal_shm::background::is_real_time;
 use shoal_shm::futex::Deadline;
 use shoal_shm::sync::{is_real_time_thread_blocked, AtomicBool, AtomicU64, Ordering};
@@ -146,7 +146,7 @@ impl<'a> RoomSearch<'a> {
             if let Some(other) = Registry::try_join(&options) {
                 other.sweep_now();
                 Evictable::find(&other, &Peers::new(other.dir().clone()), unused_for).evict_unneeded(wanted);
-            } else if let Ok(Some(deserted)) = Deserted::find(&options.root, options.access, &options.domain) {
+            } else if let Ok(Some(deserted)) = AbandonedDomain::find(&options.root, options.access, &options.domain) {
                 // Nothing can be done about a domain that cannot be removed.
                 let _ = deserted.remove();
             }

@@ -3,8 +3,8 @@
 use std::collections::HashMap;
 
 use shoal_registry::{
-    retention, Carries, Detail, Durability, Found, History, HotCell, Kind, Rank, ReaderFacts, Registry, Reliability,
-    Retention, SlotId, SlotState, TopicHash, WriterFacts,
+    retention, Detail, Durability, Found, History, HotCell, Kind, Rank, ReaderFacts, Registry, Reliability, Retention,
+    SampleKind, SlotId, SlotState, TopicHash, WriterFacts,
 };
 use shoal_shm::credit::read_by;
 use shoal_shm::offer::{Route, Sample};
@@ -162,21 +162,21 @@ impl<'a> SampleNeeds<'a> {
 
     /// `None`: the table of the sender's work queue cannot be read.
     fn facts_of(&self, sender: &Detail, cell: &HotCell, head: u64) -> Option<WriterFacts> {
-        let carries = match work_queue::open(self.registry.dir(), cell.ctx_id(), cell.owner().1).ok()? {
-            Some(items) => Carries::Items(head.saturating_sub(items.done_up_to(0, head))),
-            None if sender.kind == Kind::Client => Carries::Calls,
-            None if cell.qos().is_journaled() => Carries::Journaled,
-            None => Carries::Messages,
+        let kind = match work_queue::open(self.registry.dir(), cell.ctx_id(), cell.owner().1).ok()? {
+            Some(items) => SampleKind::Items(head.saturating_sub(items.done_up_to(0, head))),
+            None if sender.kind == Kind::Client => SampleKind::Calls,
+            None if cell.qos().is_journaled() => SampleKind::Journaled,
+            None => SampleKind::Messages,
         };
         // Late joiners find the history of a journal on disk.
-        let is_latched = carries == Carries::Messages && sender.qos.durability == Durability::TransientLocal;
+        let is_latched = kind == SampleKind::Messages && sender.qos.durability == Durability::TransientLocal;
         let history = self
             .registry
             .shortage()
             .history_limit(sender.slot)
             .unwrap_or(rules::kept(sender.qos.history, sender.qos.depth));
         Some(WriterFacts {
-            carries,
+            kind,
             history: if is_latched { history } else { 0 },
             backlog: 0,
             keeps_all: sender.qos.history == History::KeepAll,

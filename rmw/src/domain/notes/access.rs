@@ -54,6 +54,6 @@ impl Context {
             // Remove the old note. Its outdated filter would make bridges drop samples that the subscription wants now.
             let _ = self.dir().unlink(&file(self.id(), &name));
         }
-        self.registry().announcer().tell_graph(slot);
+        self.registry().announcer().announce_graph_change(slot);
     }
 }

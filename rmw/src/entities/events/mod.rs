@@ -20,7 +20,7 @@ use std::sync::Arc;
 use shoal_registry::{Kind, Registry};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::sync::Mutex;
-use shoal_shm::wait::IdleNote;
+use shoal_shm::wait::IdleStamp;
 
 use crate::domain::callbacks::interface::{ArrivalCount, Callback, CallbackKind, Countable};
 use crate::domain::context::Context;
@@ -280,7 +280,7 @@ impl<'a> Event<'a> {
         // another callback.
         let watch = self.callbacks.place(self.context, self.events.endpoint.slot, self.kind, about);
         watch.set(callback, || {
-            Arc::new(Counted { events: self.events.clone(), kind: self.kind, note: IdleNote::default() })
+            Arc::new(Counted { events: self.events.clone(), kind: self.kind, note: IdleStamp::default() })
         })
     }
 
@@ -294,7 +294,7 @@ struct Counted {
     events: Arc<Events>,
     kind: EventKind,
     /// At which generation of the peers the event had never happened.
-    note: IdleNote,
+    note: IdleStamp,
 }
 
 impl Countable for Counted {

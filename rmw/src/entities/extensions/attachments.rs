@@ -80,7 +80,7 @@ impl Subscription {
     /// Changes the generation of each audience that the subscription belongs to. Call this after its note has changed.
     pub fn announce_note(&self) {
         if self.context().is_usable() {
-            self.registry().announcer().tell_graph(self.data_reader().slot());
+            self.registry().announcer().announce_graph_change(self.data_reader().slot());
         }
     }
 }

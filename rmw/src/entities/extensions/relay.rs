@@ -169,8 +169,8 @@ impl AsProxy<'_> {
     ///
     /// # Errors
     /// The context was shut down.
-    pub fn break_off(&self) -> Result<()> {
-        self.0.data_writer().break_off()
+    pub fn mark_broken(&self) -> Result<()> {
+        self.0.data_writer().mark_broken()
     }
 
     /// Tells subscriptions that `count` messages of the original publisher will never come. They count them as lost.

@@ -69,7 +69,7 @@ impl Fates {
             Fate::Delivered => &mut self.delivered,
             Fate::Replaced => {
                 if count > 0 {
-                    setup.context.registry().note_skipped(setup.slot);
+                    setup.context.registry().record_skipped(setup.slot);
                 }
                 if setup.expects_all {
                     setup.losses.mention(self.replaced.saturating_add(count), LossCause::Depth);

@@ -335,7 +335,7 @@ impl RelayReader {
         let watermark = queue.sources[index].watermark();
         let taken = queue.sources.count_to(index, watermark);
         queue.sources.ledger.count(taken, Fate::Delivered);
-        queue.report_intake();
+        queue.report_take_counts();
         queue.prune();
     }
 }

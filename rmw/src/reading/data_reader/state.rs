@@ -69,7 +69,7 @@ impl ReaderState {
         };
         if let Some(taken) = taken {
             let sources = &self.queue.sources;
-            sources.registry.note_taken(&sources.own_slot, taken.meta.sent_at);
+            sources.registry.record_taken(&sources.own_slot, taken.meta.sent_at);
         }
         // Clear the marks of the classes that have nothing unread now. Their data writers keep the samples until then.
         if self.queue.sources.active() != 0 {
@@ -77,7 +77,7 @@ impl ReaderState {
         }
         if taken.is_none() {
             // The take may have found only samples that are gone, and no later sample may come.
-            self.queue.report_intake();
+            self.queue.report_take_counts();
             if result.is_err() && self.queue.counter.is_on {
                 let sources = &self.queue.sources;
                 sources.setup.arrived.note_failed_take(&sources.registry, sources.ledger.fates().delivered);

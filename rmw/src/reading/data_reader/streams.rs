@@ -73,7 +73,7 @@ impl Streams {
 
     /// Whether an event is waiting after which its stream continues.
     pub(super) fn has_event_before_samples(&self) -> bool {
-        self.events.iter().any(|event| event.outcome.goes_on())
+        self.events.iter().any(|event| event.outcome.stream_continues())
     }
 
     /// Whether an event is waiting, and one was recorded since the last call in which `report` was true.

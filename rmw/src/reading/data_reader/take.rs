@@ -7,7 +7,7 @@ use std::cmp::Reverse;
 use std::collections::BinaryHeap;
 use std::time::Instant;
 
-use shoal_registry::Intake;
+use shoal_registry::TakeCounts;
 use shoal_shm::ring::SlotMeta;
 use shoal_shm::sync::Ordering;
 use shoal_shm::unread;
@@ -425,7 +425,7 @@ impl SampleQueue {
         }
         let source = &self.sources[index];
         self.last_received = self.last_received.max(meta.sent_at);
-        self.report_intake();
+        self.report_take_counts();
         let sequence = match (source.journal, Related::of_sample(&meta)) {
             (JournalLink::Damaged, Related::JournalNumber(number)) => number,
             _ => sequence,
@@ -450,12 +450,12 @@ impl SampleQueue {
     /// Shows observers of the domain how many samples were taken and missed. A service reports nothing, because its
     /// cell in the registry has no room for the counts.
     #[inline(always)]
-    pub(super) fn report_intake(&self) {
+    pub(super) fn report_take_counts(&self) {
         if self.sources.setup.is_subscription() {
             let fates = self.sources.ledger.fates();
             self.sources
                 .own_cell()
-                .tell_intake(Intake { taken: fates.delivered as u32, missed: fates.missed() as u32 });
+                .store_take_counts(TakeCounts { taken: fates.delivered as u32, missed: fates.missed() as u32 });
         }
     }
 }

@@ -246,7 +246,7 @@ fn an_attachment_is_no_message_although_its_publisher_seems_to_have_a_journal() 
     let node = node();
     let publisher = Publisher::new(&node, "/t", ty(), Qos::default()).expect("a publisher");
     // The flag of a journal without its notice.
-    node.context().registry().own(publisher.data_writer().slot()).tell_journal();
+    node.context().registry().own(publisher.data_writer().slot()).announce_journal();
     let data_reader = joined(&node, Qos::default(), 10);
     let generation = publisher.audience().expect("an audience").generation;
     assert_eq!(publisher.publish_attached(&Long, b"alone", Some(generation)).expect("sent"), Some(1));

@@ -152,7 +152,7 @@ impl Finder<'_> {
             moment.into_iter().chain(next_sweep).min(),
         );
         drop(parked);
-        registry.file_check().heed_alert();
+        registry.file_check().check_alert();
         if needs_sweeps {
             registry.sweep();
         }

@@ -47,7 +47,7 @@ impl DataWriter {
         }
         // Set the journal flag and alert the readers before the first sample. So a reader that finds the sample knows
         // that it has to read the notice, the file that says where the journal is.
-        registry.own(self.info.slot).tell_journal();
+        registry.own(self.info.slot).announce_journal();
         registry.consumers().mark_readers(self.info.slot);
         Ok(())
     }

@@ -25,7 +25,7 @@ impl DataWriter {
             .map_err(|source| Error::alloc("the table of a publisher's keys", source))?;
         state.keys = Some(Box::new(table));
         // Readers that know the publisher already scan again before they read its first sample.
-        registry.own(slot).tell_keys();
+        registry.own(slot).announce_keys();
         if matches!(state.mode, Mode::Journal(_)) {
             self.warn_of_keyed_journal();
         }

@@ -1,7 +1,7 @@
 //! The extensions that change how a data writer sends. They need different QoS profiles, or refuse each other, so a
 //! data writer has at most one.
 
-use shoal_registry::{Carries, HotCell};
+use shoal_registry::{HotCell, SampleKind};
 use shoal_shm::work_cell::Table;
 
 use crate::journal::writer::Writer as Journal;
@@ -50,11 +50,11 @@ impl Mode {
     }
 
     /// What the ring of a publisher carries when the mode begins.
-    pub(super) fn carries(&self) -> Carries {
+    pub(super) fn kind(&self) -> SampleKind {
         match self {
-            Mode::Plain | Mode::Stream(_) => Carries::Messages,
-            Mode::Queue(_) => Carries::Items(0),
-            Mode::Journal(_) => Carries::Journaled,
+            Mode::Plain | Mode::Stream(_) => SampleKind::Messages,
+            Mode::Queue(_) => SampleKind::Items(0),
+            Mode::Journal(_) => SampleKind::Journaled,
         }
     }
 
@@ -99,7 +99,7 @@ impl Mode {
     ) -> Result<u64> {
         let Some(keys) = keys else { return self.commit(sample, memory, scratch, hot) };
         let (registry, info) = (memory.context.registry(), memory.info);
-        let history = if memory.facts.carries == Carries::Messages { memory.facts.history } else { 0 };
+        let history = if memory.facts.kind == SampleKind::Messages { memory.facts.history } else { 0 };
         // This is read before the commit. A reader that has read everything by then needs no earlier sample.
         let is_all_read = memory.readers.deepest_unread(registry, info.bit()) == 0;
         let depths = Depths { history, readers: memory.readers.deepest_unread_by_key(registry, info.bit()) };

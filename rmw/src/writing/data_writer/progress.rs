@@ -37,7 +37,7 @@ pub struct ReaderLag {
 impl DataWriter {
     /// How far each matched reader is behind. The first call asks the readers for acknowledgements.
     pub(crate) fn lag(&self) -> Result<Vec<ReaderLag>> {
-        self.ask_progress()?;
+        self.request_progress()?;
         self.context.check()?;
         let state = &mut *self.state.lock();
         let head = state.writer.head();
@@ -47,7 +47,7 @@ impl DataWriter {
     /// The reliable readers that have not consumed everything, each with the last sample that it has consumed. The
     /// first call asks the readers for acknowledgements.
     pub(crate) fn behind(&self) -> Result<Vec<(Gid, u64)>> {
-        self.ask_progress()?;
+        self.request_progress()?;
         self.context.check()?;
         let (registry, info, state) = (self.context.registry(), &self.info, &mut *self.state.lock());
         let head = state.writer.head();
@@ -69,7 +69,7 @@ impl DataWriter {
     /// Waits until each matched reliable reader has taken what was sent before the call, for at most `budget` (`None`:
     /// for ever). Returns [`Outcome::Ready`], or why the wait ended and which readers are still behind.
     pub(crate) fn flush(&self, budget: Option<Duration>) -> Result<(Outcome, Vec<ReaderLag>)> {
-        self.ask_progress()?;
+        self.request_progress()?;
         let target = self.state.lock().writer.head();
         let mut late = Vec::new();
         let outcome = self.wait_for_readers(target, budget, || {
@@ -144,12 +144,12 @@ impl DataWriter {
     }
 
     /// Asks the readers to keep tables of acknowledgements from their next poll on.
-    fn ask_progress(&self) -> Result<()> {
+    fn request_progress(&self) -> Result<()> {
         self.context.check()?;
         let registry = self.context.registry();
         let state = &mut *self.state.lock();
         if !std::mem::replace(&mut state.asks_progress, true) {
-            registry.own(self.info.slot).ask_progress();
+            registry.own(self.info.slot).request_progress();
             let head = state.writer.head();
             state.readers.refresh_after_commit(registry, &self.info, head);
             state.readers.request_recheck(registry, self.info.bit(), head);

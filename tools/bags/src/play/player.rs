@@ -135,7 +135,7 @@ impl Player {
             return;
         }
         if has_succeeded {
-            self.node.context().note_successful_exit();
+            self.node.context().record_successful_exit();
         }
         std::mem::forget(self);
     }

@@ -71,7 +71,9 @@ impl WatchedNode {
     fn hangs(&mut self, context: &Context) -> bool {
         let mut progress = 0u64;
         let mut has_unread = false;
-        for inbox in self.subscriptions.iter().filter_map(|subscription| counts::inbox_of(context, subscription)) {
+        for inbox in
+            self.subscriptions.iter().filter_map(|subscription| counts::read_progress_of(context, subscription))
+        {
             progress = progress.wrapping_add(inbox.newest_taken);
             has_unread |= inbox.has_unread;
         }

@@ -47,7 +47,7 @@ pub(crate) struct Acknowledgements {
 }
 
 impl Acknowledgements {
-    pub(crate) fn note_sent(&mut self, now: Time, sent: Acknowledgement) {
+    pub(crate) fn record_sent(&mut self, now: Time, sent: Acknowledgement) {
         if sent.expected > 0 && self.passed.len() < MAX_ENTRIES {
             self.passed.insert(sent.writer, (sent.expected - 1, now));
         }

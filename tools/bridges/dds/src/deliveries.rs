@@ -229,7 +229,7 @@ impl Deliveries {
     }
 
     /// Records that the bridge has counted so many more messages as lost for a reader.
-    pub(crate) fn note_skipped(&mut self, reader: &Guid, count: u64) {
+    pub(crate) fn record_skipped(&mut self, reader: &Guid, count: u64) {
         if let Some(reader) = self.readers.get_mut(reader) {
             reader.skipped += count;
         }
@@ -353,7 +353,7 @@ mod tests {
             step(&mut deliveries, 0, None);
         }
         deliveries.given_up = 5;
-        deliveries.note_skipped(&READER, 3);
+        deliveries.record_skipped(&READER, 3);
         assert_eq!(step(&mut deliveries, 0, Some((1, &[1]))), Some(2));
     }
 

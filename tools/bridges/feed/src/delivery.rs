@@ -113,7 +113,7 @@ impl Delivery {
         match entry.item {
             Item::EndOfDay => sink.end_day(),
             Item::Finished if !self.has_hole => sink.finish(),
-            Item::Finished | Item::Broken => sink.break_off(),
+            Item::Finished | Item::Broken => sink.mark_broken(),
             Item::Nothing | Item::Message { .. } | Item::Left => {}
         }
         self.position = Some(entry.position);

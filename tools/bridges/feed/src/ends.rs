@@ -71,7 +71,7 @@ pub trait Sink {
     /// Ends the stream as finished.
     fn finish(&mut self);
     /// Ends the stream as broken, unless it is already finished.
-    fn break_off(&mut self);
+    fn mark_broken(&mut self);
     /// The remote publisher was alive `age` ago.
     fn was_alive(&mut self, age: Duration);
     /// The reliable subscriptions that have not taken everything, each with the last message that it has taken.

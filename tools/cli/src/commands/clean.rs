@@ -8,7 +8,7 @@ use crate::diagnosis::observe::domain_names;
 use crate::format::{bytes, count, folded, width};
 use crate::place;
 use crate::problem::Problem;
-use shoal_registry::{ContextLife, ContextView, Deserted, JoinOptions, ObserveError, Observer, Registry};
+use shoal_registry::{AbandonedDomain, ContextLife, ContextView, JoinOptions, ObserveError, Observer, Registry};
 use shoal_rmw::tools::Place;
 use shoal_shm::segment::DomainDir;
 use std::io::Write;
@@ -55,7 +55,7 @@ pub fn names(place: &Place) -> Result<Vec<String>, Problem> {
 }
 
 fn clear(place: &Place, domain: &str, dry_run: bool) -> Result<Vec<String>, Problem> {
-    if let Some(deserted) = Deserted::find(&place.root, place.access, domain)? {
+    if let Some(deserted) = AbandonedDomain::find(&place.root, place.access, domain)? {
         return clear_deserted(deserted, domain, dry_run);
     }
     match Observer::open(&place.root, place.access, domain) {
@@ -66,7 +66,7 @@ fn clear(place: &Place, domain: &str, dry_run: bool) -> Result<Vec<String>, Prob
     }
 }
 
-fn clear_deserted(deserted: Deserted, domain: &str, dry_run: bool) -> Result<Vec<String>, Problem> {
+fn clear_deserted(deserted: AbandonedDomain, domain: &str, dry_run: bool) -> Result<Vec<String>, Problem> {
     let path = deserted.path().to_owned();
     let (files, size) = contents(&path);
     let what = format!("domain {domain}: {} with {} and {}", path.display(), count(files, "file"), bytes(size));

@@ -5,7 +5,7 @@ use crate::diagnosis::finding::{note, Cause, Finding, Level};
 use crate::diagnosis::observe::{Domain, Endpoint, Snapshot};
 use crate::format::{count, rate};
 use serde_json::{json, Value};
-use shoal_client::peek::{Newest, Peek};
+use shoal_client::peek::{Peek, SamplePreview};
 use shoal_registry::{ArrayUse, Detail, Kind, Observer};
 use shoal_shm::ring;
 
@@ -70,7 +70,7 @@ pub fn on_average(observer: &Observer, snapshot: &Snapshot) -> Vec<Copied> {
 }
 
 /// The mean rate in Hz; `None` if the publisher has stopped.
-fn average(total: u64, newest: &Newest, since: u64) -> Option<f64> {
+fn average(total: u64, newest: &SamplePreview, since: u64) -> Option<f64> {
     let pause = newest.sent_at.saturating_sub(since) / total.max(1);
     (pause > 0 && newest.age() < MAX_SILENT_PERIODS * pause).then(|| 1e9 / pause as f64)
 }
@@ -100,7 +100,7 @@ mod tests {
     #[test]
     fn a_publisher_that_has_stopped_copies_nothing() {
         let now = shoal_shm::futex::Deadline::now().nanos();
-        let newest = |sent_at| Newest { size: 0, sent_at, source_timestamp: 0, gap: None, start: None };
+        let newest = |sent_at| SamplePreview { size: 0, sent_at, source_timestamp: 0, gap: None, start: None };
         let second = 1_000_000_000;
         let rate = average(20, &newest(now), now - 2 * second).expect("it publishes");
         assert!((9.9..10.1).contains(&rate), "{rate}");

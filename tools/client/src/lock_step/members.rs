@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
 
-use shoal_registry::{Detail, Intake, Kind, Registry, SlotId, SlotState};
+use shoal_registry::{Detail, Kind, Registry, SlotId, SlotState, TakeCounts};
 use shoal_rmw::tools::remote_identity;
 use shoal_shm::sync::Ordering;
 use shoal_shm::turn::{Concerns, Turn, TurnEnd};
@@ -60,7 +60,7 @@ impl Input {
         let taken = registry
             .graph()
             .hot(self.slot.index)
-            .map_or(0, |hot| Intake::of(hot.intake().load(Ordering::Relaxed)).taken);
+            .map_or(0, |hot| TakeCounts::of(hot.take_counts().load(Ordering::Relaxed)).taken);
         taken == 0 && !self.is_awaited(registry) && self.has_unread(registry)
     }
 

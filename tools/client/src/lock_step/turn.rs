@@ -56,7 +56,7 @@ pub(super) fn run_turn(
     cell.give(turn);
     // If a blocked thread has left messages unread, wake all threads of the context: another one has to finish the
     // turn.
-    registry.waker().wake_named(member.index, if member.blocked_input().is_some() { u16::MAX } else { doorbells });
+    registry.waker().wake_mask(member.index, if member.blocked_input().is_some() { u16::MAX } else { doorbells });
     let mut slow_wait = SlowWait::for_turn();
     slow_wait.poll(None, || cell.end_of(turn).is_some());
     loop {

@@ -160,7 +160,7 @@ fn the_clock_comes_first_and_then_the_names_in_whichever_thread() {
 #[test]
 fn a_guard_condition_and_a_change_of_the_graph_come_before_messages() {
     let trigger = std::sync::Arc::new(Trigger::default());
-    trigger.pull();
+    trigger.fire();
     let guarded = Awaited { triggers: vec![trigger], ..Awaited::default() };
     for interest in [guarded, Awaited { graph: Some(7), ..Awaited::default() }] {
         let mut scene = Scene::with(&[&[CLOCK]], &[CLOCK]);

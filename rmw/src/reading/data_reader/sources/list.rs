@@ -136,7 +136,7 @@ impl SourceList {
             some => registry.graph().for_each_in_classes(some, setup.data_writers, topic, match_key, visit),
         }
         if let Some(dropped) = registry.own(setup.slot).dropped().filter(|_| result.has_new) {
-            dropped.note_found(mono_ns());
+            dropped.record_found(mono_ns());
         }
         result
     }

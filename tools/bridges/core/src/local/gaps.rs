@@ -24,7 +24,7 @@ impl Gaps {
     }
 
     /// Works like [`note_published`](Self::note_published) for lost messages.
-    pub(super) fn note_lost(&mut self, count: u64) -> Option<u64> {
+    pub(super) fn record_lost(&mut self, count: u64) -> Option<u64> {
         self.in_history.push_back(self.next..self.next.saturating_add(count));
         self.advance(count)
     }

@@ -299,7 +299,7 @@ impl ProxyPublisher {
         if count > 0 {
             // This fails only after the bridge has left the domain.
             let _ = self.publisher.as_proxy().count_lost(count);
-            let older = self.gaps.note_lost(count);
+            let older = self.gaps.record_lost(count);
             self.show_older_losses(older);
         }
         Traffic::dropped(count)
@@ -311,7 +311,7 @@ impl ProxyPublisher {
         if count > 0 {
             // This fails only after the bridge has left the domain.
             let _ = self.publisher.as_proxy().count_lost_history(count, counted_ago);
-            let older = self.gaps.note_lost(count);
+            let older = self.gaps.record_lost(count);
             self.show_older_losses(older);
         }
         Traffic::dropped(count)

@@ -144,12 +144,12 @@ impl DdsWriter {
     }
 
     /// `is_final`: a reliable reader does not get a skipped message when it asks.
-    fn note_skipped(&mut self, is_final: bool) {
+    fn record_skipped(&mut self, is_final: bool) {
         self.skipped.clear();
         for reader in self.readers.iter().filter(|reader| is_final || !self.reliable_readers.contains(reader)) {
             let skipped = self.last_message.skipped(ACKNOWLEDGEMENTS.lock().addresses(reader.participant()));
             if let Some((host, count)) = skipped {
-                self.deliveries.note_skipped(reader, count);
+                self.deliveries.record_skipped(reader, count);
                 self.skipped.insert(host, count);
             }
         }
@@ -174,7 +174,7 @@ impl Writer for DdsWriter {
         self.deliveries.written += 1;
         self.deliveries.given_up = self.deliveries.given_up.max(self.last_message.given_up);
         readers.clone_into(&mut self.readers);
-        self.note_skipped(depth.is_some());
+        self.record_skipped(depth.is_some());
         if is_large {
             self.deliveries.time_last_message(begun, now(), message.0.len());
         }

@@ -35,7 +35,7 @@ pub(super) struct Allowance {
 
 impl Allowance {
     /// Records a frame that the sender sends.
-    pub(super) fn note_sent(&mut self, now: Time, frame: &Transmit) {
+    pub(super) fn record_sent(&mut self, now: Time, frame: &Transmit) {
         if self.round != frame.round {
             self.round = frame.round;
             self.in_flight.clear();

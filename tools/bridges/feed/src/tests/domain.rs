@@ -190,7 +190,7 @@ impl Sink for Proxy {
         self.subscription.borrow_mut().end.get_or_insert(true);
     }
 
-    fn break_off(&mut self) {
+    fn mark_broken(&mut self) {
         self.subscription.borrow_mut().end.get_or_insert(false);
     }
 

@@ -321,7 +321,7 @@ impl Site {
         let next = self.sender.poll(step, &mut Budget::new(Policy::default()), &mut frames).expect("it can be read");
         for frame in frames {
             self.round = frame.round;
-            self.allowance.note_sent(now, &frame);
+            self.allowance.record_sent(now, &frame);
             self.there.send(now, frame);
         }
         next

@@ -134,8 +134,8 @@ impl Sink for Proxy {
         let _ = self.local.publisher().stream().finish();
     }
 
-    fn break_off(&mut self) {
-        let _ = self.local.publisher().as_proxy().break_off();
+    fn mark_broken(&mut self) {
+        let _ = self.local.publisher().as_proxy().mark_broken();
     }
 
     fn was_alive(&mut self, age: Duration) {

@@ -124,7 +124,7 @@ impl FeedReceivers {
             let is_broken = cause == RemovalCause::CutOff || cause == RemovalCause::Left && receiver.has_begun();
             if let Some(mut proxy) = receiver.end() {
                 if is_broken {
-                    proxy.break_off();
+                    proxy.mark_broken();
                 }
             }
         });

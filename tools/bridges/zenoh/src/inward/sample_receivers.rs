@@ -55,7 +55,7 @@ impl SampleReceivers {
             receiver.remove(gid);
         }
         if let (Some(target), RemovalCause::CutOff) = (topic.publishers.remove(gid), cause) {
-            target.proxy.lock().break_off();
+            target.proxy.lock().mark_broken();
         }
     }
 

@@ -53,7 +53,7 @@ impl Attempts {
     }
 
     /// Records that the next query was sent.
-    pub(super) fn note_sent(&mut self, now: Time, call: CallId, may_repeat: bool) {
+    pub(super) fn record_sent(&mut self, now: Time, call: CallId, may_repeat: bool) {
         self.last_number += 1;
         self.open.insert(call, Open { number: self.last_number, sent: now, may_repeat });
     }
@@ -134,13 +134,13 @@ mod tests {
     #[test]
     fn a_query_that_never_ends_is_repeated_if_it_was_sent_while_a_link_closed() {
         let mut attempts = Attempts::default();
-        attempts.note_sent(at(90), call(1), true);
-        attempts.note_sent(at(100), call(2), true);
-        attempts.note_sent(at(100), call(3), false);
-        attempts.note_sent(at(102), call(4), true);
+        attempts.record_sent(at(90), call(1), true);
+        attempts.record_sent(at(100), call(2), true);
+        attempts.record_sent(at(100), call(3), false);
+        attempts.record_sent(at(102), call(4), true);
         attempts.doubt(at(104), at(100));
         assert_eq!(Vec::from_iter(attempts.take_due(at(104))), [call(2)]);
-        attempts.note_sent(at(104), call(2), true);
+        attempts.record_sent(at(104), call(2), true);
         attempts.forget(call(4));
         attempts.doubt(at(106), at(104));
         assert_eq!(attempts.due(), None, "a link that keeps failing causes one repetition");
@@ -152,7 +152,7 @@ mod tests {
         let numbers = [0, 1].map(|now| {
             attempts.repeat(at(now), call(1));
             let number = attempts.next_number();
-            attempts.note_sent(at(now), call(1), true);
+            attempts.record_sent(at(now), call(1), true);
             number
         });
         let failures = numbers.map(|number| {

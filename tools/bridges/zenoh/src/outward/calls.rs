@@ -257,7 +257,7 @@ impl Calls {
                 repeated_after: call.first_sent.filter(|_| is_tracked).map(|sent| now - sent),
             };
             if query::send(callers, inbox, service, call, header, self.attempts.next_number()) {
-                self.attempts.note_sent(now, call.id(), is_tracked || call.may_repeat());
+                self.attempts.record_sent(now, call.id(), is_tracked || call.may_repeat());
                 self.answering.insert(call.id(), (call.group.clone(), service.clone()));
                 Attempt::Sent
             } else {

@@ -12,7 +12,7 @@ use crate::diagnosis::finding::{note, ok, remark, wrong, Cause, Finding, Level};
 use crate::diagnosis::observe::{Domain, Host};
 use crate::diagnosis::role::Role;
 use crate::format::{count, distinct, list, owner_name};
-use shoal_registry::{ContextLife, Deserted, Kind, ObserveError};
+use shoal_registry::{AbandonedDomain, ContextLife, Kind, ObserveError};
 use shoal_rmw::tools::neighbours::{neighbours, Neighbour, NodeOwner};
 use shoal_rmw::tools::Place;
 
@@ -59,7 +59,7 @@ fn other_users(place: &Place) -> Vec<Finding> {
 }
 
 fn deserted(place: &Place, name: &str) -> Option<Finding> {
-    let deserted = Deserted::find(&place.root, place.access, name).ok()??;
+    let deserted = AbandonedDomain::find(&place.root, place.access, name).ok()??;
     let what = format!("domain {name}: no process uses it, but {} still exists", deserted.path().display());
     let advice = "nothing: the next node that starts there removes it. To do it now: shoal clean --all";
     Some(note(what, advice).level(Level::Remark))

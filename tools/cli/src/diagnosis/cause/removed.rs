@@ -51,7 +51,7 @@ fn examine(host: &Host, path: &Path) -> Vec<Finding> {
     let mut findings = Vec::new();
     if host.unreadable.iter().any(is_reported) || has_survivors(path, domain.map(Domain::observer)) {
         findings.push(cut_off(host, path, domain));
-    } else if domain.is_some_and(|domain| domain.observer().has_lost_names()) {
+    } else if domain.is_some_and(|domain| domain.observer().has_unlinked_files()) {
         let what = format!(
             "the registry or the lock file in {} was removed while its nodes run. New nodes get the files from those \
              nodes, but a node on an older rmw_shoal would start a second domain",

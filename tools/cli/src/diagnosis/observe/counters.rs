@@ -4,8 +4,8 @@ use super::send_pattern::SendPattern;
 use super::snapshot::Snapshot;
 use crate::machine::process::Process;
 use shoal_client::peek::Peek;
-use shoal_client::peek::{Newest, SendTimes};
-use shoal_registry::{AgeSum, EntityStats, Intake, Kind, Observer, SlotId};
+use shoal_client::peek::{SamplePreview, SendTimes};
+use shoal_registry::{AgeSum, EntityStats, Kind, Observer, SlotId, TakeCounts};
 use shoal_rmw::Deadline;
 use shoal_shm::{ring, unread};
 use std::collections::HashMap;
@@ -30,7 +30,7 @@ pub struct Counters {
 struct SenderCounters {
     total: u64,
     dropped: u64,
-    newest: Option<Newest>,
+    newest: Option<SamplePreview>,
     /// The age of that message at [`Counters::at`], so that the silences of two senders can be compared.
     silence: Option<u64>,
     recent: SendTimes,
@@ -39,7 +39,7 @@ struct SenderCounters {
 
 #[derive(Clone, Copy, Default)]
 struct ReceiverCounters {
-    intake: Intake,
+    take_counts: TakeCounts,
     stats: EntityStats,
     has_unread: bool,
 }
@@ -73,7 +73,7 @@ pub struct Received {
     pub lost: u64,
     pub rejected: u64,
     /// Messages that were taken and skipped since the endpoint was created.
-    pub since_start: Intake,
+    pub since_start: TakeCounts,
     pub stats: EntityStats,
     /// The mean time from publish to take in ns. If nothing was taken between the measurements: that of the last take.
     pub age: Option<u64>,
@@ -112,16 +112,16 @@ impl Counters {
                     SenderCounters { total, dropped: stats.dropped, since: stats.since, ..Default::default() };
                 senders.insert(detail.slot, counters);
             }
-            let intake = match detail.kind {
-                Kind::Subscription => Intake::of(hot.intake().load(Ordering::Relaxed)),
+            let take_counts = match detail.kind {
+                Kind::Subscription => TakeCounts::of(hot.take_counts().load(Ordering::Relaxed)),
                 // Their hot cells have no room for counts. A release that records no ages only shows its last take.
                 Kind::Service | Kind::Client => {
                     let taken = stats.ages.takes_since(AgeSum::default()).max((stats.newest_taken > 0).into());
-                    Intake { taken, missed: stats.lost.unwrap_or(0) as u32 }
+                    TakeCounts { taken, missed: stats.lost.unwrap_or(0) as u32 }
                 }
                 Kind::Publisher | Kind::Node => continue,
             };
-            receivers.insert(detail.slot, ReceiverCounters { intake, stats, has_unread });
+            receivers.insert(detail.slot, ReceiverCounters { take_counts, stats, has_unread });
         }
         // Mapping the publishers' memory is slow, so it comes after all counters, which should be of one moment.
         for detail in &snapshot.live {
@@ -138,7 +138,7 @@ impl Counters {
         self.at.saturating_sub(before.at).max(1) as f64 / 1e9
     }
 
-    pub fn newest(&self, sender: SlotId) -> Option<Newest> {
+    pub fn newest(&self, sender: SlotId) -> Option<SamplePreview> {
         self.senders.get(&sender)?.newest
     }
 
@@ -168,7 +168,7 @@ impl Counters {
         // A single interval is no period: every node publishes two parameter events when it starts.
         let is_steady =
             count <= 1 && now.total > 2 && self.send_pattern(sender).is_some_and(|pattern| pattern.is_steady());
-        let slow = now.newest.as_ref().and_then(Newest::pace).filter(|pace| is_steady && pace * seconds < 2.0);
+        let slow = now.newest.as_ref().and_then(SamplePreview::pace).filter(|pace| is_steady && pace * seconds < 2.0);
         let exact = || exact_rate((&old.recent, before.at), (&now.recent, self.at));
         Sent {
             total: now.total,
@@ -187,10 +187,13 @@ impl Counters {
 
     pub fn received(&self, before: &Counters, receiver: SlotId) -> Received {
         let [now, old] = [self, before].map(|counters| counters.receivers.get(&receiver).copied().unwrap_or_default());
-        let Intake { taken, missed } = now.intake.since(old.intake);
+        let TakeCounts { taken, missed } = now.take_counts.since(old.take_counts);
         // The count of a service or client wraps around earlier.
-        let taken =
-            if now.intake.taken < old.intake.taken { now.stats.ages.takes_since(old.stats.ages) } else { taken };
+        let taken = if now.take_counts.taken < old.take_counts.taken {
+            now.stats.ages.takes_since(old.stats.ages)
+        } else {
+            taken
+        };
         let last_age = Some(now.stats.last_age).filter(|age| *age > 0);
         Received {
             taken_per_second: f64::from(taken) / self.seconds_since(before),
@@ -198,7 +201,7 @@ impl Counters {
             missed,
             lost: now.stats.lost.unwrap_or(0).saturating_sub(old.stats.lost.unwrap_or(0)),
             rejected: now.stats.rejected.saturating_sub(old.stats.rejected),
-            since_start: now.intake,
+            since_start: now.take_counts,
             stats: now.stats,
             age: now.stats.ages.mean_since(old.stats.ages, taken).or(last_age),
             has_unread: now.has_unread,

@@ -11,7 +11,7 @@ use crate::diagnosis::timing::{Durations, Load, Timing, Work};
 use crate::machine::process::Process;
 use shoal_bags::PlayerState;
 use shoal_bridge_core::status::Status;
-use shoal_client::peek::{Lag, Newest, Peek, Responses};
+use shoal_client::peek::{Lag, Peek, Responses, SamplePreview};
 use shoal_registry::{Capability, ContextLife, Departed, Detail, Kind, Observer, RunView, SlotId};
 use shoal_rmw::tools::neighbours::NodeOwner;
 use shoal_rmw::tools::{read_note, remote_identity};
@@ -391,7 +391,7 @@ impl<'a> Endpoint<'a> {
     }
 
     /// The newest message of this publisher or client.
-    pub fn newest(self) -> Option<Newest> {
+    pub fn newest(self) -> Option<SamplePreview> {
         self.domain.now.newest(self.detail.slot)
     }
 
@@ -401,7 +401,7 @@ impl<'a> Endpoint<'a> {
     }
 
     /// The newest message of this publisher or client at the previous measurement.
-    pub fn newest_before(self) -> Option<Newest> {
+    pub fn newest_before(self) -> Option<SamplePreview> {
         self.domain.before.newest(self.detail.slot)
     }
 

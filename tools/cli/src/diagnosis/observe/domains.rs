@@ -1,6 +1,6 @@
 //! Finds the domains on this computer: those of this user or group, and those of other users and groups.
 
-use shoal_registry::{Deserted, ObserveError, Observer};
+use shoal_registry::{AbandonedDomain, ObserveError, Observer};
 use shoal_rmw::tools::neighbours::{neighbours, Neighbour, NodeOwner};
 use shoal_rmw::tools::Place;
 use shoal_shm::segment::{Access, DomainDir};
@@ -47,7 +47,7 @@ impl Domains {
                 }
                 Err(ObserveError::Nobody { .. }) => {}
                 // An unfinished or outdated registry is harmless if no process uses the domain.
-                Err(_) if matches!(Deserted::find(&place.root, access, &name), Ok(Some(_))) => {}
+                Err(_) if matches!(AbandonedDomain::find(&place.root, access, &name), Ok(Some(_))) => {}
                 Err(error) => found.unreadable.push((name, error)),
             }
         }

@@ -5,7 +5,7 @@ use crate::diagnosis::timing::{Starvation, ThreadLog, ThreadState};
 use crate::machine::process::{CpuTimes, Process};
 use shoal_registry::ContextLife;
 use shoal_shm::segment::DomainDir;
-use shoal_shm::timeline::{Event, Follower, Stall, Step};
+use shoal_shm::timeline::{Event, Stall, Step, TimelineReader};
 use std::collections::{BTreeMap, HashMap};
 use std::time::Instant;
 
@@ -21,7 +21,7 @@ pub struct Threads {
 
 #[derive(Default)]
 struct ContextThreads {
-    timeline: Follower,
+    timeline: TimelineReader,
     /// By the numbers of their lanes.
     threads: BTreeMap<usize, Events>,
 }

@@ -2,7 +2,7 @@
 
 use super::decode::{parse_frame_id, read_time};
 use super::domain::{Domain, Endpoint, CLOCK};
-use shoal_client::peek::Newest;
+use shoal_client::peek::SamplePreview;
 use shoal_message::{ByteOrder, CdrCursor};
 use shoal_registry::Kind;
 
@@ -79,19 +79,19 @@ impl Stamp {
 }
 
 /// How old a message was by its header and the wall clock when it was sent. `None`: it has no stamp.
-pub fn stamp_age(type_name: &str, message: &Newest) -> Option<i64> {
+pub fn stamp_age(type_name: &str, message: &SamplePreview) -> Option<i64> {
     let stamp = time_in(message).filter(|_| begins_with_header(type_name))?;
     Stamp::new(stamp, message.sent_at, message.sent_by_our_clock(), None).known_age()
 }
 
 /// While a publisher writes a large message, the body of its last one is gone. The message of the previous measurement
 /// counts then.
-fn with_body(newest: Option<Newest>, previous: Option<Newest>) -> Option<Newest> {
+fn with_body(newest: Option<SamplePreview>, previous: Option<SamplePreview>) -> Option<SamplePreview> {
     [newest, previous].into_iter().flatten().find(|message| message.start.is_some())
 }
 
 /// The time with which a message begins: seconds and nanoseconds of 32 bits each.
-fn time_in(message: &Newest) -> Option<i64> {
+fn time_in(message: &SamplePreview) -> Option<i64> {
     read_time(&mut CdrCursor::new(&message.start?, ByteOrder::Little))
 }
 
@@ -141,7 +141,7 @@ mod tests {
 
     #[test]
     fn the_previous_message_counts_only_if_the_newest_has_no_body() {
-        let message = |sent_at, start| Some(Newest { size: 8, sent_at, source_timestamp: 0, gap: None, start });
+        let message = |sent_at, start| Some(SamplePreview { size: 8, sent_at, source_timestamp: 0, gap: None, start });
         let chosen = |newest, previous| with_body(message(2, newest), message(1, previous)).map(|it| it.sent_at);
         let body = Some([0; 8]);
         assert_eq!([chosen(body, body), chosen(None, body), chosen(None, None)], [Some(2), Some(1), None]);
@@ -152,7 +152,7 @@ mod tests {
         let mut start = [0; 8];
         start[..4].copy_from_slice(&1_700_000_000_i32.to_le_bytes());
         start[4..].copy_from_slice(&250_000_000_u32.to_le_bytes());
-        let message = Newest { size: 8, sent_at: 0, source_timestamp: 0, gap: None, start: Some(start) };
+        let message = SamplePreview { size: 8, sent_at: 0, source_timestamp: 0, gap: None, start: Some(start) };
         assert_eq!(time_in(&message), Some(1_700_000_000_250_000_000));
         assert!(begins_with_header("sensor_msgs/msg/Image") && !begins_with_header("std_msgs/msg/String"));
         assert!(begins_with_header("geometry_msgs/msg/PoseStamped") && !begins_with_header("geometry_msgs/msg/Pose"));

@@ -146,7 +146,7 @@ fn note_received(address: &[u8], bytes: &[u8]) {
 fn take_datagram(socket: i32, address: &[u8], bytes: &[u8]) -> bool {
     let (Some(participant), Some(to)) = (sender(bytes), parse_address(address)) else { return false };
     for sent in acknowledgements(bytes) {
-        ACKNOWLEDGEMENTS.lock().note_sent(now(), sent);
+        ACKNOWLEDGEMENTS.lock().record_sent(now(), sent);
     }
     let mut sockets = SOCKETS.lock();
     if !sockets.revealed.contains(&participant) {
