@@ -1,8 +1,7 @@
 //! Summarizes a bag from its indexes, for `shoal info`.
 
 use crate::check::contents::{Contents, Ending, TopicContents};
-use crate::check::stored::sqlite_outline;
-use crate::check::summarize;
+use crate::check::{sqlite_outline, summarize};
 use crate::error::Result;
 use crate::file::format::Storage;
 use crate::file::index::span;
@@ -11,9 +10,9 @@ use crate::read::bag::Bag;
 use crate::read::gaps;
 use crate::read::listing::Listing;
 use crate::read::metadata::Metadata;
-use crate::record::report::Losses;
+use crate::record::losses::Losses;
 use crate::repair::stock;
-use crate::topic::name::full_topic;
+use crate::topic::full_topic;
 use shoal_message::msg::full_type_name;
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};

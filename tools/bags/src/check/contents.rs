@@ -1,7 +1,5 @@
 //! The result of validating a file.
 
-use super::faults::{Fault, Faults};
-use super::scan::Scan;
 use crate::file::format::Storage;
 use crate::file::index::Index;
 use crate::file::packed::Packing;
@@ -134,19 +132,36 @@ impl Contents {
         }
     }
 
-    pub(crate) fn of(path: &Path, scan: Scan<'_>, is_growing: bool) -> Contents {
-        let ending = match scan.end {
-            _ if scan.is_closed => Ending::Closed,
-            _ if is_growing => Ending::Growing,
-            at => Ending::Open { at: at.unwrap_or(scan.length) },
-        };
-        let lacks_checksums = scan.unchecked_end.is_some();
-        let indexed = Contents::of_index(path, scan.length, &scan.index);
-        Contents { ending, lacks_checksums, lacks_indexes: scan.lacks_indexes, ..indexed }.with(scan.faults)
-    }
-
     /// Replaces the list of faults.
     pub(crate) fn with(self, faults: Faults) -> Contents {
         Contents { faults: faults.first, fault_count: faults.count, ..self }
+    }
+}
+
+/// The first faults of a file are listed, up to this number. Further faults are only counted.
+const MAX_LISTED_FAULTS: usize = 100;
+
+/// A fault in a file.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Fault {
+    /// The file offset of the faulty record.
+    pub at: u64,
+    /// What is wrong there.
+    pub what: String,
+}
+
+/// Faults in the order in which they were found.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Faults {
+    pub(crate) first: Vec<Fault>,
+    pub(crate) count: u64,
+}
+
+impl Faults {
+    pub(crate) fn add(&mut self, at: u64, what: impl Into<String>) {
+        self.count += 1;
+        if self.first.len() < MAX_LISTED_FAULTS {
+            self.first.push(Fault { at, what: what.into() });
+        }
     }
 }

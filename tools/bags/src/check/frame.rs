@@ -1,18 +1,22 @@
-//! Where a record of a file begins and ends.
+//! Checks single records of an MCAP file that may be corrupted: where they begin and end, and their checksums.
 //!
 //! A record gives its length twice: in its header, and through the lengths of its fields. In a file that is only
 //! truncated, the two agree. If they differ, bytes are corrupted, and the following records can still be found. A
 //! record may also be longer than its fields, because MCAP allows later versions to add fields.
 
-use super::source::PIECE;
-use crate::file::fields::FieldKind::{Fixed, Long, Short, Texts};
-use crate::file::fields::{parts, MESSAGE_FIELDS, PRIVATE};
 use crate::file::frame::{head, Frame};
-use crate::file::records::HEAD;
-use mcap::records::op;
+use crate::file::index::Index;
+use crate::file::records::FieldKind::{Fixed, Long, Short, Texts};
+use crate::file::records::{fits, parts, HEAD, MESSAGE_FIELDS, PRIVATE};
+use binrw::BinReaderExt;
+use crc32fast::Hasher;
+use mcap::records::{op, AttachmentHeader, AttachmentIndex, MetadataIndex, Record};
 use std::fs::File;
-use std::io::Result;
+use std::io::{Cursor, Read, Result, Take};
 use std::os::unix::fs::FileExt;
+
+/// Files are read in pieces of this size.
+pub(crate) const PIECE: usize = 1 << 16;
 
 /// A record that is longer than its fields is accepted if this many plausible records follow it.
 const CONFIRMING: u32 = 4;
@@ -166,4 +170,106 @@ pub(crate) fn is_zero(file: &File, mut at: u64, length: u64) -> Result<bool> {
         at += size as u64;
     }
     Ok(true)
+}
+
+/// A file that is read once, from start to end.
+pub(crate) struct SequentialReader<'a> {
+    file: &'a File,
+    pub(crate) at: u64,
+    /// The checksum of all bytes from the starting offset up to `at`.
+    pub(crate) crc: Hasher,
+}
+
+impl<'a> SequentialReader<'a> {
+    pub(crate) fn new(file: &'a File, at: u64) -> SequentialReader<'a> {
+        SequentialReader { file, at, crc: Hasher::new() }
+    }
+
+    /// Advances to offset `end`. The skipped bytes are read, because the checksum covers them.
+    pub(crate) fn skip_to(&mut self, end: u64) -> Result<()> {
+        let mut buffer = vec![0; PIECE.min(end.saturating_sub(self.at) as usize)];
+        while self.at < end {
+            let size = buffer.len().min((end - self.at) as usize);
+            self.read_exact(&mut buffer[..size])?;
+        }
+        Ok(())
+    }
+
+    /// A reader for the bytes up to offset `end`.
+    pub(crate) fn until(&mut self, end: u64) -> Take<&mut SequentialReader<'a>> {
+        let size = end.saturating_sub(self.at);
+        self.take(size)
+    }
+}
+
+impl Read for SequentialReader<'_> {
+    fn read(&mut self, into: &mut [u8]) -> Result<usize> {
+        let read = self.file.read_at(into, self.at)?;
+        self.crc.update(&into[..read]);
+        self.at += read as u64;
+        Ok(read)
+    }
+}
+
+/// The most bytes that are read for the name and the media type of an attachment.
+const LONGEST_HEADER: u64 = 1 << 16;
+
+/// The index entry of an attachment or of a metadata record.
+pub(crate) enum Extra {
+    Attachment(AttachmentIndex),
+    Metadata(MetadataIndex),
+}
+
+impl Extra {
+    /// Reads the record in `frame`. `None`: the record cannot be read, or has a wrong checksum.
+    pub(crate) fn read(file: &File, frame: &Frame) -> Result<Option<Extra>> {
+        let (offset, length) = (frame.start, frame.end - frame.start);
+        if frame.opcode == op::METADATA {
+            return Ok(match frame.parse(file)? {
+                Some(Record::Metadata(found)) => {
+                    Some(Extra::Metadata(MetadataIndex { offset, length, name: found.name }))
+                }
+                _ => None,
+            });
+        }
+        let mut bytes = vec![0; frame.length().min(LONGEST_HEADER) as usize];
+        file.read_exact_at(&mut bytes, frame.body())?;
+        if !fits(op::ATTACHMENT, &bytes) {
+            return Ok(None);
+        }
+        let mut cursor = Cursor::new(bytes);
+        let (Ok(header), Ok(data_size)) = (cursor.read_le::<AttachmentHeader>(), cursor.read_le::<u64>()) else {
+            return Ok(None);
+        };
+        // A checksum follows the data.
+        if data_size.saturating_add(cursor.position() + 4) > frame.length() {
+            return Ok(None);
+        }
+        if !has_right_checksum(file, frame.body(), frame.body() + cursor.position() + data_size)? {
+            return Ok(None);
+        }
+        let AttachmentHeader { log_time, create_time, name, media_type } = header;
+        let found = AttachmentIndex { offset, length, log_time, create_time, data_size, name, media_type };
+        Ok(Some(Extra::Attachment(found)))
+    }
+
+    /// Adds the entry to the index of a repaired file, in which the record begins at `offset`.
+    pub(crate) fn add_to(self, index: &mut Index, offset: u64) {
+        match self {
+            Extra::Attachment(found) => index.attachments.push(AttachmentIndex { offset, ..found }),
+            Extra::Metadata(found) => index.metadata.push(MetadataIndex { offset, ..found }),
+        }
+    }
+}
+
+/// Whether the bytes between two offsets have the checksum that follows them. 0 stands for no checksum.
+fn has_right_checksum(file: &File, start: u64, end: u64) -> Result<bool> {
+    let mut stored = [0; 4];
+    file.read_exact_at(&mut stored, end)?;
+    if stored == [0; 4] {
+        return Ok(true);
+    }
+    let mut reader = SequentialReader::new(file, start);
+    reader.skip_to(end)?;
+    Ok(reader.crc.finalize() == u32::from_le_bytes(stored))
 }

@@ -2,24 +2,20 @@
 //!
 //! Memory grows only with the schemas and channels. Messages of any size pass through a small buffer.
 
-use super::chunk::{self, ChunkFault, Places, Tally};
-use super::closing::{self, Closing};
-use super::extra::Extra;
-use super::faults::Faults;
-use super::frame::{self, Inspection};
-use super::source::SequentialReader;
-use super::summary;
-use crate::file::fields::{self, MESSAGE_FIELDS, PRIVATE};
+use super::contents::{Contents, Ending, Faults};
+use super::frame::{self, Extra, Inspection, SequentialReader, PIECE};
+use super::summary::{self, Closing};
 use crate::file::frame::{chunk_header, Frame};
 use crate::file::index::Index;
 use crate::file::items::{check_size, Item, Items, TOO_LARGE};
-use crate::file::records::HEAD;
+use crate::file::records::{self, HEAD, MESSAGE_FIELDS, PRIVATE};
 use mcap::records::{op, ChunkHeader, ChunkIndex, Header, MessageHeader, Record};
 use std::collections::{BTreeMap, VecDeque};
 use std::fs::File;
 use std::io::{Error, ErrorKind, Result};
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
+use std::path::Path;
 
 /// A section of a file, classified by how a repair treats it.
 pub(crate) enum Section {
@@ -112,6 +108,18 @@ impl<'a> Scan<'a> {
             self.step()?;
         }
         Ok(self.parts.pop_front())
+    }
+
+    /// The result of a finished scan. `is_growing`: a recorder holds the file's lock.
+    pub(crate) fn into_contents(self, path: &Path, is_growing: bool) -> Contents {
+        let ending = match self.end {
+            _ if self.is_closed => Ending::Closed,
+            _ if is_growing => Ending::Growing,
+            at => Ending::Open { at: at.unwrap_or(self.length) },
+        };
+        let lacks_checksums = self.unchecked_end.is_some();
+        let indexed = Contents::of_index(path, self.length, &self.index);
+        Contents { ending, lacks_checksums, lacks_indexes: self.lacks_indexes, ..indexed }.with(self.faults)
     }
 
     /// Reads the magic bytes and the header record. Returns true if at least one of the two is intact.
@@ -256,7 +264,7 @@ impl<'a> Scan<'a> {
             self.faults.add(frame.start, "an index of messages follows no chunk");
             return Ok(());
         };
-        if let Some(channel) = chunk::read_index(self.file, frame, &mut chunk.indexed)? {
+        if let Some(channel) = read_message_index(self.file, frame, &mut chunk.indexed)? {
             chunk.offsets.insert(channel, frame.start);
         }
         Ok(())
@@ -334,7 +342,7 @@ impl<'a> Scan<'a> {
         check_size(frame.length())?;
         let mut fields = [0; MESSAGE_FIELDS as usize];
         self.file.read_exact_at(&mut fields, frame.body())?;
-        let header = fields::message_header(&mut &fields[..]).ok();
+        let header = records::message_header(&mut &fields[..]).ok();
         let is_known = |header: &MessageHeader| self.index.channels.contains_key(&header.channel_id);
         let Some(header) = header.filter(is_known) else {
             self.damaged(frame.start..frame.end, "no topic is known for this message");
@@ -360,7 +368,7 @@ impl<'a> Scan<'a> {
     /// Reads the closing part, which begins at `start`.
     fn close(&mut self, start: u64) -> Result<()> {
         let (crc, messages) = (&self.source.crc, self.index.messages());
-        match closing::check(self.file, start, crc, messages, &mut self.faults)? {
+        match summary::check(self.file, start, crc, messages, &mut self.faults)? {
             Closing::There(end) => {
                 self.end = Some(start);
                 self.is_closed = true;
@@ -376,4 +384,82 @@ impl<'a> Scan<'a> {
         }
         Ok(())
     }
+}
+
+/// What is wrong with a chunk.
+enum ChunkFault {
+    /// Bytes have changed, and may be those of any message.
+    Corrupted(String),
+    /// The chunk is intact, but no topic is known for this many of its messages.
+    UnknownTopics(u64),
+    /// The messages are intact, but the header has a wrong length.
+    WrongLength,
+}
+
+/// A fingerprint of message positions. For each channel it has the number of messages, and a checksum of their times
+/// and offsets. This allows comparing a chunk with its indexes without keeping a list of messages.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Places(BTreeMap<u16, (u64, u64)>);
+
+impl Places {
+    pub(crate) fn add(&mut self, channel: u16, time: u64, offset: u64) {
+        /// An odd factor makes the multiplication bijective, so different inputs give different products.
+        const FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
+        let (count, sum) = self.0.entry(channel).or_default();
+        *count += 1;
+        *sum = sum.wrapping_add((time ^ offset.rotate_left(32)).wrapping_mul(FACTOR));
+    }
+
+    pub(crate) fn messages(&self) -> u64 {
+        self.0.values().map(|(count, _)| count).sum()
+    }
+
+    pub(crate) fn counts(&self) -> BTreeMap<u16, u64> {
+        self.0.iter().map(|(channel, (count, _))| (*channel, *count)).collect()
+    }
+}
+
+/// The counts and the time range of a chunk's messages.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Tally {
+    pub(crate) places: Places,
+    /// The log times of the first and the last message.
+    pub(crate) times: Option<(u64, u64)>,
+}
+
+impl Tally {
+    pub(crate) fn add(&mut self, message: &MessageHeader, at: u64) {
+        self.places.add(message.channel_id, message.log_time, at);
+        let (first, last) = self.times.unwrap_or((message.log_time, message.log_time));
+        self.times = Some((first.min(message.log_time), last.max(message.log_time)));
+    }
+}
+
+/// Adds the entries of a message index record to `places`, and returns the record's channel. `None`: the record cannot
+/// be read.
+fn read_message_index(file: &File, frame: &Frame, places: &mut Places) -> Result<Option<u16>> {
+    /// An index entry is a log time and an offset.
+    const ENTRY: usize = 8 + 8;
+    // The record begins with the channel ID and the byte length of the entry list.
+    let mut fields = [0; 2 + 4];
+    let Some(room) = frame.length().checked_sub(fields.len() as u64) else { return Ok(None) };
+    file.read_exact_at(&mut fields, frame.body())?;
+    let [low, high, list @ ..] = fields;
+    let size = u64::from(u32::from_le_bytes(list));
+    if frame.is_mislabelled || size > room || size % ENTRY as u64 != 0 {
+        return Ok(None);
+    }
+    let (channel, mut at) = (u16::from_le_bytes([low, high]), frame.end - room);
+    let end = at + size;
+    let mut buffer = vec![0; PIECE.min(size as usize)];
+    while at < end {
+        let size = buffer.len().min((end - at) as usize);
+        file.read_exact_at(&mut buffer[..size], at)?;
+        for entry in buffer[..size].chunks_exact(ENTRY) {
+            let number = |bytes: &[u8]| bytes.try_into().map_or(0, u64::from_le_bytes);
+            places.add(channel, number(&entry[..8]), number(&entry[8..]));
+        }
+        at += size as u64;
+    }
+    Ok(Some(channel))
 }

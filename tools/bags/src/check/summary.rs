@@ -1,11 +1,18 @@
-//! Reads the summary section of a closed MCAP file, without reading any message.
+//! Reads and checks the closing part of an MCAP file: the data end record, the summary and the footer.
 
-use super::closing::footer;
-use super::frame::{self, Inspection};
+use super::contents::Faults;
+use super::frame::{self, Inspection, SequentialReader};
+use crate::file::frame::{head, Frame};
 use crate::file::index::Index;
+use crate::file::records::{parts, HEAD};
+use crc32fast::Hasher;
 use mcap::records::{op, Record};
 use std::fs::File;
 use std::io::Result;
+use std::os::unix::fs::FileExt;
+
+/// The bytes of the footer before its checksum.
+const BEFORE_CRC: u64 = HEAD as u64 + 16;
 
 /// The topics of a closed file, with their message counts and times. `None`: the summary is missing or incomplete.
 pub(crate) fn read(file: &File) -> Result<Option<Index>> {
@@ -30,4 +37,100 @@ pub(crate) fn read(file: &File) -> Result<Option<Index>> {
         }
     }
     Ok(is_counted.then_some(index))
+}
+
+/// The result of checking the closing part of a file.
+pub(crate) enum Closing {
+    /// The closing part is complete, and ends at this offset.
+    There(u64),
+    /// The file ends within the closing part.
+    Cut,
+    /// The bytes at this offset are not a record of the closing part.
+    Broken(u64),
+}
+
+/// Checks the closing part, which begins at offset `start`. `data` is the checksum of all bytes before `start`, and
+/// `messages` is the number of messages that the scan has counted.
+pub(crate) fn check(file: &File, start: u64, data: &Hasher, messages: u64, faults: &mut Faults) -> Result<Closing> {
+    let (length, mut at, mut summary) = (file.metadata()?.len(), start, start);
+    loop {
+        let frame = match frame::inspect(file, at, length)? {
+            Inspection::Record(frame) => frame,
+            Inspection::Cut(_) => return Ok(Closing::Cut),
+            Inspection::Damaged if is_cut(file, at, length)? => return Ok(Closing::Cut),
+            Inspection::Damaged => return Ok(Closing::Broken(at)),
+        };
+        if frame.is_mislabelled {
+            faults.add(at, "the record has a wrong opcode or length");
+        }
+        match (frame.opcode, frame.parse(file)?) {
+            (op::DATA_END, Some(Record::DataEnd(end))) if at == start => {
+                summary = frame.end;
+                if ![0, data.clone().finalize()].contains(&end.data_section_crc) {
+                    faults.add(at, "the checksum of everything before is wrong, so some bytes have changed");
+                }
+            }
+            (op::FOOTER, Some(Record::Footer(footer))) => {
+                let crc = checksum(file, summary, frame.start + BEFORE_CRC)?;
+                if ![0, crc].contains(&footer.summary_crc) {
+                    faults.add(at, "the checksum of the summary is wrong, so some of its bytes have changed");
+                }
+                return end(file, frame.end, length, faults);
+            }
+            (op::STATISTICS, Some(Record::Statistics(found))) if found.message_count != messages => {
+                faults.add(at, format!("the summary counts {} messages instead of {messages}", found.message_count));
+            }
+            (op::SCHEMA | op::CHANNEL | op::CHUNK_INDEX | op::ATTACHMENT_INDEX, _) => {}
+            (op::STATISTICS | op::METADATA_INDEX | op::SUMMARY_OFFSET, _) => {}
+            // The first record always counts as part of the broken range. Otherwise the scan would not advance.
+            _ => return Ok(Closing::Broken(if at == start { frame.end } else { at })),
+        }
+        at = frame.end;
+    }
+}
+
+/// Whether the file is truncated within the record at offset `at`. A corrupted length looks the same, but a file with a
+/// corrupted length still ends with the magic bytes.
+fn is_cut(file: &File, at: u64, length: u64) -> Result<bool> {
+    let (opcode, end) = head(file, at)?;
+    let mut last = [0; mcap::MAGIC.len()];
+    file.read_exact_at(&mut last, length - mcap::MAGIC.len() as u64)?;
+    Ok(parts(opcode).is_some() && end.is_some_and(|end| end > length) && last != mcap::MAGIC)
+}
+
+/// Checks the magic bytes at the end of a file.
+fn end(file: &File, at: u64, length: u64, faults: &mut Faults) -> Result<Closing> {
+    let mut magic = [0; mcap::MAGIC.len()];
+    let end = at + magic.len() as u64;
+    if end > length {
+        return Ok(Closing::Cut);
+    }
+    file.read_exact_at(&mut magic, at)?;
+    if magic != mcap::MAGIC {
+        faults.add(at, "the last bytes are not those of an MCAP file");
+    }
+    Ok(Closing::There(end))
+}
+
+fn checksum(file: &File, start: u64, end: u64) -> Result<u32> {
+    let mut source = SequentialReader::new(file, start);
+    source.skip_to(end)?;
+    Ok(source.crc.finalize())
+}
+
+/// The footer of a closed file, and the offset of its summary. `None`: the footer or the summary is missing or damaged.
+pub(crate) fn footer(file: &File) -> Result<Option<(Frame, u64)>> {
+    /// The footer has two offsets and a checksum.
+    const FOOTER: u64 = HEAD as u64 + 8 + 8 + 4;
+    let length = file.metadata()?.len();
+    let Some(start) = length.checked_sub(FOOTER + mcap::MAGIC.len() as u64) else { return Ok(None) };
+    let frame = Frame { opcode: op::FOOTER, start, end: start + FOOTER, is_mislabelled: false };
+    if frame::inspect(file, start, length)? != Inspection::Record(frame) {
+        return Ok(None);
+    }
+    let Some(Record::Footer(found)) = frame.parse(file)? else { return Ok(None) };
+    // A file without a summary has a `summary_start` of 0.
+    let is_right = (1..=start).contains(&found.summary_start)
+        && (found.summary_crc == 0 || checksum(file, found.summary_start, start + BEFORE_CRC)? == found.summary_crc);
+    Ok(is_right.then_some((frame, found.summary_start)))
 }

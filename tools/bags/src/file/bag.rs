@@ -2,8 +2,8 @@
 
 use super::chunk::Chunk;
 use super::description::{append_record, Description};
+use super::fs::{close_in_background, replace};
 use super::histories::Histories;
-use super::replace::{close_in_background, replace};
 use super::writer::{Compression, McapWriter, Written};
 use crate::error::{at, Error, Result};
 use crate::topic::Topic;

@@ -13,10 +13,9 @@
 //! a whole summary. In the middle of a change these may be two footers, and the summary may lack the newest chunk.
 //! Nothing has to be cleaned up.
 
-use super::fields::PRIVATE;
+use super::fs::{total_length, write_all};
 use super::index::{push_schema, Index};
-use super::pieces::{total_length, write_all};
-use super::records::{push, set_length, HEAD};
+use super::records::{push, set_length, HEAD, PRIVATE};
 use mcap::records::{op, ChunkIndex, DataEnd, Footer};
 use std::fs::File;
 use std::io::{Result, Seek, SeekFrom};

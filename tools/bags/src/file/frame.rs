@@ -1,7 +1,6 @@
 //! Reads MCAP records from an untrusted file. Memory is allocated only for bytes that the file really has.
 
-use super::fields::{self, fits};
-use super::records::HEAD;
+use super::records::{self, fits, HEAD};
 use binrw::BinReaderExt;
 use crc32fast::Hasher;
 use mcap::records::{op, ChunkHeader, Record};
@@ -59,7 +58,7 @@ impl Frame {
         }
         let mut body = vec![0; self.length() as usize];
         file.read_exact_at(&mut body, self.body())?;
-        Ok(fields::parse(self.opcode, &body).map(Record::into_owned))
+        Ok(records::parse(self.opcode, &body).map(Record::into_owned))
     }
 }
 

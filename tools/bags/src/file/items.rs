@@ -3,9 +3,8 @@
 //!
 //! Lengths inside a chunk are not trusted: memory is allocated only for bytes that the chunk really has.
 
-use super::fields::{self, parse, MESSAGE_FIELDS, PRIVATE};
 use super::frame::{decompressed, Checked, LONGEST_DESCRIPTION};
-use super::records::HEAD;
+use super::records::{self, parse, HEAD, MESSAGE_FIELDS, PRIVATE};
 use super::sender::Sender;
 use mcap::records::{op, ChunkHeader, MessageHeader, Record};
 use std::io::{copy, sink, BufReader, Error, ErrorKind, Read, Result};
@@ -57,7 +56,7 @@ impl<'a> Items<'a> {
         self.at = at.saturating_add(HEAD as u64).saturating_add(length);
         Ok(Some(match opcode {
             op::MESSAGE if length >= MESSAGE_FIELDS => {
-                let header = fields::message_header(&mut self.from)?;
+                let header = records::message_header(&mut self.from)?;
                 Item::Message(header, at, self.data(length - MESSAGE_FIELDS, is_wanted(&header))?)
             }
             op::SCHEMA | op::CHANNEL if length <= LONGEST_DESCRIPTION => {

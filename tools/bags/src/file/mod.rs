@@ -7,17 +7,14 @@ pub(crate) mod bag;
 pub(crate) mod chunk;
 mod complete;
 pub(crate) mod description;
-pub(crate) mod fields;
 pub(crate) mod format;
 pub(crate) mod frame;
+pub(crate) mod fs;
 pub(crate) mod histories;
 pub(crate) mod index;
 pub(crate) mod items;
-pub(crate) mod lock;
 pub(crate) mod packed;
-mod pieces;
 pub(crate) mod records;
-pub(crate) mod replace;
 pub(crate) mod sender;
 #[cfg(test)]
 mod tests;

@@ -2,8 +2,7 @@
 //!
 //! A channel for each publisher would do that too, but other readers expect one channel for each topic.
 
-use super::fields::PRIVATE;
-use super::records::HEAD;
+use super::records::{HEAD, PRIVATE};
 use std::hash::{DefaultHasher, Hash, Hasher};
 
 /// Other programs may use the same opcode, so the record begins with these bytes.

@@ -2,11 +2,9 @@
 
 use super::chunk::Chunk;
 use super::complete::OpenEnd;
+use super::fs::{self, create_fresh, total_length, write_all};
 use super::index::{push_schema, Index};
-use super::lock;
-use super::pieces::{total_length, write_all};
 use super::records::{push, set_length};
-use super::replace::create_fresh;
 use crate::error::{at, Error, Result};
 use crate::topic::Topic;
 use crc32fast::Hasher;
@@ -66,7 +64,7 @@ impl McapWriter {
     ) -> Result<McapWriter> {
         let hidden = path.with_extension("mcap.new");
         let file = create_fresh(&hidden).map_err(at("create", &hidden))?;
-        let is_free = lock::hold(&file).map_err(at("lock", &hidden))?;
+        let is_free = fs::hold(&file).map_err(at("lock", &hidden))?;
         if !is_free {
             return Err(Error::Exists { path: path.to_owned() });
         }

@@ -1,9 +1,8 @@
 //! Tracks how much of a growing file consists of complete records.
 
-use crate::file::fields::parse;
-use crate::file::lock;
+use crate::file::fs;
 use crate::file::packed::{unpacked, Packing};
-use crate::file::records::HEAD;
+use crate::file::records::{parse, HEAD};
 use crate::file::writer::OWN;
 use mcap::records::{op, Header, Record};
 use std::fs::File;
@@ -134,6 +133,6 @@ impl Growth {
 
     /// Whether the file's writer has ended. This can be detected only for writers that hold a lock.
     pub(super) fn is_deserted(&self) -> Result<bool> {
-        Ok(self.packed.is_some() || self.is_locked_by_writer == Some(true) && !lock::is_held(&self.file)?)
+        Ok(self.packed.is_some() || self.is_locked_by_writer == Some(true) && !fs::is_held(&self.file)?)
     }
 }

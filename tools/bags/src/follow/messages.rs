@@ -1,8 +1,8 @@
 //! The messages among the records of a file.
 
-use crate::file::fields::{self, parse, MESSAGE_FIELDS};
 use crate::file::index::{Index, Schema};
 use crate::file::items::{Item, Items, MAX_KEPT_BYTES};
+use crate::file::records::{self, parse, MESSAGE_FIELDS};
 use mcap::records::{op, MessageHeader, Record};
 use mcap::sans_io::{LinearReadEvent, LinearReader, LinearReaderOptions};
 use mcap::{Channel, Message};
@@ -81,7 +81,7 @@ impl MessageParser {
                     Some(LinearReadEvent::Record { opcode, data }) => {
                         self.is_behind_data = opcode == op::DATA_END && data.len() < MESSAGE_FIELDS as usize;
                         if opcode == op::METADATA {
-                            self.repeated = fields::repeated(parse(opcode, data)).unwrap_or(self.repeated);
+                            self.repeated = records::repeated(parse(opcode, data)).unwrap_or(self.repeated);
                         }
                         items_of(opcode, data).map(|items| self.items = items)
                     }
@@ -120,7 +120,7 @@ pub(super) fn channel(record: &mcap::records::Channel, schema: Option<&Schema>) 
 fn items_of(opcode: u8, mut body: &[u8]) -> Result<VecDeque<Item>> {
     let item = match opcode {
         op::CHUNK => return chunk(body).map_err(|error| Error::other(format!("a chunk is damaged: {error}"))),
-        op::MESSAGE => Item::Message(fields::message_header(&mut body)?, 0, body.to_vec()),
+        op::MESSAGE => Item::Message(records::message_header(&mut body)?, 0, body.to_vec()),
         op::SCHEMA | op::CHANNEL => {
             let record = parse(opcode, body).ok_or_else(|| Error::other("the description of a topic cannot be read"));
             Item::Description(record?.into_owned())

@@ -24,7 +24,6 @@ mod reader;
 pub(crate) mod report;
 mod services;
 mod shared_history;
-pub(crate) mod state;
 #[cfg(test)]
 mod tests;
 mod ticks;

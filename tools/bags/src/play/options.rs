@@ -1,6 +1,6 @@
 //! The settings of a player.
 
-use crate::topic::name::full_topic;
+use crate::topic::full_topic;
 use crate::topic::selection::{full_name, Selection, SelectionError};
 use shoal_client::StepOptions;
 use std::path::PathBuf;

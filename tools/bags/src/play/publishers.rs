@@ -6,8 +6,7 @@
 use super::versions;
 use crate::file::sender::Sender;
 use crate::read::topics::Topic;
-use crate::topic::name::is_valid;
-use crate::topic::serialized::Serialized;
+use crate::topic::{is_valid, Serialized};
 use shoal_rmw::tools::installed_keys;
 use shoal_rmw::{Durability, Error, History, Node, Outcome, Publisher, Qos, Result, TypeHash, TypeInfo};
 use std::collections::{HashMap, HashSet};

@@ -1,5 +1,6 @@
-//! The events and the final report of a player.
+//! The events, the state and the final report of a player.
 
+use shoal_rmw::Context;
 use std::time::Duration;
 
 /// Something that happened while a bag was played.
@@ -96,4 +97,42 @@ pub enum PlayEnd {
     Failed,
     /// The user stopped the playback.
     Stopped,
+}
+
+/// What a player does. The player writes this to a note in the domain's directory, where `shoal why` finds it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum PlayerState {
+    /// It waits for the nodes of a lock-step run to spin.
+    WaitsForNodes,
+    /// The user has paused it.
+    Paused,
+    /// It sends messages.
+    Playing,
+}
+
+impl PlayerState {
+    /// The name of a player's node.
+    pub const NODE: &'static str = "shoal_play";
+    /// The name of the note.
+    pub const NOTE: &'static str = "player";
+
+    /// The state that a note holds.
+    pub fn of_note(note: &[u8]) -> Option<PlayerState> {
+        let all = [PlayerState::WaitsForNodes, PlayerState::Paused, PlayerState::Playing];
+        all.into_iter().find(|state| state.word().as_bytes() == note)
+    }
+
+    /// The state as one word.
+    pub fn word(self) -> &'static str {
+        match self {
+            PlayerState::WaitsForNodes => "waiting",
+            PlayerState::Paused => "paused",
+            PlayerState::Playing => "playing",
+        }
+    }
+
+    pub(super) fn publish(self, context: &Context) {
+        // The note only explains. If shared memory is full, the playback reports that by itself.
+        let _ = context.write_note(Self::NOTE, self.word().as_bytes());
+    }
 }

@@ -1,7 +1,7 @@
 //! The services of rosbag2's player. Each service responds after the player has handled the request.
 
 use super::control::{Control, PlayRequests, ALL, RATES};
-use crate::services::fields::{Fields, Value};
+use crate::services::interfaces::{Fields, Value};
 use crate::services::server::Call;
 
 /// The name of the node that has these services in rosbag2.

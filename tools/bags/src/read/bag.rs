@@ -3,12 +3,13 @@
 use super::listing::Listing;
 use super::metadata::{self, folder_of, Metadata};
 use super::notes;
-use super::numbered::{ends_with, is_own, name_and_number, numbered, recording_of, Recording, PACKED_ENDINGS};
-use super::state::{state_of, State};
-use super::unlisted::{later_files, renamed_files};
+use super::numbered::{
+    ends_with, is_own, name_and_number, numbered, recording_of, state_of, Recording, State, PACKED_ENDINGS,
+};
 use crate::check::contents::Contents;
+use crate::check::summarize;
 use crate::error::{at, Error, Result};
-use crate::file::format;
+use crate::file::{format, packed};
 use crate::record::report::{CLOCK_RESETS, SNAPSHOTS_OVERLAP};
 use crate::topic::yaml::Node;
 use std::collections::{BTreeMap, BTreeSet};
@@ -310,4 +311,43 @@ fn journals(folder: &Path, levels: u32) -> Result<Vec<PathBuf>> {
         files.extend(journals(below, levels - 1).unwrap_or_default());
     }
     Ok(files)
+}
+
+/// Each listed file that is missing, with the unlisted file that has its start and its messages.
+fn renamed_files(folder: &Path, metadata: &Metadata, unlisted: &[&PathBuf]) -> Vec<(PathBuf, PathBuf)> {
+    let mut renamed = Vec::new();
+    if unlisted.is_empty() {
+        return renamed;
+    }
+    let mut missing = metadata.totals_of_files(folder);
+    missing.retain(|file, _| !file.exists());
+    for file in unlisted.iter().filter(|file| !packed::is_packed(file)) {
+        if missing.is_empty() {
+            break;
+        }
+        let Ok(contents) = summarize(file) else { continue };
+        let start = contents.times.map(|(first, _)| first);
+        // A recorder that was killed has not counted the last messages.
+        let found = missing.iter().find(|(_, (first, count))| start == Some(*first) && contents.messages() >= *count);
+        if let Some(old) = found.map(|(old, _)| old.clone()) {
+            missing.remove(&old);
+            renamed.push((old, (*file).clone()));
+        }
+    }
+    renamed
+}
+
+/// The files that continue the `listed` ones. `shoal record` may have died before `metadata.yaml` had them.
+fn later_files(folder: &Path, metadata: &Metadata, listed: &[PathBuf]) -> Vec<PathBuf> {
+    let next = |file: &PathBuf| numbered(file, 1).filter(|next| is_own(next) && !listed.contains(next));
+    let later: Vec<_> = std::iter::successors(listed.last().and_then(next), next).collect();
+    if later.is_empty() {
+        return later;
+    }
+    // If the total has more messages than the listed files, a user has taken files out of the list.
+    let counted = metadata.totals_of_files(folder).values().fold(0, |sum: u64, (_, count)| sum.saturating_add(*count));
+    if metadata.messages().is_some_and(|total| total > counted) {
+        return Vec::new();
+    }
+    later
 }

@@ -1,12 +1,11 @@
 //! Reads the messages of one MCAP chunk, or a run of messages that are stored outside of chunks.
 
 use super::message::Message;
-use super::outline::chunk_header;
-use super::source::OpenMcap;
+use super::source::{chunk_header, OpenMcap};
 use super::topics::Channels;
-use crate::file::fields::{message_header, MESSAGE_FIELDS};
 use crate::file::frame::Frame;
 use crate::file::items::{exactly, Item, Items, MAX_KEPT_BYTES};
+use crate::file::records::{message_header, MESSAGE_FIELDS};
 use crate::file::sender::Sender;
 use mcap::records::{op, ChunkHeader, MessageHeader};
 use std::io::{Error, Result};

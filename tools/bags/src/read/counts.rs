@@ -1,8 +1,7 @@
 //! Finds out whether a bag lacks messages that its recorder has written.
 
 use super::metadata::{folder_of, Metadata};
-use super::numbered::{name_and_number, numbered, recording_of};
-use super::state::{state_of, State};
+use super::numbered::{name_and_number, numbered, recording_of, state_of, State};
 use crate::check::contents::{Contents, Ending};
 use crate::check::summary;
 use std::collections::BTreeMap;

@@ -2,12 +2,11 @@
 //!
 //! A file begins with such a record. Later records replace it.
 
-use crate::check::closing::footer;
+use crate::check::summary::footer;
 use crate::file::description::{RECORD, RECORD_TEXT};
-use crate::file::fields::parse;
 use crate::file::frame::{Frame, LONGEST_DESCRIPTION};
 use crate::file::packed::{unpacked, Packing};
-use crate::file::records::HEAD;
+use crate::file::records::{parse, HEAD};
 use crate::file::writer::OWN;
 use crate::topic::yaml::{self, Node};
 use mcap::records::{op, Metadata, Record};

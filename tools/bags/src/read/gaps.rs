@@ -1,7 +1,8 @@
 //! Warnings of what bags lack or have twice, as far as their folders and their notes show it.
 
 use super::bag::{recordings_among, Bag};
-use crate::record::report::{Losses, CLOCK_RESETS, INCOMPLETE, SNAPSHOTS_OVERLAP};
+use crate::record::losses::Losses;
+use crate::record::report::{CLOCK_RESETS, INCOMPLETE, SNAPSHOTS_OVERLAP};
 use crate::topic::yaml::Node;
 
 /// The warnings for a reader of the selected topics of these bags.

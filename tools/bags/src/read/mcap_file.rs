@@ -3,8 +3,8 @@
 use super::lookback::Lookback;
 use super::message::{Message, Messages, Survey, Trouble};
 use super::order::Order;
-use super::outline::{chunk_header, Outline};
-use super::source::OpenMcap;
+use super::outline::Outline;
+use super::source::{chunk_header, OpenMcap};
 use super::topics::{Channels, Known, Topics};
 use crate::error::{at, Result};
 use crate::file::frame::Frame;

@@ -4,14 +4,13 @@
 //! that overlap in time are open together.
 
 use super::bag::{recordings_among, Bag};
-use super::duplicates::Duplicates;
 use super::listing::Listing;
 use super::lookback::Lookback;
 use super::mcap_file::McapFile;
 use super::message::{Message, Messages, Survey, Trouble};
 use super::metadata::{self, Metadata};
 use super::numbered::is_own;
-use super::repeats::{Fingerprint, Repeats};
+use super::repeats::{Duplicates, Fingerprint, Repeats};
 use super::store::Store;
 use super::topics::{Known, ReplacedBefore, Topics};
 use crate::error::{Error, Result};

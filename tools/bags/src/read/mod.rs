@@ -16,7 +16,6 @@
 pub(crate) mod bag;
 mod batch;
 pub(crate) mod counts;
-mod duplicates;
 pub(crate) mod embedded;
 pub(crate) mod gaps;
 pub(crate) mod journal;
@@ -33,9 +32,6 @@ mod outline;
 pub(crate) mod repeats;
 mod source;
 pub(crate) mod sqlite;
-mod sqlite_cut;
-mod state;
 pub(crate) mod store;
 pub(crate) mod topics;
-mod unlisted;
 mod unpack;

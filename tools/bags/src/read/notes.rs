@@ -5,7 +5,8 @@
 use super::embedded::Embedded;
 use super::metadata::Metadata;
 use super::numbered::{leading_entry, recording_of};
-use crate::record::report::{Losses, INCOMPLETE};
+use crate::record::losses::Losses;
+use crate::record::report::INCOMPLETE;
 use crate::topic::yaml::Node;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};

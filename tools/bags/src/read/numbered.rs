@@ -1,10 +1,11 @@
-//! Recognizes the numbered files of `shoal record`, by their names and their headers.
+//! Recognizes the numbered files of `shoal record` by their names and their headers, and whether they are closed.
 
+use crate::check::summary::footer;
 use crate::file::bag::{OWN_RECORD, RECORDING};
-use crate::file::fields::parse;
 use crate::file::frame::{Frame, LONGEST_DESCRIPTION};
+use crate::file::fs;
 use crate::file::packed::{unpacked, Packing};
-use crate::file::records::HEAD;
+use crate::file::records::{parse, HEAD};
 use crate::file::writer::OWN;
 use mcap::records::{op, Record};
 use std::fs::File;
@@ -80,4 +81,25 @@ pub(crate) fn is_own(path: &Path) -> bool {
 
 pub(super) fn ends_with(path: &Path, endings: &[&str]) -> bool {
     path.extension().is_some_and(|end| endings.iter().any(|ending| end == *ending))
+}
+
+/// Whether the recorder has finished a file.
+#[derive(Clone, Copy, PartialEq)]
+pub(super) enum State {
+    Growing,
+    /// The recorder has ended without closing the file.
+    Open,
+    Closed,
+}
+
+/// The state of a file of `shoal record`. A file that cannot be opened has no topics, so it counts as closed.
+pub(super) fn state_of(path: &Path) -> State {
+    let Ok(file) = File::open(path) else { return State::Closed };
+    if fs::is_held(&file).unwrap_or(false) {
+        State::Growing
+    } else if matches!(footer(&file), Ok(Some(_))) {
+        State::Closed
+    } else {
+        State::Open
+    }
 }

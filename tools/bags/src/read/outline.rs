@@ -2,16 +2,15 @@
 //!
 //! A closed file has this information in its summary section. Otherwise the record headers are scanned one by one.
 
-use super::source::OpenMcap;
+use super::source::{chunk_header, message_time, OpenMcap};
 use super::topics::Channels;
-use crate::check::closing::footer;
-use crate::file::fields::repeated;
-use crate::file::frame::{self, Frame};
+use crate::check::summary::footer;
 use crate::file::histories::{Histories, History};
 use crate::file::items::MAX_KEPT_BYTES;
-use mcap::records::{op, ChunkHeader, ChunkIndex, Record};
+use crate::file::records::repeated;
+use mcap::records::{op, ChunkIndex, Record};
 use std::collections::BTreeMap;
-use std::io::{Read, Result};
+use std::io::Result;
 
 /// The most ranges that are tracked. In a file with more, the remaining messages are read in file order.
 const MAX_RANGES: usize = 1 << 20;
@@ -200,20 +199,6 @@ impl Outline {
         }
         Ok(false)
     }
-}
-
-/// The header of a chunk, and the offset at which its messages begin. `None`: the header cannot be read.
-pub(super) fn chunk_header(source: &OpenMcap, frame: &Frame) -> Result<Option<(ChunkHeader, u64)>> {
-    let found = frame::chunk_header(&source.file, frame.start, frame.end)?;
-    Ok(found.filter(|(header, data)| header.compressed_size <= frame.end - data))
-}
-
-fn message_time(source: &OpenMcap, frame: &Frame) -> Result<Option<u64>> {
-    /// In a message record, the channel ID and the sequence number precede the log time.
-    const BEFORE: u64 = 2 + 4;
-    let mut time = [0; 8];
-    let read = source.part(frame.body() + BEFORE, frame.end).read(&mut time)?;
-    Ok((read == time.len()).then(|| u64::from_le_bytes(time)))
 }
 
 #[cfg(test)]

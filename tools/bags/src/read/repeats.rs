@@ -1,5 +1,6 @@
-//! Recognizes the latched messages that a file of `shoal record` repeats from an earlier file.
+//! Recognizes messages that a reader has returned before.
 //!
+//! A file of `shoal record` repeats the latched messages of earlier files.
 //! The file says how many of its first messages are repeated, but that number is only a hint. A tool that filters or
 //! cuts files copies the number unchanged, and the earlier file may lack the message. So a reader skips a message only
 //! if the reader has really returned it before. The message of a rare key may be older than all that the reader
@@ -77,6 +78,33 @@ impl Repeats {
         // A repeated message is remembered again, because the next file repeats it, too.
         memory.newest.push_back(message);
         is_repeated
+    }
+}
+
+/// The first message of a topic at its newest log time. A copy in another track comes before the next log time.
+struct First {
+    time: u64,
+    track: usize,
+    message: Fingerprint,
+    /// The topic has had a duplicate.
+    is_reported: bool,
+}
+
+/// Notices that files which are merged by time have the same messages, as overlapping snapshots or black boxes do.
+#[derive(Default)]
+pub(super) struct Duplicates(HashMap<String, First>);
+
+impl Duplicates {
+    /// Remembers a message. Returns true if it is the first message of its topic that another track has, too.
+    pub(super) fn is_first_duplicate(&mut self, topic: &str, time: u64, track: usize, message: Fingerprint) -> bool {
+        let Some(first) = self.0.get_mut(topic) else {
+            self.0.insert(topic.to_owned(), First { time, track, message, is_reported: false });
+            return false;
+        };
+        if first.time != time {
+            *first = First { time, track, message, ..*first };
+        }
+        first.track != track && first.message == message && !std::mem::replace(&mut first.is_reported, true)
     }
 }
 

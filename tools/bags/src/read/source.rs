@@ -1,11 +1,11 @@
 //! Random access to an MCAP file.
 
 use crate::error::{at, Result};
-use crate::file::frame::Frame;
-use crate::file::lock;
+use crate::file::frame::{self, Frame};
+use crate::file::fs::{self, FileRange};
+use mcap::records::ChunkHeader;
 use std::fs::File;
 use std::io::{Read, Result as IoResult};
-use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 /// An open MCAP file. Any program may have written it, so its contents are not trusted.
@@ -25,7 +25,7 @@ impl OpenMcap {
 
     /// Whether `shoal record` is still writing the file.
     pub(super) fn is_growing(&self) -> bool {
-        lock::is_held(&self.file).unwrap_or(false)
+        fs::is_held(&self.file).unwrap_or(false)
     }
 
     /// The record at offset `start`. `None`: no complete record begins there.
@@ -39,18 +39,17 @@ impl OpenMcap {
     }
 }
 
-/// Reads a byte range of a file.
-pub(super) struct FileRange<'a> {
-    file: &'a File,
-    at: u64,
-    to: u64,
+/// The header of a chunk, and the offset at which its messages begin. `None`: the header cannot be read.
+pub(super) fn chunk_header(source: &OpenMcap, frame: &Frame) -> IoResult<Option<(ChunkHeader, u64)>> {
+    let found = frame::chunk_header(&source.file, frame.start, frame.end)?;
+    Ok(found.filter(|(header, data)| header.compressed_size <= frame.end - data))
 }
 
-impl Read for FileRange<'_> {
-    fn read(&mut self, into: &mut [u8]) -> IoResult<usize> {
-        let room = usize::try_from(self.to.saturating_sub(self.at)).unwrap_or(usize::MAX).min(into.len());
-        let read = self.file.read_at(&mut into[..room], self.at)?;
-        self.at += read as u64;
-        Ok(read)
-    }
+/// The log time of a message that is stored outside of any chunk.
+pub(super) fn message_time(source: &OpenMcap, frame: &Frame) -> IoResult<Option<u64>> {
+    /// In a message record, the channel ID and the sequence number precede the log time.
+    const BEFORE: u64 = 2 + 4;
+    let mut time = [0; 8];
+    let read = source.part(frame.body() + BEFORE, frame.end).read(&mut time)?;
+    Ok((read == time.len()).then(|| u64::from_le_bytes(time)))
 }

@@ -3,12 +3,10 @@
 use super::listing::{Edit, Listing};
 use crate::file::index::{Index, Schema};
 use crate::file::sender::Sender;
-use crate::topic::name::full_topic;
-use crate::topic::offer;
 use crate::topic::overrides::Overrides;
 use crate::topic::selection::{Seen, Selection};
-use crate::topic::types;
 use crate::topic::yaml::Node;
+use crate::topic::{full_topic, offer, types};
 use mcap::records::{Channel, Record};
 use shoal_message::msg::full_type_name;
 use shoal_message::TypeModel;

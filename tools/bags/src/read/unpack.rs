@@ -6,7 +6,7 @@
 //! that decompresses a file removes the leftover.
 
 use crate::error::{at, Error, Result};
-use crate::file::lock;
+use crate::file::fs;
 use crate::file::packed::{unpacked, Packing};
 use nix::fcntl::{AtFlags, AT_FDCWD};
 use std::fs::{File, OpenOptions};
@@ -72,7 +72,7 @@ impl Unpacked {
         let name = new_name(folder);
         let file = private().create_new(true).open(&name)?;
         // Without locks in this file system, no other process takes the copy for a leftover either.
-        let _ = lock::hold(&file);
+        let _ = fs::hold(&file);
         Ok(Unpacked { file, is_cut: false, folder: folder.to_owned(), name: Some(TemporaryName(name)) })
     }
 
@@ -120,7 +120,7 @@ fn remove_leftovers(folder: &Path) {
     for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
         let is_copy = entry.file_name().to_string_lossy().starts_with(PREFIX)
             && entry.metadata().is_ok_and(|found| found.is_file() && found.len() > 0);
-        if is_copy && File::open(entry.path()).and_then(|file| lock::is_held(&file)).is_ok_and(|is_held| !is_held) {
+        if is_copy && File::open(entry.path()).and_then(|file| fs::is_held(&file)).is_ok_and(|is_held| !is_held) {
             let _ = std::fs::remove_file(entry.path());
         }
     }

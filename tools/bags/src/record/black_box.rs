@@ -4,18 +4,17 @@
 //! If the recorder is killed, the bag stays, and the next recorder renames it before it begins another one. A saved bag
 //! gets its name beside `current`, and the [`Archive`] then puts it on the disk.
 
-use super::archive::{discard, Archive, Job, COPYING, REMOVING};
+use super::archive::{discard, prepare_memory, Archive, Job, COPYING, MAX_WAITING, REMOVING};
 use super::cause::{describe_deaths, Departures, RecentDeaths, SaveCause, SAVED_BECAUSE};
 use super::control::Requests;
 use super::hangs::Hangs;
-use super::memory::{self, MAX_WAITING};
 use super::options::BlackBoxOptions;
 use super::output::free_space;
 use super::report::{Event, OnEvent};
 use super::saved::{self, Reason, Saved};
 use crate::error::{at, Error, Result};
 use crate::file::bag::BagWriter;
-use crate::file::lock;
+use crate::file::fs;
 use shoal_client::Deaths;
 use shoal_rmw::{graph, Context, Kind};
 use std::fs::File;
@@ -83,7 +82,7 @@ impl BlackBox {
         let mut size = options.bytes;
         let mut advice = "raise --black-box-size".to_owned();
         if let Some(memory) = &options.memory {
-            let room = memory::prepare(memory, folder)?;
+            let room = prepare_memory(memory, folder)?;
             locks.push(hold(memory)?);
             if room < size {
                 size = room;
@@ -347,7 +346,7 @@ impl BlackBox {
 fn hold(folder: &Path) -> Result<File> {
     let path = folder.join(".lock");
     let file = File::options().append(true).create(true).open(&path).map_err(at("create", &path))?;
-    if !lock::hold(&file).map_err(at("lock", &path))? {
+    if !fs::hold(&file).map_err(at("lock", &path))? {
         return Err(Error::BlackBoxInUse { path: folder.to_owned() });
     }
     for hidden in [SAVING, COPYING, REMOVING] {

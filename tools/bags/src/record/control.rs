@@ -1,7 +1,9 @@
-//! Controls a recorder from any thread.
+//! Controls a recorder: from any thread, or through rosbag2's services.
 
-use super::report::Losses;
+use super::losses::Losses;
 use crate::error::{Error, Result};
+use crate::services::interfaces::{Fields, Value};
+use crate::services::server::Call;
 use shoal_rmw::{is_interrupted, GuardCondition, Outcome};
 use std::sync::mpsc::{channel, Receiver, RecvTimeoutError, Sender};
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
@@ -83,7 +85,7 @@ impl Control {
     }
 
     /// Whether a pause has been requested.
-    pub(super) fn is_paused(&self) -> bool {
+    fn is_paused(&self) -> bool {
         self.0.requests.lock().unwrap_or_else(PoisonError::into_inner).paused
     }
 
@@ -201,5 +203,57 @@ impl Control {
 
     pub(super) fn guard(&self) -> &GuardCondition {
         &self.0.guard
+    }
+}
+
+/// The state that the service handlers use.
+pub(super) struct RecorderHandle {
+    pub(super) control: Control,
+    pub(super) has_snapshots: bool,
+}
+
+/// The services of rosbag2's recorder. Each service responds after the recorder has handled the request.
+pub(super) static CALLS: [Call<RecorderHandle>; 7] = [
+    Call { name: "pause", obeys: &[], answer: |to, _| to.ask(Control::pause) },
+    Call { name: "resume", obeys: &[], answer: |to, _| to.ask(Control::resume) },
+    Call { name: "toggle_paused", obeys: &[], answer: |to, _| to.ask(Control::toggle_pause) },
+    Call { name: "stop", obeys: &[], answer: RecorderHandle::stop },
+    Call {
+        name: "is_paused",
+        obeys: &[],
+        answer: |to, _| Fields::of("paused", Value::Bits(to.control.is_paused().into())),
+    },
+    Call { name: "snapshot", obeys: &[], answer: RecorderHandle::snapshot },
+    Call { name: "split_bagfile", obeys: &[], answer: RecorderHandle::split },
+];
+
+impl RecorderHandle {
+    fn ask(&self, request: fn(&Control)) -> Fields {
+        request(&self.control);
+        Fields::outcome(self.control.confirm().map_err(|error| error.to_string()))
+    }
+
+    fn stop(&self, _: &Fields) -> Fields {
+        self.control.stop();
+        match self.control.confirm() {
+            Ok(()) | Err(Error::Ended) => Fields::outcome(Ok(())),
+            Err(error) => Fields::outcome(Err(error.to_string())),
+        }
+    }
+
+    fn snapshot(&self, _: &Fields) -> Fields {
+        if self.has_snapshots {
+            Fields::outcome(self.control.confirmed_snapshot().map_err(|error| error.to_string()))
+        } else {
+            Fields::outcome(Err("this recorder keeps no snapshot; start it with --snapshot-mode".into()))
+        }
+    }
+
+    fn split(&self, _: &Fields) -> Fields {
+        if self.has_snapshots {
+            Fields::outcome(Err("in snapshot mode there is no file to split; ask for a snapshot".into()))
+        } else {
+            self.ask(Control::split)
+        }
     }
 }

@@ -1,16 +1,14 @@
 //! Finding the topics that are to be recorded.
 
-use super::key::Key;
 use super::losses::RecentLosses;
 use super::offers::Offers;
 use super::options::{RecordOptions, MAX_DEPTH};
-use super::seen::SeenTopics;
+use super::seen::{Key, SeenTopics};
 use crate::error::Result;
 use crate::topic::definition::Definitions;
 use crate::topic::overrides::{self, Override, Overrides};
 use crate::topic::selection::Selection;
-use crate::topic::types;
-use crate::topic::{profile, Topic};
+use crate::topic::{profile, types, Topic};
 use shoal_client::{FirstMessages, FoundPublisher, TapOptions};
 use shoal_rmw::tools::Start;
 use shoal_rmw::{graph, Kind, Node, Qos, Reliability};

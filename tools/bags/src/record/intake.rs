@@ -2,10 +2,11 @@
 
 use super::clock::{wall_time, LogClock};
 use super::discovery::{Found, NewTopic};
-use super::key::Key;
+use super::losses::Losses;
 use super::options::{RecordOptions, MAX_DEPTH};
 use super::output::Output;
-use super::report::{Event, Losses, OnEvent};
+use super::report::{Event, OnEvent};
+use super::seen::Key;
 use super::source::{Message, RecordedTopic};
 use super::split_events;
 use crate::error::{Error, Result};

@@ -1,8 +1,46 @@
-//! The losses that concern the files which a black box still has.
+//! The counts of the messages that a recorder has lost.
 
-use std::collections::VecDeque;
+use crate::topic::yaml::Node;
+use std::collections::{BTreeMap, VecDeque};
 use std::ops::Range;
 
+/// The beginnings of the keys under which the `custom_data` of a bag lists its losses.
+const DROPPED: &str = "dropped ";
+const FAILED: &str = "not recorded ";
+
+/// What a bag lacks.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Losses {
+    /// For each topic with losses: how many messages were overwritten, had expired or were lost by a bridge before the
+    /// recorder could take them.
+    pub dropped: BTreeMap<String, u64>,
+    /// For each topic that could not be subscribed to or read, at least for a while: the reason.
+    pub failed: BTreeMap<String, String>,
+}
+
+impl Losses {
+    /// The entries for `custom_data`.
+    pub(super) fn notes(&self) -> impl Iterator<Item = (String, String)> + '_ {
+        let dropped = self.dropped.iter().map(|(topic, count)| (format!("{DROPPED}{topic}"), count.to_string()));
+        dropped.chain(self.failed.iter().map(|(topic, reason)| (format!("{FAILED}{topic}"), reason.clone())))
+    }
+
+    /// Reads the entries of `custom_data`.
+    pub(crate) fn of_notes(notes: &Node) -> Losses {
+        let mut losses = Losses::default();
+        for (key, value) in notes.entries() {
+            let value = value.text();
+            let topic = |prefix| key.strip_prefix(prefix).filter(|topic| topic.starts_with('/')).map(str::to_owned);
+            if let (Some(topic), Ok(count)) = (topic(DROPPED), value.parse()) {
+                losses.dropped.insert(topic, count);
+            }
+            losses.failed.extend(topic(FAILED).map(|topic| (topic, value.to_owned())));
+        }
+        losses
+    }
+}
+
+/// The losses that concern the files which a black box still has.
 #[derive(Default)]
 pub(super) struct RecentLosses {
     /// For each file during which messages were lost, oldest first: its number, and the total at its end.

@@ -19,7 +19,7 @@
 //! - `black_box`: when a black box is saved
 //! - `recorder`: the loop
 
-mod archive;
+pub(crate) mod archive;
 mod black_box;
 mod cause;
 mod clock;
@@ -28,10 +28,8 @@ mod discovery;
 mod disk;
 mod hangs;
 mod intake;
-mod key;
 mod latched;
-mod losses;
-pub(crate) mod memory;
+pub(crate) mod losses;
 mod offers;
 pub(crate) mod options;
 mod output;
@@ -41,7 +39,6 @@ pub(crate) mod report;
 mod saved;
 mod seen;
 mod senders;
-mod services;
 mod snapshot;
 mod source;
 mod split_events;

@@ -6,14 +6,14 @@
 
 use super::black_box::BlackBox;
 use super::clock::wall_time;
-use super::control::{Control, Requests, Waiters};
+use super::control::{self, Control, RecorderHandle, Requests, Waiters};
 use super::discovery::Discovery;
 use super::disk::answer;
 use super::intake::Intake;
+use super::losses::Losses;
 use super::options::RecordOptions;
 use super::output::{free_space, Output};
-use super::report::{End, Event, Losses, OnEvent, Progress, Report, CLOCK_RESETS, INCOMPLETE, SNAPSHOTS_OVERLAP};
-use super::services::{self, RecorderHandle};
+use super::report::{End, Event, OnEvent, Progress, Report, CLOCK_RESETS, INCOMPLETE, SNAPSHOTS_OVERLAP};
 use super::split_events::{self, SplitEvents};
 use super::unseen::{describe_silent, UnseenTopics};
 use crate::error::{Error, Result};
@@ -200,7 +200,7 @@ impl Recorder {
     fn serve(&self, on_event: OnEvent<'_>) -> Option<Server> {
         let owner = self.options.services.as_ref()?;
         let remote = RecorderHandle { control: self.control(), has_snapshots: self.options.has_snapshots() };
-        Server::start(&self.node, owner, &services::CALLS, remote)
+        Server::start(&self.node, owner, &control::CALLS, remote)
             .map_err(|error| on_event(Event::NoServices(error.into())))
             .ok()
     }

@@ -1,14 +1,9 @@
 //! The events and the final report of a recorder.
 
+use super::losses::Losses;
 use crate::error::Error;
-use crate::topic::yaml::Node;
-use std::collections::BTreeMap;
 use std::path::PathBuf;
 use std::time::Duration;
-
-/// The beginnings of the keys under which the `custom_data` of a bag lists its losses.
-const DROPPED: &str = "dropped ";
-const FAILED: &str = "not recorded ";
 
 /// The key under which `custom_data` says how often the recorder's clock was set back.
 pub(crate) const CLOCK_RESETS: &str = "clock resets";
@@ -21,38 +16,6 @@ pub(crate) const SNAPSHOTS_OVERLAP: &str = "snapshots overlap";
 
 /// The callback that receives the recorder's events.
 pub(super) type OnEvent<'a> = &'a mut dyn FnMut(Event);
-
-/// What a bag lacks.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Losses {
-    /// For each topic with losses: how many messages were overwritten, had expired or were lost by a bridge before the
-    /// recorder could take them.
-    pub dropped: BTreeMap<String, u64>,
-    /// For each topic that could not be subscribed to or read, at least for a while: the reason.
-    pub failed: BTreeMap<String, String>,
-}
-
-impl Losses {
-    /// The entries for `custom_data`.
-    pub(super) fn notes(&self) -> impl Iterator<Item = (String, String)> + '_ {
-        let dropped = self.dropped.iter().map(|(topic, count)| (format!("{DROPPED}{topic}"), count.to_string()));
-        dropped.chain(self.failed.iter().map(|(topic, reason)| (format!("{FAILED}{topic}"), reason.clone())))
-    }
-
-    /// Reads the entries of `custom_data`.
-    pub(crate) fn of_notes(notes: &Node) -> Losses {
-        let mut losses = Losses::default();
-        for (key, value) in notes.entries() {
-            let value = value.text();
-            let topic = |prefix| key.strip_prefix(prefix).filter(|topic| topic.starts_with('/')).map(str::to_owned);
-            if let (Some(topic), Ok(count)) = (topic(DROPPED), value.parse()) {
-                losses.dropped.insert(topic, count);
-            }
-            losses.failed.extend(topic(FAILED).map(|topic| (topic, value.to_owned())));
-        }
-        losses
-    }
-}
 
 /// Something that happened while recording.
 #[derive(Debug)]

@@ -1,9 +1,23 @@
 //! The topics that a recorder has seen, and what they show about its selection.
 
-use super::key::Key;
 use crate::topic::selection::Seen;
+use shoal_rmw::{TypeHash, TypeInfo};
 use std::collections::HashMap;
 use std::time::{Duration, Instant};
+
+/// Identifies a topic. Publishers that differ in type or hash are recorded as separate topics.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) struct Key {
+    pub(super) name: String,
+    pub(super) type_name: String,
+    pub(super) hash: TypeHash,
+}
+
+impl Key {
+    pub(super) fn type_info(&self) -> TypeInfo {
+        TypeInfo { name: self.type_name.clone(), hash: self.hash, fixed_size: None, loanable_size: None }
+    }
+}
 
 /// The topics that had a publisher or a journal.
 #[derive(Default)]

@@ -1,11 +1,11 @@
 //! One recorded topic: its subscriptions, and its latched messages.
 
 use super::clock::{wall_time, LogClock};
-use super::key::Key;
 use super::latched::{EarlierLatched, Latched, LatchedHistory};
 use super::losses::RecentLosses;
 use super::output::Output;
 use super::queue::QueueBudget;
+use super::seen::Key;
 use super::senders::Senders;
 use super::snapshot::SegmentStart;
 use crate::file::chunk::{Chunk, Stamp};

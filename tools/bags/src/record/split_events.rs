@@ -1,9 +1,8 @@
 //! rosbag2's topic `/events/write_split`, from which uploaders learn that a file is complete.
 
 use crate::file::bag::BagWriter;
-use crate::services::fields::{Fields, Layout, Value};
-use crate::services::interfaces;
-use crate::topic::serialized::Serialized;
+use crate::services::interfaces::{self, Fields, Layout, Value};
+use crate::topic::Serialized;
 use shoal_rmw::{Error, Node, Publisher, Qos, Result, TypeInfo};
 use std::path::Path;
 use std::sync::Arc;

@@ -4,8 +4,8 @@ use super::rewrite::Rewrite;
 use crate::check::contents::Contents;
 use crate::check::scan::Scan;
 use crate::error::{at, Error, Result};
-use crate::file::replace::{beside, create_fresh};
-use crate::file::{format, lock};
+use crate::file::format;
+use crate::file::fs::{self, beside, create_fresh};
 use std::fs::File;
 use std::os::unix::fs::{fchown, MetadataExt};
 use std::path::{Path, PathBuf};
@@ -24,7 +24,7 @@ impl<'a> RepairedCopy<'a> {
         let hidden = beside(path, ".new");
         // The caller holds the lock on `old`, so an existing copy is the leftover of a killed repair.
         let file = create_fresh(&hidden).map_err(at("create", &hidden))?;
-        if !lock::hold(&file).map_err(at("lock", &hidden))? {
+        if !fs::hold(&file).map_err(at("lock", &hidden))? {
             return Err(Error::Growing { path: path.to_owned() });
         }
         let copy = RepairedCopy { path, hidden, file };
@@ -46,7 +46,7 @@ impl<'a> RepairedCopy<'a> {
     /// Verifies that the copy has no faults, and the same messages as `before`.
     pub(super) fn read_back(&self, before: &Contents) -> Result<Contents> {
         let scan = Scan::read(&self.file).map_err(at("read", &self.hidden))?;
-        let found = scan.map(|scan| Contents::of(self.path, scan, false));
+        let found = scan.map(|scan| scan.into_contents(self.path, false));
         found
             .filter(|after| !after.needs_repair() && after.topics == before.topics)
             .ok_or_else(|| Error::Unconfirmed { path: self.path.to_owned() })

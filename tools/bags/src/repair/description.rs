@@ -4,8 +4,8 @@
 use super::stock::{self, fresh, is_entry_of, new_topic};
 use crate::check::contents::{Contents, TopicContents};
 use crate::error::{at, Error, Result};
+use crate::file::fs::{beside, replace};
 use crate::file::index::span;
-use crate::file::replace::{beside, replace};
 use crate::read::bag::Bag;
 use crate::read::listing::Listing;
 use crate::read::metadata::{self, folder_of, Metadata, TOP};

@@ -6,7 +6,7 @@ use crate::check::contents::Contents;
 use crate::check::scan::Scan;
 use crate::error::{at, Error, Result};
 use crate::file::format::{self, Storage};
-use crate::file::lock;
+use crate::file::fs;
 use std::fs::{File, OpenOptions};
 use std::path::Path;
 
@@ -39,14 +39,14 @@ pub fn repair(path: &Path, is_short_copy: bool) -> Result<Repaired> {
         return Err(format::error(path, &old));
     }
     let growing = || Error::Growing { path: path.to_owned() };
-    if !lock::hold(&old).map_err(at("lock", path))? {
+    if !fs::hold(&old).map_err(at("lock", path))? {
         return Err(growing());
     }
     let age = |file: &File| file.metadata().and_then(|found| Ok((found.len(), found.modified()?)));
     let age_before = age(&old).map_err(at("read", path))?;
     let scan = Scan::read(&old).map_err(at("read", path))?;
     let scan = scan.ok_or_else(|| format::error(path, &old))?;
-    let before = Contents::of(path, scan, false);
+    let before = scan.into_contents(path, false);
     if !before.needs_repair() {
         return Ok(Repaired { after: before.clone(), before, is_changed: false });
     }

@@ -6,17 +6,16 @@ use crate::check::scan::Section;
 use crate::error::{at, Result};
 use crate::file::chunk::{Chunk, Stamp};
 use crate::file::description::append_record;
-use crate::file::fields::PRIVATE;
+use crate::file::fs::FileRange;
 use crate::file::index::Index;
 use crate::file::items::{Item, Items};
-use crate::file::records::push;
+use crate::file::records::{push, PRIVATE};
 use crate::file::sender::Sender;
 use crate::file::writer::{Compression, McapWriter};
 use crate::read::notes::REPAIR_RECORD;
 use crate::record::report::INCOMPLETE;
 use mcap::records::{op, ChunkIndex, Header, MessageHeader, Metadata};
 use std::fs::File;
-use std::io::Read;
 use std::ops::Range;
 use std::os::unix::fs::FileExt;
 use std::path::Path;
@@ -112,7 +111,7 @@ impl<'a> Rewrite<'a> {
             "zstd" => Compression::Zstd,
             _ => Compression::None,
         });
-        let source = Slice { file: self.old, range: data };
+        let source = FileRange { file: self.old, at: data.start, to: data.end };
         let Ok(mut items) = Items::new(compression, source, u64::MAX) else { return Ok(()) };
         let mut sender = None;
         while let Ok(Some(item)) = items.next(|_| true) {
@@ -166,19 +165,4 @@ fn moved(index: ChunkIndex, offset: u64) -> ChunkIndex {
     let places = index.message_index_offsets.iter();
     let places = places.map(|(channel, place)| (*channel, place - index.chunk_start_offset + offset)).collect();
     ChunkIndex { chunk_start_offset: offset, message_index_offsets: places, ..index }
-}
-
-/// Reads a byte range of a file.
-struct Slice<'a> {
-    file: &'a File,
-    range: Range<u64>,
-}
-
-impl Read for Slice<'_> {
-    fn read(&mut self, into: &mut [u8]) -> std::io::Result<usize> {
-        let size = into.len().min((self.range.end - self.range.start) as usize);
-        let read = self.file.read_at(&mut into[..size], self.range.start)?;
-        self.range.start += read as u64;
-        Ok(read)
-    }
 }

@@ -4,15 +4,14 @@
 use crate::check::contents::{Contents, TopicContents};
 use crate::error::{Error, Result};
 use crate::file::description::Description;
+use crate::file::fs::beside;
 use crate::file::packed::Packing;
-use crate::file::replace::beside;
 use crate::read::bag::Bag;
 use crate::read::metadata::{folder_of, resolve, Metadata, TOP};
 use crate::read::notes;
 use crate::read::store::{embedded_metadata, has_compressed_messages};
-use crate::topic::name::full_topic;
-use crate::topic::profile;
 use crate::topic::yaml::{self, Node};
+use crate::topic::{full_topic, profile};
 use shoal_message::msg::full_type_name;
 use std::path::{Path, PathBuf};
 

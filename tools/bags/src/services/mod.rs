@@ -4,6 +4,5 @@
 //! - `interfaces`: the types of `rosbag2_interfaces`
 //! - `server`: the thread that answers
 
-pub(crate) mod fields;
 pub(crate) mod interfaces;
 pub(crate) mod server;

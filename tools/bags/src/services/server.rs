@@ -1,8 +1,7 @@
 //! The thread that answers the control services.
 
-use super::fields::{Fields, Layout};
-use super::interfaces;
-use crate::topic::serialized::Serialized;
+use super::interfaces::{self, Fields, Layout};
+use crate::topic::Serialized;
 use shoal_rmw::{wait, Error, GuardCondition, Node, Qos, Result, Service, TypeInfo, Waitable};
 use std::sync::Arc;
 use std::thread::JoinHandle;

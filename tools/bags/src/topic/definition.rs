@@ -3,8 +3,7 @@
 //! Readers without ROS need this text to decode a bag. The type's own `.msg` file comes first. Each type that it uses
 //! follows, after a line of 80 `=` and a line `MSG: package/Type`. A type without a `.msg` file is written in IDL.
 
-use super::name::is_word;
-use super::{idl, types};
+use super::{idl, is_word, types};
 use shoal_message::msg::{parse_definition, parse_fields};
 use shoal_message::TypeHash;
 use std::collections::HashMap;

@@ -1,6 +1,6 @@
 //! Types from the `.idl` files that every interface package installs. Humble installs no other description of them.
 
-use super::name::is_word;
+use super::is_word;
 use shoal_message::idl::parse_structs;
 use shoal_message::{Container, Element, Field, Scalar, TypeModel};
 use std::path::PathBuf;

@@ -1,24 +1,21 @@
 //! Topic names, message types and QoS profiles, as bags store them.
 //!
-//! - `name`, `selection`: names as ROS reads them, and which topics a user wants
-//! - `types`, `idl`, `idl_files`, `definition`: type hashes, and the definitions of types
-//! - `layout`: whether one version of a type can read the messages of another
-//! - `serialized`: publishing a message that is already serialized
-//! - `yaml`, `profile`, `offer`, `overrides`: QoS profiles: writing them, reading them, and those that a user sets
+//! `selection` decides which topics a user wants. `installed` finds the types of this machine, and `types` handles those
+//! that a bag describes. `profile` writes the QoS profiles of a recording, and `offer` derives from them the profile
+//! with which a topic is played.
 
 pub(crate) mod definition;
 pub(crate) mod idl;
 mod idl_files;
 pub(crate) mod layout;
-pub(crate) mod name;
 pub(crate) mod offer;
 pub(crate) mod overrides;
 pub(crate) mod profile;
 pub(crate) mod selection;
-pub(crate) mod serialized;
 pub(crate) mod types;
 pub(crate) mod yaml;
 
+use shoal_rmw::{Encapsulation, Error, Outgoing, Result};
 use std::sync::Arc;
 
 /// A topic as a bag describes it.
@@ -40,5 +37,40 @@ impl Topic {
     /// MCAP's name for the encoding of the type definition.
     pub(crate) fn schema_encoding(&self) -> &'static str {
         self.definition.as_deref().map_or("", |text| if idl::is_idl(text) { "ros2idl" } else { "ros2msg" })
+    }
+}
+
+/// The full name of a topic. A relative name belongs to the root namespace.
+pub fn full_topic(name: &str) -> String {
+    format!("/{}", name.strip_prefix('/').unwrap_or(name))
+}
+
+/// Whether this is one part of a name: letters, digits and `_`.
+pub(crate) fn is_word(part: &str) -> bool {
+    !part.is_empty() && part.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
+}
+
+/// Whether each part of a full topic name consists only of letters, digits and `_`.
+pub(crate) fn is_valid(topic: &str) -> bool {
+    topic.split('/').skip(1).all(is_word)
+}
+
+/// A CDR message: the encapsulation header followed by the body.
+pub(crate) struct Serialized<'a>(pub(crate) &'a [u8]);
+
+impl Outgoing for Serialized<'_> {
+    fn size(&self) -> Result<usize> {
+        let size = self.0.len();
+        let wrong = || Error::InvalidArgument(format!("a message in the bag has {size} bytes, and no CDR header"));
+        size.checked_sub(size_of::<Encapsulation>()).ok_or_else(wrong)
+    }
+
+    fn encapsulation(&self) -> Encapsulation {
+        self.0.first_chunk().copied().unwrap_or_default()
+    }
+
+    fn write(&self, out: &mut [u8]) -> Result<usize> {
+        out.copy_from_slice(&self.0[size_of::<Encapsulation>()..]);
+        Ok(out.len())
     }
 }

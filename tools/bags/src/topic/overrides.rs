@@ -1,8 +1,7 @@
 //! The file of `--qos-profile-overrides-path`: a YAML map from topics to QoS policies.
 
-use super::name::full_topic;
-use super::offer;
 use super::yaml::{self, Node};
+use super::{full_topic, offer};
 use crate::error::{at, Error, Result};
 use shoal_rmw::{History, Qos};
 use std::collections::BTreeMap;

@@ -1,6 +1,6 @@
 //! Which topics are recorded or played.
 
-use super::name::{full_topic, is_valid};
+use super::{full_topic, is_valid};
 use regex::Regex;
 use shoal_message::msg::full_type_name;
 use shoal_rmw::action_names;

@@ -1,8 +1,7 @@
 //! The types that are installed, and type hashes in bags. A subscription matches a publisher only if their type hashes
 //! are equal.
 
-use super::idl_files;
-use super::name::is_word;
+use super::{idl_files, is_word};
 use serde_json::Value;
 pub(crate) use shoal_message::idl::prefixes;
 use shoal_message::{idl, msg, Element, Field, FieldType, Scalar, TypeHash, TypeModel};

@@ -260,7 +260,7 @@ impl Node {
 
 /// Formats a key, with quotes unless every YAML parser would read it as a string.
 fn key_text(key: &str) -> String {
-    let is_word = key.starts_with(|c: char| c.is_ascii_lowercase()) && super::name::is_word(key);
+    let is_word = key.starts_with(|c: char| c.is_ascii_lowercase()) && super::is_word(key);
     let is_value = matches!(key, "true" | "false" | "yes" | "no" | "on" | "off" | "null" | "y" | "n");
     if is_word && !is_value {
         key.to_owned()

@@ -1,0 +1,111 @@
+//! File operations that know nothing of MCAP: locking, replacing, and reading or writing parts.
+//!
+//! A file's lock shows that a recorder is still writing it. The kernel releases the lock however the process ends. The
+//! lock belongs to the open file description, so a reader in the same process sees it, too. Testing for the lock does
+//! not take it.
+
+use crate::error::at;
+use nix::errno::Errno;
+use nix::fcntl::{fcntl, FcntlArg};
+use std::fs::File;
+use std::io::{IoSlice, Read, Result, Write};
+use std::os::unix::fs::FileExt;
+use std::path::{Path, PathBuf};
+
+/// Locks the file until it is closed. Returns false if another writer holds the lock.
+pub(crate) fn hold(file: &File) -> Result<bool> {
+    match fcntl(file, FcntlArg::F_OFD_SETLK(&whole_file(nix::libc::F_WRLCK))) {
+        Ok(_) => Ok(true),
+        Err(Errno::EAGAIN | Errno::EACCES) => Ok(false),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Whether a writer holds the lock on the file.
+pub(crate) fn is_held(file: &File) -> Result<bool> {
+    let mut asked = whole_file(nix::libc::F_RDLCK);
+    fcntl(file, FcntlArg::F_OFD_GETLK(&mut asked))?;
+    Ok(i32::from(asked.l_type) != nix::libc::F_UNLCK)
+}
+
+fn whole_file(kind: i32) -> nix::libc::flock {
+    nix::libc::flock {
+        l_type: kind as i16,
+        l_whence: nix::libc::SEEK_SET as i16,
+        l_start: 0,
+        // A length of 0 covers the whole file, however long it becomes.
+        l_len: 0,
+        l_pid: 0,
+    }
+}
+
+/// `path` with `ending` appended to its file name.
+pub(crate) fn beside(path: &Path, ending: &str) -> PathBuf {
+    let mut name = path.as_os_str().to_owned();
+    name.push(ending);
+    name.into()
+}
+
+/// Creates an empty file for reading and writing. A leftover of that name is removed instead of truncated, because it
+/// may be a link to another file.
+pub(crate) fn create_fresh(path: &Path) -> Result<File> {
+    let _ = std::fs::remove_file(path);
+    File::options().read(true).write(true).create_new(true).open(path)
+}
+
+/// Writes `PATH.new` and renames it to `PATH`, so a reader finds either the old text or the new text. With `is_durable`
+/// the data is synced first, because some file systems store the rename before the data.
+pub(crate) fn replace(path: &Path, text: &[u8], is_durable: bool) -> crate::error::Result<()> {
+    let hidden = beside(path, ".new");
+    let mut file = create_fresh(&hidden).map_err(at("write", &hidden))?;
+    let written = file.write_all(text).and_then(|()| if is_durable { file.sync_data() } else { Ok(()) });
+    let renamed = written.and_then(|()| std::fs::rename(&hidden, path));
+    renamed.inspect_err(|_| drop(std::fs::remove_file(&hidden))).map_err(at("write", path))
+}
+
+/// Closes the last descriptors of removed files in another thread, because freeing a large file takes many
+/// milliseconds.
+pub(super) fn close_in_background(files: Vec<File>) {
+    // If no thread can be started, this thread closes the files.
+    let _ = std::thread::Builder::new().name("free".into()).spawn(move || drop(files));
+}
+
+pub(super) fn total_length(pieces: &[&[u8]]) -> u64 {
+    pieces.iter().map(|piece| piece.len() as u64).sum()
+}
+
+/// Writes all pieces with as few system calls as possible.
+pub(super) fn write_all(mut file: &File, pieces: &[&[u8]]) -> Result<()> {
+    /// Linux's `IOV_MAX`: the most slices in one `writev` call.
+    const MAX_SLICES: usize = 1024;
+    for group in pieces.chunks(MAX_SLICES) {
+        let mut slices: Vec<IoSlice<'_>> = group.iter().map(|piece| IoSlice::new(piece)).collect();
+        let mut left = &mut slices[..];
+        IoSlice::advance_slices(&mut left, 0);
+        while !left.is_empty() {
+            match file.write_vectored(left) {
+                Ok(0) => return Err(std::io::ErrorKind::WriteZero.into()),
+                Ok(written) => IoSlice::advance_slices(&mut left, written),
+                Err(error) if error.kind() == std::io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Reads a byte range of a file.
+pub(crate) struct FileRange<'a> {
+    pub(crate) file: &'a File,
+    pub(crate) at: u64,
+    pub(crate) to: u64,
+}
+
+impl Read for FileRange<'_> {
+    fn read(&mut self, into: &mut [u8]) -> Result<usize> {
+        let room = usize::try_from(self.to.saturating_sub(self.at)).unwrap_or(usize::MAX).min(into.len());
+        let read = self.file.read_at(&mut into[..room], self.at)?;
+        self.at += read as u64;
+        Ok(read)
+    }
+}
