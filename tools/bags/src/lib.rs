@@ -63,5 +63,5 @@ pub use repair::bag::{repair_bag, RepairEvent};
 pub use repair::file::{repair, Repaired};
 pub use shoal_message::{FieldPath, PathStep};
 pub use topic::full_topic;
+pub use topic::installed::installed_type;
 pub use topic::selection::{Names, Selection, SelectionError, Wanted};
-pub use topic::types::installed_type;

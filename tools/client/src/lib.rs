@@ -8,6 +8,7 @@
 //! | learn which nodes have failed | [`Deaths`] |
 //! | let one thread of the domain work at a time | [`LockStep`] |
 //! | claim work items for a consumer on another computer | [`RelayedQueue`] |
+//! | find the installed files and the hash of a type | [`installed`] |
 //! | parse durations and sizes as users write them | [`parse_seconds`], [`parse_size`] |
 //! | end on the usual signals, but survive under `nohup` | [`ending_signals`] |
 #![forbid(unsafe_code)]
@@ -15,6 +16,7 @@
 pub mod counts;
 mod deaths;
 mod first_messages;
+pub mod installed;
 mod lock_step;
 pub mod peek;
 mod relayed_queue;

@@ -6,7 +6,7 @@
 mod cdr;
 pub(crate) mod value;
 
-use crate::topic::types;
+use crate::topic::{installed, types};
 use mcap::Channel;
 use shoal_message::{FieldPath, Segment, TypeHash, TypeModel};
 use std::collections::HashMap;
@@ -52,10 +52,10 @@ impl Decoder {
     /// The type is not installed, or no installed version has that hash.
     pub fn installed(type_name: &str, hash: &TypeHash) -> Result<Decoder, DecodeError> {
         let not_installed = || DecodeError::NotInstalled(type_name.to_owned());
-        let prefixes = types::prefixes();
-        let model = types::model(&prefixes, type_name).ok_or_else(not_installed)?;
+        let prefixes = installed::prefixes();
+        let model = installed::model(&prefixes, type_name).ok_or_else(not_installed)?;
         if hash.is_known() && *hash != model.hash() {
-            if let Some(model) = types::model_with_hash(&prefixes, type_name, hash) {
+            if let Some(model) = installed::model_with_hash(&prefixes, type_name, hash) {
                 return Ok(Decoder { model });
             }
             let (used, installed) = (hash.to_string(), model.hash().to_string());

@@ -2,7 +2,7 @@
 
 use super::publishers::PlayedTopic;
 use super::report::Undelivered;
-use crate::topic::types;
+use crate::topic::installed;
 use shoal_client::counts;
 use shoal_rmw::{graph, Context, Gid, History, Kind, Result};
 use std::collections::{BTreeMap, BTreeSet, HashMap};
@@ -106,7 +106,7 @@ pub(super) fn unmatched(context: &Context, offers: &[Option<PlayedTopic>]) -> Re
             let stored = &own.type_name;
             let reason = if wanted != stored {
                 format!("it takes {wanted}, and the bag has {stored}. If that is an old name, edit metadata.yaml")
-            } else if types::installed(wanted) == Some(subscription.type_hash) {
+            } else if installed::hash(wanted) == Some(subscription.type_hash) {
                 format!("it has another version of {wanted}")
             } else {
                 format!("it has another version of {wanted}. Source its workspace for the player, too")

@@ -13,7 +13,7 @@ use super::report::{PlayEnd, PlayEvent, PlayProgress, PlayReport, PlayerState};
 use super::services::{self, PlayerHandle};
 use crate::read::topics::Topic;
 use crate::services::server::Server;
-use crate::topic::types;
+use crate::topic::installed;
 use shoal_client::LockStep;
 use shoal_rmw::{Context, ContextOptions, Discovery, Node, TypeHash};
 use std::collections::HashMap;
@@ -259,7 +259,7 @@ impl Player {
             tell(PlayEvent::Note(format!("{name} of the bag is not played: --clock publishes another one")));
             return None;
         }
-        let installed = *self.installed.entry(type_name.clone()).or_insert_with(|| types::installed(type_name));
+        let installed = *self.installed.entry(type_name.clone()).or_insert_with(|| installed::hash(type_name));
         match PlayedTopic::of_bag(&self.node, topic, name, installed) {
             Ok((mut offer, note)) => {
                 offer.moves_clock = self.options.clock.as_ref().is_some_and(|clock| clock.follows(&topic.name));

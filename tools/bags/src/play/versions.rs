@@ -7,8 +7,9 @@
 use crate::decode::value::DecodeError;
 use crate::decode::Decoder;
 use crate::read::topics::Topic;
+use crate::topic::installed::installed_type;
 use crate::topic::layout::can_read;
-use crate::topic::types::{installed_type, recorded_model, with_fields};
+use crate::topic::types::{recorded_model, with_fields};
 use shoal_message::{describe_differences, TypeHash, TypeModel};
 use shoal_rmw::{graph, Context, Kind, Result};
 use std::collections::HashSet;

@@ -9,7 +9,7 @@ use super::metadata::Metadata;
 use crate::check::contents::TopicContents;
 use crate::file::index::Schema;
 use crate::topic::yaml::Node;
-use crate::topic::{full_topic, idl, offer, types};
+use crate::topic::{full_topic, idl, installed, offer, types};
 use mcap::records::{Channel, SchemaHeader};
 use shoal_message::msg::full_type_name;
 use std::collections::BTreeMap;
@@ -136,7 +136,7 @@ impl Listing {
 /// The schema of a channel whose type the user has corrected. If that type is installed, the schema has no definition,
 /// so readers use the installed one. Otherwise it has the file's definition under the new name.
 fn retyped(stored: Option<&Schema>, type_name: &str) -> Schema {
-    let definition = stored.filter(|_| types::installed(type_name).is_none()).and_then(|(header, text)| {
+    let definition = stored.filter(|_| installed::hash(type_name).is_none()).and_then(|(header, text)| {
         let model = types::recorded_model(&full_type_name(&header.name), &header.encoding, text)?;
         idl::text(&types::renamed(&model, type_name)?).filter(|_| !text.is_empty())
     });

@@ -6,7 +6,7 @@ use crate::file::sender::Sender;
 use crate::topic::overrides::Overrides;
 use crate::topic::selection::{Seen, Selection};
 use crate::topic::yaml::Node;
-use crate::topic::{full_topic, offer, types};
+use crate::topic::{full_topic, installed, offer, types};
 use mcap::records::{Channel, Record};
 use shoal_message::msg::full_type_name;
 use shoal_message::TypeModel;
@@ -319,7 +319,7 @@ impl Channels<'_> {
 fn model_of((header, text): &Schema) -> Option<TypeModel> {
     let name = full_type_name(&header.name);
     // rosbag2 stores an empty definition when it cannot find a type's definition.
-    if text.is_empty() && types::installed(&name).is_some() {
+    if text.is_empty() && installed::hash(&name).is_some() {
         return None;
     }
     types::recorded_model(&name, &header.encoding, text)

@@ -5,7 +5,7 @@ use super::offers::Offers;
 use super::options::{RecordOptions, MAX_DEPTH};
 use super::seen::{Key, SeenTopics};
 use crate::error::Result;
-use crate::topic::definition::Definitions;
+use crate::topic::installed::Definitions;
 use crate::topic::overrides::{self, Override, Overrides};
 use crate::topic::selection::Selection;
 use crate::topic::{profile, types, Topic};

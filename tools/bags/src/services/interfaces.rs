@@ -4,7 +4,7 @@
 //! version if the package is not installed. Newer versions of rosbag2 have added fields. So the CDR layout follows the
 //! installed type, and response fields that shoal does not set are zero.
 
-use crate::topic::types;
+use crate::topic::installed;
 use shoal_message::msg::parse_definition;
 use shoal_message::{CdrCursor, Container, Element, Scalar, TypeModel, CDR_LITTLE_ENDIAN, PLACEHOLDER};
 use std::collections::BTreeMap;
@@ -24,14 +24,14 @@ const JAZZY: [(&str, &str, &str); 7] = [
 pub(super) fn model(short: &str) -> Option<TypeModel> {
     let name = format!("rosbag2_interfaces/srv/{short}");
     let (_, request, response) = JAZZY.into_iter().find(|(known, ..)| *known == short).unwrap_or_default();
-    types::model(&types::prefixes(), &name).or_else(|| service(&name, request, response))
+    installed::model(&installed::prefixes(), &name).or_else(|| service(&name, request, response))
 }
 
 /// The type of `/events/write_split`.
 pub(crate) fn write_split_event() -> Option<TypeModel> {
     let name = "rosbag2_interfaces/msg/WriteSplitEvent";
     let jazzy = "string closed_file\nstring opened_file\nstring node_name";
-    types::model(&types::prefixes(), name).or_else(|| parse_definition(name, jazzy))
+    installed::model(&installed::prefixes(), name).or_else(|| parse_definition(name, jazzy))
 }
 
 fn service(name: &str, request: &str, response: &str) -> Option<TypeModel> {
@@ -169,7 +169,7 @@ mod tests {
     fn a_service_has_the_hash_that_ros_gives_it() {
         let trigger = service("std_srvs/srv/Trigger", "", "bool success\nstring message").expect("a type");
         let installed = "RIHS01_eeff2cd6fa5ad9d27cdf4dec64818317839b62f212a91e6b5304b634b2062c5f";
-        assert_eq!(types::text(&trigger.hash()), installed);
+        assert_eq!(crate::topic::types::text(&trigger.hash()), installed);
     }
     use shoal_message::msg::parse_definition;
 

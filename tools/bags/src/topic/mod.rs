@@ -4,9 +4,8 @@
 //! that a bag describes. `profile` writes the QoS profiles of a recording, and `offer` derives from them the profile
 //! with which a topic is played.
 
-pub(crate) mod definition;
 pub(crate) mod idl;
-mod idl_files;
+pub(crate) mod installed;
 pub(crate) mod layout;
 pub(crate) mod offer;
 pub(crate) mod overrides;
@@ -46,7 +45,7 @@ pub fn full_topic(name: &str) -> String {
 }
 
 /// Whether this is one part of a name: letters, digits and `_`.
-pub(crate) fn is_word(part: &str) -> bool {
+fn is_word(part: &str) -> bool {
     !part.is_empty() && part.chars().all(|c| c.is_ascii_alphanumeric() || c == '_')
 }
 

@@ -8,7 +8,6 @@
 //! - `rejections`, `memory`: the quotas of peers
 //! - `member`, `inbox`: the bridge's own context and node in the domain, and the events for its loop
 //! - `endpoint`, `local`: the proxies of remote endpoints, and reading the messages of local publishers
-//! - `installed`: the type hashes that DDS does not announce
 //! - `files`: what a bridge leaves to its successor
 //! - `handover`: how an endpoint moves between a Zenoh bridge and a DDS bridge
 //! - `traffic`, `losses`, `status`: what a bridge reports about itself
@@ -20,7 +19,6 @@ pub mod endpoint;
 pub mod files;
 pub mod handover;
 pub mod inbox;
-pub mod installed;
 pub mod local;
 pub mod losses;
 pub mod member;

@@ -7,13 +7,13 @@ use crate::exports::Exports;
 use crate::keys;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::handover::{self, site_key, Key, OVERLAP, SITE_BITS};
-use shoal_bridge_core::installed::service_hash;
 use shoal_bridge_core::member::Site;
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rejections::Excess;
 use shoal_bridge_core::rules::Refusal;
 use shoal_bridge_core::time::Time;
 use shoal_bridge_core::view::full_name;
+use shoal_client::installed::type_hash;
 use shoal_message::idl;
 use shoal_rmw::Kind;
 use std::collections::{BTreeMap, BTreeSet, HashMap, HashSet};
@@ -343,7 +343,7 @@ fn with_hash(guid: Guid, mut endpoint: Endpoint, Situation { exports, before, ..
         let local = exports.hashes.get(&endpoint.name, &endpoint.type_name);
         let earlier = before.endpoints.get(&guid).map(|import| import.endpoint.type_hash);
         let is_call = matches!(endpoint.kind, Kind::Service | Kind::Client);
-        let installed = || is_call.then(|| service_hash(&idl::prefixes(), &endpoint.type_name)).flatten();
+        let installed = || is_call.then(|| type_hash(&idl::prefixes(), &endpoint.type_name)).flatten();
         endpoint.type_hash = local.or(earlier).or_else(installed).unwrap_or_default();
     }
     endpoint
