@@ -3,6 +3,7 @@
 use super::options::ClockOptions;
 use super::publishers::PlayedTopic;
 use crate::topic::types;
+use shoal_message::{CdrWriter, Scalar};
 use shoal_rmw::{Node, Qos, Result, CDR_LITTLE_ENDIAN};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
@@ -58,10 +59,11 @@ impl Clock {
     /// Publishes the time of the bag, in nanoseconds.
     pub(super) fn tell(&mut self, time: u64) {
         let (seconds, rest) = (time / 1_000_000_000, time % 1_000_000_000);
-        let mut message = CDR_LITTLE_ENDIAN.to_vec();
+        let mut writer = CdrWriter::default();
         // The message has 32-bit seconds, so a time after 2038 is clamped.
-        message.extend_from_slice(&i32::try_from(seconds).unwrap_or(i32::MAX).to_le_bytes());
-        message.extend_from_slice(&(rest as u32).to_le_bytes());
+        writer.bits(Scalar::Int32, seconds.min(i32::MAX as u64));
+        writer.bits(Scalar::Uint32, rest);
+        let message = [&CDR_LITTLE_ENDIAN[..], &writer.into_body()].concat();
         self.offer.send(None, &message, &|| false);
     }
 }

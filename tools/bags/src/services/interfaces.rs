@@ -6,7 +6,7 @@
 
 use crate::topic::installed;
 use shoal_message::msg::parse_definition;
-use shoal_message::{CdrCursor, Container, Element, Scalar, TypeModel, CDR_LITTLE_ENDIAN, PLACEHOLDER};
+use shoal_message::{CdrCursor, CdrWriter, Container, Element, Scalar, TypeModel, CDR_LITTLE_ENDIAN, PLACEHOLDER};
 use std::collections::BTreeMap;
 
 /// The name, request fields and response fields of Jazzy's service types. The unlisted types have no fields.
@@ -19,6 +19,9 @@ const JAZZY: [(&str, &str, &str); 7] = [
     ("SetRate", "float64 rate", "bool success"),
     ("Snapshot", "", "bool success"),
 ];
+
+/// The deepest nesting of types that is supported.
+const DEEPEST: usize = 8;
 
 /// The type with this short name, such as `Pause`.
 pub(super) fn model(short: &str) -> Option<TypeModel> {
@@ -39,9 +42,6 @@ fn service(name: &str, request: &str, response: &str) -> Option<TypeModel> {
     let message = |part, fields| parse_definition(&format!("{name}_{part}"), &format!("{fields}\n{time}"));
     Some(TypeModel::service(name, message("Request", request)?, message("Response", response)?))
 }
-
-/// The deepest nesting of types that is supported.
-const DEEPEST: usize = 8;
 
 /// The value of a field.
 #[derive(Clone, Debug, PartialEq)]
@@ -145,19 +145,16 @@ impl Layout {
 
     /// Encodes `fields` as a CDR message with its encapsulation header.
     pub(crate) fn write(&self, fields: &Fields) -> Vec<u8> {
-        let mut body = Vec::new();
+        let mut writer = CdrWriter::default();
         for (name, scalar) in &self.0 {
-            let (bits, text) = match (scalar, fields.0.get(name)) {
-                (None, Some(Value::Text(text))) => (text.len() as u64 + 1, format!("{text}\0")),
-                (None, _) => (1, "\0".into()),
-                (Some(Scalar::Float64), _) => (fields.float(name).to_bits(), String::new()),
-                _ => (fields.bits(name), String::new()),
-            };
-            let size = scalar.unwrap_or(Scalar::Uint32).width();
-            body.resize(body.len().next_multiple_of(size), 0);
-            body.extend(bits.to_le_bytes()[..size].iter().chain(text.as_bytes()));
+            match (scalar, fields.0.get(name)) {
+                (None, Some(Value::Text(text))) => writer.string(text),
+                (None, _) => writer.string(""),
+                (Some(Scalar::Float64), _) => writer.bits(Scalar::Float64, fields.float(name).to_bits()),
+                (Some(scalar), _) => writer.bits(*scalar, fields.bits(name)),
+            }
         }
-        [&CDR_LITTLE_ENDIAN[..], &body].concat()
+        [&CDR_LITTLE_ENDIAN[..], &writer.into_body()].concat()
     }
 }
 
