@@ -148,10 +148,10 @@ pub fn info(path: &Path) -> Result<Info> {
         distribution: metadata.map(|found| found.at("ros_distro").text().to_owned()).filter(|name| !name.is_empty()),
         faults: missing.collect(),
         notes: unlisted.collect(),
-        losses: Losses::of_notes(bag.notes()),
+        losses: Losses::of_custom_data(bag.custom_data()),
         ..Info::default()
     };
-    info.notes.extend(gaps::of_whole_bag(&bag, bag.notes(), &path.display().to_string()));
+    info.notes.extend(gaps::of_whole_bag(&bag, bag.custom_data(), &path.display().to_string()));
     if let Some(counted) = info.clone().with_databases(&files, &bag) {
         return Ok(counted);
     }

@@ -7,7 +7,7 @@
 use crate::file::frame::{head, Frame};
 use crate::file::index::Index;
 use crate::file::records::FieldKind::{Fixed, Long, Short, Texts};
-use crate::file::records::{fits, parts, HEAD, MESSAGE_FIELDS, PRIVATE};
+use crate::file::records::{field_kinds, fits, HEAD, MESSAGE_FIELDS, PRIVATE};
 use binrw::BinReaderExt;
 use crc32fast::Hasher;
 use mcap::records::{op, AttachmentHeader, AttachmentIndex, MetadataIndex, Record};
@@ -16,17 +16,17 @@ use std::io::{Cursor, Read, Result, Take};
 use std::os::unix::fs::FileExt;
 
 /// Files are read in pieces of this size.
-pub(crate) const PIECE: usize = 1 << 16;
+pub(crate) const BUFFER_SIZE: usize = 1 << 16;
 
 /// A record that is longer than its fields is accepted if this many plausible records follow it.
-const CONFIRMING: u32 = 4;
+const CONFIRMING_RECORDS: u32 = 4;
 
 /// What was found at an offset of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Inspection {
     Record(Frame),
     /// The file ends within the record. Has the record's opcode, if the file contains that byte.
-    Cut(Option<u8>),
+    Truncated(Option<u8>),
     /// The bytes are not a record.
     Damaged,
 }
@@ -36,8 +36,8 @@ const BY_FIELDS: [u8; 6] = [op::CHUNK, op::SCHEMA, op::CHANNEL, op::DATA_END, op
 
 /// The end offset of the fields that begin at `at`. `None`: the first `length` bytes of the file do not determine it.
 fn fields_end(file: &File, opcode: u8, mut at: u64, length: u64) -> Result<Option<u64>> {
-    let Some(parts) = parts(opcode) else { return Ok(None) };
-    for part in parts {
+    let Some(field_kinds) = field_kinds(opcode) else { return Ok(None) };
+    for part in field_kinds {
         let (size, prefix) = match part {
             Fixed(size) => (*size, 0),
             Short | Texts => (0, 4),
@@ -59,23 +59,23 @@ fn fields_end(file: &File, opcode: u8, mut at: u64, length: u64) -> Result<Optio
 pub(crate) fn inspect(file: &File, start: u64, length: u64) -> Result<Inspection> {
     let body = start + HEAD as u64;
     if body > length {
-        return Ok(Inspection::Cut(None));
+        return Ok(Inspection::Truncated(None));
     }
-    let (opcode, said) = head(file, start)?;
+    let (opcode, declared) = head(file, start)?;
     // After a power cut, some file systems leave zeros in place of the last bytes that were written.
     if opcode == 0 && is_zero(file, start, length)? {
-        return Ok(Inspection::Cut(None));
+        return Ok(Inspection::Truncated(None));
     }
     let fields = fields_end(file, opcode, body, length)?;
-    let is_agreed = fields.is_some() && fields == said;
+    let is_agreed = fields.is_some() && fields == declared;
     let record = |opcode, end, is_mislabelled| Ok(Inspection::Record(Frame { opcode, start, end, is_mislabelled }));
-    if let Some(end) = said.filter(|end| *end <= length) {
+    if let Some(end) = declared.filter(|end| *end <= length) {
         if is_agreed {
             return record(opcode, end, false);
         }
         let is_message = opcode == op::MESSAGE && end >= body + MESSAGE_FIELDS;
         for kind in BY_FIELDS.into_iter().filter(|_| !is_message) {
-            if fields_end(file, kind, body, length)? == said {
+            if fields_end(file, kind, body, length)? == declared {
                 return record(kind, end, true);
             }
         }
@@ -86,7 +86,7 @@ pub(crate) fn inspect(file: &File, start: u64, length: u64) -> Result<Inspection
             }
         }
         // Later versions of the format may add fields.
-        if (is_message || opcode >= PRIVATE || parts(opcode).is_some()) && may_begin(file, end, length)? {
+        if (is_message || opcode >= PRIVATE || field_kinds(opcode).is_some()) && may_begin(file, end, length)? {
             return record(opcode, end, false);
         }
     }
@@ -95,9 +95,9 @@ pub(crate) fn inspect(file: &File, start: u64, length: u64) -> Result<Inspection
             return record(opcode, end, true);
         }
     }
-    let is_long = said.is_none_or(|end| end > length) && (opcode == op::MESSAGE || parts(opcode).is_some());
+    let is_long = declared.is_none_or(|end| end > length) && (opcode == op::MESSAGE || field_kinds(opcode).is_some());
     if is_long && (is_agreed || find(file, start + 1, length)? == length) {
-        Ok(Inspection::Cut(Some(opcode)))
+        Ok(Inspection::Truncated(Some(opcode)))
     } else {
         Ok(Inspection::Damaged)
     }
@@ -111,7 +111,7 @@ fn surely_begins(file: &File, at: u64, length: u64) -> Result<bool> {
 
 /// Whether a plausible record begins at `at`, or the file ends there.
 fn may_begin(file: &File, at: u64, length: u64) -> Result<bool> {
-    may_begin_with(file, at, length, CONFIRMING)
+    may_begin_with(file, at, length, CONFIRMING_RECORDS)
 }
 
 /// Like [`may_begin`], but checks at most `more` of the following records.
@@ -122,12 +122,12 @@ fn may_begin_with(file: &File, at: u64, length: u64, more: u32) -> Result<bool> 
     if body > length {
         return Ok(true);
     }
-    let (opcode, said) = head(file, at)?;
-    let Some(end) = said else { return Ok(false) };
+    let (opcode, declared) = head(file, at)?;
+    let Some(end) = declared else { return Ok(false) };
     Ok(match opcode {
         op::MESSAGE => (body + MESSAGE_FIELDS..body + MAX_RECORD_BYTES).contains(&end),
         PRIVATE.. => end <= length,
-        _ if parts(opcode).is_none() => false,
+        _ if field_kinds(opcode).is_none() => false,
         _ => match fields_end(file, opcode, body, length)? {
             Some(fields) if fields < end && end <= length => more == 0 || may_begin_with(file, end, length, more - 1)?,
             Some(fields) => fields == end,
@@ -138,7 +138,7 @@ fn may_begin_with(file: &File, at: u64, length: u64, more: u32) -> Result<bool> 
 
 /// The first offset from `at` on where two plausible records follow each other. Returns `length` if there is none.
 pub(crate) fn find(file: &File, mut at: u64, length: u64) -> Result<u64> {
-    let mut buffer = vec![0; PIECE];
+    let mut buffer = vec![0; BUFFER_SIZE];
     while at + HEAD as u64 <= length {
         let size = buffer.len().min((length - at) as usize);
         file.read_exact_at(&mut buffer[..size], at)?;
@@ -160,7 +160,7 @@ pub(crate) fn find(file: &File, mut at: u64, length: u64) -> Result<u64> {
 
 /// Whether all bytes from `at` up to `length` are zero.
 pub(crate) fn is_zero(file: &File, mut at: u64, length: u64) -> Result<bool> {
-    let mut buffer = vec![0; PIECE];
+    let mut buffer = vec![0; BUFFER_SIZE];
     while at < length {
         let size = buffer.len().min((length - at) as usize);
         file.read_exact_at(&mut buffer[..size], at)?;
@@ -187,7 +187,7 @@ impl<'a> SequentialReader<'a> {
 
     /// Advances to offset `end`. The skipped bytes are read, because the checksum covers them.
     pub(crate) fn skip_to(&mut self, end: u64) -> Result<()> {
-        let mut buffer = vec![0; PIECE.min(end.saturating_sub(self.at) as usize)];
+        let mut buffer = vec![0; BUFFER_SIZE.min(end.saturating_sub(self.at) as usize)];
         while self.at < end {
             let size = buffer.len().min((end - self.at) as usize);
             self.read_exact(&mut buffer[..size])?;
@@ -212,27 +212,27 @@ impl Read for SequentialReader<'_> {
 }
 
 /// The most bytes that are read for the name and the media type of an attachment.
-const LONGEST_HEADER: u64 = 1 << 16;
+const MAX_HEADER_BYTES: u64 = 1 << 16;
 
 /// The index entry of an attachment or of a metadata record.
-pub(crate) enum Extra {
+pub(crate) enum Auxiliary {
     Attachment(AttachmentIndex),
     Metadata(MetadataIndex),
 }
 
-impl Extra {
+impl Auxiliary {
     /// Reads the record in `frame`. `None`: the record cannot be read, or has a wrong checksum.
-    pub(crate) fn read(file: &File, frame: &Frame) -> Result<Option<Extra>> {
+    pub(crate) fn read(file: &File, frame: &Frame) -> Result<Option<Auxiliary>> {
         let (offset, length) = (frame.start, frame.end - frame.start);
         if frame.opcode == op::METADATA {
             return Ok(match frame.parse(file)? {
                 Some(Record::Metadata(found)) => {
-                    Some(Extra::Metadata(MetadataIndex { offset, length, name: found.name }))
+                    Some(Auxiliary::Metadata(MetadataIndex { offset, length, name: found.name }))
                 }
                 _ => None,
             });
         }
-        let mut bytes = vec![0; frame.length().min(LONGEST_HEADER) as usize];
+        let mut bytes = vec![0; frame.length().min(MAX_HEADER_BYTES) as usize];
         file.read_exact_at(&mut bytes, frame.body())?;
         if !fits(op::ATTACHMENT, &bytes) {
             return Ok(None);
@@ -250,14 +250,14 @@ impl Extra {
         }
         let AttachmentHeader { log_time, create_time, name, media_type } = header;
         let found = AttachmentIndex { offset, length, log_time, create_time, data_size, name, media_type };
-        Ok(Some(Extra::Attachment(found)))
+        Ok(Some(Auxiliary::Attachment(found)))
     }
 
     /// Adds the entry to the index of a repaired file, in which the record begins at `offset`.
     pub(crate) fn add_to(self, index: &mut Index, offset: u64) {
         match self {
-            Extra::Attachment(found) => index.attachments.push(AttachmentIndex { offset, ..found }),
-            Extra::Metadata(found) => index.metadata.push(MetadataIndex { offset, ..found }),
+            Auxiliary::Attachment(found) => index.attachments.push(AttachmentIndex { offset, ..found }),
+            Auxiliary::Metadata(found) => index.metadata.push(MetadataIndex { offset, ..found }),
         }
     }
 }

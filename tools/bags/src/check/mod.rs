@@ -15,8 +15,8 @@ use crate::file::index::Index;
 use crate::file::packed::{is_packed, unpacked, Packing};
 use crate::file::records::HEAD;
 use crate::follow::follower::{Follower, Next};
+use crate::read::custom_data::repair_mark;
 use crate::read::journal::Journal;
-use crate::read::notes::repair_mark;
 use crate::read::sqlite::Database;
 use contents::{Contents, Ending, Faults};
 use mcap::records::op;
@@ -63,7 +63,7 @@ fn mcap_file(path: &Path, file: &File, bytes: u64, is_thorough: bool) -> Result<
         return Ok(Contents::of_index(path, bytes, &index));
     }
     // Check the lock before the scan. If the recorder has ended, the scan then sees everything that it wrote.
-    let is_growing = fs::is_held(file).map_err(at("ask for the lock of", path))?;
+    let is_growing = fs::is_locked(file).map_err(at("ask for the lock of", path))?;
     let scan = Scan::read(file).map_err(at("read", path))?;
     Ok(scan.ok_or_else(|| format::error(path, file))?.into_contents(path, is_growing))
 }
@@ -73,11 +73,11 @@ fn sqlite(path: &Path, bytes: u64, is_thorough: bool) -> Result<Contents> {
     let (database, mut faults) = (Database::open(path)?, Faults::default());
     let (index, failure) = database.count();
     let damage = if is_thorough { database.check() } else { Vec::new() };
-    let cut = database.is_cut.then(|| "it has lost its end, as in a short copy".to_owned());
+    let cut = database.is_truncated.then(|| "it has lost its end, as in a short copy".to_owned());
     for what in cut.into_iter().chain(failure).chain(damage) {
         faults.add(0, what);
     }
-    let ending = if database.is_cut { Ending::Open { at: bytes } } else { Ending::Closed };
+    let ending = if database.is_truncated { Ending::Open { at: bytes } } else { Ending::Closed };
     Ok(Contents { ending, lacks_checksums: true, ..Contents::of_index(path, bytes, &index) }.with(faults))
 }
 
@@ -207,12 +207,12 @@ mod tests {
         let path = folder.join("packed");
         for length in 2..=packed.len() {
             std::fs::write(&path, &packed[..length]).expect("a file");
-            let said = match validate(&path) {
+            let found = match validate(&path) {
                 Err(error) if length < packed.len() / 2 && error.to_string().contains("short copy") => continue,
-                said => said.expect("it can be read"),
+                found => found.expect("it can be read"),
             };
-            assert!(!said.is_whole() || said.topics == whole.topics, "{length} bytes: {said:?}");
-            assert_eq!(said.is_whole(), length == packed.len(), "{length} bytes: {said:?}");
+            assert!(!found.is_whole() || found.topics == whole.topics, "{length} bytes: {found:?}");
+            assert_eq!(found.is_whole(), length == packed.len(), "{length} bytes: {found:?}");
         }
     }
 }

@@ -3,7 +3,7 @@
 //! Memory grows only with the schemas and channels. Messages of any size pass through a small buffer.
 
 use super::contents::{Contents, Ending, Faults};
-use super::frame::{self, Extra, Inspection, SequentialReader, PIECE};
+use super::frame::{self, Auxiliary, Inspection, SequentialReader, BUFFER_SIZE};
 use super::summary::{self, Closing};
 use crate::file::frame::{chunk_header, Frame};
 use crate::file::index::Index;
@@ -20,12 +20,12 @@ use std::path::Path;
 /// A section of a file, classified by how a repair treats it.
 pub(crate) enum Section {
     /// An undamaged chunk with correct message indexes.
-    Chunk { index: ChunkIndex, tally: Tally },
+    Chunk { index: ChunkIndex, stats: ChunkStats },
     /// Messages without a usable index: those of a chunk, which may be truncated, or one message outside of chunks.
     /// `is_checked`: a checksum has shown that their bytes are unchanged.
     Messages { compression: String, data: Range<u64>, is_checked: bool },
     /// An attachment or metadata.
-    Extra(Frame, Extra),
+    Auxiliary(Frame, Auxiliary),
     /// An application-specific record, which a repair copies unchanged.
     Private(Frame),
     /// Bytes that cannot be read.
@@ -39,10 +39,10 @@ struct OpenChunk {
     header: ChunkHeader,
     /// The byte range of the chunk's stored messages.
     data: Range<u64>,
-    tally: Tally,
-    trouble: Option<ChunkFault>,
+    stats: ChunkStats,
+    fault: Option<ChunkFault>,
     /// The message positions according to the indexes. `offsets` has the file offset of each channel's index.
-    indexed: Places,
+    indexed: MessagePositions,
     offsets: BTreeMap<u16, u64>,
 }
 
@@ -55,7 +55,7 @@ pub(crate) struct Scan<'a> {
     /// The topics and their message counts. The chunk, attachment and metadata indexes stay empty.
     pub(crate) index: Index,
     chunk: Option<OpenChunk>,
-    parts: VecDeque<Section>,
+    sections: VecDeque<Section>,
     /// The end of the last record with messages that have no checksum.
     pub(crate) unchecked_end: Option<u64>,
     /// A chunk has messages, but its writer has added no message indexes.
@@ -77,7 +77,7 @@ impl<'a> Scan<'a> {
             header: Header { profile: String::new(), library: String::new() },
             index: Index::default(),
             chunk: None,
-            parts: VecDeque::new(),
+            sections: VecDeque::new(),
             unchecked_end: None,
             lacks_indexes: false,
             faults: Faults::default(),
@@ -104,10 +104,10 @@ impl<'a> Scan<'a> {
 
     /// The next section of the file.
     pub(crate) fn next(&mut self) -> Result<Option<Section>> {
-        while self.parts.is_empty() && self.end.is_none() {
+        while self.sections.is_empty() && self.end.is_none() {
             self.step()?;
         }
-        Ok(self.parts.pop_front())
+        Ok(self.sections.pop_front())
     }
 
     /// The result of a finished scan. `is_growing`: a recorder holds the file's lock.
@@ -132,7 +132,7 @@ impl<'a> Scan<'a> {
         let is_named = magic == mcap::MAGIC;
         let found = match frame::inspect(self.file, start, self.length)? {
             Inspection::Record(frame) => Some((frame, Frame { opcode: op::HEADER, ..frame }.parse(self.file)?)),
-            Inspection::Cut(_) => return Ok(false),
+            Inspection::Truncated(_) => return Ok(false),
             Inspection::Damaged => None,
         };
         self.source.skip_to(start)?;
@@ -154,21 +154,21 @@ impl<'a> Scan<'a> {
         let at = self.source.at;
         let found = frame::inspect(self.file, at, self.length)?;
         if !matches!(found, Inspection::Record(Frame { opcode: op::MESSAGE_INDEX, .. })) {
-            self.finish_chunk(matches!(found, Inspection::Cut(_)));
+            self.finish_chunk(matches!(found, Inspection::Truncated(_)));
         }
         match found {
             Inspection::Record(frame) => {
                 self.record(&frame)?;
                 self.source.skip_to(frame.end)
             }
-            Inspection::Cut(opcode) => {
+            Inspection::Truncated(opcode) => {
                 self.end = Some(at);
                 let is_zeroed = opcode.is_none() && at + HEAD as u64 <= self.length;
                 if is_zeroed && self.unchecked_end == Some(at) {
                     self.faults.add(at, "the file ends with zeros, which may begin within the last message");
                 }
                 if opcode == Some(op::CHUNK) {
-                    self.read_cut_chunk(at)
+                    self.read_truncated_chunk(at)
                 } else {
                     Ok(())
                 }
@@ -183,7 +183,7 @@ impl<'a> Scan<'a> {
 
     fn damaged(&mut self, range: Range<u64>, what: &str) {
         self.faults.add(range.start, format!("{what}; {} bytes cannot be read", range.end - range.start));
-        self.parts.push_back(Section::Damaged(range));
+        self.sections.push_back(Section::Damaged(range));
     }
 
     fn record(&mut self, frame: &Frame) -> Result<()> {
@@ -196,14 +196,14 @@ impl<'a> Scan<'a> {
             op::MESSAGE => self.read_message(frame),
             op::SCHEMA | op::CHANNEL => self.read_description(frame),
             op::ATTACHMENT | op::METADATA => {
-                match Extra::read(self.file, frame)? {
-                    Some(extra) => self.parts.push_back(Section::Extra(*frame, extra)),
+                match Auxiliary::read(self.file, frame)? {
+                    Some(auxiliary) => self.sections.push_back(Section::Auxiliary(*frame, auxiliary)),
                     None => self.damaged(frame.start..frame.end, "the attachment or metadata is damaged"),
                 }
                 Ok(())
             }
             PRIVATE.. => {
-                self.parts.push_back(Section::Private(*frame));
+                self.sections.push_back(Section::Private(*frame));
                 Ok(())
             }
             op::HEADER => {
@@ -220,10 +220,10 @@ impl<'a> Scan<'a> {
             return Ok(());
         };
         self.source.skip_to(data)?;
-        let said = data.saturating_add(header.compressed_size);
-        let (data, is_wrong) = (data..said.min(frame.end), frame.is_mislabelled || said > frame.end);
-        let mut tally = Tally::default();
-        let trouble = match self.read_messages(&header, data.end, &mut tally) {
+        let declared = data.saturating_add(header.compressed_size);
+        let (data, is_wrong) = (data..declared.min(frame.end), frame.is_mislabelled || declared > frame.end);
+        let mut stats = ChunkStats::default();
+        let fault = match self.read_messages(&header, data.end, &mut stats) {
             Ok((0, Ok(()))) => is_wrong.then_some(ChunkFault::WrongLength),
             Ok((unknown, Ok(()))) => Some(ChunkFault::UnknownTopics(unknown)),
             Err(error) if error.kind() == TOO_LARGE => return Err(error),
@@ -232,14 +232,14 @@ impl<'a> Scan<'a> {
         if header.uncompressed_crc == 0 {
             self.unchecked_end = Some(frame.end);
         }
-        let (start, end, indexed, offsets) = (frame.start, frame.end, Places::default(), BTreeMap::new());
-        self.chunk = Some(OpenChunk { start, end, header, data, tally, trouble, indexed, offsets });
+        let (start, end, indexed, offsets) = (frame.start, frame.end, MessagePositions::default(), BTreeMap::new());
+        self.chunk = Some(OpenChunk { start, end, header, data, stats, fault, indexed, offsets });
         Ok(())
     }
 
-    /// Adds the messages of a chunk to `tally`, up to offset `end`. Returns how many other messages have no known topic,
+    /// Adds the messages of a chunk to `stats`, up to offset `end`. Returns how many other messages have no known topic,
     /// and whether the size and the checksum of the chunk are right.
-    fn read_messages(&mut self, header: &ChunkHeader, end: u64, tally: &mut Tally) -> Result<(u64, Result<()>)> {
+    fn read_messages(&mut self, header: &ChunkHeader, end: u64, stats: &mut ChunkStats) -> Result<(u64, Result<()>)> {
         let mut items = Items::new(&header.compression, self.source.until(end), 0)?;
         let mut unknown = 0;
         while let Some(item) = items.next(|_| false)? {
@@ -249,7 +249,7 @@ impl<'a> Scan<'a> {
             }
             match item {
                 Item::Message(message, at, _) if self.index.channels.contains_key(&message.channel_id) => {
-                    tally.add(&message, at);
+                    stats.add(&message, at);
                 }
                 Item::Message(..) => unknown += 1,
                 Item::Description(record) => self.index.describe(record)?,
@@ -271,16 +271,16 @@ impl<'a> Scan<'a> {
     }
 
     /// Compares the last chunk with its message indexes, and queues the result. Called after the chunk's last index.
-    fn finish_chunk(&mut self, is_cut: bool) {
+    fn finish_chunk(&mut self, is_truncated: bool) {
         let Some(chunk) = self.chunk.take() else { return };
-        let OpenChunk { start, end, header, data, tally, trouble, indexed, offsets } = chunk;
-        if let Some(ChunkFault::Corrupted(what)) = trouble {
-            let messages = indexed.messages().max(tally.places.messages());
+        let OpenChunk { start, end, header, data, stats, fault, indexed, offsets } = chunk;
+        if let Some(ChunkFault::Corrupted(what)) = fault {
+            let messages = indexed.messages().max(stats.positions.messages());
             return self.damaged(start..end, &format!("the chunk of at least {messages} messages is damaged: {what}"));
         }
-        self.count(&tally);
-        if trouble.is_none() && indexed == tally.places {
-            let (message_start_time, message_end_time) = tally.times.unwrap_or_default();
+        self.count(&stats);
+        if fault.is_none() && indexed == stats.positions {
+            let (message_start_time, message_end_time) = stats.times.unwrap_or_default();
             let index = ChunkIndex {
                 message_start_time,
                 message_end_time,
@@ -292,48 +292,48 @@ impl<'a> Scan<'a> {
                 compressed_size: header.compressed_size,
                 uncompressed_size: header.uncompressed_size,
             };
-            self.parts.push_back(Section::Chunk { index, tally });
+            self.sections.push_back(Section::Chunk { index, stats });
             return;
         }
         let is_checked = header.uncompressed_crc != 0;
-        self.parts.push_back(Section::Messages { compression: header.compression, data, is_checked });
-        match trouble {
+        self.sections.push_back(Section::Messages { compression: header.compression, data, is_checked });
+        match fault {
             Some(ChunkFault::UnknownTopics(count)) => {
                 self.faults.add(start, format!("no topic is known for {count} messages of the chunk"));
-                self.parts.push_back(Section::Damaged(start..end));
+                self.sections.push_back(Section::Damaged(start..end));
             }
             Some(_) => self.faults.add(start, "the chunk can be read, but the length of its messages is wrong"),
-            None if is_cut => {}
+            None if is_truncated => {}
             None if offsets.is_empty() => self.lacks_indexes = true,
             None => self.faults.add(start, "the indexes of the chunk do not fit its messages"),
         }
     }
 
     /// Reads the complete messages of a chunk in which the file is truncated.
-    fn read_cut_chunk(&mut self, start: u64) -> Result<()> {
+    fn read_truncated_chunk(&mut self, start: u64) -> Result<()> {
         let Some((header, data)) = chunk_header(self.file, start, self.length)? else { return Ok(()) };
         self.source.skip_to(data)?;
-        let mut tally = Tally::default();
-        match self.read_messages(&header, self.length, &mut tally) {
+        let mut stats = ChunkStats::default();
+        match self.read_messages(&header, self.length, &mut stats) {
             Err(error) if error.kind() == TOO_LARGE => return Err(error),
             Err(error) if error.kind() != ErrorKind::UnexpectedEof => {
                 self.damaged(start..self.length, &format!("the last chunk is damaged: {error}"));
             }
             _ => {
-                self.count(&tally);
-                if tally.times.is_some() {
+                self.count(&stats);
+                if stats.times.is_some() {
                     self.unchecked_end = Some(self.length);
                 }
                 let (compression, data) = (header.compression, data..self.length);
-                self.parts.push_back(Section::Messages { compression, data, is_checked: false });
+                self.sections.push_back(Section::Messages { compression, data, is_checked: false });
             }
         }
         Ok(())
     }
 
-    fn count(&mut self, tally: &Tally) {
-        if let Some((first, last)) = tally.times {
-            self.index.count(first, last, &tally.places.counts());
+    fn count(&mut self, stats: &ChunkStats) {
+        if let Some((first, last)) = stats.times {
+            self.index.count(first, last, &stats.positions.counts());
         }
     }
 
@@ -348,12 +348,12 @@ impl<'a> Scan<'a> {
             self.damaged(frame.start..frame.end, "no topic is known for this message");
             return Ok(());
         };
-        let mut tally = Tally::default();
-        tally.add(&header, 0);
+        let mut stats = ChunkStats::default();
+        stats.add(&header, 0);
         self.unchecked_end = Some(frame.end);
-        self.count(&tally);
+        self.count(&stats);
         let (compression, data) = (String::new(), frame.start..frame.end);
-        self.parts.push_back(Section::Messages { compression, data, is_checked: false });
+        self.sections.push_back(Section::Messages { compression, data, is_checked: false });
         Ok(())
     }
 
@@ -369,14 +369,14 @@ impl<'a> Scan<'a> {
     fn close(&mut self, start: u64) -> Result<()> {
         let (crc, messages) = (&self.source.crc, self.index.messages());
         match summary::check(self.file, start, crc, messages, &mut self.faults)? {
-            Closing::There(end) => {
+            Closing::Complete(end) => {
                 self.end = Some(start);
                 self.is_closed = true;
                 if end < self.length {
                     self.damaged(end..self.length, "the file has more bytes after its end");
                 }
             }
-            Closing::Cut => self.end = Some(start),
+            Closing::Truncated => self.end = Some(start),
             Closing::Broken(at) => {
                 self.damaged(start..at, "the closing part is damaged");
                 self.source.skip_to(at)?;
@@ -399,9 +399,9 @@ enum ChunkFault {
 /// A fingerprint of message positions. For each channel it has the number of messages, and a checksum of their times
 /// and offsets. This allows comparing a chunk with its indexes without keeping a list of messages.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Places(BTreeMap<u16, (u64, u64)>);
+pub(crate) struct MessagePositions(BTreeMap<u16, (u64, u64)>);
 
-impl Places {
+impl MessagePositions {
     pub(crate) fn add(&mut self, channel: u16, time: u64, offset: u64) {
         /// An odd factor makes the multiplication bijective, so different inputs give different products.
         const FACTOR: u64 = 0x9e37_79b9_7f4a_7c15;
@@ -421,23 +421,23 @@ impl Places {
 
 /// The counts and the time range of a chunk's messages.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Tally {
-    pub(crate) places: Places,
+pub(crate) struct ChunkStats {
+    pub(crate) positions: MessagePositions,
     /// The log times of the first and the last message.
     pub(crate) times: Option<(u64, u64)>,
 }
 
-impl Tally {
+impl ChunkStats {
     pub(crate) fn add(&mut self, message: &MessageHeader, at: u64) {
-        self.places.add(message.channel_id, message.log_time, at);
+        self.positions.add(message.channel_id, message.log_time, at);
         let (first, last) = self.times.unwrap_or((message.log_time, message.log_time));
         self.times = Some((first.min(message.log_time), last.max(message.log_time)));
     }
 }
 
-/// Adds the entries of a message index record to `places`, and returns the record's channel. `None`: the record cannot
+/// Adds the entries of a message index record to `positions`, and returns the record's channel. `None`: the record cannot
 /// be read.
-fn read_message_index(file: &File, frame: &Frame, places: &mut Places) -> Result<Option<u16>> {
+fn read_message_index(file: &File, frame: &Frame, positions: &mut MessagePositions) -> Result<Option<u16>> {
     /// An index entry is a log time and an offset.
     const ENTRY: usize = 8 + 8;
     // The record begins with the channel ID and the byte length of the entry list.
@@ -451,13 +451,13 @@ fn read_message_index(file: &File, frame: &Frame, places: &mut Places) -> Result
     }
     let (channel, mut at) = (u16::from_le_bytes([low, high]), frame.end - room);
     let end = at + size;
-    let mut buffer = vec![0; PIECE.min(size as usize)];
+    let mut buffer = vec![0; BUFFER_SIZE.min(size as usize)];
     while at < end {
         let size = buffer.len().min((end - at) as usize);
         file.read_exact_at(&mut buffer[..size], at)?;
         for entry in buffer[..size].chunks_exact(ENTRY) {
             let number = |bytes: &[u8]| bytes.try_into().map_or(0, u64::from_le_bytes);
-            places.add(channel, number(&entry[..8]), number(&entry[8..]));
+            positions.add(channel, number(&entry[..8]), number(&entry[8..]));
         }
         at += size as u64;
     }

@@ -4,7 +4,7 @@ use super::contents::Faults;
 use super::frame::{self, Inspection, SequentialReader};
 use crate::file::frame::{head, Frame};
 use crate::file::index::Index;
-use crate::file::records::{parts, HEAD};
+use crate::file::records::{field_kinds, HEAD};
 use crc32fast::Hasher;
 use mcap::records::{op, Record};
 use std::fs::File;
@@ -42,9 +42,9 @@ pub(crate) fn read(file: &File) -> Result<Option<Index>> {
 /// The result of checking the closing part of a file.
 pub(crate) enum Closing {
     /// The closing part is complete, and ends at this offset.
-    There(u64),
+    Complete(u64),
     /// The file ends within the closing part.
-    Cut,
+    Truncated,
     /// The bytes at this offset are not a record of the closing part.
     Broken(u64),
 }
@@ -56,8 +56,8 @@ pub(crate) fn check(file: &File, start: u64, data: &Hasher, messages: u64, fault
     loop {
         let frame = match frame::inspect(file, at, length)? {
             Inspection::Record(frame) => frame,
-            Inspection::Cut(_) => return Ok(Closing::Cut),
-            Inspection::Damaged if is_cut(file, at, length)? => return Ok(Closing::Cut),
+            Inspection::Truncated(_) => return Ok(Closing::Truncated),
+            Inspection::Damaged if is_truncated(file, at, length)? => return Ok(Closing::Truncated),
             Inspection::Damaged => return Ok(Closing::Broken(at)),
         };
         if frame.is_mislabelled {
@@ -91,11 +91,11 @@ pub(crate) fn check(file: &File, start: u64, data: &Hasher, messages: u64, fault
 
 /// Whether the file is truncated within the record at offset `at`. A corrupted length looks the same, but a file with a
 /// corrupted length still ends with the magic bytes.
-fn is_cut(file: &File, at: u64, length: u64) -> Result<bool> {
+fn is_truncated(file: &File, at: u64, length: u64) -> Result<bool> {
     let (opcode, end) = head(file, at)?;
     let mut last = [0; mcap::MAGIC.len()];
     file.read_exact_at(&mut last, length - mcap::MAGIC.len() as u64)?;
-    Ok(parts(opcode).is_some() && end.is_some_and(|end| end > length) && last != mcap::MAGIC)
+    Ok(field_kinds(opcode).is_some() && end.is_some_and(|end| end > length) && last != mcap::MAGIC)
 }
 
 /// Checks the magic bytes at the end of a file.
@@ -103,13 +103,13 @@ fn end(file: &File, at: u64, length: u64, faults: &mut Faults) -> Result<Closing
     let mut magic = [0; mcap::MAGIC.len()];
     let end = at + magic.len() as u64;
     if end > length {
-        return Ok(Closing::Cut);
+        return Ok(Closing::Truncated);
     }
     file.read_exact_at(&mut magic, at)?;
     if magic != mcap::MAGIC {
         faults.add(at, "the last bytes are not those of an MCAP file");
     }
-    Ok(Closing::There(end))
+    Ok(Closing::Complete(end))
 }
 
 fn checksum(file: &File, start: u64, end: u64) -> Result<u32> {

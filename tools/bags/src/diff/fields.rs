@@ -113,7 +113,7 @@ impl<'w> Walk<'w> {
                 self.indices.pop();
             }
         } else if a.has_same_bytes(b) {
-            self.note_floats(a.has_floats(), limit);
+            self.record_floats(a.has_floats(), limit);
         } else {
             let pairs = a.iter().map(Cow::into_owned).zip(b.iter().map(Cow::into_owned));
             self.numbers(pairs, limit, Some(self.names.len()));
@@ -128,7 +128,7 @@ impl<'w> Walk<'w> {
         let index_after = self.names.len();
         for channel in &a.channels {
             self.enter(channel.name, limit, |walk, limit| {
-                walk.note_floats(channel.is_float(), limit);
+                walk.record_floats(channel.is_float(), limit);
                 if !a.has_data_of(b) {
                     walk.numbers(a.numbers(channel).zip(b.numbers(channel)), limit, Some(index_after));
                 }
@@ -136,7 +136,7 @@ impl<'w> Walk<'w> {
         }
     }
 
-    fn note_floats(&self, has_floats: bool, limit: Limit) {
+    fn record_floats(&self, has_floats: bool, limit: Limit) {
         if has_floats && matches!(limit, Limit::General(_)) {
             self.rules.has_met_floats.set(true);
         }
@@ -151,7 +151,7 @@ impl<'w> Walk<'w> {
     ) {
         let (mut largest, mut has_difference) = (0.0, false);
         for (index, (a, b)) in pairs.enumerate() {
-            self.note_floats(matches!(a, Value::Float(_)), limit);
+            self.record_floats(matches!(a, Value::Float(_)), limit);
             let amount = distance(&a, &b);
             let is_different = amount.is_none_or(|amount| amount > allowed(&a, limit));
             // An image has millions of elements, and only the first difference and the largest one matter.

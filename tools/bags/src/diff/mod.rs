@@ -101,7 +101,7 @@ pub fn diff(options: &DiffOptions) -> Result<DiffReport> {
         report.topics.insert(name, topic);
     }
     check_coverage(options, &report)?;
-    note_what_is_missing(options, &bags, &mut report);
+    add_caveats(options, &bags, &mut report);
     Ok(report)
 }
 
@@ -118,7 +118,7 @@ fn check_coverage(options: &DiffOptions, report: &DiffReport) -> Result<()> {
 }
 
 /// Adds what makes "equal" mean less than the user may think.
-fn note_what_is_missing(options: &DiffOptions, bags: &[BagInput<'_>; 2], report: &mut DiffReport) {
+fn add_caveats(options: &DiffOptions, bags: &[BagInput<'_>; 2], report: &mut DiffReport) {
     let mut empty = BTreeSet::new();
     for (side, bag) in bags.iter().enumerate() {
         let listed = bag.totals.keys().chain(bag.losses.failed.keys()).filter_map(|name| options.names(side, name));

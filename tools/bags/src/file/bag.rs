@@ -22,7 +22,7 @@ pub(crate) const OWN_RECORD: &str = "shoal";
 pub(crate) const RECORDING: &str = "recording";
 
 /// A file that is always complete writes its summary again with its notes, so it has to grow by far more in between.
-const MIN_BYTES_BETWEEN_NOTES: u64 = 1 << 20;
+const MIN_BYTES_BETWEEN_CUSTOM_DATA: u64 = 1 << 20;
 
 /// A `metadata.yaml` of this size is updated for any new message. A larger one waits for as many bytes of messages.
 const SMALL_DESCRIPTION: u64 = 16 << 10;
@@ -70,13 +70,13 @@ pub(crate) struct BagWriter {
     open: Option<McapWriter>,
     histories: Histories,
     /// The entries of `custom_data` in `metadata.yaml`.
-    notes: Vec<(String, String)>,
+    custom_data: Vec<(String, String)>,
     /// The open file has older notes. It gets the current ones before its next chunk, and when it is closed.
-    has_newer_notes: bool,
+    has_newer_custom_data: bool,
     /// The open file ends with new messages, so it gets new notes at once. Notes alone do not let a file grow for ever.
-    takes_notes: bool,
+    accepts_custom_data: bool,
     /// The open file gets no notes before it has this size.
-    size_for_notes: u64,
+    size_for_custom_data: u64,
 }
 
 /// When the oldest file of a bag is removed.
@@ -134,10 +134,10 @@ impl BagWriter {
             is_durable: false,
             open: None,
             histories: Histories::default(),
-            notes: Vec::new(),
-            has_newer_notes: false,
-            takes_notes: false,
-            size_for_notes: 0,
+            custom_data: Vec::new(),
+            has_newer_custom_data: false,
+            accepts_custom_data: false,
+            size_for_custom_data: 0,
         })
     }
 
@@ -161,10 +161,10 @@ impl BagWriter {
         let next =
             McapWriter::create(&path, self.compression, &[rosbag2, own], self.is_durable, self.is_always_complete)?;
         self.open.replace(next).map_or(Ok(()), |file| self.finish(file))?;
-        self.has_newer_notes = false;
-        self.size_for_notes = 0;
+        self.has_newer_custom_data = false;
+        self.size_for_custom_data = 0;
         self.write(latched)?;
-        self.takes_notes = false;
+        self.accepts_custom_data = false;
         let surplus = self.forget_oldest();
         // Readers find later files by their numbers, but would miss a listed file that is removed.
         if surplus.is_empty() && !self.is_always_complete {
@@ -247,29 +247,29 @@ impl BagWriter {
     }
 
     /// Replaces the entries of `custom_data`.
-    pub(crate) fn set_notes(&mut self, notes: Vec<(String, String)>) -> Result<()> {
-        self.has_newer_notes |= notes != self.notes;
-        self.notes = notes;
+    pub(crate) fn set_custom_data(&mut self, custom_data: Vec<(String, String)>) -> Result<()> {
+        self.has_newer_custom_data |= custom_data != self.custom_data;
+        self.custom_data = custom_data;
         if self.files_begun() == 0 {
             return Ok(());
         }
         self.describe()?;
-        if self.takes_notes {
-            self.append_notes()?;
+        if self.accepts_custom_data {
+            self.append_custom_data()?;
         }
         Ok(())
     }
 
     /// Appends changed notes to the open file, so that a copy of that file alone has them.
-    fn append_notes(&mut self) -> Result<()> {
-        if !self.has_newer_notes || self.size_of_file() < self.size_for_notes {
+    fn append_custom_data(&mut self) -> Result<()> {
+        if !self.has_newer_custom_data || self.size_of_file() < self.size_for_custom_data {
             return Ok(());
         }
         let record = self.described(&[], &[]).record();
-        self.has_newer_notes = false;
-        self.takes_notes = false;
+        self.has_newer_custom_data = false;
+        self.accepts_custom_data = false;
         if self.is_always_complete {
-            self.size_for_notes = self.size_of_file() + MIN_BYTES_BETWEEN_NOTES + 8 * self.size_of_index();
+            self.size_for_custom_data = self.size_of_file() + MIN_BYTES_BETWEEN_CUSTOM_DATA + 8 * self.size_of_index();
         }
         let Some(file) = &mut self.open else { return Ok(()) };
         append_record(file, &record)?;
@@ -284,8 +284,8 @@ impl BagWriter {
         self.describe()
     }
 
-    /// Makes another bag of the closed files that exist, without copying them. `note` is added to its `custom_data`.
-    pub(crate) fn link_closed_files(&self, folder: &Path, note: (String, String)) -> Result<()> {
+    /// Makes another bag of the closed files that exist, without copying them. `entry` is added to its `custom_data`.
+    pub(crate) fn link_closed_files(&self, folder: &Path, entry: (String, String)) -> Result<()> {
         std::fs::create_dir(folder).map_err(at("create", folder))?;
         let mut topics: Vec<_> = self.topics.iter().map(|(topic, _)| (topic.clone(), 0)).collect();
         let mut files = Vec::new();
@@ -301,13 +301,13 @@ impl BagWriter {
                 topics[usize::from(*channel) - 1].1 += count;
             }
         }
-        let notes = [&self.notes[..], &[note]].concat();
-        let text = Description { notes: &notes, ..self.described(&self.listed(&topics), &files) }.file();
+        let custom_data = [&self.custom_data[..], &[entry]].concat();
+        let text = Description { custom_data: &custom_data, ..self.described(&self.listed(&topics), &files) }.file();
         replace(&folder.join("metadata.yaml"), text.as_bytes(), false)
     }
 
     fn described<'a>(&'a self, topics: &'a [(Topic, u64)], files: &'a [(String, Written)]) -> Description<'a> {
-        Description { topics, files, distribution: &self.distribution, notes: &self.notes }
+        Description { topics, files, distribution: &self.distribution, custom_data: &self.custom_data }
     }
 
     /// Adds a topic, and returns its channel ID. `None`: all 65,535 channel IDs are in use.
@@ -353,8 +353,8 @@ impl BagWriter {
         if is_new {
             self.describe()?;
         }
-        self.append_notes()?;
-        self.takes_notes = true;
+        self.append_custom_data()?;
+        self.accepts_custom_data = true;
         let Some(file) = &mut self.open else { return Ok(()) };
         for channel in counts.keys() {
             file.describe(*channel, &self.topics[place(*channel)].0)?;
@@ -390,8 +390,8 @@ impl BagWriter {
         // The file is closed even if the disk has no room for its last notes.
         let histories = std::mem::take(&mut self.histories).record();
         let mut records = [self.described(&[], &[]).record()].into_iter().chain(histories);
-        let noted = records.try_for_each(|record| append_record(&mut file, &record));
-        let noted = noted.and_then(|()| file.commit());
+        let appended = records.try_for_each(|record| append_record(&mut file, &record));
+        let appended = appended.and_then(|()| file.commit());
         let counts = if self.retention.is_none() { BTreeMap::new() } else { file.index.counts.clone() };
         let path = file.path().to_owned();
         let was_missing = is_missing(&path);
@@ -400,7 +400,7 @@ impl BagWriter {
             self.removed_while_open.get_or_insert(path.clone());
         }
         self.files.push_back(Closed { name: file_name(&path), counts, written, closed_at: self.recorded });
-        noted
+        appended
     }
 
     /// Replaces `metadata.yaml` atomically: a reader finds either the old text or the new text.

@@ -11,7 +11,7 @@ use std::ops::Range;
 const MESSAGE_HEAD: usize = HEAD + 2 + 4 + 8 + 8;
 
 /// The buffer is reused for the next chunk. Capacity beyond this many bytes is freed.
-const LONGEST_KEPT: usize = 64 << 20;
+const MAX_KEPT_CAPACITY: usize = 64 << 20;
 
 /// The header fields of an MCAP message record, and the record that precedes it.
 #[derive(Clone, Copy, Debug)]
@@ -177,7 +177,7 @@ impl Chunk {
             end += at.len();
         }
         self.records.truncate(end);
-        self.records.shrink_to(LONGEST_KEPT);
+        self.records.shrink_to(MAX_KEPT_CAPACITY);
         self.unlisted = 0;
         written
     }
@@ -186,7 +186,7 @@ impl Chunk {
     pub(crate) fn clear(&mut self) {
         self.messages.clear();
         self.records.clear();
-        self.records.shrink_to(LONGEST_KEPT);
+        self.records.shrink_to(MAX_KEPT_CAPACITY);
     }
 }
 

@@ -219,13 +219,13 @@ fn gap_before_footer(offset: u64) -> u64 {
 
 fn write_at(mut file: &File, offset: u64, pieces: &[&[u8]]) -> Result<()> {
     #[cfg(test)]
-    tests::note(tests::Change::Write(offset as usize, pieces.concat()));
+    tests::record_change(tests::Change::Write(offset as usize, pieces.concat()));
     file.seek(SeekFrom::Start(offset))?;
     write_all(file, pieces)
 }
 
 fn truncate(file: &File, length: u64) -> Result<()> {
     #[cfg(test)]
-    tests::note(tests::Change::Truncate(length as usize));
+    tests::record_change(tests::Change::Truncate(length as usize));
     file.set_len(length)
 }

@@ -26,7 +26,7 @@ pub(crate) struct Description<'a> {
     /// The value of `ROS_DISTRO`.
     pub(crate) distribution: &'a str,
     /// The entries of `custom_data`.
-    pub(crate) notes: &'a [(String, String)],
+    pub(crate) custom_data: &'a [(String, String)],
 }
 
 impl Description<'_> {
@@ -63,8 +63,8 @@ impl Description<'_> {
             span(out, "    ", file.times);
             let _ = writeln!(out, "    message_count: {}", file.messages);
         });
-        out.push_str(if self.notes.is_empty() { "custom_data: {}\n" } else { "custom_data:\n" });
-        for (name, value) in self.notes {
+        out.push_str(if self.custom_data.is_empty() { "custom_data: {}\n" } else { "custom_data:\n" });
+        for (name, value) in self.custom_data {
             let _ = writeln!(out, "  {}: {}", quoted(name), quoted(value));
         }
         let _ = writeln!(out, "ros_distro: {}", quoted(self.distribution));

@@ -9,14 +9,14 @@ use std::io::{Cursor, Error, Read, Result};
 use std::os::unix::fs::FileExt;
 
 /// The size limit for records that are parsed in memory, such as schemas, channels and indexes.
-pub(crate) const LONGEST_DESCRIPTION: u64 = 4 << 20;
+pub(crate) const MAX_PARSED_RECORD_BYTES: u64 = 4 << 20;
 
 /// The size limit for the header of a chunk, including the name of its compression.
-const LONGEST_CHUNK_HEADER: u64 = 256;
+const MAX_CHUNK_HEADER_BYTES: u64 = 256;
 
 /// The largest zstd window is 2^27 bytes (128 MB), which the highest compression level declares. The decoder touches
 /// only as much of the window as the chunk has bytes.
-const WINDOW: u32 = 27;
+const MAX_ZSTD_WINDOW_LOG: u32 = 27;
 
 /// The position of a record that lies completely within the file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,7 +53,7 @@ impl Frame {
     /// Reads and parses the record. `None`: the record is malformed, too long, or an attachment.
     pub(crate) fn parse(&self, file: &File) -> Result<Option<Record<'static>>> {
         // The crate `mcap` panics for some attachments.
-        if self.length() > LONGEST_DESCRIPTION || self.opcode == op::ATTACHMENT {
+        if self.length() > MAX_PARSED_RECORD_BYTES || self.opcode == op::ATTACHMENT {
             return Ok(None);
         }
         let mut body = vec![0; self.length() as usize];
@@ -73,7 +73,7 @@ pub(crate) fn head(file: &File, start: u64) -> Result<(u8, Option<u64>)> {
 /// The header of the chunk at offset `start`, and the offset of its messages. `None`: the header is malformed.
 pub(crate) fn chunk_header(file: &File, start: u64, end: u64) -> Result<Option<(ChunkHeader, u64)>> {
     let body = start + HEAD as u64;
-    let mut bytes = vec![0; LONGEST_CHUNK_HEADER.min(end.saturating_sub(body)) as usize];
+    let mut bytes = vec![0; MAX_CHUNK_HEADER_BYTES.min(end.saturating_sub(body)) as usize];
     file.read_exact_at(&mut bytes, body)?;
     if !fits(op::CHUNK, &bytes) {
         return Ok(None);
@@ -90,7 +90,7 @@ pub(crate) fn decompressed<'a>(compression: &str, from: impl Read + 'a) -> Resul
         "lz4" => Box::new(lz4::Decoder::new(from)?),
         "zstd" => {
             let mut decoder = zstd::Decoder::new(from)?;
-            decoder.window_log_max(WINDOW)?;
+            decoder.window_log_max(MAX_ZSTD_WINDOW_LOG)?;
             Box::new(decoder)
         }
         other => return Err(Error::other(format!("its compression '{}' is not known here", other.escape_debug()))),
@@ -98,19 +98,19 @@ pub(crate) fn decompressed<'a>(compression: &str, from: impl Read + 'a) -> Resul
 }
 
 /// Computes the checksum of what is read through it.
-pub(crate) struct Checked<R> {
+pub(crate) struct CrcReader<R> {
     from: R,
     pub(crate) crc: Hasher,
     pub(crate) size: u64,
 }
 
-impl<R> Checked<R> {
-    pub(crate) fn new(from: R) -> Checked<R> {
-        Checked { from, crc: Hasher::new(), size: 0 }
+impl<R> CrcReader<R> {
+    pub(crate) fn new(from: R) -> CrcReader<R> {
+        CrcReader { from, crc: Hasher::new(), size: 0 }
     }
 }
 
-impl<R: Read> Read for Checked<R> {
+impl<R: Read> Read for CrcReader<R> {
     fn read(&mut self, into: &mut [u8]) -> Result<usize> {
         let read = self.from.read(into)?;
         self.crc.update(&into[..read]);

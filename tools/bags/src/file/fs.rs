@@ -13,7 +13,7 @@ use std::os::unix::fs::FileExt;
 use std::path::{Path, PathBuf};
 
 /// Locks the file until it is closed. Returns false if another writer holds the lock.
-pub(crate) fn hold(file: &File) -> Result<bool> {
+pub(crate) fn try_lock(file: &File) -> Result<bool> {
     match fcntl(file, FcntlArg::F_OFD_SETLK(&whole_file(nix::libc::F_WRLCK))) {
         Ok(_) => Ok(true),
         Err(Errno::EAGAIN | Errno::EACCES) => Ok(false),
@@ -22,7 +22,7 @@ pub(crate) fn hold(file: &File) -> Result<bool> {
 }
 
 /// Whether a writer holds the lock on the file.
-pub(crate) fn is_held(file: &File) -> Result<bool> {
+pub(crate) fn is_locked(file: &File) -> Result<bool> {
     let mut asked = whole_file(nix::libc::F_RDLCK);
     fcntl(file, FcntlArg::F_OFD_GETLK(&mut asked))?;
     Ok(i32::from(asked.l_type) != nix::libc::F_UNLCK)

@@ -3,7 +3,7 @@
 //!
 //! Lengths inside a chunk are not trusted: memory is allocated only for bytes that the chunk really has.
 
-use super::frame::{decompressed, Checked, LONGEST_DESCRIPTION};
+use super::frame::{decompressed, CrcReader, MAX_PARSED_RECORD_BYTES};
 use super::records::{self, parse, HEAD, MESSAGE_FIELDS, PRIVATE};
 use super::sender::Sender;
 use mcap::records::{op, ChunkHeader, MessageHeader, Record};
@@ -17,7 +17,7 @@ pub(crate) const MAX_KEPT_BYTES: u64 = 1 << 30;
 pub(crate) const TOO_LARGE: ErrorKind = ErrorKind::Unsupported;
 
 /// Up to this many bytes are allocated in advance for a message. Beyond that, the buffer grows as bytes are read.
-const RESERVED: u64 = 16 << 20;
+const MAX_PREALLOCATED_BYTES: u64 = 16 << 20;
 
 /// A record of a chunk.
 pub(crate) enum Item {
@@ -31,7 +31,7 @@ pub(crate) enum Item {
 
 /// Reads the records of a chunk, up to the first incomplete record.
 pub(crate) struct Items<'a> {
-    from: BufReader<Checked<Box<dyn Read + 'a>>>,
+    from: BufReader<CrcReader<Box<dyn Read + 'a>>>,
     at: u64,
     /// How many more message bytes the caller may keep.
     room: u64,
@@ -40,7 +40,7 @@ pub(crate) struct Items<'a> {
 impl<'a> Items<'a> {
     /// `from` yields the stored bytes of a chunk. The messages that the caller keeps may total `room` bytes.
     pub(crate) fn new(compression: &str, from: impl Read + 'a, room: u64) -> Result<Items<'a>> {
-        let from = BufReader::with_capacity(1 << 16, Checked::new(decompressed(compression, from)?));
+        let from = BufReader::with_capacity(1 << 16, CrcReader::new(decompressed(compression, from)?));
         Ok(Items { from, at: 0, room })
     }
 
@@ -59,15 +59,15 @@ impl<'a> Items<'a> {
                 let header = records::message_header(&mut self.from)?;
                 Item::Message(header, at, self.data(length - MESSAGE_FIELDS, is_wanted(&header))?)
             }
-            op::SCHEMA | op::CHANNEL if length <= LONGEST_DESCRIPTION => {
+            op::SCHEMA | op::CHANNEL if length <= MAX_PARSED_RECORD_BYTES => {
                 let record = parse(opcode, &exactly(&mut self.from, length)?).map(Record::into_owned);
-                Item::Description(record.ok_or_else(|| wrong("the description of a topic cannot be read"))?)
+                Item::Description(record.ok_or_else(|| invalid("the description of a topic cannot be read"))?)
             }
             Sender::OPCODE if length == Sender::BODY_SIZE => {
                 Item::Private(Sender::parse(&exactly(&mut self.from, length)?))
             }
             PRIVATE.. => self.data(length, false).map(|_| Item::Private(None))?,
-            _ => return Err(wrong("it has a record that does not belong in a chunk")),
+            _ => return Err(invalid("it has a record that does not belong in a chunk")),
         }))
     }
 
@@ -75,13 +75,13 @@ impl<'a> Items<'a> {
         if is_wanted {
             // An empty message takes memory, too.
             let left = self.room.checked_sub(length.saturating_add(2 * MESSAGE_FIELDS));
-            self.room = left.ok_or_else(|| wrong("its messages have more than 1 GB together"))?;
+            self.room = left.ok_or_else(|| invalid("its messages have more than 1 GB together"))?;
             return exactly(&mut self.from, length);
         }
         if copy(&mut (&mut self.from).take(length), &mut sink())? == length {
             Ok(Vec::new())
         } else {
-            Err(cut())
+            Err(truncated())
         }
     }
 
@@ -94,12 +94,12 @@ impl<'a> Items<'a> {
     pub(crate) fn confirm(self, header: &ChunkHeader) -> Result<()> {
         let found = self.from.into_inner();
         if found.size != header.uncompressed_size {
-            return Err(wrong(&format!("it has {} bytes instead of {}", found.size, header.uncompressed_size)));
+            return Err(invalid(&format!("it has {} bytes instead of {}", found.size, header.uncompressed_size)));
         }
         if [0, found.crc.finalize()].contains(&header.uncompressed_crc) {
             Ok(())
         } else {
-            Err(wrong("its checksum is wrong, so some of its bytes have changed"))
+            Err(invalid("its checksum is wrong, so some of its bytes have changed"))
         }
     }
 }
@@ -118,18 +118,18 @@ pub(crate) fn check_size(bytes: u64) -> Result<()> {
 
 /// Reads exactly `length` bytes, or fails.
 pub(crate) fn exactly(from: &mut impl Read, length: u64) -> Result<Vec<u8>> {
-    let mut data = Vec::with_capacity(length.min(RESERVED) as usize);
+    let mut data = Vec::with_capacity(length.min(MAX_PREALLOCATED_BYTES) as usize);
     if from.take(length).read_to_end(&mut data)? as u64 == length {
         Ok(data)
     } else {
-        Err(cut())
+        Err(truncated())
     }
 }
 
-fn cut() -> Error {
+fn truncated() -> Error {
     Error::new(ErrorKind::UnexpectedEof, "it ends within a message")
 }
 
-fn wrong(what: &str) -> Error {
+fn invalid(what: &str) -> Error {
     Error::new(ErrorKind::InvalidData, what)
 }

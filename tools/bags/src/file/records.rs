@@ -47,7 +47,7 @@ pub(crate) enum FieldKind {
 }
 
 /// The fields of a record type. `None`: the type is unknown, or its fields do not give its length, as for a message.
-pub(crate) fn parts(opcode: u8) -> Option<&'static [FieldKind]> {
+pub(crate) fn field_kinds(opcode: u8) -> Option<&'static [FieldKind]> {
     Some(match opcode {
         op::HEADER => &[Short, Short],
         op::FOOTER => &[Fixed(20)],
@@ -70,7 +70,7 @@ pub(crate) fn parts(opcode: u8) -> Option<&'static [FieldKind]> {
 /// Whether all length prefixes before the record's bulk data fit into `body`. The crate `mcap` allocates memory for any
 /// length that it reads, so this check has to come first.
 pub(crate) fn fits(opcode: u8, mut body: &[u8]) -> bool {
-    let until_data = parts(opcode).unwrap_or_default().iter().take_while(|part| !matches!(part, Long));
+    let until_data = field_kinds(opcode).unwrap_or_default().iter().take_while(|part| !matches!(part, Long));
     until_data.map(|part| skip(&mut body, part)).all(|skipped| skipped.is_some())
 }
 

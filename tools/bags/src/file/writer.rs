@@ -21,7 +21,7 @@ use std::path::{Path, PathBuf};
 const LIBRARY: &str = concat!("shoal ", env!("CARGO_PKG_VERSION"));
 
 /// A file whose `library` begins with this prefix was written by shoal, which locks a file while writing it.
-pub(crate) const OWN: &str = "shoal ";
+pub(crate) const LIBRARY_PREFIX: &str = "shoal ";
 
 /// How the messages of a bag are compressed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -64,7 +64,7 @@ impl McapWriter {
     ) -> Result<McapWriter> {
         let hidden = path.with_extension("mcap.new");
         let file = create_fresh(&hidden).map_err(at("create", &hidden))?;
-        let is_free = fs::hold(&file).map_err(at("lock", &hidden))?;
+        let is_free = fs::try_lock(&file).map_err(at("lock", &hidden))?;
         if !is_free {
             return Err(Error::Exists { path: path.to_owned() });
         }
@@ -333,8 +333,8 @@ fn compress(compression: Compression, pieces: &[&[u8]]) -> std::io::Result<Optio
 /// Allocates the space for a long write in one step, which is faster on ext4 than block by block. Readers see no
 /// change. Other file systems are left alone: Btrfs, for example, does not compress preallocated space.
 fn reserve(file: &File, from: u64, length: u64) {
-    const LONG: u64 = 1 << 20;
-    if length >= LONG && fstatfs(file).is_ok_and(|found| found.filesystem_type() == EXT4_SUPER_MAGIC) {
+    const MIN_RESERVED_BYTES: u64 = 1 << 20;
+    if length >= MIN_RESERVED_BYTES && fstatfs(file).is_ok_and(|found| found.filesystem_type() == EXT4_SUPER_MAGIC) {
         // If the disk is full, the following write reports the error.
         let _ = fallocate(file, FallocateFlags::FALLOC_FL_KEEP_SIZE, from as i64, length as i64);
     }

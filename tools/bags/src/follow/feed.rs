@@ -234,7 +234,7 @@ impl FileSequence {
     fn is_repeated(&mut self, message: &Message<'_>) -> bool {
         let Channel { topic, metadata, .. } = &*message.channel;
         if self.follower.had_sender() {
-            self.repeats.note_latched(topic);
+            self.repeats.mark_latched(topic);
         }
         let fingerprint = Fingerprint::of(message.sequence, message.publish_time, &message.data);
         let profiles = || metadata.get("offered_qos_profiles").map(|text| offer::read(text)).unwrap_or_default();

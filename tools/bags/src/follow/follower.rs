@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 const POLL_PERIOD: Duration = Duration::from_millis(10);
 
 /// A file is read in pieces of this size, so that a corrupted length cannot cause a large allocation.
-const PIECE: usize = 1 << 20;
+const BUFFER_SIZE: usize = 1 << 20;
 
 /// What a follower finds next.
 #[derive(Debug)]
@@ -106,7 +106,7 @@ impl Follower {
                 let is_wrong = self.growth.is_closed;
                 return if is_wrong { Err(damaged(std::io::Error::other(McapError::UnexpectedEof))) } else { Ok(None) };
             }
-            let into = self.reader.reader.insert(wanted.min(PIECE));
+            let into = self.reader.reader.insert(wanted.min(BUFFER_SIZE));
             let read = self.growth.read(self.read, into).map_err(at("read", &self.path))?;
             if read == 0 && self.read == self.growth.whole {
                 return Ok(None);

@@ -3,14 +3,14 @@
 use crate::file::fs;
 use crate::file::packed::{unpacked, Packing};
 use crate::file::records::{parse, HEAD};
-use crate::file::writer::OWN;
+use crate::file::writer::LIBRARY_PREFIX;
 use mcap::records::{op, Header, Record};
 use std::fs::File;
 use std::io::{ErrorKind, Read, Result};
 use std::os::unix::fs::FileExt;
 
 /// The size limit for the header record. A longer header was not written by shoal.
-const LONGEST_HEADER: u64 = 4096;
+const MAX_HEADER_BYTES: u64 = 4096;
 
 /// Statistics of a follower's polls of its file.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -92,13 +92,13 @@ impl Growth {
     /// Whether the header record names shoal as the writer, which locks its files.
     fn read_header(&self, opcode: u8, end: u64) -> Result<bool> {
         let size = end - self.whole - HEAD as u64;
-        if opcode != op::HEADER || size > LONGEST_HEADER {
+        if opcode != op::HEADER || size > MAX_HEADER_BYTES {
             return Ok(false);
         }
         let mut body = vec![0; size as usize];
         self.file.read_exact_at(&mut body, self.whole + HEAD as u64)?;
         let header = parse(opcode, &body);
-        Ok(matches!(header, Some(Record::Header(Header { library, .. })) if library.starts_with(OWN)))
+        Ok(matches!(header, Some(Record::Header(Header { library, .. })) if library.starts_with(LIBRARY_PREFIX)))
     }
 
     /// Reads bytes of complete records, starting at offset `from`.
@@ -133,6 +133,6 @@ impl Growth {
 
     /// Whether the file's writer has ended. This can be detected only for writers that hold a lock.
     pub(super) fn is_deserted(&self) -> Result<bool> {
-        Ok(self.packed.is_some() || self.is_locked_by_writer == Some(true) && !fs::is_held(&self.file)?)
+        Ok(self.packed.is_some() || self.is_locked_by_writer == Some(true) && !fs::is_locked(&self.file)?)
     }
 }

@@ -52,7 +52,7 @@ fn a_short_read_is_no_end_while_the_writer_lives() {
     let folder = TempDir::on_disk();
     let (whole, path) = (std::fs::read(&sample).expect("the sample"), folder.join("short"));
     let mut file = File::create(&path).expect("a file");
-    assert!(crate::file::fs::hold(&file).expect("it can be locked"));
+    assert!(crate::file::fs::try_lock(&file).expect("it can be locked"));
     let (mut follower, mut found) = (Follower::open(&path).expect("it opens"), Vec::new());
     for (length, byte) in (1..).zip(&whole) {
         file.write_all(&[*byte]).expect("there is room");

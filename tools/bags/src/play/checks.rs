@@ -17,7 +17,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 /// An error message lists at most this many topics.
-const LISTED: usize = 20;
+const MAX_LISTED_TOPICS: usize = 20;
 
 /// The warning for a bag with latched topics, at the first seek or repetition.
 pub(super) const HISTORIES_STAY: &str = "a node that joins after a seek or a loop may also get latched messages that \
@@ -39,9 +39,9 @@ pub(super) fn has_topics(topics: &Topics, options: &PlayOptions) -> Result<()> {
     }
     let wanted = if missing.is_empty() { "that was asked for".to_owned() } else { missing.join(", ") };
     let names: BTreeSet<_> = topics.seen.iter().map(|(name, _)| name).collect();
-    let mut found: Vec<_> = names.iter().take(LISTED).map(|name| name.escape_debug().to_string()).collect();
-    if names.len() > LISTED {
-        found.push(format!("{} more", names.len() - LISTED));
+    let mut found: Vec<_> = names.iter().take(MAX_LISTED_TOPICS).map(|name| name.escape_debug().to_string()).collect();
+    if names.len() > MAX_LISTED_TOPICS {
+        found.push(format!("{} more", names.len() - MAX_LISTED_TOPICS));
     }
     Err(PlayError::NoTopic { wanted, found: found.join(", ") })
 }
@@ -72,7 +72,7 @@ pub(super) fn without_effect(topics: &Topics, options: &PlayOptions) -> Vec<Stri
         }
     }
     for topic in topics.list.iter().filter(|topic| played.contains(&topic.name)) {
-        notes.extend(topics.overrides.get(&topic.name).into_iter().flat_map(|wanted| surprises(topic, wanted)));
+        notes.extend(topics.overrides.get(&topic.name).into_iter().flat_map(|wanted| override_warnings(topic, wanted)));
     }
     notes
 }
@@ -154,7 +154,7 @@ pub(super) fn gap(options: &PlayOptions, nanoseconds: u64, offset: u64) -> Optio
 }
 
 /// A warning for each policy in which the player's publisher differs from what a user expects of the override.
-fn surprises(topic: &Topic, wanted: &Override) -> Vec<String> {
+fn override_warnings(topic: &Topic, wanted: &Override) -> Vec<String> {
     let name = &topic.name;
     let depth = topic.offer().depth;
     let mut notes = Vec::new();
@@ -194,7 +194,7 @@ pub(super) fn span(options: &PlayOptions, (first, last): (u64, u64)) -> Result<(
 }
 
 /// Refuses to play a journal into itself, which would repeat its messages and push out the old ones.
-pub(super) fn spares_journals(bags: &[Bag], topics: &Topics, options: &PlayOptions) -> Result<()> {
+pub(super) fn refuse_own_journals(bags: &[Bag], topics: &Topics, options: &PlayOptions) -> Result<()> {
     let files = bags.iter().flat_map(Bag::files).filter(|file| file.extension().is_some_and(|end| end == "journal"));
     let folders: BTreeSet<_> = files.map(|file| folder_of(file)).collect();
     let folders = folders.iter().filter_map(|folder| folder.canonicalize().ok());

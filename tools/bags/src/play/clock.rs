@@ -47,7 +47,7 @@ impl Clock {
     pub(super) fn tick(&mut self, time: u64, now: Instant) -> Option<Instant> {
         let (interval, mut next) = self.period?;
         if next <= now {
-            self.tell(time);
+            self.publish(time);
         }
         while next <= now {
             next += interval;
@@ -57,7 +57,7 @@ impl Clock {
     }
 
     /// Publishes the time of the bag, in nanoseconds.
-    pub(super) fn tell(&mut self, time: u64) {
+    pub(super) fn publish(&mut self, time: u64) {
         let (seconds, rest) = (time / 1_000_000_000, time % 1_000_000_000);
         let mut writer = CdrWriter::default();
         // The message has 32-bit seconds, so a time after 2038 is clamped.

@@ -14,7 +14,7 @@ const MAX_PREFETCH_BYTES: usize = 128 << 20;
 pub(super) const RATES: RangeInclusive<f64> = 0.001..=1000.0;
 
 /// A step count that means: play the rest of the bag.
-pub(super) const ALL: u64 = u64::MAX;
+pub(super) const ALL_STEPS: u64 = u64::MAX;
 
 /// Controls a player from any thread.
 #[derive(Clone)]
@@ -27,7 +27,7 @@ struct Shared {
     /// Wakes the prefetching thread: the queue has room, the user seeks, or the player has ended.
     room: Condvar,
     /// Wakes callers of `confirm`: the player has handled the requests, or has ended.
-    obeyed: Condvar,
+    applied: Condvar,
 }
 
 #[derive(Default)]
@@ -35,7 +35,7 @@ struct State {
     items: VecDeque<Item>,
     bytes: usize,
     /// The most messages that are read ahead.
-    most: usize,
+    capacity: usize,
     requests: PlayRequests,
     /// How many messages were played during pauses.
     stepped: u64,
@@ -78,41 +78,41 @@ pub(super) struct PlayRequests {
     /// How many more messages to play during this pause.
     pub(super) steps: u64,
     /// The user has sought another time, so the player must drop the message that it holds. Cleared when it is read.
-    pub(super) has_moved: bool,
+    pub(super) has_seeked: bool,
 }
 
 impl Control {
-    /// `most` is the capacity of the prefetch queue, in messages.
-    pub(super) fn new(most: usize, paused: bool, rate: f64) -> Control {
+    /// `capacity` is the capacity of the prefetch queue, in messages.
+    pub(super) fn new(capacity: usize, paused: bool, rate: f64) -> Control {
         let state = Mutex::new(State {
-            most,
+            capacity,
             requests: PlayRequests { paused, rate, ..PlayRequests::default() },
             ..State::default()
         });
-        Control(Arc::new(Shared { state, changed: Condvar::new(), room: Condvar::new(), obeyed: Condvar::new() }))
+        Control(Arc::new(Shared { state, changed: Condvar::new(), room: Condvar::new(), applied: Condvar::new() }))
     }
 
     /// Ends the playback.
     pub fn stop(&self) {
-        self.ask(|requests| requests.stop = true);
+        self.request(|requests| requests.stop = true);
     }
 
     /// Pauses or resumes.
     pub fn toggle_pause(&self) {
-        self.ask(|requests| requests.paused = !requests.paused);
+        self.request(|requests| requests.paused = !requests.paused);
     }
 
     /// Plays the next message during a pause.
     pub fn step(&self) {
-        self.ask(|requests| requests.steps = requests.steps.saturating_add(1));
+        self.request(|requests| requests.steps = requests.steps.saturating_add(1));
     }
 
     /// Multiplies the playback rate by `times`.
     pub fn change_rate(&self, times: f64) {
-        self.ask(|requests| requests.rate = (requests.rate * times).clamp(*RATES.start(), *RATES.end()));
+        self.request(|requests| requests.rate = (requests.rate * times).clamp(*RATES.start(), *RATES.end()));
     }
 
-    pub(super) fn ask(&self, change: impl FnOnce(&mut PlayRequests)) {
+    pub(super) fn request(&self, change: impl FnOnce(&mut PlayRequests)) {
         let mut state = self.state();
         change(&mut state.requests);
         if !state.requests.paused {
@@ -120,14 +120,14 @@ impl Control {
         }
         state.is_new = true;
         self.0.changed.notify_all();
-        self.0.obeyed.notify_all();
+        self.0.applied.notify_all();
     }
 
     /// Waits until the player has seen all requests and played all requested steps. Returns the requests, and how many
     /// messages were played during pauses so far.
     pub(super) fn confirm(&self) -> (PlayRequests, u64) {
         let is_open = |state: &mut State| !state.is_over && (state.is_new || state.requests.steps > 0);
-        let state = self.0.obeyed.wait_while(self.state(), is_open).unwrap_or_else(PoisonError::into_inner);
+        let state = self.0.applied.wait_while(self.state(), is_open).unwrap_or_else(PoisonError::into_inner);
         (state.requests, state.stepped)
     }
 
@@ -137,7 +137,7 @@ impl Control {
         state.items.retain(Item::survives_a_seek);
         state.bytes = 0;
         state.seek = Some(time);
-        state.requests.has_moved = true;
+        state.requests.has_seeked = true;
         state.is_new = true;
         self.0.room.notify_all();
         self.0.changed.notify_all();
@@ -163,34 +163,34 @@ impl Control {
     pub(super) fn requests(&self) -> PlayRequests {
         let mut state = self.state();
         let requests = state.requests;
-        state.requests.has_moved = false;
+        state.requests.has_seeked = false;
         if std::mem::take(&mut state.is_new) {
-            self.0.obeyed.notify_all();
+            self.0.applied.notify_all();
         }
         requests
     }
 
     /// Notes that a message was played during a pause.
-    pub(super) fn has_stepped(&self) {
+    pub(super) fn record_step(&self) {
         let mut state = self.state();
         state.stepped += 1;
-        if state.requests.steps != ALL {
+        if state.requests.steps != ALL_STEPS {
             state.requests.steps = state.requests.steps.saturating_sub(1);
         }
-        self.0.obeyed.notify_all();
+        self.0.applied.notify_all();
     }
 
     /// Queues an item, waiting for room. Returns false if the player has ended, or a seek has made the item obsolete.
     pub(super) fn push(&self, item: Item) -> bool {
         let (size, survives) = (item.size(), item.survives_a_seek());
-        let is_unwanted = |state: &State| state.is_over || state.seek.is_some() && !survives;
+        let is_cancelled = |state: &State| state.is_over || state.seek.is_some() && !survives;
         let is_full = |state: &mut State| {
-            let has_room = state.items.len() < state.most && state.bytes + size <= MAX_PREFETCH_BYTES;
-            !is_unwanted(state) && !state.items.is_empty() && !has_room
+            let has_room = state.items.len() < state.capacity && state.bytes + size <= MAX_PREFETCH_BYTES;
+            !is_cancelled(state) && !state.items.is_empty() && !has_room
         };
         let state = self.0.room.wait_while(self.state(), is_full);
         let mut state = state.unwrap_or_else(PoisonError::into_inner);
-        if is_unwanted(&state) {
+        if is_cancelled(&state) {
             return false;
         }
         state.bytes += size;
@@ -207,7 +207,7 @@ impl Control {
         let item = state.items.pop_front()?;
         state.bytes -= item.size();
         // Wake the prefetching thread only when the queue is half empty, so that it reads in batches.
-        if state.items.len() <= state.most / 2 && state.bytes <= MAX_PREFETCH_BYTES / 2 {
+        if state.items.len() <= state.capacity / 2 && state.bytes <= MAX_PREFETCH_BYTES / 2 {
             self.0.room.notify_all();
         }
         Some(item)
@@ -232,7 +232,7 @@ impl Control {
         state.is_over = true;
         state.items.clear();
         self.0.room.notify_all();
-        self.0.obeyed.notify_all();
+        self.0.applied.notify_all();
     }
 }
 

@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 
 /// How long subscriptions get to take the last messages before they count as behind.
-const GRACE: Duration = Duration::from_millis(250);
+const GRACE_PERIOD: Duration = Duration::from_millis(250);
 
 /// How many messages each subscription had lost before the playback, by its GID.
 pub(super) struct EarlierLosses(HashMap<Gid, u64>);
@@ -31,7 +31,7 @@ impl EarlierLosses {
 
     /// The matched reliable subscriptions that have lost messages of `offers`, or have not taken all of them yet.
     pub(super) fn undelivered(&self, context: &Context, offers: &[Option<PlayedTopic>]) -> Result<Vec<Undelivered>> {
-        let until = Instant::now() + GRACE;
+        let until = Instant::now() + GRACE_PERIOD;
         for offer in offers.iter().flatten() {
             offer.wait_for_acked(Some(until), &|| false)?;
         }

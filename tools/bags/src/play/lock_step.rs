@@ -48,7 +48,7 @@ impl Stepper {
     }
 
     /// Follows an item of the queue that is not a message.
-    pub(super) fn hear(&mut self, item: &Item) {
+    pub(super) fn on_item(&mut self, item: &Item) {
         match item {
             Item::Begin(Some(time)) | Item::Jump(time) => self.ticks.restart(*time),
             Item::Topic(_) => self.is_settled = false,
@@ -88,7 +88,7 @@ impl Stepper {
             control.wait(Some(Instant::now() + PAUSED_PERIOD), false);
             self.settle(control, on_event)?;
         } else if let (Some(tick), Some(clock)) = (self.ticks.towards(time), clock) {
-            clock.tell(tick);
+            clock.publish(tick);
             at.jump(tick, Instant::now());
             self.settle(control, on_event)?;
         } else {
@@ -111,7 +111,7 @@ impl Stepper {
                 let text = format!("{node} waits for /clock before it spins, so the clock starts before the steps");
                 on_event(PlayEvent::Remark(text));
             }
-            clock.tell(self.ticks.early());
+            clock.publish(self.ticks.early());
         });
         self.phase = Phase::Ready;
         self.report(waited, on_event)
@@ -130,7 +130,7 @@ impl Stepper {
             self.announce(on_event);
         }
         if let Some(clock) = clock {
-            clock.tell(self.ticks.early());
+            clock.publish(self.ticks.early());
         }
         control.wait(Some(Instant::now() + FIRST_PAUSE_PERIOD), false);
         Ok(())

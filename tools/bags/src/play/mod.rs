@@ -5,7 +5,7 @@
 //! - `error`, `options`, `report`: the settings, errors and events of a player
 //! - `control`, `services`: what the two threads share, and how others control them
 //! - `latched`, `shared_history`, `checks`, `versions`, `reader`: the thread that reads
-//! - `pace`, `position`, `publishers`, `delivery`, `clock`, `ticks`, `lock_step`, `player`: the thread that publishes
+//! - `schedule`, `position`, `publishers`, `delivery`, `clock`, `ticks`, `lock_step`, `player`: the thread that publishes
 //! - `state`: what `shoal why` reads of a player
 
 mod checks;
@@ -16,12 +16,12 @@ pub(crate) mod error;
 mod latched;
 mod lock_step;
 pub(crate) mod options;
-mod pace;
 pub(crate) mod player;
 mod position;
 mod publishers;
 mod reader;
 pub(crate) mod report;
+mod schedule;
 mod services;
 mod shared_history;
 #[cfg(test)]

@@ -1,7 +1,7 @@
 //! The player's loop.
 
 use super::clock::{self, Clock};
-use super::control::{Control, Item, ALL};
+use super::control::{Control, Item, ALL_STEPS};
 use super::delivery::{unmatched, EarlierLosses};
 use super::error::{PlayError, Result};
 use super::lock_step::Stepper;
@@ -21,13 +21,13 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The time between two progress events.
-const REPORT: Duration = Duration::from_secs(1);
+const PROGRESS_PERIOD: Duration = Duration::from_secs(1);
 
 /// If a sleep lasts this much longer than requested, the player assumes that its process was stopped (Ctrl-Z).
-const STOPPED: Duration = Duration::from_secs(1);
+const SUSPENSION_THRESHOLD: Duration = Duration::from_secs(1);
 
 /// If a KEEP_ALL subscription holds up a message for longer than this, all later messages are delayed, too.
-const HELD_UP: Duration = Duration::from_millis(50);
+const BLOCKING_THRESHOLD: Duration = Duration::from_millis(50);
 
 /// Publishes what a bag has.
 pub struct Player {
@@ -37,7 +37,7 @@ pub struct Player {
     /// The log times of the bag's first and last message.
     times: (u64, u64),
     /// The publishers, by topic index. `None`: the topic is not played.
-    offers: Vec<Option<PlayedTopic>>,
+    topics: Vec<Option<PlayedTopic>>,
     /// A cache of the type hashes that are installed on this machine.
     installed: HashMap<String, Option<TypeHash>>,
     clock: Option<Clock>,
@@ -53,7 +53,7 @@ pub struct Player {
 }
 
 /// The callback that receives the player's events.
-type Tell<'a> = &'a mut dyn FnMut(PlayEvent);
+type OnEvent<'a> = &'a mut dyn FnMut(PlayEvent);
 
 impl Player {
     /// Opens the bags, and joins the domain as the node `shoal_play`.
@@ -73,7 +73,7 @@ impl Player {
             control,
             reader: Some(reader),
             times,
-            offers: Vec::new(),
+            topics: Vec::new(),
             installed: HashMap::new(),
             stepper: run.map(|run| Stepper::new(run, clock.as_ref().and_then(Clock::period))),
             clock,
@@ -95,33 +95,33 @@ impl Player {
     ///
     /// # Errors
     /// No thread can be started, or the context was shut down.
-    pub fn run(&mut self, tell: Tell<'_>) -> Result<PlayReport> {
+    pub fn run(&mut self, on_event: OnEvent<'_>) -> Result<PlayReport> {
         let Some(reader) = self.reader.take() else { return Ok(self.report(PlayEnd::Stopped, 0)) };
         let thread = std::thread::Builder::new().name("reader".into()).spawn(move || reader.run());
         thread.map_err(|source| PlayError::Thread { source })?;
         let start = self.times.0 + self.options.start_offset.map_or(0, |offset| offset.as_nanos() as u64);
-        let remote = PlayerHandle { control: self.control(), times: self.times, start };
-        let server = Server::start(&self.node, services::OWNER, &services::CALLS, remote);
+        let handle = PlayerHandle { control: self.control(), times: self.times, start };
+        let server = Server::start(&self.node, services::OWNER, &services::CALLS, handle);
         if let Err(error) = &server {
-            tell(PlayEvent::Note(format!("the player has no services: {error}")));
+            on_event(PlayEvent::Note(format!("the player has no services: {error}")));
         }
         let earlier_losses = EarlierLosses::read(self.node.context())?;
-        let mut end = self.play(tell);
+        let mut end = self.play(on_event);
         self.stepper = None;
-        if end == PlayEnd::Finished && self.offers.iter().flatten().any(PlayedTopic::has_gap) {
+        if end == PlayEnd::Finished && self.topics.iter().flatten().any(PlayedTopic::has_gap) {
             end = PlayEnd::Incomplete;
         }
         // The prefetching thread is not joined, because it may be blocked on a slow disk. It ends by itself.
         self.control.close();
         drop(server);
         let behind = if end == PlayEnd::Stopped { 0 } else { self.wait_for_acked()? };
-        let undelivered = earlier_losses.undelivered(self.node.context(), &self.offers)?;
-        for warning in unmatched(self.node.context(), &self.offers)? {
-            tell(PlayEvent::Note(warning));
+        let undelivered = earlier_losses.undelivered(self.node.context(), &self.topics)?;
+        for warning in unmatched(self.node.context(), &self.topics)? {
+            on_event(PlayEvent::Note(warning));
         }
         if end == PlayEnd::Finished {
             let clock = self.clock.iter().map(|clock| &clock.offer);
-            self.offers.iter().flatten().chain(clock).try_for_each(PlayedTopic::finish)?;
+            self.topics.iter().flatten().chain(clock).try_for_each(PlayedTopic::finish)?;
         }
         Ok(PlayReport { undelivered, ..self.report(end, behind) })
     }
@@ -130,7 +130,7 @@ impl Player {
     /// what was played, the publishers are not closed, as in a killed process. Subscriptions then see broken streams,
     /// and do not mistake what they received for the whole bag. With `has_succeeded`, that does not count as a death.
     pub fn abandon(self, has_succeeded: bool) {
-        if !self.offers.iter().flatten().any(PlayedTopic::has_readers) {
+        if !self.topics.iter().flatten().any(PlayedTopic::has_readers) {
             return;
         }
         if has_succeeded {
@@ -139,7 +139,7 @@ impl Player {
         std::mem::forget(self);
     }
 
-    fn play(&mut self, tell: Tell<'_>) -> PlayEnd {
+    fn play(&mut self, on_event: OnEvent<'_>) -> PlayEnd {
         let mut at = Position::new(self.options.rate, self.options.paused);
         let mut published = None;
         loop {
@@ -147,8 +147,8 @@ impl Player {
             if requests.stop {
                 return PlayEnd::Stopped;
             }
-            if at.obey(requests, now) {
-                tell(if requests.paused { PlayEvent::Paused } else { PlayEvent::Resumed });
+            if at.apply(requests, now) {
+                on_event(if requests.paused { PlayEvent::Paused } else { PlayEvent::Resumed });
             }
             let state = self.state(requests.paused);
             if published.replace(state) != Some(state) {
@@ -162,18 +162,18 @@ impl Player {
                     at.take(Message { topic: None, sender: None, time, data: Vec::new() }, now, self.options.delay);
                 }
                 Some(Item::End) => {
-                    let failure = self.stepper.take().and_then(|stepper| stepper.finish(&self.control, tell).err());
+                    let failure = self.stepper.take().and_then(|stepper| stepper.finish(&self.control, on_event).err());
                     return failure.unwrap_or(if self.is_whole { PlayEnd::Finished } else { PlayEnd::Incomplete });
                 }
                 Some(item) => {
-                    self.hear(item, &mut at, tell);
+                    self.on_item(item, &mut at, on_event);
                     continue;
                 }
                 None => {}
             }
             if self.stepper.is_none() {
-                self.send_or_wait(&mut at, now, tell);
-            } else if let Err(end) = self.step(&mut at, now, tell) {
+                self.send_or_wait(&mut at, now, on_event);
+            } else if let Err(end) = self.step(&mut at, now, on_event) {
                 return end;
             }
         }
@@ -190,105 +190,105 @@ impl Player {
     }
 
     /// Does the next thing of a lock-step run. A request for a step is confirmed when the nodes have handled the message.
-    fn step(&mut self, at: &mut Position, now: Instant, tell: Tell<'_>) -> std::result::Result<(), PlayEnd> {
-        self.progress(at, now, tell);
+    fn step(&mut self, at: &mut Position, now: Instant, on_event: OnEvent<'_>) -> std::result::Result<(), PlayEnd> {
+        self.progress(at, now, on_event);
         let Some(stepper) = &mut self.stepper else { return Ok(()) };
-        if !stepper.advance(at, self.clock.as_mut(), &self.control, tell)? {
+        if !stepper.advance(at, self.clock.as_mut(), &self.control, on_event)? {
             return Ok(());
         }
-        let is_message = at.next.take().is_some_and(|message| self.send(&message, tell));
+        let is_message = at.next.take().is_some_and(|message| self.send(&message, on_event));
         if let Some(stepper) = self.stepper.as_mut().filter(|_| is_message) {
-            stepper.settle(&self.control, tell)?;
+            stepper.settle(&self.control, on_event)?;
             self.count_step(at);
         }
         Ok(())
     }
 
-    fn send_or_wait(&mut self, at: &mut Position, now: Instant, tell: Tell<'_>) {
-        let clock_due = match (&mut self.clock, at.pace) {
-            (Some(clock), Some(pace)) => clock.tick(pace.time_at(now), now),
+    fn send_or_wait(&mut self, at: &mut Position, now: Instant, on_event: OnEvent<'_>) {
+        let clock_due = match (&mut self.clock, at.schedule) {
+            (Some(clock), Some(schedule)) => clock.tick(schedule.time_at(now), now),
             _ => None,
         };
         let due = at.due(now);
         if due.is_some_and(|due| due <= now) {
-            return self.send_due(at, now, tell);
+            return self.send_due(at, now, on_event);
         }
-        self.progress(at, now, tell);
-        let until = [due, clock_due].into_iter().flatten().fold(self.reported + REPORT, Instant::min);
+        self.progress(at, now, on_event);
+        let until = [due, clock_due].into_iter().flatten().fold(self.reported + PROGRESS_PERIOD, Instant::min);
         self.control.wait(Some(until), at.next.is_none());
         // After the process was stopped, shift the schedule instead of sending all overdue messages in a burst.
         let lost = Instant::now().saturating_duration_since(until);
-        if lost > STOPPED {
-            if let Some(pace) = &mut at.pace {
-                pace.hold(lost);
+        if lost > SUSPENSION_THRESHOLD {
+            if let Some(schedule) = &mut at.schedule {
+                schedule.hold(lost);
             }
         }
     }
 
     /// Handles a queue item that is not a message.
-    fn hear(&mut self, item: Item, at: &mut Position, tell: Tell<'_>) {
+    fn on_item(&mut self, item: Item, at: &mut Position, on_event: OnEvent<'_>) {
         if let Some(stepper) = &mut self.stepper {
-            stepper.hear(&item);
+            stepper.on_item(&item);
         }
         match item {
             Item::Topic(topic) => {
-                let offer = self.offer(&topic, tell);
-                self.offers.push(offer);
+                let offer = self.offer(&topic, on_event);
+                self.topics.push(offer);
             }
             Item::Begin(time) => {
-                if at.pace.is_some() {
+                if at.schedule.is_some() {
                     // A request to play the rest of the bag ends here, even though the bag loops.
-                    self.control.ask(|requests| requests.steps *= u64::from(requests.steps != ALL));
-                    tell(PlayEvent::Again);
+                    self.control.request(|requests| requests.steps *= u64::from(requests.steps != ALL_STEPS));
+                    on_event(PlayEvent::Again);
                 }
                 at.begin = Some(time);
             }
             Item::Jump(time) => at.jump(time, Instant::now()),
             Item::Damage(what) => {
                 self.is_whole = false;
-                tell(PlayEvent::Note(what));
+                on_event(PlayEvent::Note(what));
             }
-            Item::Note(what) => tell(PlayEvent::Note(what)),
+            Item::Note(what) => on_event(PlayEvent::Note(what)),
             Item::Message { .. } | Item::Until(_) | Item::End => {}
         }
     }
 
-    fn offer(&mut self, topic: &Topic, tell: Tell<'_>) -> Option<PlayedTopic> {
+    fn offer(&mut self, topic: &Topic, on_event: OnEvent<'_>) -> Option<PlayedTopic> {
         let (name, type_name) = (self.options.name_of(&topic.name), &topic.type_name);
         if name == clock::TOPIC && self.clock.is_some() {
-            tell(PlayEvent::Note(format!("{name} of the bag is not played: --clock publishes another one")));
+            on_event(PlayEvent::Note(format!("{name} of the bag is not played: --clock publishes another one")));
             return None;
         }
         let installed = *self.installed.entry(type_name.clone()).or_insert_with(|| installed::hash(type_name));
         match PlayedTopic::of_bag(&self.node, topic, name, installed) {
             Ok((mut offer, note)) => {
                 offer.moves_clock = self.options.clock.as_ref().is_some_and(|clock| clock.follows(&topic.name));
-                tell(PlayEvent::Offered { topic: name.to_owned(), type_name: type_name.clone() });
+                on_event(PlayEvent::Offered { topic: name.to_owned(), type_name: type_name.clone() });
                 if let Some(note) = note {
-                    tell(PlayEvent::Note(note));
+                    on_event(PlayEvent::Note(note));
                 }
                 Some(offer)
             }
             Err(error) => {
-                tell(PlayEvent::Note(format!("{name} is not played: {error}")));
+                on_event(PlayEvent::Note(format!("{name} is not played: {error}")));
                 Some(PlayedTopic::refused(name.to_owned(), error))
             }
         }
     }
 
     /// Sends the next message of an ordinary playback.
-    fn send_due(&mut self, at: &mut Position, now: Instant, tell: Tell<'_>) {
+    fn send_due(&mut self, at: &mut Position, now: Instant, on_event: OnEvent<'_>) {
         let Some(message) = at.next.take() else { return };
         if let Some(clock) = self.clock.as_mut().filter(|_| message.topic.is_none()) {
-            clock.tell(message.time);
+            clock.publish(message.time);
         }
-        let is_message = self.send(&message, tell);
+        let is_message = self.send(&message, on_event);
         let waited = now.elapsed();
-        if let Some(pace) = &mut at.pace {
+        if let Some(schedule) = &mut at.schedule {
             if at.requests.steps > 0 {
-                pace.skip_to(message.time, now);
-            } else if waited > HELD_UP && self.offer_of(&message).is_some_and(PlayedTopic::keeps_all) {
-                pace.hold(waited);
+                schedule.skip_to(message.time, now);
+            } else if waited > BLOCKING_THRESHOLD && self.topic_of(&message).is_some_and(PlayedTopic::keeps_all) {
+                schedule.hold(waited);
             }
         }
         if is_message {
@@ -296,18 +296,18 @@ impl Player {
         }
     }
 
-    fn offer_of(&self, message: &Message) -> Option<&PlayedTopic> {
-        self.offers.get(message.topic?)?.as_ref()
+    fn topic_of(&self, message: &Message) -> Option<&PlayedTopic> {
+        self.topics.get(message.topic?)?.as_ref()
     }
 
     /// False: the message belongs to no topic that is played.
-    fn send(&mut self, message: &Message, tell: Tell<'_>) -> bool {
-        let Some(Some(offer)) = message.topic.and_then(|topic| self.offers.get_mut(topic)) else { return false };
+    fn send(&mut self, message: &Message, on_event: OnEvent<'_>) -> bool {
+        let Some(Some(offer)) = message.topic.and_then(|topic| self.topics.get_mut(topic)) else { return false };
         if let Some(clock) = self.clock.as_mut().filter(|_| offer.moves_clock) {
-            clock.tell(message.time);
+            clock.publish(message.time);
         }
         if let Some(warning) = offer.admit(&self.node, message.sender) {
-            tell(PlayEvent::Note(warning));
+            on_event(PlayEvent::Note(warning));
         }
         self.messages += u64::from(offer.send(message.sender, &message.data, &|| self.control.is_stopped()));
         true
@@ -315,18 +315,18 @@ impl Player {
 
     fn count_step(&self, at: &Position) {
         if at.requests.steps > 0 {
-            self.control.has_stepped();
+            self.control.record_step();
         }
     }
 
-    fn progress(&mut self, at: &Position, now: Instant, tell: Tell<'_>) {
-        if now.saturating_duration_since(self.reported) < REPORT {
+    fn progress(&mut self, at: &Position, now: Instant, on_event: OnEvent<'_>) {
+        if now.saturating_duration_since(self.reported) < PROGRESS_PERIOD {
             return;
         }
         self.reported = now;
         let (first, last) = self.times;
-        let time = at.pace.map_or(first, |pace| pace.time_at(now));
-        tell(PlayEvent::Progress(PlayProgress {
+        let time = at.schedule.map_or(first, |schedule| schedule.time_at(now));
+        on_event(PlayEvent::Progress(PlayProgress {
             position: Duration::from_nanos(time.saturating_sub(first)),
             length: Duration::from_nanos(last - first),
             rate: at.requests.rate,
@@ -339,12 +339,12 @@ impl Player {
         let Some(budget) = self.options.wait_for_acked else { return Ok(0) };
         let until = if budget.is_zero() { None } else { Instant::now().checked_add(budget) };
         let is_over = || self.control.is_stopped();
-        let behind = self.offers.iter().flatten().map(|offer| offer.wait_for_acked(until, &is_over));
+        let behind = self.topics.iter().flatten().map(|offer| offer.wait_for_acked(until, &is_over));
         behind.sum::<shoal_rmw::Result<usize>>().map_err(Into::into)
     }
 
     fn report(&self, end: PlayEnd, behind: usize) -> PlayReport {
-        let unsent = self.offers.iter().flatten().filter(|offer| offer.unsent > 0);
+        let unsent = self.topics.iter().flatten().filter(|offer| offer.unsent > 0);
         let unsent = unsent.map(|offer| (offer.name.clone(), offer.unsent, offer.reason.clone())).collect();
         PlayReport { end, messages: self.messages, unsent, behind, undelivered: Vec::new() }
     }

@@ -1,12 +1,12 @@
 //! Where the playback is, and when its next message is due.
 
 use super::control::PlayRequests;
-use super::pace::Pace;
+use super::schedule::Schedule;
 use crate::file::sender::Sender;
 use std::time::{Duration, Instant};
 
 /// In a loop, a very short bag is repeated at most once in this time.
-const SHORTEST_ROUND: Duration = Duration::from_millis(100);
+const MIN_LOOP_PERIOD: Duration = Duration::from_millis(100);
 
 /// A message that was read, and is not sent yet.
 pub(super) struct Message {
@@ -20,7 +20,7 @@ pub(super) struct Message {
 /// Where the playback is.
 pub(super) struct Position {
     /// `None`: the first message has not been read yet.
-    pub(super) pace: Option<Pace>,
+    pub(super) schedule: Option<Schedule>,
     /// Set while a new round waits for its first message. The inner value is the round's start time, if known.
     pub(super) begin: Option<Option<u64>>,
     begun: Instant,
@@ -32,18 +32,18 @@ pub(super) struct Position {
 impl Position {
     pub(super) fn new(rate: f64, paused: bool) -> Position {
         let requests = PlayRequests { rate, paused, ..PlayRequests::default() };
-        Position { pace: None, begin: None, begun: Instant::now(), next: None, requests }
+        Position { schedule: None, begin: None, begun: Instant::now(), next: None, requests }
     }
 
     /// Applies the user's requests. Returns true if a pause has begun or ended.
-    pub(super) fn obey(&mut self, requests: PlayRequests, now: Instant) -> bool {
+    pub(super) fn apply(&mut self, requests: PlayRequests, now: Instant) -> bool {
         let before = std::mem::replace(&mut self.requests, requests);
-        if requests.has_moved {
+        if requests.has_seeked {
             self.next = None;
         }
         if (requests.rate, requests.paused) != (before.rate, before.paused) {
-            if let Some(pace) = &mut self.pace {
-                pace.change(now, requests.rate, requests.paused);
+            if let Some(schedule) = &mut self.schedule {
+                schedule.change(now, requests.rate, requests.paused);
             }
         }
         requests.paused != before.paused
@@ -52,13 +52,13 @@ impl Position {
     /// Continues at another time of the bag.
     pub(super) fn jump(&mut self, time: u64, now: Instant) {
         self.begin = None;
-        self.pace = Some(Pace::new(time, now, self.requests.rate, self.requests.paused));
+        self.schedule = Some(Schedule::new(time, now, self.requests.rate, self.requests.paused));
     }
 
     /// Holds `message` until it is due. The first message of a round starts the schedule, after `delay`.
     pub(super) fn take(&mut self, message: Message, now: Instant, delay: Duration) {
         if let Some(begin) = self.begin.take() {
-            let soonest = if self.pace.is_some() { self.begun + SHORTEST_ROUND } else { now };
+            let soonest = if self.schedule.is_some() { self.begun + MIN_LOOP_PERIOD } else { now };
             self.begun = now.max(soonest) + delay;
             self.jump(begin.unwrap_or(message.time), self.begun);
         }
@@ -68,11 +68,11 @@ impl Position {
     /// When the next message is due. `None`: there is no message, or playback is paused.
     pub(super) fn due(&self, now: Instant) -> Option<Instant> {
         let message = self.next.as_ref()?;
-        let pace = self.pace?;
+        let schedule = self.schedule?;
         if self.requests.steps > 0 {
             Some(now)
         } else {
-            pace.moment_of(message.time)
+            schedule.moment_of(message.time)
         }
     }
 }

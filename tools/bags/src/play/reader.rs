@@ -64,10 +64,10 @@ pub(super) struct Prefetcher {
 }
 
 /// The player has ended, or the user has sought another time.
-struct Unwanted;
+struct Cancelled;
 
 /// The result of queueing an item for the player.
-type Queued = std::result::Result<(), Unwanted>;
+type Queued = std::result::Result<(), Cancelled>;
 
 /// The times of the first and the last message of a bag.
 pub(super) type Times = (u64, u64);
@@ -95,11 +95,11 @@ impl Prefetcher {
         if merge.is_described {
             checks::has_topics(&merge.topics, options)?;
         }
-        checks::spares_journals(&bags, &merge.topics, options)?;
+        checks::refuse_own_journals(&bags, &merge.topics, options)?;
         let (mut start, until) = checks::span(options, times)?;
         if start.is_none() && options.lock_step.is_some() {
             // So the clock has the same ticks, whichever topics are played.
-            start = merge.course.ends.map(|(begin, _)| begin);
+            start = merge.timeline.ends.map(|(begin, _)| begin);
         }
         let prefetcher = Prefetcher {
             options: options.clone(),
@@ -135,8 +135,8 @@ impl Prefetcher {
     /// Reads from the start until nothing is left, the user seeks, or the player has ended.
     pub(super) fn read_all(&mut self) {
         let _ = self
-            .queue_news()
-            .and_then(|()| self.queue_unused(self.merge.is_described))
+            .queue_topics_and_warnings()
+            .and_then(|()| self.queue_option_warnings(self.merge.is_described))
             .and_then(|()| self.rounds(None));
     }
 
@@ -156,7 +156,7 @@ impl Prefetcher {
             let skips = self.options.start_offset.is_some();
             self.round(seek.or(self.start.filter(|_| skips)).unwrap_or(0))?;
             if std::mem::take(&mut self.is_first_round) {
-                self.queue_unused(!self.merge.is_described)?;
+                self.queue_option_warnings(!self.merge.is_described)?;
                 if let more @ 1.. = self.troubles.len().saturating_sub(MAX_DAMAGE_REPORTS) {
                     self.push(Item::Damage(format!("{more} more places are damaged")))?;
                 }
@@ -187,7 +187,7 @@ impl Prefetcher {
         let mut latched = Latched::default();
         loop {
             let next = self.merge.next();
-            self.queue_news()?;
+            self.queue_topics_and_warnings()?;
             if let Some(message) = &next {
                 self.check_history(message)?;
             }
@@ -200,7 +200,7 @@ impl Prefetcher {
                 Some(message) => self.play(latched.take().into_iter().chain([message]), start)?,
                 None => {
                     self.play(latched.take(), start)?;
-                    let end = self.merge.course.ends.map_or(0, |(_, end)| end);
+                    let end = self.merge.timeline.ends.map_or(0, |(_, end)| end);
                     return self.run_clock_to(end.min(self.until));
                 }
             }
@@ -239,7 +239,7 @@ impl Prefetcher {
     }
 
     fn has_episodes(&self) -> bool {
-        self.has_clock_resets || self.merge.course.step_back > self.max_overlap()
+        self.has_clock_resets || self.merge.timeline.step_back > self.max_overlap()
     }
 
     fn max_overlap(&self) -> u64 {
@@ -278,7 +278,7 @@ impl Prefetcher {
     }
 
     fn push(&self, item: Item) -> Queued {
-        self.control.push(item).then_some(()).ok_or(Unwanted)
+        self.control.push(item).then_some(()).ok_or(Cancelled)
     }
 
     /// Queues messages. Latched messages from before `start` get `start` as their time, so they are due at once.
@@ -298,7 +298,7 @@ impl Prefetcher {
     }
 
     /// Queues newly found topics, warnings and damage reports.
-    fn queue_news(&mut self) -> Queued {
+    fn queue_topics_and_warnings(&mut self) -> Queued {
         for trouble in std::mem::take(&mut self.merge.topics.troubles) {
             self.push(Item::Note(trouble))?;
         }
@@ -316,7 +316,7 @@ impl Prefetcher {
 
     /// If `is_due`, queues a warning for each option that has no effect, or an unexpected one. The caller passes true
     /// once all topics are known.
-    fn queue_unused(&self, is_due: bool) -> Queued {
+    fn queue_option_warnings(&self, is_due: bool) -> Queued {
         if !is_due {
             return Ok(());
         }

@@ -1,6 +1,6 @@
 //! The services of rosbag2's player. Each service responds after the player has handled the request.
 
-use super::control::{Control, PlayRequests, ALL, RATES};
+use super::control::{Control, PlayRequests, ALL_STEPS, RATES};
 use crate::services::interfaces::{Fields, Value};
 use crate::services::server::Call;
 
@@ -17,16 +17,24 @@ pub(super) struct PlayerHandle {
 }
 
 pub(super) static CALLS: [Call<PlayerHandle>; 10] = [
-    Call { name: "pause", obeys: &[], answer: |to, _| to.ask(|requests| requests.paused = true) },
-    Call { name: "resume", obeys: &[], answer: |to, _| to.ask(|requests| requests.paused = false) },
-    Call { name: "toggle_paused", obeys: &[], answer: |to, _| to.ask(|requests| requests.paused = !requests.paused) },
-    Call { name: "stop", obeys: &[], answer: |to, _| to.ask(|requests| requests.stop = true) },
-    Call { name: "is_paused", obeys: &[], answer: |to, _| Fields::of("paused", Value::Bits(to.now().paused.into())) },
-    Call { name: "get_rate", obeys: &[], answer: |to, _| Fields::of("rate", Value::Float(to.now().rate)) },
-    Call { name: "set_rate", obeys: &["rate"], answer: PlayerHandle::set_rate },
-    Call { name: "play_next", obeys: &[], answer: PlayerHandle::play_next },
-    Call { name: "burst", obeys: &["num_messages"], answer: PlayerHandle::burst },
-    Call { name: "seek", obeys: &["time.sec", "time.nanosec"], answer: PlayerHandle::seek },
+    Call { name: "pause", fields: &[], answer: |handle, _| handle.request(|requests| requests.paused = true) },
+    Call { name: "resume", fields: &[], answer: |handle, _| handle.request(|requests| requests.paused = false) },
+    Call {
+        name: "toggle_paused",
+        fields: &[],
+        answer: |handle, _| handle.request(|requests| requests.paused = !requests.paused),
+    },
+    Call { name: "stop", fields: &[], answer: |handle, _| handle.request(|requests| requests.stop = true) },
+    Call {
+        name: "is_paused",
+        fields: &[],
+        answer: |handle, _| Fields::of("paused", Value::Bits(handle.now().paused.into())),
+    },
+    Call { name: "get_rate", fields: &[], answer: |handle, _| Fields::of("rate", Value::Float(handle.now().rate)) },
+    Call { name: "set_rate", fields: &["rate"], answer: PlayerHandle::set_rate },
+    Call { name: "play_next", fields: &[], answer: PlayerHandle::play_next },
+    Call { name: "burst", fields: &["num_messages"], answer: PlayerHandle::burst },
+    Call { name: "seek", fields: &["time.sec", "time.nanosec"], answer: PlayerHandle::seek },
 ];
 
 impl PlayerHandle {
@@ -34,15 +42,15 @@ impl PlayerHandle {
         self.control.confirm().0
     }
 
-    fn ask(&self, change: impl FnOnce(&mut PlayRequests)) -> Fields {
-        self.control.ask(change);
+    fn request(&self, change: impl FnOnce(&mut PlayRequests)) -> Fields {
+        self.control.request(change);
         self.control.confirm();
         Fields::outcome(Ok(()))
     }
 
     fn set_rate(&self, request: &Fields) -> Fields {
         match request.float("rate") {
-            rate if RATES.contains(&rate) => self.ask(|requests| requests.rate = rate),
+            rate if RATES.contains(&rate) => self.request(|requests| requests.rate = rate),
             rate => Fields::outcome(Err(format!("{rate} is not between {} and {}", RATES.start(), RATES.end()))),
         }
     }
@@ -50,7 +58,7 @@ impl PlayerHandle {
     /// Plays up to `steps` messages during a pause. Returns how many were played.
     fn step(&self, steps: u64) -> u64 {
         let (_, before) = self.control.confirm();
-        self.control.ask(|requests| requests.steps = steps);
+        self.control.request(|requests| requests.steps = steps);
         self.control.confirm().1 - before
     }
 
@@ -62,7 +70,7 @@ impl PlayerHandle {
 
     /// Plays `num_messages` messages during a pause. As in rosbag2, zero means the rest of the bag.
     fn burst(&self, request: &Fields) -> Fields {
-        let steps = Some(request.bits("num_messages")).filter(|steps| *steps > 0).unwrap_or(ALL);
+        let steps = Some(request.bits("num_messages")).filter(|steps| *steps > 0).unwrap_or(ALL_STEPS);
         Fields::of("actually_burst", Value::Bits(self.step(steps)))
     }
 

@@ -1,8 +1,8 @@
 //! The files of a bag, and their order.
 
+use super::custom_data;
 use super::listing::Listing;
 use super::metadata::{self, folder_of, Metadata};
-use super::notes;
 use super::numbered::{
     ends_with, is_own, name_and_number, numbered, recording_of, state_of, Recording, State, PACKED_ENDINGS,
 };
@@ -36,7 +36,7 @@ pub(crate) struct Bag {
     pub(crate) listing: Arc<Listing>,
     /// Where the bag is not read as `metadata.yaml` has it, each as a sentence. A repair removes the causes.
     pub(crate) deviations: Vec<String>,
-    notes: OnceLock<Node>,
+    custom_data: OnceLock<Node>,
 }
 
 impl Bag {
@@ -111,13 +111,13 @@ impl Bag {
 
     /// The `custom_data` of the files, updated by that of their `metadata.yaml`. A single file of `shoal record` has
     /// the `metadata.yaml` next to it.
-    pub(crate) fn notes(&self) -> &Node {
-        self.notes.get_or_init(|| {
+    pub(crate) fn custom_data(&self) -> &Node {
+        self.custom_data.get_or_init(|| {
             let mut found = if self.metadata.is_some() {
                 // A tool that writes `metadata.yaml` again may drop its notes. The last file has the running totals.
-                notes::of_files(self.files().last().filter(|last| is_own(last)))
+                custom_data::of_files(self.files().last().filter(|last| is_own(last)))
             } else {
-                notes::of_files(self.files())
+                custom_data::of_files(self.files())
             };
             let around = self.files().next().filter(|_| self.folder.is_none()).and_then(|file| metadata_around(file));
             if let Some(metadata) = self.metadata.as_ref().or(around.as_ref()) {
@@ -125,9 +125,9 @@ impl Bag {
                 if let Node::Map(entries) = &mut found {
                     entries.retain(|(key, _)| key != SNAPSHOTS_OVERLAP);
                 }
-                notes::update(&mut found, metadata.at(notes::KEY));
+                custom_data::update(&mut found, metadata.at(custom_data::KEY));
             }
-            notes::add_repairs(&mut found, self.files());
+            custom_data::add_repairs(&mut found, self.files());
             found
         })
     }
@@ -149,7 +149,7 @@ impl Bag {
 
     /// Whether the recorder's clock was set back, so that the log times may begin again in a later file.
     pub(crate) fn has_clock_resets(&self) -> bool {
-        self.folder.is_some() && !self.notes().at(CLOCK_RESETS).text().is_empty()
+        self.folder.is_some() && !self.custom_data().at(CLOCK_RESETS).text().is_empty()
     }
 
     /// The files that `metadata.yaml` lists but that do not exist.
@@ -173,10 +173,10 @@ pub(crate) fn recordings_among(bags: &[Bag]) -> Vec<(&Bag, Node)> {
             bag.folder.clone().map(Recording::Path).or_else(|| bag.files().next().map(|file| recording_of(file)));
         let position = *positions.entry(origin).or_insert(found.len());
         match found.get_mut(position) {
-            None => found.push((bag, bag.notes().clone())),
+            None => found.push((bag, bag.custom_data().clone())),
             Some((_, known)) if bag.folder.is_none() => {
-                notes::update(known, &notes::of_files(bag.files()));
-                notes::add_repairs(known, bag.files());
+                custom_data::update(known, &custom_data::of_files(bag.files()));
+                custom_data::add_repairs(known, bag.files());
             }
             Some(_) => {}
         }
@@ -221,7 +221,7 @@ pub fn files(bag: &Path) -> Result<Files> {
     Ok(Files {
         present: bag.present(),
         missing: bag.missing(),
-        has_repair_mark: bag.metadata.as_ref().is_some_and(notes::has_repair_mark),
+        has_repair_mark: bag.metadata.as_ref().is_some_and(custom_data::has_repair_mark),
         unlisted: bag.unlisted,
         listing: bag.listing,
     })

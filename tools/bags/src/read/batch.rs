@@ -11,7 +11,7 @@ use mcap::records::{op, ChunkHeader, MessageHeader};
 use std::io::{Error, Result};
 
 /// An uncompressed chunk with more bytes than this is read message by message, to bound memory.
-const LONG: u64 = 256 << 20;
+const MAX_BUFFERED_CHUNK_BYTES: u64 = 256 << 20;
 
 /// Messages outside of chunks are collected into one batch until the batch has this many bytes.
 const BATCH_BYTES: u64 = 4 << 20;
@@ -33,7 +33,7 @@ pub(super) struct Batch {
 }
 
 impl Batch {
-    fn complain(&mut self, trouble: String) {
+    fn add_trouble(&mut self, trouble: String) {
         if self.troubles.last() != Some(&trouble) {
             self.troubles.push(trouble);
         }
@@ -44,7 +44,7 @@ impl Batch {
         let mut batch = Batch { next: at, ..Batch::default() };
         while batch.next < end && batch.size < BATCH_BYTES {
             let Some(frame) = source.frame(batch.next)? else {
-                batch.complain(format!("there is no record at byte {}", batch.next));
+                batch.add_trouble(format!("there is no record at byte {}", batch.next));
                 batch.next = end;
                 break;
             };
@@ -56,7 +56,7 @@ impl Batch {
                 }
                 op::MESSAGE => {
                     if let Err(error) = batch.read_single(source, &frame, channels) {
-                        batch.complain(format!("the message at byte {} is damaged: {error}", frame.start));
+                        batch.add_trouble(format!("the message at byte {} is damaged: {error}", frame.start));
                     }
                 }
                 op::SCHEMA | op::CHANNEL => channels.describe(frame.parse(&source.file)?),
@@ -74,10 +74,10 @@ impl Batch {
     /// Reads a chunk, or only steps into it if it is too long to buffer. Returns the offset of the next record to read.
     fn enter(&mut self, source: &OpenMcap, frame: &Frame, channels: &mut Channels<'_>) -> Result<u64> {
         let Some((header, data)) = chunk_header(source, frame)? else {
-            self.complain(format!("the chunk at byte {} cannot be read", frame.start));
+            self.add_trouble(format!("the chunk at byte {} cannot be read", frame.start));
             return Ok(frame.end);
         };
-        if header.compression.is_empty() && header.compressed_size > LONG {
+        if header.compression.is_empty() && header.compressed_size > MAX_BUFFERED_CHUNK_BYTES {
             return Ok(data);
         }
         let seen = self.seen;
@@ -87,7 +87,7 @@ impl Batch {
             self.seen = seen;
             self.sender = None;
             let what = "is damaged, and its messages are left out";
-            self.complain(format!("the chunk at byte {} {what}: {error}", frame.start));
+            self.add_trouble(format!("the chunk at byte {} {what}: {error}", frame.start));
         }
         Ok(frame.end)
     }
@@ -139,7 +139,7 @@ impl Batch {
                 self.messages.push(Message { place, sender, ..Message::new(header, topic, data) });
             }
             Some(None) => {}
-            None => self.complain(format!("no topic is known for the messages of channel {}", header.channel_id)),
+            None => self.add_trouble(format!("no topic is known for the messages of channel {}", header.channel_id)),
         }
     }
 }

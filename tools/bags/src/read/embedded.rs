@@ -4,10 +4,10 @@
 
 use crate::check::summary::footer;
 use crate::file::description::{RECORD, RECORD_TEXT};
-use crate::file::frame::{Frame, LONGEST_DESCRIPTION};
+use crate::file::frame::{Frame, MAX_PARSED_RECORD_BYTES};
 use crate::file::packed::{unpacked, Packing};
 use crate::file::records::{parse, HEAD};
-use crate::file::writer::OWN;
+use crate::file::writer::LIBRARY_PREFIX;
 use crate::topic::yaml::{self, Node};
 use mcap::records::{op, Metadata, Record};
 use std::fs::File;
@@ -82,7 +82,7 @@ fn in_stream(mut from: impl Read) -> Option<Embedded> {
         }
         let mut body = from.by_ref().take(u64::from_le_bytes(length));
         let mut bytes = Vec::new();
-        let read = if matches!(opcode, op::HEADER | op::METADATA) && body.limit() <= LONGEST_DESCRIPTION {
+        let read = if matches!(opcode, op::HEADER | op::METADATA) && body.limit() <= MAX_PARSED_RECORD_BYTES {
             body.read_to_end(&mut bytes).map(drop)
         } else {
             std::io::copy(&mut body, &mut std::io::sink()).map(drop)
@@ -94,7 +94,7 @@ fn in_stream(mut from: impl Read) -> Option<Embedded> {
             continue;
         }
         match parse(opcode, &bytes) {
-            Some(Record::Header(header)) => is_own = header.library.starts_with(OWN),
+            Some(Record::Header(header)) => is_own = header.library.starts_with(LIBRARY_PREFIX),
             Some(Record::Metadata(record)) if record.name == RECORD => {
                 newest = Some(Embedded { record, is_update: newest.is_some() });
             }

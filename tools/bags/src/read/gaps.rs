@@ -9,19 +9,19 @@ use crate::topic::yaml::Node;
 pub(crate) fn of_bags(bags: &[Bag], is_selected: impl Fn(&str) -> bool) -> Vec<String> {
     let is_merged = bags.iter().map(|bag| bag.tracks.len()).sum::<usize>() > 1;
     let mut warnings = Vec::new();
-    for (bag, notes) in recordings_among(bags) {
+    for (bag, custom_data) in recordings_among(bags) {
         let folder = bag.folder.as_ref().filter(|_| bags.len() > 1);
         let subject = folder.map_or("the bag".into(), |folder| format!("the bag {}", folder.display()));
-        let Losses { dropped, failed } = Losses::of_notes(&notes);
+        let Losses { dropped, failed } = Losses::of_custom_data(&custom_data);
         let dropped = dropped.into_iter().map(|(name, count)| (name, format!("the recorder has lost {count}")));
         for (name, why) in dropped.chain(failed).filter(|(name, _)| is_selected(name)) {
             warnings.push(format!("{subject} lacks messages of {name}: {why}"));
         }
-        warnings.extend(of_whole_bag(bag, &notes, &subject));
+        warnings.extend(of_whole_bag(bag, &custom_data, &subject));
         for file in bag.unlisted.iter().filter(|file| !bags.iter().flat_map(Bag::files).any(|named| named == *file)) {
             warnings.push(format!("{} is not read: metadata.yaml does not list it", file.display()));
         }
-        if is_merged && !notes.at(CLOCK_RESETS).is_nothing() {
+        if is_merged && !custom_data.at(CLOCK_RESETS).is_nothing() {
             let text = "the recorder's clock was set back, so merging several inputs by time may mix the episodes; \
                         name one bag, or the files of one episode";
             warnings.push(text.into());
@@ -31,16 +31,16 @@ pub(crate) fn of_bags(bags: &[Bag], is_selected: impl Fn(&str) -> bool) -> Vec<S
 }
 
 /// The warnings that concern all topics of a bag, which they call `name`.
-pub(crate) fn of_whole_bag(bag: &Bag, notes: &Node, name: &str) -> Vec<String> {
+pub(crate) fn of_whole_bag(bag: &Bag, custom_data: &Node, name: &str) -> Vec<String> {
     let mut warnings = bag.deviations.clone();
-    let reason = notes.at(INCOMPLETE).text();
+    let reason = custom_data.at(INCOMPLETE).text();
     if !reason.is_empty() {
         warnings.push(format!("{name} is incomplete: {reason}"));
     }
     for file in bag.breaks_in_numbering() {
         warnings.push(format!("{name} is incomplete: it has no {}, but later files", file.display()));
     }
-    if bag.files().count() > 1 && !notes.at(SNAPSHOTS_OVERLAP).is_nothing() {
+    if bag.files().count() > 1 && !custom_data.at(SNAPSHOTS_OVERLAP).is_nothing() {
         warnings.push(format!("{name} may have messages twice, because snapshots overlap; to read one, name its file"));
     }
     warnings

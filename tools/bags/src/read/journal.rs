@@ -1,7 +1,7 @@
 //! Reads the messages of one journal file. The log time of a message is the time at which it was published.
 
 use super::message::{Described, Message, Messages, Survey, Trouble};
-use super::topics::{Channels, Known, Topics};
+use super::topics::{Channels, FileChannels, Topics};
 use crate::error::{at, Result};
 use crate::file::index::span;
 use crate::file::sender::Sender;
@@ -19,7 +19,7 @@ pub(crate) struct Journal {
     file: JournalFile,
     /// The number that the next message should have. A gap means that messages are damaged.
     expected: u64,
-    known: Known,
+    known: FileChannels,
     sender: Sender,
 }
 
@@ -30,7 +30,7 @@ impl Journal {
         // Each publisher has its own journal, whose files are named TOPIC.JOURNAL.NUMBER.journal.
         let id = Sender::id_of(path.with_extension("").file_stem());
         let sender = Sender { id, depth: kept(qos.history, qos.depth), lifespan: qos.lifespan };
-        Ok(Journal { path: path.to_owned(), expected: file.first(), file, known: Known::default(), sender })
+        Ok(Journal { path: path.to_owned(), expected: file.first(), file, known: FileChannels::default(), sender })
     }
 
     /// The MCAP schema and channel records that describe the journal's topic.

@@ -5,7 +5,7 @@ use super::message::{Message, Messages, Survey, Trouble};
 use super::order::Order;
 use super::outline::Outline;
 use super::source::{chunk_header, OpenMcap};
-use super::topics::{Channels, Known, Topics};
+use super::topics::{Channels, FileChannels, Topics};
 use crate::error::{at, Result};
 use crate::file::frame::Frame;
 use crate::file::items::{check_size, Items};
@@ -15,7 +15,7 @@ use std::sync::Arc;
 /// An MCAP file whose messages are being read.
 pub(super) struct McapFile {
     source: Arc<OpenMcap>,
-    known: Known,
+    known: FileChannels,
     outline: Outline,
     order: Order,
     /// How many messages were returned.
@@ -24,7 +24,7 @@ pub(super) struct McapFile {
 
 impl McapFile {
     /// Locates the selected messages.
-    pub(super) fn open(source: &Arc<OpenMcap>, topics: &mut Topics, mut known: Known) -> Result<McapFile> {
+    pub(super) fn open(source: &Arc<OpenMcap>, topics: &mut Topics, mut known: FileChannels) -> Result<McapFile> {
         let outline = Outline::read(source, &mut Channels { known: &mut known, topics });
         let mut outline = outline.map_err(at("read", &source.path))?;
         let order = Order::new(source.clone(), std::mem::take(&mut outline.ranges));

@@ -12,7 +12,7 @@ use super::metadata::{self, Metadata};
 use super::numbered::is_own;
 use super::repeats::{Duplicates, Fingerprint, Repeats};
 use super::store::Store;
-use super::topics::{Known, ReplacedBefore, Topics};
+use super::topics::{FileChannels, ReplacedBefore, Topics};
 use crate::error::{Error, Result};
 use crate::file::index::span;
 use crate::file::items::TOO_LARGE;
@@ -27,7 +27,7 @@ pub(crate) struct Merge {
     pub(crate) topics: Topics,
     /// The log times of the first and the last message.
     pub(crate) times: Option<(u64, u64)>,
-    pub(crate) course: Course,
+    pub(crate) timeline: Timeline,
     /// Whether all topics are known before the messages are read.
     pub(crate) is_described: bool,
     /// Damage found so far, because of which messages may be missing. The caller may drain this list.
@@ -47,7 +47,7 @@ pub(crate) struct Merge {
 /// How the log times run when the files are read in their order. If a clock was set back, the first message is not the
 /// earliest one, and the last message is not the latest one.
 #[derive(Clone, Copy, Default)]
-pub(crate) struct Course {
+pub(crate) struct Timeline {
     /// The log times at which reading begins and ends, whichever topics are selected.
     pub(crate) ends: Option<(u64, u64)>,
     /// The largest step back from the end of a file to the start of the next one, in ns.
@@ -80,7 +80,7 @@ impl Track {
                 continue;
             }
             let Ok(Store::Mcap(source)) = Store::open(path) else { continue };
-            if let Ok(file) = McapFile::open(&source, topics, Known::new(listing)) {
+            if let Ok(file) = McapFile::open(&source, topics, FileChannels::new(listing)) {
                 file.look_back(topics, &mut lookback);
             }
         }
@@ -103,7 +103,7 @@ impl Merge {
         let mut merge = Merge {
             topics,
             times: None,
-            course: Course::default(),
+            timeline: Timeline::default(),
             is_described: true,
             troubles: Vec::new(),
             tracks: Vec::new(),
@@ -114,8 +114,8 @@ impl Merge {
             duplicates: Duplicates::default(),
         };
         // The channels may lack the QoS of some publishers, which the notes have.
-        for (_, notes) in recordings_among(bags) {
-            merge.topics.notes.extend_from_slice(notes.entries());
+        for (_, custom_data) in recordings_among(bags) {
+            merge.topics.custom_data.extend_from_slice(custom_data.entries());
         }
         // `BAG/*` names each file both alone and through `metadata.yaml`, whose topics then count.
         let mut listings = BTreeMap::new();
@@ -164,11 +164,11 @@ impl Merge {
                 self.is_described = self.is_described && survey.is_described;
                 let Some((first, last)) = survey.times else { continue };
                 if let Some((_, end)) = ends.filter(|_| survey.is_described) {
-                    self.course.step_back = self.course.step_back.max(end.saturating_sub(first));
+                    self.timeline.step_back = self.timeline.step_back.max(end.saturating_sub(first));
                 }
                 ends = Some((ends.map_or(first, |(begin, _)| begin), last));
             }
-            self.course.ends = span(self.course.ends, ends);
+            self.timeline.ends = span(self.timeline.ends, ends);
             self.times = span(self.times, times);
             let first = times.map_or(0, |(first, _)| first);
             self.tracks.push(Track { files, first, ..Track::default() });
@@ -247,7 +247,7 @@ impl Merge {
     fn is_repeated(&mut self, track: usize, message: &Message) -> bool {
         let topic = &self.topics.list[message.topic];
         if message.sender.is_some() {
-            self.repeats.note_latched(&topic.name);
+            self.repeats.mark_latched(&topic.name);
         }
         let fingerprint = Fingerprint::of(message.sequence, message.published, &message.data);
         if self.repeats.is_repeated(&topic.name, fingerprint, message.may_be_repeated, || topic.profiles.clone()) {
@@ -273,7 +273,7 @@ impl Merge {
             track.opened += 1;
             let kept = self.unpacked.as_ref().filter(|(known, _)| known == path).map(|(_, store)| Ok(store.clone()));
             let store = kept.unwrap_or_else(|| Store::open(path));
-            let mut known = Known::new(listing);
+            let mut known = FileChannels::new(listing);
             known.replaced_before.clone_from(&track.replaced_before);
             match store.and_then(|store| store.messages(&mut self.topics, known)) {
                 Ok(open) => track.open = Some(open),

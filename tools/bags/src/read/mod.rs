@@ -3,7 +3,7 @@
 //! - `metadata`, `bag`, `numbered`, `unlisted`: which files belong to a bag
 //! - `listing`: what `metadata.yaml` changes of the topics in the files
 //! - `counts`: whether the files lack messages that were recorded
-//! - `embedded`, `notes`, `gaps`: what the recorder has noted in the files and in `metadata.yaml`
+//! - `embedded`, `custom_data`, `gaps`: what the recorder has noted in the files and in `metadata.yaml`
 //! - `topics`, `message`: the types that all formats have in common
 //! - `unpack`: a temporary copy of a file that was compressed as a whole
 //! - `source`, `outline`, `batch`, `order`, `mcap_file`: the messages of an MCAP file, in the order of time
@@ -16,6 +16,7 @@
 pub(crate) mod bag;
 mod batch;
 pub(crate) mod counts;
+pub(crate) mod custom_data;
 pub(crate) mod embedded;
 pub(crate) mod gaps;
 pub(crate) mod journal;
@@ -25,7 +26,6 @@ mod mcap_file;
 pub(crate) mod merge;
 pub(crate) mod message;
 pub(crate) mod metadata;
-pub(crate) mod notes;
 pub(crate) mod numbered;
 mod order;
 mod outline;

@@ -2,11 +2,11 @@
 
 use crate::check::summary::footer;
 use crate::file::bag::{OWN_RECORD, RECORDING};
-use crate::file::frame::{Frame, LONGEST_DESCRIPTION};
+use crate::file::frame::{Frame, MAX_PARSED_RECORD_BYTES};
 use crate::file::fs;
 use crate::file::packed::{unpacked, Packing};
 use crate::file::records::{parse, HEAD};
-use crate::file::writer::OWN;
+use crate::file::writer::LIBRARY_PREFIX;
 use mcap::records::{op, Record};
 use std::fs::File;
 use std::io::Read;
@@ -52,7 +52,7 @@ pub(super) fn leading_entry(path: &Path, name: &str, key: &str) -> Option<String
         from.read_exact(&mut head).ok()?;
         let [opcode, length @ ..] = head;
         let length = u64::from_le_bytes(length);
-        if !matches!(opcode, op::HEADER | op::METADATA) || length > LONGEST_DESCRIPTION {
+        if !matches!(opcode, op::HEADER | op::METADATA) || length > MAX_PARSED_RECORD_BYTES {
             return None;
         }
         let mut body = Vec::new();
@@ -76,7 +76,7 @@ pub(crate) fn is_own(path: &Path) -> bool {
         let frame = Frame::read(&file, mcap::MAGIC.len() as u64, file.metadata().ok()?.len()).ok()??;
         (frame.opcode == op::HEADER).then(|| frame.parse(&file).ok()).flatten().flatten()
     };
-    matches!(header(), Some(Record::Header(header)) if header.library.starts_with(OWN))
+    matches!(header(), Some(Record::Header(header)) if header.library.starts_with(LIBRARY_PREFIX))
 }
 
 pub(super) fn ends_with(path: &Path, endings: &[&str]) -> bool {
@@ -95,7 +95,7 @@ pub(super) enum State {
 /// The state of a file of `shoal record`. A file that cannot be opened has no topics, so it counts as closed.
 pub(super) fn state_of(path: &Path) -> State {
     let Ok(file) = File::open(path) else { return State::Closed };
-    if fs::is_held(&file).unwrap_or(false) {
+    if fs::is_locked(&file).unwrap_or(false) {
         State::Growing
     } else if matches!(footer(&file), Ok(Some(_))) {
         State::Closed

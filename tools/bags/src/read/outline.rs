@@ -134,7 +134,7 @@ impl Outline {
         }
         // An end time of 0 means either an empty chunk or messages that all have time 0, so it is ignored.
         if last != 0 {
-            self.note_times(first, last);
+            self.extend_times(first, last);
         }
         if is_wanted {
             self.add(Range { first, last, from, to });
@@ -150,7 +150,7 @@ impl Outline {
         }
     }
 
-    fn note_times(&mut self, first: u64, last: u64) {
+    fn extend_times(&mut self, first: u64, last: u64) {
         let (start, end) = self.times.unwrap_or((first, last));
         self.times = Some((start.min(first), end.max(last)));
     }
@@ -183,7 +183,7 @@ impl Outline {
                 }
                 op::MESSAGE => {
                     let Some(time) = message_time(source, &frame)? else { return Ok(false) };
-                    self.note_times(time, time);
+                    self.extend_times(time, time);
                     self.add(Range { first: time, last: time, from: at, to: frame.end });
                     self.add_if_long(at, frame.length());
                 }

@@ -45,7 +45,7 @@ struct TopicMemory {
 
 impl Repeats {
     /// Notes that a latched publisher has joined a topic, which its recorded QoS profiles may not show.
-    pub(crate) fn note_latched(&mut self, topic: &str) {
+    pub(crate) fn mark_latched(&mut self, topic: &str) {
         if let Some(memory) = self.0.get_mut(topic) {
             memory.capacity = LATCHED_MEMORY;
         }
@@ -82,7 +82,7 @@ impl Repeats {
 }
 
 /// The first message of a topic at its newest log time. A copy in another track comes before the next log time.
-struct First {
+struct FirstMessage {
     time: u64,
     track: usize,
     message: Fingerprint,
@@ -92,17 +92,17 @@ struct First {
 
 /// Notices that files which are merged by time have the same messages, as overlapping snapshots or black boxes do.
 #[derive(Default)]
-pub(super) struct Duplicates(HashMap<String, First>);
+pub(super) struct Duplicates(HashMap<String, FirstMessage>);
 
 impl Duplicates {
     /// Remembers a message. Returns true if it is the first message of its topic that another track has, too.
     pub(super) fn is_first_duplicate(&mut self, topic: &str, time: u64, track: usize, message: Fingerprint) -> bool {
         let Some(first) = self.0.get_mut(topic) else {
-            self.0.insert(topic.to_owned(), First { time, track, message, is_reported: false });
+            self.0.insert(topic.to_owned(), FirstMessage { time, track, message, is_reported: false });
             return false;
         };
         if first.time != time {
-            *first = First { time, track, message, ..*first };
+            *first = FirstMessage { time, track, message, ..*first };
         }
         first.track != track && first.message == message && !std::mem::replace(&mut first.is_reported, true)
     }

@@ -25,7 +25,7 @@ impl OpenMcap {
 
     /// Whether `shoal record` is still writing the file.
     pub(super) fn is_growing(&self) -> bool {
-        fs::is_held(&self.file).unwrap_or(false)
+        fs::is_locked(&self.file).unwrap_or(false)
     }
 
     /// The record at offset `start`. `None`: no complete record begins there.

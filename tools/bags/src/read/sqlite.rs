@@ -2,7 +2,7 @@
 
 use super::listing::Listing;
 use super::message::{Described, Message, Messages, Survey, Trouble};
-use super::topics::{Channels, Known, Topics};
+use super::topics::{Channels, FileChannels, Topics};
 use super::unpack::Unpacked;
 use crate::error::{at, Error, Result};
 use crate::file::fs::beside;
@@ -35,8 +35,8 @@ pub(crate) struct Database {
     /// The topics in the order of their channel IDs, each with its schema ID.
     topics: Vec<(Described, u16)>,
     /// The end of the file is missing.
-    pub(crate) is_cut: bool,
-    cut_row: Option<u64>,
+    pub(crate) is_truncated: bool,
+    truncated_row: Option<u64>,
 }
 
 impl Database {
@@ -63,16 +63,16 @@ impl Database {
         }
         let connection = Arc::new(Mutex::new(connection));
         let plain = unpacked.as_ref().map_or(&file, |copy| &copy.file);
-        let cut = if has_log(path) { None } else { Cut::of(plain).map_err(at("read", path))? };
-        let is_cut = cut.is_some() || unpacked.is_some_and(|copy| copy.is_cut);
-        let cut_row = cut.and_then(|cut| cut.row);
-        Ok(Database { path: path.to_owned(), connection, channels, topics: described, is_cut, cut_row })
+        let truncation = if has_log(path) { None } else { Truncation::of(plain).map_err(at("read", path))? };
+        let is_truncated = truncation.is_some() || unpacked.is_some_and(|copy| copy.is_truncated);
+        let truncated_row = truncation.and_then(|truncation| truncation.row);
+        Ok(Database { path: path.to_owned(), connection, channels, topics: described, is_truncated, truncated_row })
     }
 
     /// A query for these columns of the messages that are whole. More conditions may follow.
     fn select(&self, columns: &str) -> String {
-        let cut_row = self.cut_row.map_or("NULL".into(), |row| row.to_string());
-        format!("SELECT {columns} FROM messages WHERE id IS NOT {cut_row}")
+        let truncated_row = self.truncated_row.map_or("NULL".into(), |row| row.to_string());
+        format!("SELECT {columns} FROM messages WHERE id IS NOT {truncated_row}")
     }
 
     fn connection(&self) -> MutexGuard<'_, Connection> {
@@ -86,8 +86,8 @@ impl Database {
         })
     }
 
-    fn describe(&self, topics: &mut Topics, listing: &Arc<Listing>) -> Known {
-        let mut known = Known::new(listing);
+    fn describe(&self, topics: &mut Topics, listing: &Arc<Listing>) -> FileChannels {
+        let mut known = FileChannels::new(listing);
         let mut channels = Channels { known: &mut known, topics };
         for record in self.descriptions() {
             channels.describe(Some(record));
@@ -110,7 +110,7 @@ impl Database {
     /// The number of all messages. Reads only the timestamp index. `None`: the file is damaged.
     fn total(&self) -> Option<u64> {
         let total = self.connection().query_row("SELECT count(*) FROM messages", [], |row| row.get(0));
-        total.ok().filter(|_| !self.is_cut)
+        total.ok().filter(|_| !self.is_truncated)
     }
 
     /// The topics without their counts, and the number of all messages.
@@ -174,7 +174,7 @@ impl Database {
         thread.map_err(at("start the thread that reads", &self.path))?;
         Ok(Rows {
             path: self.path.clone(),
-            is_cut: self.is_cut,
+            is_truncated: self.is_truncated,
             known,
             batches,
             batch: Vec::new().into_iter(),
@@ -264,8 +264,8 @@ type RowBatch = rusqlite::Result<Vec<(MessageHeader, Vec<u8>)>>;
 /// The messages of a database.
 pub(super) struct Rows {
     path: PathBuf,
-    is_cut: bool,
-    known: Known,
+    is_truncated: bool,
+    known: FileChannels,
     batches: Receiver<RowBatch>,
     batch: std::vec::IntoIter<(MessageHeader, Vec<u8>)>,
     /// How many messages belonged to no known topic.
@@ -291,7 +291,9 @@ impl Messages for Rows {
         }
         let unknown = format!("{path}: no topic is known for {} messages", self.unknown);
         troubles.extend((self.unknown > 0).then_some(Trouble::Damage(unknown)));
-        troubles.extend(self.is_cut.then(|| Trouble::Unclosed(format!("{path} has lost its end, as in a short copy"))));
+        troubles.extend(
+            self.is_truncated.then(|| Trouble::Unclosed(format!("{path} has lost its end, as in a short copy"))),
+        );
         None
     }
 }
@@ -355,14 +357,14 @@ fn topics(connection: &Connection) -> rusqlite::Result<Vec<(i64, Described)>> {
 }
 
 /// The end of a file that is shorter than its header declares. See <https://www.sqlite.org/fileformat.html>.
-struct Cut {
+struct Truncation {
     /// The ID of the row within which the file ends. SQLite would return that row, with zeros for the missing bytes.
     row: Option<u64>,
 }
 
-impl Cut {
+impl Truncation {
     /// `None`: the file has all its pages.
-    fn of(file: &File) -> std::io::Result<Option<Cut>> {
+    fn of(file: &File) -> std::io::Result<Option<Truncation>> {
         let mut header = [0; 32];
         file.read_exact_at(&mut header, 0)?;
         let page_size = match big_endian(&header[16..18]) {
@@ -375,7 +377,7 @@ impl Cut {
         }
         let mut page = vec![0; (length % page_size) as usize];
         file.read_exact_at(&mut page, length - length % page_size)?;
-        Ok(Some(Cut { row: last_row(&page) }))
+        Ok(Some(Truncation { row: last_row(&page) }))
     }
 }
 

@@ -7,7 +7,7 @@ use super::mcap_file::McapFile;
 use super::message::{Messages, Survey};
 use super::source::OpenMcap;
 use super::sqlite::Database;
-use super::topics::{Known, Topics};
+use super::topics::{FileChannels, Topics};
 use super::unpack::Unpacked;
 use crate::error::{at, Result};
 use crate::file::format::{self, Storage};
@@ -41,14 +41,14 @@ impl Store {
     /// Adds the topics that are known without reading the messages.
     pub(super) fn survey(&self, topics: &mut Topics, listing: &Arc<Listing>) -> Result<Survey> {
         match self {
-            Store::Mcap(source) => McapFile::open(source, topics, Known::new(listing))?.survey(),
+            Store::Mcap(source) => McapFile::open(source, topics, FileChannels::new(listing))?.survey(),
             Store::Sqlite(database) => Ok(database.survey(topics, listing)),
             Store::Journal(path) => Journal::open(path)?.described(topics).survey(),
         }
     }
 
     /// Starts reading at the first selected message.
-    pub(super) fn messages(&self, topics: &mut Topics, known: Known) -> Result<Box<dyn Messages>> {
+    pub(super) fn messages(&self, topics: &mut Topics, known: FileChannels) -> Result<Box<dyn Messages>> {
         Ok(match self {
             Store::Mcap(source) => Box::new(McapFile::open(source, topics, known)?),
             Store::Sqlite(database) => Box::new(database.messages(topics, &known.listing)?),
@@ -69,6 +69,6 @@ pub(crate) fn embedded_metadata(path: &Path) -> Option<Node> {
 /// Whether the ROS messages of a file are compressed individually. Only the first message is checked.
 pub(crate) fn has_compressed_messages(path: &Path) -> Result<bool> {
     let mut topics = Topics::new(Selection::everything(), true);
-    let first = Store::open(path)?.messages(&mut topics, Known::default())?.next(&mut topics, &mut Vec::new());
+    let first = Store::open(path)?.messages(&mut topics, FileChannels::default())?.next(&mut topics, &mut Vec::new());
     Ok(first.is_some_and(|message| is_compressed(&message.data)))
 }

@@ -110,7 +110,7 @@ pub(crate) struct Topics {
     /// The user's QoS overrides, by topic name.
     pub(crate) overrides: Overrides,
     /// The entries of `custom_data` of all bags.
-    pub(crate) notes: Vec<(String, Node)>,
+    pub(crate) custom_data: Vec<(String, Node)>,
     /// Messages before this log time are read only if their topic is latched.
     pub(crate) start: u64,
     /// A file may repeat latched messages of earlier files.
@@ -137,7 +137,7 @@ impl Topics {
             wanted,
             is_for_nodes,
             overrides: Overrides::default(),
-            notes: Vec::new(),
+            custom_data: Vec::new(),
             start: 0,
             has_repeats: false,
             list: Vec::new(),
@@ -188,12 +188,12 @@ impl Topics {
             || self.is_for_nodes.then(|| keys_of(&type_name, hash, schema.as_ref())).flatten().map(Arc::new);
         let is_idl = schema.as_ref().is_some_and(|(header, _)| header.encoding == "ros2idl");
         let keys = self.keys.entry((type_name.clone(), hash, is_idl)).or_insert_with(find_keys).clone();
-        let note_key = offer::note_key(&name, &type_name);
+        let custom_data_key = offer::custom_data_key(&name, &type_name);
         let has_edited_profiles = edit.profiles.is_some();
         let mut topic =
             Topic { name, type_name, hash, profiles, overridden, has_edited_profiles, encoding, schema, keys };
-        for (_, noted) in self.notes.iter().filter(|(key, _)| *key == note_key && !has_edited_profiles) {
-            topic.add_profiles(offer::read(noted.text()));
+        for (_, value) in self.custom_data.iter().filter(|(key, _)| *key == custom_data_key && !has_edited_profiles) {
+            topic.add_profiles(offer::read(value.text()));
         }
         Some(self.add(topic))
     }
@@ -244,7 +244,7 @@ pub(super) type ReplacedBefore = BTreeMap<usize, u64>;
 
 /// The schemas and channels that have been read from one file so far.
 #[derive(Default)]
-pub(super) struct Known {
+pub(super) struct FileChannels {
     index: Index,
     pub(super) listing: Arc<Listing>,
     /// The type hash computed from each schema, by schema ID and type name.
@@ -253,15 +253,15 @@ pub(super) struct Known {
     pub(super) replaced_before: ReplacedBefore,
 }
 
-impl Known {
-    pub(super) fn new(listing: &Arc<Listing>) -> Known {
-        Known { listing: listing.clone(), ..Known::default() }
+impl FileChannels {
+    pub(super) fn new(listing: &Arc<Listing>) -> FileChannels {
+        FileChannels { listing: listing.clone(), ..FileChannels::default() }
     }
 }
 
 /// The channels of one file, and the topics to which they belong.
 pub(super) struct Channels<'a> {
-    pub(super) known: &'a mut Known,
+    pub(super) known: &'a mut FileChannels,
     pub(super) topics: &'a mut Topics,
 }
 
@@ -275,7 +275,7 @@ impl Channels<'_> {
             _ => None,
         };
         let (Ok(()), Some(mut channel)) = (self.known.index.describe(record), new) else { return };
-        let Known { index, listing, hashes, numbers, .. } = &mut *self.known;
+        let FileChannels { index, listing, hashes, numbers, .. } = &mut *self.known;
         let mut schema = index.schemas.get(&channel.schema_id).cloned();
         // A summary may list a channel without its schema. Such a channel is registered later, when a chunk repeats it.
         if schema.is_none() && channel.schema_id != 0 {

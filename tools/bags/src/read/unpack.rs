@@ -23,7 +23,7 @@ const PREFIX: &str = "shoal-unpacked-";
 pub(super) struct Unpacked {
     pub(super) file: File,
     /// The compressed file is truncated. The copy has everything before the cut.
-    pub(super) is_cut: bool,
+    pub(super) is_truncated: bool,
     folder: PathBuf,
     name: Option<TemporaryName>,
 }
@@ -64,7 +64,7 @@ impl Unpacked {
 
     fn unnamed(folder: &Path) -> io::Result<Unpacked> {
         let file = private().custom_flags(nix::libc::O_TMPFILE).open(folder)?;
-        Ok(Unpacked { file, is_cut: false, folder: folder.to_owned(), name: None })
+        Ok(Unpacked { file, is_truncated: false, folder: folder.to_owned(), name: None })
     }
 
     fn named(folder: &Path) -> io::Result<Unpacked> {
@@ -72,8 +72,8 @@ impl Unpacked {
         let name = new_name(folder);
         let file = private().create_new(true).open(&name)?;
         // Without locks in this file system, no other process takes the copy for a leftover either.
-        let _ = fs::hold(&file);
-        Ok(Unpacked { file, is_cut: false, folder: folder.to_owned(), name: Some(TemporaryName(name)) })
+        let _ = fs::try_lock(&file);
+        Ok(Unpacked { file, is_truncated: false, folder: folder.to_owned(), name: Some(TemporaryName(name)) })
     }
 
     fn fill(mut self, path: &Path, packed: &File, packing: Packing) -> Result<Unpacked> {
@@ -83,7 +83,9 @@ impl Unpacked {
             let size = match from.read(&mut buffer) {
                 Ok(0) => return Ok(self),
                 Ok(size) => size,
-                Err(error) if error.kind() == ErrorKind::UnexpectedEof => return Ok(Unpacked { is_cut: true, ..self }),
+                Err(error) if error.kind() == ErrorKind::UnexpectedEof => {
+                    return Ok(Unpacked { is_truncated: true, ..self })
+                }
                 Err(error) => return Err(at("decompress", path)(error)),
             };
             if let Err(source) = self.file.write_all(&buffer[..size]) {
@@ -120,7 +122,7 @@ fn remove_leftovers(folder: &Path) {
     for entry in std::fs::read_dir(folder).into_iter().flatten().flatten() {
         let is_copy = entry.file_name().to_string_lossy().starts_with(PREFIX)
             && entry.metadata().is_ok_and(|found| found.is_file() && found.len() > 0);
-        if is_copy && File::open(entry.path()).and_then(|file| fs::is_held(&file)).is_ok_and(|is_held| !is_held) {
+        if is_copy && File::open(entry.path()).and_then(|file| fs::is_locked(&file)).is_ok_and(|is_locked| !is_locked) {
             let _ = std::fs::remove_file(entry.path());
         }
     }

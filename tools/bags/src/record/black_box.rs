@@ -78,12 +78,12 @@ impl BlackBox {
         if free < min_free {
             return Err(Error::DiskFull { path: folder.to_owned(), free });
         }
-        let mut locks = vec![hold(folder)?];
+        let mut locks = vec![lock_folder(folder)?];
         let mut size = options.bytes;
         let mut advice = "raise --black-box-size".to_owned();
         if let Some(memory) = &options.memory {
             let room = prepare_memory(memory, folder)?;
-            locks.push(hold(memory)?);
+            locks.push(lock_folder(memory)?);
             if room < size {
                 size = room;
                 advice = format!("enlarge the tmpfs of {}", memory.display());
@@ -343,10 +343,10 @@ impl BlackBox {
 }
 
 /// Locks a folder of a black box, and removes what a killed recorder was working on.
-fn hold(folder: &Path) -> Result<File> {
+fn lock_folder(folder: &Path) -> Result<File> {
     let path = folder.join(".lock");
     let file = File::options().append(true).create(true).open(&path).map_err(at("create", &path))?;
-    if !fs::hold(&file).map_err(at("lock", &path))? {
+    if !fs::try_lock(&file).map_err(at("lock", &path))? {
         return Err(Error::BlackBoxInUse { path: folder.to_owned() });
     }
     for hidden in [SAVING, COPYING, REMOVING] {

@@ -66,22 +66,22 @@ impl Control {
 
     /// Ends the recording. Messages that were sent before this call are still written, and the file is closed.
     pub fn stop(&self) {
-        self.ask(|requests| requests.stop = true);
+        self.request(|requests| requests.stop = true);
     }
 
     /// Writes nothing until [`resume`](Self::resume).
     pub fn pause(&self) {
-        self.ask(|requests| requests.paused = true);
+        self.request(|requests| requests.paused = true);
     }
 
     /// Resumes after a pause. Latched messages that arrived during the pause are written now.
     pub fn resume(&self) {
-        self.ask(|requests| requests.paused = false);
+        self.request(|requests| requests.paused = false);
     }
 
     /// Pauses or resumes.
     pub fn toggle_pause(&self) {
-        self.ask(|requests| requests.paused = !requests.paused);
+        self.request(|requests| requests.paused = !requests.paused);
     }
 
     /// Whether a pause has been requested.
@@ -91,7 +91,7 @@ impl Control {
 
     /// Writes a snapshot, or saves the black box. A recorder that has neither warns.
     pub fn snapshot(&self) {
-        self.ask(|requests| requests.snapshot = true);
+        self.request(|requests| requests.snapshot = true);
     }
 
     /// Works like [`snapshot`](Self::snapshot), and waits for the result.
@@ -111,12 +111,12 @@ impl Control {
 
     /// Saves the black box as after the death of a node. Other recorders ignore this.
     pub fn report_failed_node(&self) {
-        self.ask(|requests| requests.node_failed = true);
+        self.request(|requests| requests.node_failed = true);
     }
 
     /// Begins another file.
     pub fn split(&self) {
-        self.ask(|requests| requests.split = true);
+        self.request(|requests| requests.split = true);
     }
 
     /// Waits at most `budget` until all messages sent before this call are on disk. Returns [`Outcome::Ready`] if they
@@ -161,7 +161,7 @@ impl Control {
 
     fn add_waiter(&self, kind: fn(&mut Waiters) -> &mut Vec<Answer>) -> Receiver<Result<()>> {
         let (answer, answers) = channel();
-        self.ask(|requests| {
+        self.request(|requests| {
             // If the recording has ended, `answer` is dropped, and the waiting thread sees a disconnected channel.
             if !requests.is_over {
                 kind(&mut self.0.waiters.lock().unwrap_or_else(PoisonError::into_inner)).push(answer);
@@ -172,11 +172,11 @@ impl Control {
 
     /// Marks the recorder as ended. From now on, `flush` and `confirm` fail at once.
     pub(super) fn close(&self) {
-        self.ask(|requests| requests.is_over = true);
+        self.request(|requests| requests.is_over = true);
         drop(self.take());
     }
 
-    fn ask(&self, change: impl FnOnce(&mut Requests)) {
+    fn request(&self, change: impl FnOnce(&mut Requests)) {
         let mut requests = self.0.requests.lock().unwrap_or_else(PoisonError::into_inner);
         change(&mut requests);
         requests.is_new = true;
@@ -214,21 +214,21 @@ pub(super) struct RecorderHandle {
 
 /// The services of rosbag2's recorder. Each service responds after the recorder has handled the request.
 pub(super) static CALLS: [Call<RecorderHandle>; 7] = [
-    Call { name: "pause", obeys: &[], answer: |to, _| to.ask(Control::pause) },
-    Call { name: "resume", obeys: &[], answer: |to, _| to.ask(Control::resume) },
-    Call { name: "toggle_paused", obeys: &[], answer: |to, _| to.ask(Control::toggle_pause) },
-    Call { name: "stop", obeys: &[], answer: RecorderHandle::stop },
+    Call { name: "pause", fields: &[], answer: |handle, _| handle.request(Control::pause) },
+    Call { name: "resume", fields: &[], answer: |handle, _| handle.request(Control::resume) },
+    Call { name: "toggle_paused", fields: &[], answer: |handle, _| handle.request(Control::toggle_pause) },
+    Call { name: "stop", fields: &[], answer: RecorderHandle::stop },
     Call {
         name: "is_paused",
-        obeys: &[],
-        answer: |to, _| Fields::of("paused", Value::Bits(to.control.is_paused().into())),
+        fields: &[],
+        answer: |handle, _| Fields::of("paused", Value::Bits(handle.control.is_paused().into())),
     },
-    Call { name: "snapshot", obeys: &[], answer: RecorderHandle::snapshot },
-    Call { name: "split_bagfile", obeys: &[], answer: RecorderHandle::split },
+    Call { name: "snapshot", fields: &[], answer: RecorderHandle::snapshot },
+    Call { name: "split_bagfile", fields: &[], answer: RecorderHandle::split },
 ];
 
 impl RecorderHandle {
-    fn ask(&self, request: fn(&Control)) -> Fields {
+    fn request(&self, request: fn(&Control)) -> Fields {
         request(&self.control);
         Fields::outcome(self.control.confirm().map_err(|error| error.to_string()))
     }
@@ -253,7 +253,7 @@ impl RecorderHandle {
         if self.has_snapshots {
             Fields::outcome(Err("in snapshot mode there is no file to split; ask for a snapshot".into()))
         } else {
-            self.ask(Control::split)
+            self.request(Control::split)
         }
     }
 }

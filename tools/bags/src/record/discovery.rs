@@ -3,7 +3,7 @@
 use super::losses::RecentLosses;
 use super::offers::Offers;
 use super::options::{RecordOptions, MAX_DEPTH};
-use super::seen::{Key, SeenTopics};
+use super::seen::{SeenTopics, TopicKey};
 use crate::error::Result;
 use crate::topic::installed::Definitions;
 use crate::topic::overrides::{self, Override, Overrides};
@@ -24,7 +24,7 @@ const SCAN_PAUSE_FACTOR: u32 = 10;
 
 /// A topic that is recorded, and its publishers.
 pub(super) struct Found {
-    pub(super) key: Key,
+    pub(super) key: TopicKey,
     pub(super) publishers: Vec<FoundPublisher>,
     /// `None`: an earlier scan has found the topic.
     pub(super) new: Option<NewTopic>,
@@ -93,7 +93,7 @@ impl Discovery {
     }
 
     /// Forces a scan in the next round, however recent the last scan is.
-    pub(super) fn hurry(&mut self) {
+    pub(super) fn force_scan(&mut self) {
         self.is_due = true;
         self.next = Instant::now();
     }
@@ -112,7 +112,7 @@ impl Discovery {
         let entries = if needs_graph { graph::entries(node.context())? } else { Vec::new() };
         let topics_of = |kind| entries.iter().filter(move |entry| entry.kind == kind).map(|entry| entry.name.as_str());
         let running: HashSet<_> = topics_of(Kind::Publisher).collect();
-        self.seen.note_scan(|key| offered.contains_key(key), |key| running.contains(key.name.as_str()));
+        self.seen.on_scan(|key| offered.contains_key(key), |key| running.contains(key.name.as_str()));
         let read: HashSet<_> = topics_of(Kind::Subscription).collect();
         let found: Vec<Found> =
             offered.into_iter().filter_map(|(key, offered)| self.consider(key, offered, &read)).collect();
@@ -131,15 +131,16 @@ impl Discovery {
         Ok(())
     }
 
-    fn offered(&self, node: &Node) -> Result<BTreeMap<Key, Offered>> {
-        let mut offered = BTreeMap::<Key, Offered>::new();
+    fn offered(&self, node: &Node) -> Result<BTreeMap<TopicKey, Offered>> {
+        let mut offered = BTreeMap::<TopicKey, Offered>::new();
         for publisher in self.first_messages.publishers()? {
             let detail = &publisher.detail;
             // The recorder's own split events only repeat the list of the bag's files.
             if detail.ctx_id == node.context().id() {
                 continue;
             }
-            let key = Key { name: detail.name.clone(), type_name: detail.type_name.clone(), hash: detail.type_hash };
+            let key =
+                TopicKey { name: detail.name.clone(), type_name: detail.type_name.clone(), hash: detail.type_hash };
             let topic = offered.entry(key).or_default();
             topic.profiles.push(detail.qos);
             topic.publishers.push(publisher);
@@ -147,7 +148,7 @@ impl Discovery {
         // Journals are listed only in the first scan. A journal that appears later is found through its publisher.
         if !self.has_scanned {
             for journal in node.context().journaled_topics() {
-                let key = Key { name: journal.name, type_name: journal.ty.name, hash: journal.ty.hash };
+                let key = TopicKey { name: journal.name, type_name: journal.ty.name, hash: journal.ty.hash };
                 offered.entry(key).or_insert_with(|| Offered { publishers: Vec::new(), profiles: vec![journal.qos] });
             }
         }
@@ -155,7 +156,7 @@ impl Discovery {
     }
 
     /// Decides whether a topic is recorded. `read`: the topics that have a subscription.
-    fn consider(&mut self, key: Key, offered: Offered, read: &HashSet<&str>) -> Option<Found> {
+    fn consider(&mut self, key: TopicKey, offered: Offered, read: &HashSet<&str>) -> Option<Found> {
         let was_recorded = self.seen.is_recorded(&key);
         if was_recorded == Some(true) {
             return Some(Found { key, publishers: offered.publishers, new: None });
@@ -175,7 +176,7 @@ impl Discovery {
     }
 
     /// `was_left_out`: the topic was found before, and has got its first subscription only now.
-    fn tap_options(&self, key: &Key, was_left_out: bool) -> TapOptions {
+    fn tap_options(&self, key: &TopicKey, was_left_out: bool) -> TapOptions {
         let wanted = self.overrides.get(&key.name);
         let start = match wanted {
             // The topic appeared after the recorder started, so all of its messages belong in the bag.
@@ -188,8 +189,8 @@ impl Discovery {
         TapOptions { start, since, depth: MAX_DEPTH, reliability }
     }
 
-    fn describe(&mut self, key: &Key, profiles: &[Qos], tap: TapOptions) -> NewTopic {
-        let Key { name, type_name, hash } = key.clone();
+    fn describe(&mut self, key: &TopicKey, profiles: &[Qos], tap: TapOptions) -> NewTopic {
+        let TopicKey { name, type_name, hash } = key.clone();
         let definition = self.definitions.with_hash(&type_name, &hash);
         let type_hash = types::text(&hash);
         let warning = definition.is_none().then(|| {
@@ -226,25 +227,25 @@ impl Discovery {
     }
 
     /// The topics that have had no running publisher for the whole span of a black box.
-    pub(super) fn ended(&self) -> impl Iterator<Item = &Key> {
+    pub(super) fn ended(&self) -> impl Iterator<Item = &TopicKey> {
         self.span.into_iter().flat_map(|span| self.seen.absent_for(span))
     }
 
     /// The ended topics that a black box may forget. The next scan would add one again that still has an ended
     /// publisher. With a fixed list of topics there are none, because no scan would add them again.
-    pub(super) fn gone(&self) -> impl Iterator<Item = &Key> {
+    pub(super) fn gone(&self) -> impl Iterator<Item = &TopicKey> {
         self.ended().filter(|key| !self.is_fixed && !self.seen.is_found(key))
     }
 
     /// Forgets topics that are [`gone`](Self::gone). If they come again, they are new.
-    pub(super) fn forget(&mut self, keys: &[Key]) {
+    pub(super) fn forget(&mut self, keys: &[TopicKey]) {
         if keys.is_empty() {
             return;
         }
         let mut seen = std::mem::take(&mut self.seen);
         seen.forget(keys, |seen| [self.selection.missing(&seen.names()), self.notes_on(seen)].concat());
         self.seen = seen;
-        for Key { name, type_name, .. } in keys {
+        for TopicKey { name, type_name, .. } in keys {
             let of_type = || self.seen.keys().filter(|key| key.type_name == *type_name);
             if !of_type().any(|key| key.name == *name) {
                 self.offers.remove_topic(name, type_name);

@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 /// How long messages may wait for a node that takes none.
-const PATIENCE: Duration = Duration::from_secs(5);
+const HANG_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The local nodes that are not hidden, by their contexts and endpoint numbers.
 #[derive(Default)]
@@ -59,7 +59,7 @@ impl Hangs {
                     "{} may hang: it has taken no message for {} s, although messages wait. That saves no bag; to save \
                      one, send SIGUSR1 to the black box",
                     node.name,
-                    PATIENCE.as_secs()
+                    HANG_TIMEOUT.as_secs()
                 ));
             }
         }
@@ -83,6 +83,6 @@ impl WatchedNode {
             self.waiting_since = None;
             return false;
         }
-        self.waiting_since.get_or_insert_with(Instant::now).elapsed() >= PATIENCE
+        self.waiting_since.get_or_insert_with(Instant::now).elapsed() >= HANG_TIMEOUT
     }
 }

@@ -6,7 +6,7 @@ use super::losses::Losses;
 use super::options::{RecordOptions, MAX_DEPTH};
 use super::output::Output;
 use super::report::{Event, OnEvent};
-use super::seen::Key;
+use super::seen::TopicKey;
 use super::source::{Message, RecordedTopic};
 use super::split_events;
 use crate::error::{Error, Result};
@@ -29,7 +29,7 @@ pub(super) struct Intake {
     /// How many messages that are not latched came before the first `/clock` message.
     pub(super) before_clock: u64,
     /// The first message of a later episode ends the round of its subscription, and waits here.
-    postponed: Vec<(Key, Message, Vec<u8>)>,
+    postponed: Vec<(TopicKey, Message, Vec<u8>)>,
     /// The clock was set back during a pause, so the next message needs a new file.
     needs_file: bool,
     /// The first failure of each topic that had one.
@@ -81,7 +81,7 @@ impl Intake {
         self.topics.iter().flat_map(|topic| topic.tap.subscriptions())
     }
 
-    fn find(&self, key: &Key) -> std::result::Result<usize, usize> {
+    fn find(&self, key: &TopicKey) -> std::result::Result<usize, usize> {
         self.topics.binary_search_by(|topic| topic.key.cmp(key))
     }
 
@@ -120,18 +120,18 @@ impl Intake {
     }
 
     /// Whether the bag would lack nothing without this topic.
-    pub(super) fn is_unused(&self, key: &Key, output: &Output) -> bool {
+    pub(super) fn is_unused(&self, key: &TopicKey, output: &Output) -> bool {
         self.postponed.is_empty() && self.find(key).ok().is_none_or(|index| self.topics[index].is_unused(output))
     }
 
     /// Whether the open file has messages of this topic, which the next file would not repeat without a publisher.
-    pub(super) fn ends_with_file(&self, key: &Key, output: &Output) -> bool {
+    pub(super) fn ends_with_file(&self, key: &TopicKey, output: &Output) -> bool {
         let is_in_file = |index: usize| output.bag.file_has_messages_of(self.topics[index].channel);
         key.type_name != TRANSFORMS && self.find(key).is_ok_and(is_in_file)
     }
 
     /// Unsubscribes from an [unused](Self::is_unused) topic, and removes it from the bag.
-    pub(super) fn remove(&mut self, key: &Key, output: &mut Output) {
+    pub(super) fn remove(&mut self, key: &TopicKey, output: &mut Output) {
         let Ok(index) = self.find(key) else { return };
         output.bag.remove_topic(self.topics.remove(index).channel);
         if self.topics.iter().all(|topic| topic.name() != key.name) {
@@ -258,7 +258,7 @@ impl Intake {
             self.before_clock += 1;
         }
         if is_written {
-            output.note_message(self.clock.for_durations_at(message.log_time()));
+            output.on_message(self.clock.for_durations_at(message.log_time()));
             output.idle_messages += u64::from(self.topics[number].name() == split_events::TOPIC);
         }
         self.topics[number].accept(message, output, is_written, &self.clock);

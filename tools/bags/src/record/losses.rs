@@ -20,15 +20,15 @@ pub struct Losses {
 
 impl Losses {
     /// The entries for `custom_data`.
-    pub(super) fn notes(&self) -> impl Iterator<Item = (String, String)> + '_ {
+    pub(super) fn custom_data(&self) -> impl Iterator<Item = (String, String)> + '_ {
         let dropped = self.dropped.iter().map(|(topic, count)| (format!("{DROPPED}{topic}"), count.to_string()));
         dropped.chain(self.failed.iter().map(|(topic, reason)| (format!("{FAILED}{topic}"), reason.clone())))
     }
 
     /// Reads the entries of `custom_data`.
-    pub(crate) fn of_notes(notes: &Node) -> Losses {
+    pub(crate) fn of_custom_data(custom_data: &Node) -> Losses {
         let mut losses = Losses::default();
-        for (key, value) in notes.entries() {
+        for (key, value) in custom_data.entries() {
             let value = value.text();
             let topic = |prefix| key.strip_prefix(prefix).filter(|topic| topic.starts_with('/')).map(str::to_owned);
             if let (Some(topic), Ok(count)) = (topic(DROPPED), value.parse()) {

@@ -14,8 +14,8 @@ use std::collections::{BTreeMap, HashMap};
 pub(super) struct Offers {
     known: HashMap<String, Qos>,
     /// The entries for `custom_data`.
-    pub(super) notes: BTreeMap<String, String>,
-    /// The bag does not have the current `notes` yet.
+    pub(super) custom_data: BTreeMap<String, String>,
+    /// The bag does not have the current `custom_data` yet.
     pub(super) have_changed: bool,
 }
 
@@ -23,18 +23,18 @@ impl Offers {
     /// Adds a topic whose channel has this list of QoS profiles.
     pub(super) fn add_topic(&mut self, name: &str, type_name: &str, profiles: &str) {
         let listed = offer::offer(name, type_name, &offer::read(profiles));
-        self.known.entry(offer::note_key(name, type_name)).or_insert(listed);
+        self.known.entry(offer::custom_data_key(name, type_name)).or_insert(listed);
     }
 
     pub(super) fn remove_topic(&mut self, name: &str, type_name: &str) {
-        let key = offer::note_key(name, type_name);
+        let key = offer::custom_data_key(name, type_name);
         self.known.remove(&key);
-        self.have_changed |= self.notes.remove(&key).is_some();
+        self.have_changed |= self.custom_data.remove(&key).is_some();
     }
 
     /// Widens the QoS profile of a topic for its current publishers.
     pub(super) fn update(&mut self, name: &str, type_name: &str, publishers: &[FoundPublisher]) {
-        let key = offer::note_key(name, type_name);
+        let key = offer::custom_data_key(name, type_name);
         let Some(known) = self.known.get_mut(&key) else { return };
         let mut needed = *known;
         let mut histories = Vec::new();
@@ -55,9 +55,9 @@ impl Offers {
         }
         let has_volatile = publishers.iter().any(|found| found.detail.qos.durability == Durability::Volatile);
         let is_history_shared = histories.len() > 1 || (has_volatile && !histories.is_empty());
-        if needed != *known || (is_history_shared && !self.notes.contains_key(&key)) {
+        if needed != *known || (is_history_shared && !self.custom_data.contains_key(&key)) {
             *known = needed;
-            self.notes.insert(key, profile::list(&[needed]));
+            self.custom_data.insert(key, profile::list(&[needed]));
             self.have_changed = true;
         }
     }

@@ -15,11 +15,11 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant};
 
 /// A chunk is written once it has this many bytes. Readers load a whole chunk at once.
-const FULL: usize = 1 << 20;
+const TARGET_CHUNK_BYTES: usize = 1 << 20;
 
 /// The recorder flushes this long before the flush interval ends. Both the recorder and a follower poll, and the margin
 /// lets the follower get each message within the interval.
-const EARLY: Duration = Duration::from_millis(40);
+const FLUSH_MARGIN: Duration = Duration::from_millis(40);
 
 /// A chunk with this many bytes is written even in the middle of a round.
 const MAX_CHUNK_BYTES: u64 = 32 << 20;
@@ -47,7 +47,7 @@ pub(super) struct Output {
     max_size: u64,
     max_duration: Duration,
     /// The system's limit on the size of a file.
-    largest: u64,
+    max_file_size: u64,
     /// The size of the open file before its first new message: its header and the repeated latched messages.
     initial_size: u64,
     /// How many messages of the open file are no reason to end it: the repeated ones, and the split events.
@@ -69,7 +69,7 @@ pub(super) struct Output {
 impl Output {
     pub(super) fn create(folder: &Path, options: &RecordOptions) -> Result<Output> {
         let mut bag = BagWriter::create(folder, options.compression)?;
-        bag.set_notes(options.custom_data.clone().into_iter().collect())?;
+        bag.set_custom_data(options.custom_data.clone().into_iter().collect())?;
         bag.retention = options.max_files.map(|files| Retention { files, age: Duration::MAX, bytes: u64::MAX });
         let mut max_size = options.max_size.unwrap_or(u64::MAX);
         let mut max_duration = options.max_duration.unwrap_or(Duration::MAX);
@@ -82,10 +82,10 @@ impl Output {
         }
         Ok(Output {
             bag,
-            largest: largest_file(folder),
+            max_file_size: max_file_size(folder),
             chunk: Chunk::default(),
             disk: Disk::new(folder)?,
-            flush_interval: options.flush_interval - EARLY.min(options.flush_interval / 2),
+            flush_interval: options.flush_interval - FLUSH_MARGIN.min(options.flush_interval / 2),
             flushed: Instant::now(),
             max_size,
             max_duration,
@@ -109,7 +109,7 @@ impl Output {
     }
 
     /// Lets the closed files age up to the time of a new message.
-    pub(super) fn note_message(&mut self, time: Duration) {
+    pub(super) fn on_message(&mut self, time: Duration) {
         let newest = self.newest_message.get_or_insert(time);
         self.bag.recorded += time.saturating_sub(*newest);
         *newest = time.max(*newest);
@@ -157,7 +157,7 @@ impl Output {
 
     /// Whether the messages have to be written now.
     pub(super) fn is_due(&self) -> bool {
-        self.chunk.size() >= FULL || self.time_to_flush().is_zero()
+        self.chunk.size() >= TARGET_CHUNK_BYTES || self.time_to_flush().is_zero()
     }
 
     /// Whether the pending messages have to be written before the current round ends.
@@ -166,12 +166,12 @@ impl Output {
     }
 
     fn headroom(&self) -> u64 {
-        HEADROOM.min(self.largest / 2)
+        HEADROOM.min(self.max_file_size / 2)
     }
 
     /// The size, including the index, at which a file has to end because of the system's limit.
     fn size_limit(&self) -> u64 {
-        self.largest - self.headroom()
+        self.max_file_size - self.headroom()
     }
 
     /// The time until the next periodic flush.
@@ -296,7 +296,7 @@ pub(super) fn free_space(folder: &Path) -> Result<u64> {
 }
 
 /// The largest file that the file system and the limits of this process allow.
-fn largest_file(folder: &Path) -> u64 {
+fn max_file_size(folder: &Path) -> u64 {
     let is_fat = statfs(folder).is_ok_and(|found| found.filesystem_type() == MSDOS_SUPER_MAGIC);
     let limit = getrlimit(Resource::RLIMIT_FSIZE).map_or(u64::MAX, |(soft, _)| soft);
     limit.min(if is_fat { u32::MAX.into() } else { u64::MAX })

@@ -20,15 +20,15 @@ use crate::error::{Error, Result};
 use crate::file::chunk::Chunk;
 use crate::services::server::Server;
 use shoal_rmw::tools::StepState;
-use shoal_rmw::{graph, wait, Context, ContextOptions, Discovery as Range, GuardCondition, Node, Waitable};
+use shoal_rmw::{graph, wait, Context, ContextOptions, Discovery as DiscoveryRange, GuardCondition, Node, Waitable};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// The time between two rounds while messages are arriving.
-const ROUND: Duration = Duration::from_millis(10);
+const ROUND_PERIOD: Duration = Duration::from_millis(10);
 
 /// The time between two progress events.
-const REPORT: Duration = Duration::from_secs(1);
+const PROGRESS_PERIOD: Duration = Duration::from_secs(1);
 
 /// The least time between two counts of the losses. Each new count replaces `metadata.yaml`.
 const LOSS_PERIOD: Duration = Duration::from_millis(100);
@@ -37,7 +37,7 @@ const LOSS_PERIOD: Duration = Duration::from_millis(100);
 const MAX_NAME_LENGTH: usize = 247;
 
 /// A sentence about the topics that have sent nothing to a passive recorder.
-fn unheard_topics(options: &RecordOptions, output: &Output) -> Option<String> {
+fn describe_silent_topics(options: &RecordOptions, output: &Output) -> Option<String> {
     let silent = output.bag.topics_without_messages().filter(|name| options.is_passive_for(name));
     describe_silent(silent, output.bag.was_cut_short)
 }
@@ -79,7 +79,7 @@ impl Recorder {
         let context = Context::new(ContextOptions {
             domain_id: options.domain_id,
             enclave: "/".into(),
-            discovery: Range::SystemDefault,
+            discovery: DiscoveryRange::SystemDefault,
             security_enforced: false,
         })?;
         let node = if options.is_passive {
@@ -172,7 +172,7 @@ impl Recorder {
         notes.extend(self.intake.bridged_topics(|name| self.options.is_passive_for(name)));
         let unused = self.options.active_topics.iter().filter(|name| !self.intake.has_topic(name));
         notes.extend(unused.map(|name| format!("--active {name} has no effect: the bag has no topic of that name")));
-        notes.extend(unheard_topics(&self.options, &self.output));
+        notes.extend(describe_silent_topics(&self.options, &self.output));
         if self.output.bag.files_begun() > 1 || self.options.has_snapshots() || self.options.paused {
             notes.extend(self.intake.unrepeated_journals());
         }
@@ -199,8 +199,8 @@ impl Recorder {
 
     fn serve(&self, on_event: OnEvent<'_>) -> Option<Server> {
         let owner = self.options.services.as_ref()?;
-        let remote = RecorderHandle { control: self.control(), has_snapshots: self.options.has_snapshots() };
-        Server::start(&self.node, owner, &control::CALLS, remote)
+        let handle = RecorderHandle { control: self.control(), has_snapshots: self.options.has_snapshots() };
+        Server::start(&self.node, owner, &control::CALLS, handle)
             .map_err(|error| on_event(Event::NoServices(error.into())))
             .ok()
     }
@@ -237,7 +237,7 @@ impl Recorder {
             let is_stepped = self.options.ends_with_lock_step || step_state == StepState::Running;
             // A request must not affect earlier messages, not even those of a publisher that no scan has found yet.
             if requests.is_new || is_asked || (is_stepped && self.discovery.is_due) {
-                self.discovery.hurry();
+                self.discovery.force_scan();
             }
             // Outside its turn, the recorder could take a message before the `/clock` message that precedes it.
             let may_take = is_asked || step_state != StepState::Held;
@@ -255,7 +255,7 @@ impl Recorder {
                 return Ok(end);
             }
             self.report(on_event)?;
-            self.pause(taken && !self.intake.clock.is_in_lock_step)?;
+            self.wait_for_next_round(taken && !self.intake.clock.is_in_lock_step)?;
         }
     }
 
@@ -267,7 +267,7 @@ impl Recorder {
             self.forget_ended_topics();
             let has_missed = self.discovery.missed() != missed;
             if std::mem::take(&mut self.discovery.offers.have_changed) || has_missed {
-                self.store_notes()?;
+                self.store_custom_data()?;
             }
             if let Some(black_box) = &mut self.black_box {
                 black_box.watch_graph(&self.context)?;
@@ -282,7 +282,7 @@ impl Recorder {
         if round.is_asked || round.requests.snapshot || was_reset || self.counted.elapsed() >= LOSS_PERIOD {
             self.count_losses(on_event)?;
         }
-        self.obey(round.requests, on_event)?;
+        self.apply_requests(round.requests, on_event)?;
         Ok((taken, self.write_what_is_due(round, on_event)?))
     }
 
@@ -297,7 +297,7 @@ impl Recorder {
         self.discovery.forget(&unused);
     }
 
-    fn obey(&mut self, requests: Requests, on_event: OnEvent<'_>) -> Result<()> {
+    fn apply_requests(&mut self, requests: Requests, on_event: OnEvent<'_>) -> Result<()> {
         if requests.paused && !self.intake.is_paused {
             self.intake.is_paused = true;
             on_event(Event::Paused);
@@ -311,9 +311,9 @@ impl Recorder {
             self.intake.warn_without_clock(on_event);
             self.output.prepare_snapshot()?;
             // The note of an overlap comes before the new file, and goes after the old file.
-            self.store_notes()?;
+            self.store_custom_data()?;
             self.intake.write_snapshot(&mut self.output, on_event)?;
-            self.store_notes()?;
+            self.store_custom_data()?;
         } else if requests.snapshot {
             on_event(Event::Warning("this recorder keeps no snapshot; start it with --snapshot SECONDS".into()));
         }
@@ -335,7 +335,7 @@ impl Recorder {
         if self.output.has_new_messages() || !self.output.bag.has_closed_files() {
             self.intake.split(&mut self.output, on_event)?;
         }
-        if let Some(note) = unheard_topics(&self.options, &self.output) {
+        if let Some(note) = describe_silent_topics(&self.options, &self.output) {
             on_event(Event::Warning(note));
         }
         if is_due {
@@ -372,7 +372,7 @@ impl Recorder {
     }
 
     fn report(&mut self, on_event: OnEvent<'_>) -> Result<()> {
-        if self.reported.elapsed() < REPORT {
+        if self.reported.elapsed() < PROGRESS_PERIOD {
             return Ok(());
         }
         self.reported = Instant::now();
@@ -415,7 +415,7 @@ impl Recorder {
         self.resets = resets;
         self.control.set_losses(losses.clone());
         self.losses = losses;
-        self.store_notes()
+        self.store_custom_data()
     }
 
     /// Notes in the bag if the files of the domain were removed. The recorder goes on, because the nodes that it knows
@@ -425,33 +425,33 @@ impl Recorder {
             return Ok(());
         }
         self.is_cut_off = true;
-        self.store_notes()
+        self.store_custom_data()
     }
 
-    fn store_notes(&mut self) -> Result<()> {
-        let mut notes = self.options.custom_data.clone();
-        notes.extend(self.losses.notes());
-        notes.extend(self.discovery.offers.notes.clone());
-        notes.extend((self.resets > 0).then(|| (CLOCK_RESETS.into(), self.resets.to_string())));
-        notes.extend(self.discovery.missed().map(|reason| (INCOMPLETE.into(), reason.into())));
-        notes.extend(self.is_cut_off.then(|| (INCOMPLETE.into(), Error::CutOff.to_string())));
+    fn store_custom_data(&mut self) -> Result<()> {
+        let mut entries = self.options.custom_data.clone();
+        entries.extend(self.losses.custom_data());
+        entries.extend(self.discovery.offers.custom_data.clone());
+        entries.extend((self.resets > 0).then(|| (CLOCK_RESETS.into(), self.resets.to_string())));
+        entries.extend(self.discovery.missed().map(|reason| (INCOMPLETE.into(), reason.into())));
+        entries.extend(self.is_cut_off.then(|| (INCOMPLETE.into(), Error::CutOff.to_string())));
         if self.output.has_overlap() {
-            notes.insert(SNAPSHOTS_OVERLAP.into(), "true".into());
+            entries.insert(SNAPSHOTS_OVERLAP.into(), "true".into());
         }
-        self.output.bag.set_notes(notes.into_iter().collect())
+        self.output.bag.set_custom_data(entries.into_iter().collect())
     }
 
     /// Waits for the next round: briefly if messages are arriving, and otherwise until a message or request arrives.
-    fn pause(&mut self, messages_come: bool) -> Result<()> {
+    fn wait_for_next_round(&mut self, are_messages_arriving: bool) -> Result<()> {
         let mut items = vec![Waitable::Guard(self.node.graph_guard())];
         let mut time = Duration::ZERO;
-        if messages_come {
-            self.control.pause_for(ROUND);
+        if are_messages_arriving {
+            self.control.pause_for(ROUND_PERIOD);
         } else {
             let to_flush = (!self.output.chunk.is_empty()).then(|| self.output.time_to_flush());
             let to_save = self.black_box.as_ref().and_then(BlackBox::time_to_save);
             let times = [self.discovery.time_to_scan(), to_flush, to_save].into_iter().flatten();
-            time = times.fold(REPORT.saturating_sub(self.reported.elapsed()), Duration::min);
+            time = times.fold(PROGRESS_PERIOD.saturating_sub(self.reported.elapsed()), Duration::min);
             items.push(Waitable::Guard(self.control.guard()));
             let subscriptions = self.intake.clock.subscription.iter().chain(self.intake.subscriptions());
             items.extend(subscriptions.map(|subscription| Waitable::Subscription(subscription)));

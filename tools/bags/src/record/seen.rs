@@ -7,13 +7,13 @@ use std::time::{Duration, Instant};
 
 /// Identifies a topic. Publishers that differ in type or hash are recorded as separate topics.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) struct Key {
+pub(super) struct TopicKey {
     pub(super) name: String,
     pub(super) type_name: String,
     pub(super) hash: TypeHash,
 }
 
-impl Key {
+impl TopicKey {
     pub(super) fn type_info(&self) -> TypeInfo {
         TypeInfo { name: self.type_name.clone(), hash: self.hash, fixed_size: None, loanable_size: None }
     }
@@ -22,12 +22,12 @@ impl Key {
 /// The topics that had a publisher or a journal.
 #[derive(Default)]
 pub(super) struct SeenTopics {
-    known: HashMap<Key, Known>,
+    topics: HashMap<TopicKey, SeenTopic>,
     /// Forgotten topics that the final notes depend on, and whether they were recorded.
-    witnesses: Vec<(Key, bool)>,
+    witnesses: Vec<(TopicKey, bool)>,
 }
 
-struct Known {
+struct SeenTopic {
     is_recorded: bool,
     /// The first of the latest scans that have found no running publisher.
     absent_since: Option<Instant>,
@@ -37,49 +37,49 @@ struct Known {
 
 impl SeenTopics {
     /// Whether a topic is recorded. `None`: the topic is new.
-    pub(super) fn is_recorded(&self, key: &Key) -> Option<bool> {
-        self.known.get(key).map(|known| known.is_recorded)
+    pub(super) fn is_recorded(&self, key: &TopicKey) -> Option<bool> {
+        self.topics.get(key).map(|topics| topics.is_recorded)
     }
 
-    pub(super) fn insert(&mut self, key: Key, is_recorded: bool) {
-        self.known.insert(key, Known { is_recorded, absent_since: None, is_found: true });
+    pub(super) fn insert(&mut self, key: TopicKey, is_recorded: bool) {
+        self.topics.insert(key, SeenTopic { is_recorded, absent_since: None, is_found: true });
     }
 
     /// Notes which topics a scan has found, and which of them have a running publisher.
-    pub(super) fn note_scan(&mut self, is_found: impl Fn(&Key) -> bool, is_running: impl Fn(&Key) -> bool) {
+    pub(super) fn on_scan(&mut self, is_found: impl Fn(&TopicKey) -> bool, is_running: impl Fn(&TopicKey) -> bool) {
         let now = Instant::now();
-        for (key, known) in &mut self.known {
-            known.is_found = is_found(key);
-            known.absent_since =
-                if known.is_found && is_running(key) { None } else { known.absent_since.or(Some(now)) };
+        for (key, topics) in &mut self.topics {
+            topics.is_found = is_found(key);
+            topics.absent_since =
+                if topics.is_found && is_running(key) { None } else { topics.absent_since.or(Some(now)) };
         }
     }
 
     /// The topics that have had no running publisher for this long, as of the last scan.
-    pub(super) fn absent_for(&self, time: Duration) -> impl Iterator<Item = &Key> {
-        let is_absent = move |known: &Known| known.absent_since.is_some_and(|since| since.elapsed() >= time);
-        self.known.iter().filter(move |(_, known)| is_absent(known)).map(|(key, _)| key)
+    pub(super) fn absent_for(&self, time: Duration) -> impl Iterator<Item = &TopicKey> {
+        let is_absent = move |topics: &SeenTopic| topics.absent_since.is_some_and(|since| since.elapsed() >= time);
+        self.topics.iter().filter(move |(_, topics)| is_absent(topics)).map(|(key, _)| key)
     }
 
     /// Whether the last scan has found a publisher of this topic, if only an ended one.
-    pub(super) fn is_found(&self, key: &Key) -> bool {
-        self.known.get(key).is_some_and(|known| known.is_found)
+    pub(super) fn is_found(&self, key: &TopicKey) -> bool {
+        self.topics.get(key).is_some_and(|topics| topics.is_found)
     }
 
     /// Makes topics count as new when they come again. They stay among the [`names`](Self::names) only if `notes`
     /// would change without them. That happens a few times at most, as when a topic was asked for by name.
-    pub(super) fn forget(&mut self, keys: &[Key], notes: impl Fn(&SeenTopics) -> Vec<String>) {
+    pub(super) fn forget(&mut self, keys: &[TopicKey], notes: impl Fn(&SeenTopics) -> Vec<String>) {
         let before = notes(self);
-        let removed = keys.iter().filter_map(|key| self.known.remove_entry(key));
-        let removed: Vec<_> = removed.map(|(key, known)| (key, known.is_recorded)).collect();
+        let removed = keys.iter().filter_map(|key| self.topics.remove_entry(key));
+        let removed: Vec<_> = removed.map(|(key, topics)| (key, topics.is_recorded)).collect();
         if notes(self) != before {
             self.witnesses.extend(removed);
         }
     }
 
     /// The topics that are not forgotten.
-    pub(super) fn keys(&self) -> impl Iterator<Item = &Key> {
-        self.known.keys()
+    pub(super) fn keys(&self) -> impl Iterator<Item = &TopicKey> {
+        self.topics.keys()
     }
 
     /// The name and the type of each topic.
@@ -93,8 +93,8 @@ impl SeenTopics {
         recorded.map(|(key, _)| (key.name.clone(), key.type_name.clone())).collect()
     }
 
-    fn all(&self) -> impl Iterator<Item = (&Key, bool)> {
-        let known = self.known.iter().map(|(key, known)| (key, known.is_recorded));
-        known.chain(self.witnesses.iter().map(|(key, was_recorded)| (key, *was_recorded)))
+    fn all(&self) -> impl Iterator<Item = (&TopicKey, bool)> {
+        let topics = self.topics.iter().map(|(key, topics)| (key, topics.is_recorded));
+        topics.chain(self.witnesses.iter().map(|(key, was_recorded)| (key, *was_recorded)))
     }
 }

@@ -5,7 +5,7 @@ use super::latched::{EarlierLatched, Latched, LatchedHistory};
 use super::losses::RecentLosses;
 use super::output::Output;
 use super::queue::QueueBudget;
-use super::seen::Key;
+use super::seen::TopicKey;
 use super::senders::Senders;
 use super::snapshot::SegmentStart;
 use crate::file::chunk::{Chunk, Stamp};
@@ -16,7 +16,7 @@ use shoal_rmw::{graph, Error, Gid, KeyFields, Kind, LagBounds, Result};
 
 /// The recorder's view of a topic. It receives from all publishers, and no publisher waits for it.
 pub(super) struct RecordedTopic {
-    pub(super) key: Key,
+    pub(super) key: TopicKey,
     pub(super) tap: Tap,
     pub(super) channel: u16,
     pub(super) losses: RecentLosses,
@@ -63,7 +63,13 @@ impl Message {
 }
 
 impl RecordedTopic {
-    pub(super) fn new(key: Key, tap: Tap, channel: u16, buffer: Option<u64>, is_for_lock_step: bool) -> RecordedTopic {
+    pub(super) fn new(
+        key: TopicKey,
+        tap: Tap,
+        channel: u16,
+        buffer: Option<u64>,
+        is_for_lock_step: bool,
+    ) -> RecordedTopic {
         RecordedTopic {
             senders: Senders::new(&key.type_name),
             history_count: 0,
@@ -182,12 +188,12 @@ impl RecordedTopic {
         self.latched_count += 1;
         if is_written {
             self.latched_written = self.latched_count;
-            self.note_for_snapshots(&message, output);
+            self.keep_for_snapshots(&message, output);
         }
         self.latched.add(message, || living_publishers(&self.tap, &self.key.name));
     }
 
-    fn note_for_snapshots(&mut self, message: &Latched, output: &Output) {
+    fn keep_for_snapshots(&mut self, message: &Latched, output: &Output) {
         if let Some(buffer) = &output.snapshots {
             self.earlier.add(buffer.next_number(), message.clone());
             self.earlier.advance_to(buffer.first_number(), &self.latched);
@@ -206,7 +212,7 @@ impl RecordedTopic {
         self.last_logged = self.last_logged.max(logged);
         for message in self.latched.valid_at(wall_time()).iter().filter(|message| message.number >= first) {
             message.write(&mut output.chunk, self.last_logged);
-            self.note_for_snapshots(message, output);
+            self.keep_for_snapshots(message, output);
         }
     }
 

@@ -8,7 +8,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::{Duration, Instant};
 
 /// A topic has this much time for its first message. It is also the least time between two warnings.
-const PATIENCE: Duration = Duration::from_secs(3);
+const FIRST_MESSAGE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The sentence for a whole bag names at most this many topics.
 const MAX_NAMED: usize = 10;
@@ -51,14 +51,19 @@ impl UnseenTopics {
         context: &Context,
         recorded: impl Iterator<Item = (&'a str, bool)>,
     ) -> Option<String> {
-        if self.warned.is_some_and(|time| time.elapsed() < PATIENCE) {
+        if self.warned.is_some_and(|time| time.elapsed() < FIRST_MESSAGE_TIMEOUT) {
             return None;
         }
         let mut names = Vec::new();
         let silent = self.publishers.iter().filter(|publisher| !counts::has_sent(context.registry(), publisher));
         let silent: BTreeSet<&str> = silent.map(|publisher| publisher.name.as_str()).collect();
         for (name, _) in recorded.filter(|(name, has_messages)| !has_messages || silent.contains(name)) {
-            if self.since.get_mut(name).and_then(|since| since.take_if(|time| time.elapsed() >= PATIENCE)).is_some() {
+            if self
+                .since
+                .get_mut(name)
+                .and_then(|since| since.take_if(|time| time.elapsed() >= FIRST_MESSAGE_TIMEOUT))
+                .is_some()
+            {
                 names.push(name);
             }
         }

@@ -11,9 +11,9 @@ use crate::check::{summarize, validate};
 use crate::error::{at, Error, Result};
 use crate::file::format::{self, Storage};
 use crate::read::bag::{is_empty, Bag};
+use crate::read::custom_data::REPAIR_ADVICE;
 use crate::read::embedded::Embedded;
 use crate::read::metadata::{self, folder_of, Metadata};
-use crate::read::notes::REPAIR_ADVICE;
 use crate::read::numbered::is_own;
 use crate::read::sqlite::has_log;
 use std::fs::File;
@@ -55,7 +55,7 @@ pub enum RepairEvent {
 /// # Errors
 /// A file is still being written, cannot be repaired or replaced, or is damaged and outside the bag's folder. The other
 /// files are repaired.
-pub fn repair_bag(path: &Path, tell: &mut dyn FnMut(RepairEvent)) -> Result<()> {
+pub fn repair_bag(path: &Path, on_event: &mut dyn FnMut(RepairEvent)) -> Result<()> {
     let bag = match Bag::find(path) {
         Err(Error::Description { path, .. }) => Bag::in_folder(folder_of(&path), None)?,
         found => found?,
@@ -76,30 +76,30 @@ pub fn repair_bag(path: &Path, tell: &mut dyn FnMut(RepairEvent)) -> Result<()> 
         let what = "a bag whose files are all empty or have only zeros, so nothing can be repaired";
         return Err(failure.unwrap_or(Error::Foreign { path: path.to_owned(), what }));
     }
-    obstacles.into_iter().for_each(&mut *tell);
+    obstacles.into_iter().for_each(&mut *on_event);
     let counts = &bag.listing.counts;
     let shortfall = counts.shortfall_of(checked.iter(), bag.files().count());
     for text in checked.iter().filter_map(|file| counts.short_copy_of(file)).chain(shortfall) {
-        tell(RepairEvent::ShortCopy(text));
+        on_event(RepairEvent::ShortCopy(text));
     }
     let update = match bag.folder {
         _ if failure.is_some() => None,
-        Some(_) => describe(&bag, &checked, tell)?,
-        None => around(path).map_or(Ok(None), |bag| describe(&bag, &checked, tell))?,
+        Some(_) => describe(&bag, &checked, on_event)?,
+        None => bag_listing(path).map_or(Ok(None), |bag| describe(&bag, &checked, on_event))?,
     };
     // Unlisted files are repaired, too, but are not added to `metadata.yaml`.
     for file in bag.unlisted.iter().filter(|file| file.extension().is_some_and(|end| end == "mcap")) {
         failure = failure.or(check(file, &bag).map(|contents| checked.push(contents)).err());
     }
     for Contents { path, .. } in checked.iter().filter(|file| !file.needs_repair()) {
-        tell(RepairEvent::Whole(path.clone()));
+        on_event(RepairEvent::Whole(path.clone()));
     }
     for file in checked.iter().filter(|file| file.needs_repair()) {
         let repaired = repair(&file.path, counts.short_copy_of(file).is_some())?;
-        tell(RepairEvent::Repaired(file.path.clone(), Box::new(repaired)));
+        on_event(RepairEvent::Repaired(file.path.clone(), Box::new(repaired)));
     }
     if let Some(update) = update {
-        update.write(tell)?;
+        update.write(on_event)?;
     }
     failure.map_or(Ok(()), Err)
 }
@@ -135,7 +135,7 @@ fn require_inside(real: &Path, bag: &Bag) -> Result<()> {
 }
 
 /// The bag whose `metadata.yaml` lists this file.
-fn around(file: &Path) -> Option<Bag> {
+fn bag_listing(file: &Path) -> Option<Bag> {
     let bag = Bag::find(folder_of(file)).ok().filter(|bag| bag.metadata.is_some())?;
     let is_listed = bag.files().any(|listed| listed.file_name() == file.file_name());
     is_listed.then_some(bag)
@@ -152,25 +152,25 @@ struct Update {
 }
 
 impl Update {
-    fn write(self, tell: &mut dyn FnMut(RepairEvent)) -> Result<()> {
+    fn write(self, on_event: &mut dyn FnMut(RepairEvent)) -> Result<()> {
         if std::fs::read(&self.path).ok().as_deref() != Some(self.text.as_bytes()) {
             let original = description::write(&self.path, &self.text, self.replaces_own)?;
-            tell(RepairEvent::Described { path: self.path, original });
-            self.remarks.into_iter().for_each(tell);
+            on_event(RepairEvent::Described { path: self.path, original });
+            self.remarks.into_iter().for_each(on_event);
         }
         Ok(())
     }
 }
 
 /// A new `metadata.yaml`, if it is missing or out of date. `checked` has the files that were already validated.
-fn describe(bag: &Bag, checked: &[Contents], tell: &mut dyn FnMut(RepairEvent)) -> Result<Option<Update>> {
+fn describe(bag: &Bag, checked: &[Contents], on_event: &mut dyn FnMut(RepairEvent)) -> Result<Option<Update>> {
     let Some(folder) = &bag.folder else { return Ok(None) };
     let (left_out, files): (Vec<_>, Vec<_>) = bag.files().partition(|file| !file.exists() || is_empty(file));
     let known = |file: &Path| checked.iter().find(|known| known.path.file_name() == file.file_name()).cloned();
     let mut files =
         files.iter().map(|file| known(file).map_or_else(|| summarize(file), Ok)).collect::<Result<Vec<_>>>()?;
     if !stock::has_format(bag, &files) {
-        tell(RepairEvent::Mixed(folder.clone()));
+        on_event(RepairEvent::Mixed(folder.clone()));
     }
     // A running recorder updates `metadata.yaml` itself. Journals and folders of mixed formats have none.
     let is_other = |file: &Contents| file.storage == Storage::Journal || file.storage != files[0].storage;
@@ -185,11 +185,11 @@ fn describe(bag: &Bag, checked: &[Contents], tell: &mut dyn FnMut(RepairEvent)) 
     // The files of `shoal record` keep their order, because its clock may have been set back between them.
     let is_one_recording = is_recorded && bag.tracks.len() == 1;
     if bag.metadata.is_none() && !is_one_recording && !follow_each_other(&mut files) {
-        tell(RepairEvent::Loose(folder.clone()));
+        on_event(RepairEvent::Loose(folder.clone()));
         return Ok(None);
     }
     for file in left_out {
-        tell(RepairEvent::LeftOut(file.clone()));
+        on_event(RepairEvent::LeftOut(file.clone()));
     }
     let damage = damage(bag, &files);
     let text = description::text(folder, bag, &files, &damage)?;
@@ -197,10 +197,10 @@ fn describe(bag: &Bag, checked: &[Contents], tell: &mut dyn FnMut(RepairEvent)) 
     if !damage.is_empty() {
         remarks.push(RepairEvent::Incomplete(damage.join("; ")));
     }
-    let has_last_notes = |file: &Contents| {
+    let has_final_custom_data = |file: &Contents| {
         file.ending == Ending::Closed && Embedded::of_path(&file.path).is_some_and(|found| found.is_update)
     };
-    if is_recorded && bag.metadata.is_none() && !files.last().is_some_and(has_last_notes) {
+    if is_recorded && bag.metadata.is_none() && !files.last().is_some_and(has_final_custom_data) {
         remarks.push(RepairEvent::LossesUnknown);
     }
     let replaces_own = is_recorded && bag.metadata.is_some();
@@ -242,10 +242,10 @@ fn damage(bag: &Bag, files: &[Contents]) -> Vec<String> {
 
 /// Sorts files by time, and checks that they can be parts of one recording: such parts overlap by at most a second.
 fn follow_each_other(files: &mut [Contents]) -> bool {
-    const MOMENT: u64 = 1_000_000_000;
+    const MAX_OVERLAP_NS: u64 = 1_000_000_000;
     files.sort_by_key(|file| file.times.map_or(u64::MAX, |(first, _)| first));
     let times: Vec<_> = files.iter().filter_map(|file| file.times).collect();
-    times.windows(2).all(|pair| pair[0].1.saturating_sub(pair[1].0) <= MOMENT)
+    times.windows(2).all(|pair| pair[0].1.saturating_sub(pair[1].0) <= MAX_OVERLAP_NS)
 }
 
 /// Whether `metadata.yaml` needs no change. Outdated counts are corrected only for bags of `shoal record`.

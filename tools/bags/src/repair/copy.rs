@@ -24,7 +24,7 @@ impl<'a> RepairedCopy<'a> {
         let hidden = beside(path, ".new");
         // The caller holds the lock on `old`, so an existing copy is the leftover of a killed repair.
         let file = create_fresh(&hidden).map_err(at("create", &hidden))?;
-        if !fs::hold(&file).map_err(at("lock", &hidden))? {
+        if !fs::try_lock(&file).map_err(at("lock", &hidden))? {
             return Err(Error::Growing { path: path.to_owned() });
         }
         let copy = RepairedCopy { path, hidden, file };
@@ -35,8 +35,8 @@ impl<'a> RepairedCopy<'a> {
         if !damage.is_empty() {
             rewrite.mark(damage.join("; "))?;
         }
-        while let Some(part) = scan.next().map_err(at("read", path))? {
-            rewrite.add(part, &scan.index)?;
+        while let Some(section) = scan.next().map_err(at("read", path))? {
+            rewrite.add(section, &scan.index)?;
         }
         rewrite.finish(&scan.index, scan.unchecked_end.is_none())?;
         copy.file.sync_all().map_err(at("write", &copy.hidden))?;

@@ -7,9 +7,9 @@ use crate::error::{at, Error, Result};
 use crate::file::fs::{beside, replace};
 use crate::file::index::span;
 use crate::read::bag::Bag;
+use crate::read::custom_data;
 use crate::read::listing::Listing;
 use crate::read::metadata::{self, folder_of, Metadata, TOP};
-use crate::read::notes;
 use crate::topic::profile;
 use crate::topic::yaml::Node;
 use std::collections::BTreeMap;
@@ -18,7 +18,7 @@ use std::path::{Path, PathBuf};
 /// The new text of `metadata.yaml` for `files`, which must not be empty. The text is parsed again to verify it.
 pub(super) fn text(folder: &Path, bag: &Bag, files: &[Contents], damage: &[String]) -> Result<String> {
     let mut root =
-        bag.metadata.as_ref().map_or_else(|| fresh(files, bag.notes()), |before| Ok(before.0.root.clone()))?;
+        bag.metadata.as_ref().map_or_else(|| fresh(files, bag.custom_data()), |before| Ok(before.0.root.clone()))?;
     let mut top = root.at(TOP).clone();
     stock::correct(&mut top, folder, files)?;
     let messages = files.iter().map(Contents::messages).sum();
@@ -26,9 +26,9 @@ pub(super) fn text(folder: &Path, bag: &Bag, files: &[Contents], damage: &[Strin
     set_topics(&mut top, files, &bag.listing);
     set_files(&mut top, folder, files);
     if !damage.is_empty() {
-        let mut noted = top.at(notes::KEY).clone();
-        notes::add_reasons(&mut noted, damage.iter().map(String::as_str));
-        top.set(notes::KEY, noted);
+        let mut entries = top.at(custom_data::KEY).clone();
+        custom_data::add_reasons(&mut entries, damage.iter().map(String::as_str));
+        top.set(custom_data::KEY, entries);
     }
     root.set(TOP, top);
     let text = root.document();

@@ -39,7 +39,7 @@ pub fn repair(path: &Path, is_short_copy: bool) -> Result<Repaired> {
         return Err(format::error(path, &old));
     }
     let growing = || Error::Growing { path: path.to_owned() };
-    if !fs::hold(&old).map_err(at("lock", path))? {
+    if !fs::try_lock(&old).map_err(at("lock", path))? {
         return Err(growing());
     }
     let age = |file: &File| file.metadata().and_then(|found| Ok((found.len(), found.modified()?)));

@@ -12,7 +12,7 @@ use crate::file::items::{Item, Items};
 use crate::file::records::{push, PRIVATE};
 use crate::file::sender::Sender;
 use crate::file::writer::{Compression, McapWriter};
-use crate::read::notes::REPAIR_RECORD;
+use crate::read::custom_data::REPAIR_RECORD;
 use crate::record::report::INCOMPLETE;
 use mcap::records::{op, ChunkIndex, Header, MessageHeader, Metadata};
 use std::fs::File;
@@ -24,10 +24,10 @@ use std::path::Path;
 const DAMAGED: u8 = PRIVATE;
 
 /// Messages without an index are written in chunks of this size.
-const CHUNK: usize = 4 << 20;
+const CHUNK_BYTES: usize = 4 << 20;
 
 /// Bytes are copied in pieces of this size.
-const PIECE: usize = 1 << 20;
+const BUFFER_SIZE: usize = 1 << 20;
 
 pub(super) struct Rewrite<'a> {
     old: &'a File,
@@ -54,8 +54,8 @@ impl<'a> Rewrite<'a> {
     }
 
     /// Writes a section. `known` has the schemas and channels that the old file has up to that section.
-    pub(super) fn add(&mut self, part: Section, known: &Index) -> Result<()> {
-        if let Section::Messages { compression, data, is_checked } = part {
+    pub(super) fn add(&mut self, section: Section, known: &Index) -> Result<()> {
+        if let Section::Messages { compression, data, is_checked } = section {
             if is_checked != self.is_checked {
                 self.flush()?;
                 self.is_checked = is_checked;
@@ -63,22 +63,22 @@ impl<'a> Rewrite<'a> {
             return self.add_messages(&compression, data, known);
         }
         self.flush()?;
-        match part {
-            Section::Chunk { index, tally } => {
-                let counts = tally.places.counts();
+        match section {
+            Section::Chunk { index, stats } => {
+                let counts = stats.positions.counts();
                 for channel in counts.keys() {
                     self.writer.describe_as(known, *channel)?;
                 }
                 let offset = self.writer.written().bytes;
                 let end = index.chunk_start_offset + index.chunk_length + index.message_index_length;
                 self.copy(index.chunk_start_offset..end)?;
-                let (first, last) = tally.times.unwrap_or_default();
+                let (first, last) = stats.times.unwrap_or_default();
                 self.writer.index.count(first, last, &counts);
                 self.writer.index.chunks.push(moved(index, offset));
             }
-            Section::Extra(frame, extra) => {
+            Section::Auxiliary(frame, auxiliary) => {
                 let offset = self.writer.written().bytes;
-                extra.add_to(&mut self.writer.index, offset);
+                auxiliary.add_to(&mut self.writer.index, offset);
                 self.record(frame.opcode, frame.body()..frame.end)?;
             }
             Section::Private(frame) => self.record(frame.opcode, frame.body()..frame.end)?,
@@ -94,7 +94,7 @@ impl<'a> Rewrite<'a> {
     }
 
     fn copy(&mut self, range: Range<u64>) -> Result<()> {
-        let (mut at_byte, mut buffer) = (range.start, vec![0; PIECE.min((range.end - range.start) as usize)]);
+        let (mut at_byte, mut buffer) = (range.start, vec![0; BUFFER_SIZE.min((range.end - range.start) as usize)]);
         while at_byte < range.end {
             let size = buffer.len().min((range.end - at_byte) as usize);
             self.old.read_exact_at(&mut buffer[..size], at_byte).map_err(at("read", self.writer.path()))?;
@@ -136,7 +136,7 @@ impl<'a> Rewrite<'a> {
             sender,
         };
         self.chunk.add_copy(stamp, data);
-        if self.chunk.size() >= CHUNK {
+        if self.chunk.size() >= CHUNK_BYTES {
             self.flush()
         } else {
             Ok(())

@@ -7,8 +7,8 @@ use crate::file::description::Description;
 use crate::file::fs::beside;
 use crate::file::packed::Packing;
 use crate::read::bag::Bag;
+use crate::read::custom_data;
 use crate::read::metadata::{folder_of, resolve, Metadata, TOP};
-use crate::read::notes;
 use crate::read::store::{embedded_metadata, has_compressed_messages};
 use crate::topic::yaml::{self, Node};
 use crate::topic::{full_topic, profile};
@@ -153,8 +153,8 @@ pub(super) fn name_of(file: &Path, folder: &Path, version: u32) -> Node {
 
 /// New metadata with the storage, compression, custom data and ROS distribution that `files` show. It has no file
 /// names, topics or counts yet.
-pub(super) fn fresh(files: &[Contents], noted: &Node) -> Result<Node> {
-    let empty = Description { topics: &[], files: &[], distribution: "", notes: &[] }.text();
+pub(super) fn fresh(files: &[Contents], entries: &Node) -> Result<Node> {
+    let empty = Description { topics: &[], files: &[], distribution: "", custom_data: &[] }.text();
     let mut top = yaml::parse(&empty).map_err(Error::Incomplete)?.root;
     let Some(first) = files.iter().find(|file| file.messages() > 0).or(files.first()) else { return Ok(top) };
     top.set("storage_identifier", Node::Plain(first.storage.name().into()));
@@ -167,13 +167,13 @@ pub(super) fn fresh(files: &[Contents], noted: &Node) -> Result<Node> {
         top.set("compression_format", Node::Text(format.into()));
     }
     if let Some(embedded) = files.iter().rev().find_map(|file| embedded_metadata(&file.path)) {
-        for key in [notes::KEY, "ros_distro"].into_iter().filter(|key| !embedded.at(key).is_nothing()) {
+        for key in [custom_data::KEY, "ros_distro"].into_iter().filter(|key| !embedded.at(key).is_nothing()) {
             top.set(key, embedded.at(key).clone());
         }
     }
-    let mut all_notes = top.at(notes::KEY).clone();
-    notes::update(&mut all_notes, noted);
-    top.set(notes::KEY, all_notes);
+    let mut all_entries = top.at(custom_data::KEY).clone();
+    custom_data::update(&mut all_entries, entries);
+    top.set(custom_data::KEY, all_entries);
     Ok(Node::map([(TOP, top)]))
 }
 

@@ -21,7 +21,7 @@ const JAZZY: [(&str, &str, &str); 7] = [
 ];
 
 /// The deepest nesting of types that is supported.
-const DEEPEST: usize = 8;
+const MAX_NESTING: usize = 8;
 
 /// The type with this short name, such as `Pause`.
 pub(super) fn model(short: &str) -> Option<TypeModel> {
@@ -113,7 +113,7 @@ impl Layout {
             let name = format!("{prefix}{}", field.name);
             match (field.ty.container, &field.ty.element) {
                 (Container::Sequence { .. }, _) => self.0.push((name, Some(Scalar::Uint32))),
-                (Container::Single, Element::Message(nested)) if name.matches('.').count() < DEEPEST => {
+                (Container::Single, Element::Message(nested)) if name.matches('.').count() < MAX_NESTING => {
                     self.add(model, nested, &format!("{name}."))?;
                 }
                 (Container::Single, Element::Scalar(scalar)) if *scalar != Scalar::LongDouble => {

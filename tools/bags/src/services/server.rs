@@ -11,7 +11,7 @@ pub(crate) struct Call<C> {
     /// The last part of the service name, such as `set_rate`. The type name is the same in camel case: `SetRate`.
     pub(crate) name: &'static str,
     /// The request fields that `answer` supports. A request that sets any other field is refused.
-    pub(crate) obeys: &'static [&'static str],
+    pub(crate) fields: &'static [&'static str],
     /// The handler. It returns the response once the request has taken effect.
     pub(crate) answer: fn(&C, &Fields) -> Fields,
 }
@@ -86,7 +86,7 @@ impl<C> Offered<C> {
         let refused = |reason| Fields::outcome(Err(reason));
         let response = match self.request.read(&request) {
             None => refused("the request cannot be read".into()),
-            Some(request) => match request.other_than(self.call.obeys) {
+            Some(request) => match request.other_than(self.call.fields) {
                 Some(field) => refused(format!("shoal does not support the field {field}; leave it empty")),
                 None => (self.call.answer)(control, &request),
             },

@@ -111,7 +111,7 @@ pub(crate) fn widened(one: Qos, other: Qos) -> Qos {
 }
 
 /// The key under which `custom_data` has the QoS profile of a topic with several publishers.
-pub(crate) fn note_key(name: &str, type_name: &str) -> String {
+pub(crate) fn custom_data_key(name: &str, type_name: &str) -> String {
     format!("qos {name} {type_name}")
 }
 

@@ -13,7 +13,7 @@ use yaml_rust2::scanner::TScalarStyle;
 const MAX_FILE_BYTES: u64 = 64 << 20;
 
 /// The deepest nesting that is read.
-const DEEPEST: usize = 32;
+const MAX_NESTING: usize = 32;
 
 /// The most bytes that anchors and aliases may copy in one text.
 const MAX_COPIED_BYTES: usize = 16 << 20;
@@ -105,8 +105,8 @@ impl TreeBuilder<'_> {
 
     /// The value that begins with this event.
     fn node(&mut self, event: Event, depth: usize) -> Result<Node, String> {
-        if depth > DEEPEST {
-            return Err(format!("it is nested deeper than {DEEPEST} levels"));
+        if depth > MAX_NESTING {
+            return Err(format!("it is nested deeper than {MAX_NESTING} levels"));
         }
         let (node, anchor) = match event {
             Event::Scalar(text, TScalarStyle::Plain, anchor, _) => (Node::Plain(text), anchor),

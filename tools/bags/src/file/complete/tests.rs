@@ -19,7 +19,7 @@ thread_local! {
     static CHANGES: RefCell<Vec<Change>> = const { RefCell::new(Vec::new()) };
 }
 
-pub(super) fn note(change: Change) {
+pub(super) fn record_change(change: Change) {
     CHANGES.with_borrow_mut(|changes| changes.push(change));
 }
 

@@ -27,11 +27,11 @@ pub(crate) fn of_files<'a>(files: impl IntoIterator<Item = &'a PathBuf>) -> Node
             update(recordings.entry(recording_of(file)).or_insert(Node::map([])), root.at(KEY));
         }
     }
-    let mut notes = Node::map([]);
+    let mut data = Node::map([]);
     for recording in recordings.values() {
-        combine(&mut notes, recording, u64::saturating_add);
+        combine(&mut data, recording, u64::saturating_add);
     }
-    notes
+    data
 }
 
 /// The reasons with which a repair has marked a file.
@@ -45,45 +45,45 @@ pub(super) fn has_repair_mark(metadata: &Metadata) -> bool {
 }
 
 /// Adds the reasons with which repairs have marked these files.
-pub(super) fn add_repairs<'a>(notes: &mut Node, files: impl Iterator<Item = &'a PathBuf>) {
+pub(super) fn add_repairs<'a>(data: &mut Node, files: impl Iterator<Item = &'a PathBuf>) {
     for reason in files.filter_map(|file| repair_mark(file)) {
-        add_reasons(notes, reason.split_terminator("; "));
+        add_reasons(data, reason.split_terminator("; "));
     }
 }
 
 /// Adds newer notes of the same recording. No loss is forgotten.
-pub(crate) fn update(notes: &mut Node, newer: &Node) {
-    combine(notes, newer, u64::max);
+pub(crate) fn update(data: &mut Node, newer: &Node) {
+    combine(data, newer, u64::max);
 }
 
-fn combine(notes: &mut Node, more: &Node, combine_counts: fn(u64, u64) -> u64) {
+fn combine(data: &mut Node, more: &Node, combine_counts: fn(u64, u64) -> u64) {
     // A recorder may lose messages of thousands of topics, so the keys are not searched one by one.
-    let mut entries = notes.entries().to_vec();
-    let positions: BTreeMap<_, _> = notes.entries().iter().map(|(key, _)| key).zip(0..).collect();
+    let mut entries = data.entries().to_vec();
+    let positions: BTreeMap<_, _> = data.entries().iter().map(|(key, _)| key).zip(0..).collect();
     for (key, value) in more.entries().iter().filter(|(key, _)| key != INCOMPLETE) {
         let Some((_, known)) = positions.get(key).and_then(|position: &usize| entries.get_mut(*position)) else {
             entries.push((key.clone(), value.clone()));
             continue;
         };
-        let is_count = !Losses::of_notes(&Node::map([(key, value.clone())])).dropped.is_empty();
+        let is_count = !Losses::of_custom_data(&Node::map([(key, value.clone())])).dropped.is_empty();
         *known = match known.text().parse().ok().zip(value.text().parse().ok()) {
             Some((old, new)) if is_count => Node::Text(combine_counts(old, new).to_string()),
             _ => value.clone(),
         };
     }
-    *notes = Node::Map(entries);
+    *data = Node::Map(entries);
     if !more.at(INCOMPLETE).is_nothing() {
-        add_reasons(notes, more.at(INCOMPLETE).text().split_terminator("; "));
+        add_reasons(data, more.at(INCOMPLETE).text().split_terminator("; "));
     }
 }
 
 /// Adds reasons why the bag is incomplete, unless the notes have them.
-pub(crate) fn add_reasons<'a>(notes: &mut Node, new: impl IntoIterator<Item = &'a str>) {
-    let mut reasons: Vec<_> = notes.at(INCOMPLETE).text().split_terminator("; ").map(str::to_owned).collect();
+pub(crate) fn add_reasons<'a>(data: &mut Node, new: impl IntoIterator<Item = &'a str>) {
+    let mut reasons: Vec<_> = data.at(INCOMPLETE).text().split_terminator("; ").map(str::to_owned).collect();
     for reason in new {
         if !reasons.iter().any(|known| known == reason) {
             reasons.push(reason.to_owned());
         }
     }
-    notes.set(INCOMPLETE, Node::Text(reasons.join("; ")));
+    data.set(INCOMPLETE, Node::Text(reasons.join("; ")));
 }

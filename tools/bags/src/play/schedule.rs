@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 
 /// The mapping between the bag's time and CLOCK_MONOTONIC.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Pace {
+pub(super) struct Schedule {
     /// The reference point: at `moment`, the bag was at `time`, in nanoseconds.
     moment: Instant,
     time: u64,
@@ -15,9 +15,9 @@ pub(super) struct Pace {
     is_paused: bool,
 }
 
-impl Pace {
-    pub(super) fn new(time: u64, moment: Instant, rate: f64, is_paused: bool) -> Pace {
-        Pace { moment, time, rate, is_paused }
+impl Schedule {
+    pub(super) fn new(time: u64, moment: Instant, rate: f64, is_paused: bool) -> Schedule {
+        Schedule { moment, time, rate, is_paused }
     }
 
     /// The time of the bag at a moment.
@@ -44,7 +44,7 @@ impl Pace {
     pub(super) fn change(&mut self, moment: Instant, rate: f64, is_paused: bool) {
         let time = self.time_at(moment);
         // During the start delay, the reference moment is in the future and must stay there.
-        *self = Pace { moment: moment.max(self.moment), time, rate, is_paused };
+        *self = Schedule { moment: moment.max(self.moment), time, rate, is_paused };
     }
 
     /// Delays all later messages by `lost`, the time for which the process was stopped.
@@ -69,19 +69,19 @@ mod tests {
     fn moments_follow_from_the_last_change() {
         let begin = Instant::now();
         let after = |seconds| begin + Duration::from_secs(seconds);
-        let mut pace = Pace::new(100 * SECOND, begin, 1.0, false);
-        assert_eq!(pace.moment_of(107 * SECOND), Some(after(7)));
-        assert_eq!(pace.moment_of(3), Some(begin), "what is late is due at once");
-        pace.hold(Duration::from_secs(3));
-        assert_eq!((pace.moment_of(107 * SECOND), pace.time_at(after(4))), (Some(after(10)), 101 * SECOND));
-        let mut pace = Pace::new(100 * SECOND, begin, 1.0, false);
-        pace.change(after(2), 2.0, false);
-        assert_eq!((pace.time_at(after(5)), pace.moment_of(112 * SECOND)), (108 * SECOND, Some(after(7))));
-        pace.change(after(5), 2.0, true);
-        assert_eq!((pace.time_at(after(50)), pace.moment_of(109 * SECOND)), (108 * SECOND, None));
-        pace.skip_to(110 * SECOND, after(50));
-        pace.change(after(60), 0.5, false);
-        assert_eq!(pace.moment_of(111 * SECOND), Some(after(62)));
-        assert!(pace.moment_of(u64::MAX).is_none_or(|moment| moment > after(1 << 30)));
+        let mut schedule = Schedule::new(100 * SECOND, begin, 1.0, false);
+        assert_eq!(schedule.moment_of(107 * SECOND), Some(after(7)));
+        assert_eq!(schedule.moment_of(3), Some(begin), "what is late is due at once");
+        schedule.hold(Duration::from_secs(3));
+        assert_eq!((schedule.moment_of(107 * SECOND), schedule.time_at(after(4))), (Some(after(10)), 101 * SECOND));
+        let mut schedule = Schedule::new(100 * SECOND, begin, 1.0, false);
+        schedule.change(after(2), 2.0, false);
+        assert_eq!((schedule.time_at(after(5)), schedule.moment_of(112 * SECOND)), (108 * SECOND, Some(after(7))));
+        schedule.change(after(5), 2.0, true);
+        assert_eq!((schedule.time_at(after(50)), schedule.moment_of(109 * SECOND)), (108 * SECOND, None));
+        schedule.skip_to(110 * SECOND, after(50));
+        schedule.change(after(60), 0.5, false);
+        assert_eq!(schedule.moment_of(111 * SECOND), Some(after(62)));
+        assert!(schedule.moment_of(u64::MAX).is_none_or(|moment| moment > after(1 << 30)));
     }
 }
