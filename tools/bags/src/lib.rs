@@ -1,18 +1,11 @@
-//! Records ROS topics to bags, and plays, checks and repairs bags.
+//! Records ROS topics to bags, and plays, checks, compares and repairs bags.
 //!
 //! [`Recorder`] subscribes to topics as any node does, and writes the messages to a bag that rosbag2, Foxglove and the
 //! `mcap` tools read. `docs/reference/bag-format.md` describes the files.
 //!
-//! - `topic`: topic names, message types and QoS profiles, as bags store them
-//! - `file`: the MCAP format, and writing MCAP files and `metadata.yaml`
-//! - `services`: the ROS services that control a recorder or a player
-//! - `record`: the recorder
-//! - `read`: reading bags of every kind, in the order of time
-//! - `follow`: reading a file or a bag while it is written
-//! - `check`, `info`: the contents and the faults of a file or a bag
-//! - `diff`: comparing two bags
-//! - `repair`: closing a file whose recorder was killed, and updating `metadata.yaml`
-//! - `play`: the player
+//! Start at the type or function of a command: [`Recorder`], [`Player`], [`Feed`] (`shoal tail`), [`validate`],
+//! [`repair_bag`], [`info()`] or [`diff()`]. Each has a module of its own. They share `file`, which has the MCAP format
+//! and writes bags, `read`, which reads bags of every format, and `topic`, which has names, types and QoS profiles.
 #![forbid(unsafe_code)]
 
 mod check;

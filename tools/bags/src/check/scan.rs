@@ -237,8 +237,8 @@ impl<'a> Scan<'a> {
         Ok(())
     }
 
-    /// Adds the messages of a chunk to `stats`, up to offset `end`. Returns how many other messages have no known topic,
-    /// and whether the size and the checksum of the chunk are right.
+    /// Adds the messages of a chunk to `stats`, up to offset `end`. Returns how many other messages have no known
+    /// topic, and whether the size and the checksum of the chunk are right.
     fn read_messages(&mut self, header: &ChunkHeader, end: u64, stats: &mut ChunkStats) -> Result<(u64, Result<()>)> {
         let mut items = Items::new(&header.compression, self.source.until(end), 0)?;
         let mut unknown = 0;
@@ -435,8 +435,8 @@ impl ChunkStats {
     }
 }
 
-/// Adds the entries of a message index record to `positions`, and returns the record's channel. `None`: the record cannot
-/// be read.
+/// Adds the entries of a message index record to `positions`, and returns the record's channel. `None`: the record
+/// cannot be read.
 fn read_message_index(file: &File, frame: &Frame, positions: &mut MessagePositions) -> Result<Option<u16>> {
     /// An index entry is a log time and an offset.
     const ENTRY: usize = 8 + 8;

@@ -1,7 +1,6 @@
 //! Decodes serialized messages of any type into named fields, without the type support libraries of ROS.
 //!
-//! - `value`: a decoded message
-//! - `cdr`: reads the bytes of a message
+//! Start at [`Decoder`], which turns the bytes of a message into a [`Value`].
 
 mod cdr;
 pub(crate) mod value;

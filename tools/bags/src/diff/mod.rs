@@ -3,9 +3,7 @@
 //! The n-th message of a topic in one bag is compared with the n-th message of that topic in the other bag, counted in
 //! the order of their log times. The order between topics does not count, because a recorder does not keep it exactly.
 //!
-//! - `report`, `rules`: the result, and the options for single fields
-//! - `shapes`, `fields`: compare two messages
-//! - `topic`: pairs the messages of one topic
+//! Start at [`diff`]. `topic` pairs the messages of one topic, and `fields` compares each pair.
 
 mod fields;
 pub(crate) mod report;

@@ -21,7 +21,7 @@ pub(crate) const FORMAT: &str = "5";
 pub(crate) const OWN_RECORD: &str = "shoal";
 pub(crate) const RECORDING: &str = "recording";
 
-/// A file that is always complete writes its summary again with its notes, so it has to grow by far more in between.
+/// A file that is always complete rewrites its summary for new `custom_data`, so it has to grow by far more in between.
 const MIN_BYTES_BETWEEN_CUSTOM_DATA: u64 = 1 << 20;
 
 /// A `metadata.yaml` of this size is updated for any new message. A larger one waits for as many bytes of messages.
@@ -71,11 +71,12 @@ pub(crate) struct BagWriter {
     histories: Histories,
     /// The entries of `custom_data` in `metadata.yaml`.
     custom_data: Vec<(String, String)>,
-    /// The open file has older notes. It gets the current ones before its next chunk, and when it is closed.
+    /// The open file has older `custom_data`. It gets the current one before its next chunk, and when it is closed.
     has_newer_custom_data: bool,
-    /// The open file ends with new messages, so it gets new notes at once. Notes alone do not let a file grow for ever.
+    /// The open file ends with new messages, so it gets new `custom_data` at once. Without messages, a file must not
+    /// grow for ever.
     accepts_custom_data: bool,
-    /// The open file gets no notes before it has this size.
+    /// The open file gets no new `custom_data` before it has this size.
     size_for_custom_data: u64,
 }
 
@@ -183,7 +184,7 @@ impl BagWriter {
         self.removed + self.files.len() + usize::from(self.open.is_some())
     }
 
-    /// Notes whether an incident waits to be saved.
+    /// Records whether an incident waits to be saved.
     pub(crate) fn set_has_incident(&mut self, has_incident: bool) {
         self.incident = has_incident.then(|| self.incident.unwrap_or(self.removed + self.files.len()));
     }
@@ -260,7 +261,7 @@ impl BagWriter {
         Ok(())
     }
 
-    /// Appends changed notes to the open file, so that a copy of that file alone has them.
+    /// Appends changed `custom_data` to the open file, so that a copy of that file alone has it.
     fn append_custom_data(&mut self) -> Result<()> {
         if !self.has_newer_custom_data || self.size_of_file() < self.size_for_custom_data {
             return Ok(());
@@ -387,7 +388,7 @@ impl BagWriter {
     }
 
     fn finish(&mut self, mut file: McapWriter) -> Result<()> {
-        // The file is closed even if the disk has no room for its last notes.
+        // The file is closed even if the disk has no room for its last `custom_data`.
         let histories = std::mem::take(&mut self.histories).record();
         let mut records = [self.described(&[], &[]).record()].into_iter().chain(histories);
         let appended = records.try_for_each(|record| append_record(&mut file, &record));

@@ -4,7 +4,7 @@
 //! records | filler: free space | data end | summary, which ends with the chunk indexes | footer
 //! ```
 //!
-//! The *filler* is a private record, which readers skip. New records are written into it, and their first bytes then
+//! The filler is a private record, which readers skip. New records are written into it, and their first bytes then
 //! replace its header. Their chunk indexes are appended to the summary. The whole summary is written only when it has
 //! to move: when the free space is used up, which grows with the file, or when the file gets another topic.
 //!

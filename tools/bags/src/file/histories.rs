@@ -10,13 +10,13 @@ use std::collections::BTreeMap;
 
 const RECORD: &str = "shoal histories";
 
-/// The recorder notes this depth for journals, of which a file does not repeat all messages.
+/// The recorder stores this depth for journals, of which a file does not repeat all messages.
 const UNREPEATED_DEPTH: u32 = 1 << 16;
 
 /// The end of the key of a channel whose messages expire. Readers of format 4 skip such a key.
 const EXPIRING: &str = " expiring";
 
-/// What a file notes of a latched channel.
+/// What a file stores about a latched channel.
 #[derive(Clone, Copy)]
 pub(crate) struct History {
     /// How many of the channel's newest messages a late joiner may get.
@@ -42,7 +42,7 @@ impl Histories {
         }
     }
 
-    /// `None`: there is nothing to note.
+    /// `None`: there is nothing to store.
     pub(super) fn record(&self) -> Option<Metadata> {
         let entries = self.0.iter().filter_map(|(channel, (_, history))| {
             let History { depth, expires } = (*history)?;

@@ -2,6 +2,9 @@
 //!
 //! However the writer ends, the file is a prefix of a valid MCAP file. So everything up to the last complete record can
 //! be read. `docs/reference/bag-format.md` describes the files.
+//!
+//! For writing, start at `bag`, which uses `writer` for each file. All readers share `frame`, which finds the records
+//! of a file, and `items`, which reads those inside a chunk.
 
 pub(crate) mod bag;
 pub(crate) mod chunk;

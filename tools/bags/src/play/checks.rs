@@ -78,7 +78,7 @@ pub(super) fn without_effect(topics: &Topics, options: &PlayOptions) -> Vec<Stri
 }
 
 /// The warning for skipping a part of a recorded file that may lack the QoS of later publishers. Older releases have
-/// noted that QoS only in `metadata.yaml`.
+/// stored that QoS only in `metadata.yaml`.
 pub(super) fn without_metadata(bags: &[Bag]) -> Option<String> {
     let files = bags.iter().filter(|bag| bag.metadata.is_none()).flat_map(|bag| bag.files());
     let mut alone = files.filter(|file| file.is_file() && !file.with_file_name(metadata::NAME).exists());
@@ -131,7 +131,7 @@ pub(super) fn clock_overflow(options: &PlayOptions, last: u64) -> Option<String>
     overflows.then(|| "/clock cannot follow the log times after January 2038, because its seconds have 32 bits".into())
 }
 
-/// The warning for a step back of the log times by so many ns, in a bag that does not tell of a reset of the clock.
+/// The warning for a step back of the log times by so many ns, in a bag that does not record a reset of the clock.
 pub(super) fn step_back(nanoseconds: u64) -> String {
     format!(
         "the log times go back by {:.1} s, so the playback begins another episode there, and sets its clock back. To \

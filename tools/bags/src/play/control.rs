@@ -170,7 +170,7 @@ impl Control {
         requests
     }
 
-    /// Notes that a message was played during a pause.
+    /// Records that a message was played during a pause.
     pub(super) fn record_step(&self) {
         let mut state = self.state();
         state.stepped += 1;

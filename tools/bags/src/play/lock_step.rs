@@ -33,7 +33,7 @@ pub(super) struct Stepper {
     ticks: Ticks,
     /// The nodes have handled all that the player has published, and know of all its publishers.
     is_settled: bool,
-    /// The participants that the user was told of.
+    /// The participants that were reported to the user.
     announced: Option<Vec<String>>,
 }
 
@@ -47,7 +47,7 @@ impl Stepper {
         self.phase == Phase::Waiting
     }
 
-    /// Follows an item of the queue that is not a message.
+    /// Handles an item of the queue that is not a message.
     pub(super) fn on_item(&mut self, item: &Item) {
         match item {
             Item::Begin(Some(time)) | Item::Jump(time) => self.ticks.restart(*time),

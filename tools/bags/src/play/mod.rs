@@ -1,12 +1,7 @@
 //! Plays a bag: publishes its messages again, byte for byte.
 //!
-//! The player has two threads. One prefetches messages, and the other publishes each message when it is due.
-//!
-//! - `error`, `options`, `report`: the settings, errors and events of a player
-//! - `control`, `services`: what the two threads share, and how others control them
-//! - `latched`, `shared_history`, `checks`, `versions`, `reader`: the thread that reads
-//! - `schedule`, `position`, `publishers`, `delivery`, `clock`, `ticks`, `lock_step`, `player`: the thread that publishes
-//! - `state`: what `shoal why` reads of a player
+//! The player has two threads. The one in `reader` prefetches messages, and the one in `player` publishes each message
+//! when it is due. They share the queue and the user's requests in `control`. Start at `player`.
 
 mod checks;
 mod clock;

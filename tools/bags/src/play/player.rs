@@ -154,7 +154,8 @@ impl Player {
             if published.replace(state) != Some(state) {
                 state.publish(self.node.context());
             }
-            match at.next.is_none().then(|| self.control.pop()).flatten() {
+            let item = if at.next.is_none() { self.control.pop() } else { None };
+            match item {
                 Some(Item::Message { topic, sender, time, data }) => {
                     at.take(Message { topic: Some(topic), sender, time, data }, now, self.options.delay);
                 }
@@ -238,7 +239,11 @@ impl Player {
             Item::Begin(time) => {
                 if at.schedule.is_some() {
                     // A request to play the rest of the bag ends here, even though the bag loops.
-                    self.control.request(|requests| requests.steps *= u64::from(requests.steps != ALL_STEPS));
+                    self.control.request(|requests| {
+                        if requests.steps == ALL_STEPS {
+                            requests.steps = 0;
+                        }
+                    });
                     on_event(PlayEvent::Again);
                 }
                 at.begin = Some(time);

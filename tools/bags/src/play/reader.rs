@@ -278,7 +278,11 @@ impl Prefetcher {
     }
 
     fn push(&self, item: Item) -> Queued {
-        self.control.push(item).then_some(()).ok_or(Cancelled)
+        if self.control.push(item) {
+            Ok(())
+        } else {
+            Err(Cancelled)
+        }
     }
 
     /// Queues messages. Latched messages from before `start` get `start` as their time, so they are due at once.

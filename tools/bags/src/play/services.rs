@@ -63,9 +63,8 @@ impl PlayerHandle {
     }
 
     fn play_next(&self, _: &Fields) -> Fields {
-        Fields::outcome(
-            (self.step(1) > 0).then_some(()).ok_or_else(|| "the player is not paused, or at the end".into()),
-        )
+        let has_played = self.step(1) > 0;
+        Fields::outcome(if has_played { Ok(()) } else { Err("the player is not paused, or at the end".into()) })
     }
 
     /// Plays `num_messages` messages during a pause. As in rosbag2, zero means the rest of the bag.

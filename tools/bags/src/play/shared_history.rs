@@ -33,7 +33,7 @@ impl SharedHistories {
         self.topics.clear();
     }
 
-    /// Notes a message of a latched topic. Returns a warning at most once for each topic.
+    /// Records a message of a latched topic. Returns a warning at most once for each topic.
     pub(super) fn check(&mut self, topic: &Topic, message: &Message) -> Option<String> {
         if self.warned.contains(&message.topic) {
             return None;

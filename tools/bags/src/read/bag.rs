@@ -114,7 +114,7 @@ impl Bag {
     pub(crate) fn custom_data(&self) -> &Node {
         self.custom_data.get_or_init(|| {
             let mut found = if self.metadata.is_some() {
-                // A tool that writes `metadata.yaml` again may drop its notes. The last file has the running totals.
+                // A tool that writes `metadata.yaml` again may drop `custom_data`. The last file has the totals.
                 custom_data::of_files(self.files().last().filter(|last| is_own(last)))
             } else {
                 custom_data::of_files(self.files())
@@ -163,8 +163,8 @@ impl Bag {
     }
 }
 
-/// The different recordings among several inputs, each with its first input and its notes. Several single files may be
-/// one recording.
+/// The different recordings among several inputs, each with its first input and its `custom_data`. Several single files
+/// may be one recording.
 pub(crate) fn recordings_among(bags: &[Bag]) -> Vec<(&Bag, Node)> {
     let mut found: Vec<(&Bag, Node)> = Vec::new();
     let mut positions = BTreeMap::new();

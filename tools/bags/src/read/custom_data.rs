@@ -1,6 +1,6 @@
-//! The `custom_data` of a bag, in which `shoal record` notes its losses and the QoS of later publishers.
+//! The `custom_data` of a bag, in which `shoal record` stores its losses and the QoS of later publishers.
 //!
-//! `metadata.yaml` has the notes of the whole recording. Each file has the notes up to its own end.
+//! `metadata.yaml` has the entries for the whole recording. Each file has those up to its own end.
 
 use super::embedded::Embedded;
 use super::metadata::Metadata;
@@ -19,7 +19,7 @@ pub(crate) const REPAIR_RECORD: &str = "shoal repair";
 /// The last of the reasons with which a repair marks `metadata.yaml`. The recorder's own reasons do not include it.
 pub(crate) const REPAIR_ADVICE: &str = "if you copy a file again, also copy or delete metadata.yaml";
 
-/// The notes that files have of themselves. The files of a recording have running totals, and recordings add up.
+/// The `custom_data` in these files. The files of one recording have running totals, and recordings add up.
 pub(crate) fn of_files<'a>(files: impl IntoIterator<Item = &'a PathBuf>) -> Node {
     let mut recordings = BTreeMap::new();
     for file in files {
@@ -51,7 +51,7 @@ pub(super) fn add_repairs<'a>(data: &mut Node, files: impl Iterator<Item = &'a P
     }
 }
 
-/// Adds newer notes of the same recording. No loss is forgotten.
+/// Adds newer entries of the same recording. No loss is forgotten.
 pub(crate) fn update(data: &mut Node, newer: &Node) {
     combine(data, newer, u64::max);
 }
@@ -77,7 +77,7 @@ fn combine(data: &mut Node, more: &Node, combine_counts: fn(u64, u64) -> u64) {
     }
 }
 
-/// Adds reasons why the bag is incomplete, unless the notes have them.
+/// Adds reasons why the bag is incomplete, unless `data` has them.
 pub(crate) fn add_reasons<'a>(data: &mut Node, new: impl IntoIterator<Item = &'a str>) {
     let mut reasons: Vec<_> = data.at(INCOMPLETE).text().split_terminator("; ").map(str::to_owned).collect();
     for reason in new {

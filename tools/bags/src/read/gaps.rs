@@ -1,4 +1,4 @@
-//! Warnings of what bags lack or have twice, as far as their folders and their notes show it.
+//! Warnings of what bags lack or have twice, as far as their folders and their `custom_data` show it.
 
 use super::bag::{recordings_among, Bag};
 use crate::record::losses::Losses;

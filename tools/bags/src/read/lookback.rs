@@ -79,13 +79,13 @@ impl Lookback {
         for (topic, mut counted) in all {
             counted.sort_unstable();
             let mut missing = topics.list[topic].needed_before_start();
-            let filling = counted.iter().rfind(|(_, count)| {
-                missing = missing.saturating_sub(*count);
-                missing == 0
-            });
-            if let Some((time, _)) = filling {
-                for search in searches.iter_mut() {
-                    search.replaced_before.insert(topic, *time);
+            for (time, count) in counted.into_iter().rev() {
+                missing = missing.saturating_sub(count);
+                if missing == 0 {
+                    for search in searches.iter_mut() {
+                        search.replaced_before.insert(topic, time);
+                    }
+                    break;
                 }
             }
         }

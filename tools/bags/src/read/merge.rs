@@ -113,7 +113,7 @@ impl Merge {
             repeats: Repeats::default(),
             duplicates: Duplicates::default(),
         };
-        // The channels may lack the QoS of some publishers, which the notes have.
+        // The channels may lack the QoS of some publishers, which `custom_data` has.
         for (_, custom_data) in recordings_among(bags) {
             merge.topics.custom_data.extend_from_slice(custom_data.entries());
         }
@@ -288,9 +288,14 @@ impl Merge {
         if !packed::is_compressed(&message.data) || topic.encoding != "cdr" {
             return Some(message);
         }
-        let damaged = |error| Trouble::Damage(format!("a message of {} cannot be decompressed: {error}", topic.name));
-        let data = packed::decompress(&message.data).map_err(|error| self.troubles.push(damaged(error))).ok()?;
-        Some(Message { data, ..message })
+        match packed::decompress(&message.data) {
+            Ok(data) => Some(Message { data, ..message }),
+            Err(error) => {
+                let text = format!("a message of {} cannot be decompressed: {error}", topic.name);
+                self.troubles.push(Trouble::Damage(text));
+                None
+            }
+        }
     }
 }
 

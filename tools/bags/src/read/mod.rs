@@ -1,17 +1,8 @@
 //! Reads bags of all supported formats: MCAP and SQLite, compressed or not, and journals.
 //!
-//! - `metadata`, `bag`, `numbered`, `unlisted`: which files belong to a bag
-//! - `listing`: what `metadata.yaml` changes of the topics in the files
-//! - `counts`: whether the files lack messages that were recorded
-//! - `embedded`, `custom_data`, `gaps`: what the recorder has noted in the files and in `metadata.yaml`
-//! - `topics`, `message`: the types that all formats have in common
-//! - `unpack`: a temporary copy of a file that was compressed as a whole
-//! - `source`, `outline`, `batch`, `order`, `mcap_file`: the messages of an MCAP file, in the order of time
-//! - `lookback`: which latched messages from before the start are needed
-//! - `sqlite`, `sqlite_cut`, `journal`: the other kinds of files
-//! - `store`: an open file of any format
-//! - `repeats`: the latched messages that a file repeats from an earlier file
-//! - `merge`: the messages of all files, in the order of time
+//! Start at `bag`, which finds the files that belong to a path, and at `merge`, which returns the messages of all files
+//! in the order of time. `store` opens a file of any format, and `mcap_file`, `sqlite` and `journal` read it. `listing`
+//! applies what a user has changed in `metadata.yaml`.
 
 pub(crate) mod bag;
 mod batch;

@@ -36,7 +36,7 @@ pub(super) struct Outline {
     pub(super) repeated: (u64, u32),
     /// The indexed chunks that begin before the start and may have selected messages, in file order.
     pub(super) earlier: Vec<ChunkIndex>,
-    /// What `shoal record` has noted of the file's latched channels.
+    /// What `shoal record` has stored about the file's latched channels.
     pub(super) histories: BTreeMap<u16, History>,
     /// The offsets of the chunks and single messages that claim more than [`MAX_KEPT_BYTES`].
     pub(super) long_records: Vec<u64>,

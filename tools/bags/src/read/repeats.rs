@@ -1,10 +1,10 @@
 //! Recognizes messages that a reader has returned before.
 //!
-//! A file of `shoal record` repeats the latched messages of earlier files.
-//! The file says how many of its first messages are repeated, but that number is only a hint. A tool that filters or
-//! cuts files copies the number unchanged, and the earlier file may lack the message. So a reader skips a message only
-//! if the reader has really returned it before. The message of a rare key may be older than all that the reader
-//! remembers. The hint is then trusted if the message was published in the time of the forgotten messages.
+//! A file of `shoal record` repeats the latched messages of earlier files. The file says how many of its first messages
+//! are repeated, but that number is only a hint. A tool that filters or cuts files copies the number unchanged, and the
+//! earlier file may lack the message. So a reader skips a message only if the reader has really returned it before. The
+//! message of a rare key may be older than all that the reader remembers. The hint is then trusted if the message was
+//! published in the time of the forgotten messages.
 
 use crate::file::index::span;
 use shoal_rmw::{Durability, Qos};
@@ -44,7 +44,7 @@ struct TopicMemory {
 }
 
 impl Repeats {
-    /// Notes that a latched publisher has joined a topic, which its recorded QoS profiles may not show.
+    /// Records that a latched publisher has joined a topic, which its recorded QoS profiles may not show.
     pub(crate) fn mark_latched(&mut self, topic: &str) {
         if let Some(memory) = self.0.get_mut(topic) {
             memory.capacity = LATCHED_MEMORY;
@@ -104,7 +104,9 @@ impl Duplicates {
         if first.time != time {
             *first = FirstMessage { time, track, message, ..*first };
         }
-        first.track != track && first.message == message && !std::mem::replace(&mut first.is_reported, true)
+        let is_new_duplicate = first.track != track && first.message == message && !first.is_reported;
+        first.is_reported |= is_new_duplicate;
+        is_new_duplicate
     }
 }
 

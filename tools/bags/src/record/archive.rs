@@ -203,8 +203,8 @@ fn sync(bag: &Path) -> Result<()> {
     Ok(())
 }
 
-/// Creates the folder in memory, in which a black box keeps `current` and the saved bags that wait for the disk. Returns
-/// the size of a bag at which they all fit into it.
+/// Creates the folder in memory, in which a black box keeps `current` and the saved bags that wait for the disk.
+/// Returns the size of a bag at which they all fit into it.
 ///
 /// # Errors
 /// The folder is not in a tmpfs, is too small, or is the black box's folder `disk`.

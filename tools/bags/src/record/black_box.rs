@@ -218,7 +218,7 @@ impl BlackBox {
         }
     }
 
-    /// Notes the nodes that have died. Tools with hidden nodes do not count.
+    /// Records the nodes that have died. Tools with hidden nodes do not count.
     pub(super) fn watch_graph(&mut self, context: &Context) -> Result<()> {
         self.deaths.check_graph(context)?;
         if let Some(node) = self.deaths.first_unwatched().filter(|_| !self.has_warned_of_ends) {

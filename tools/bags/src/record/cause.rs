@@ -18,8 +18,8 @@ const SEPARATOR: &str = ", ";
 /// A node that has left the graph within this time before a failure may be the one that has failed.
 const SHUTDOWN_TIME: Duration = Duration::from_secs(5);
 
-/// The reason for saving a bag, as in "because ...". If no node is known to have `died`, those that have just `ended`
-/// in order tell one failure from another.
+/// The reason for saving a bag, as in "because ...". If no node is known to have `died`, the nodes that have just
+/// `ended` in order distinguish one failure from another.
 pub(super) fn describe_deaths(died: &[String], ended: &[String]) -> String {
     match (died, ended) {
         ([], []) => "a node failed".into(),

@@ -3,7 +3,7 @@
 //! With simulated time, a message gets the time that `/clock` had when the message was sent. So the log time does not
 //! depend on when the recorder takes the message.
 //!
-//! Either clock may be set back. That begins a new *episode*. Readers sort the messages of a file by their log times, so
+//! Either clock may be set back. That begins a new episode. Readers sort the messages of a file by their log times, so
 //! each episode needs files of its own.
 
 use crate::topic::types;

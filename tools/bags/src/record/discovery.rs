@@ -242,9 +242,12 @@ impl Discovery {
         if keys.is_empty() {
             return;
         }
-        let mut seen = std::mem::take(&mut self.seen);
-        seen.forget(keys, |seen| [self.selection.missing(&seen.names()), self.notes_on(seen)].concat());
-        self.seen = seen;
+        let report = (self.missing(), self.without_effect());
+        let removed = self.seen.remove(keys);
+        // The final report must not change. It would a few times at most, as when a topic was asked for by name.
+        if (self.missing(), self.without_effect()) != report {
+            self.seen.keep_for_report(removed);
+        }
         for TopicKey { name, type_name, .. } in keys {
             let of_type = || self.seen.keys().filter(|key| key.type_name == *type_name);
             if !of_type().any(|key| key.name == *name) {
@@ -263,12 +266,8 @@ impl Discovery {
 
     /// A sentence for each option that had no effect.
     pub(super) fn without_effect(&self) -> Vec<String> {
-        self.notes_on(&self.seen)
-    }
-
-    fn notes_on(&self, topics: &SeenTopics) -> Vec<String> {
-        let seen = topics.names();
-        let recorded = topics.recorded_names();
+        let seen = self.seen.names();
+        let recorded = self.seen.recorded_names();
         let overrides = self.overrides.iter().filter_map(|(name, wanted)| {
             if recorded.iter().any(|(topic, _)| topic == name) {
                 ignored_policies(name, wanted)

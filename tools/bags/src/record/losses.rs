@@ -50,7 +50,7 @@ pub(super) struct RecentLosses {
 }
 
 impl RecentLosses {
-    /// Notes the total so far, and forgets the losses of earlier files. The last of `files` is the open one.
+    /// Records the total so far, and forgets the losses of earlier files. The last of `files` is the open one.
     pub(super) fn update(&mut self, total: u64, files: &Range<usize>) {
         if total > self.totals.back().map_or(self.expired, |(_, known)| *known) {
             let open = files.end.saturating_sub(1);

@@ -310,7 +310,7 @@ impl Recorder {
         } else if requests.snapshot && self.output.snapshots.is_some() {
             self.intake.warn_without_clock(on_event);
             self.output.prepare_snapshot()?;
-            // The note of an overlap comes before the new file, and goes after the old file.
+            // The entry for an overlap is stored before the new file exists, and removed after the old file is gone.
             self.store_custom_data()?;
             self.intake.write_snapshot(&mut self.output, on_event)?;
             self.store_custom_data()?;
@@ -418,7 +418,7 @@ impl Recorder {
         self.store_custom_data()
     }
 
-    /// Notes in the bag if the files of the domain were removed. The recorder goes on, because the nodes that it knows
+    /// Marks the bag if the files of the domain were removed. The recorder goes on, because the nodes that it knows
     /// still reach it.
     fn check_domain(&mut self) -> Result<()> {
         if self.is_cut_off || !self.context.is_cut_off() {

@@ -1,4 +1,7 @@
-//! The topics that a recorder has seen, and what they show about its selection.
+//! The topics that a recorder has found so far, whether it records them or not.
+//!
+//! The final report needs them to name the options that had no effect. A black box runs for years, so it also uses this
+//! list to find the topics whose publishers have ended, and then removes those topics.
 
 use crate::topic::selection::Seen;
 use shoal_rmw::{TypeHash, TypeInfo};
@@ -23,13 +26,13 @@ impl TopicKey {
 #[derive(Default)]
 pub(super) struct SeenTopics {
     topics: HashMap<TopicKey, SeenTopic>,
-    /// Forgotten topics that the final notes depend on, and whether they were recorded.
-    witnesses: Vec<(TopicKey, bool)>,
+    /// Removed topics that the final report depends on, and whether they were recorded.
+    kept_for_report: Vec<(TopicKey, bool)>,
 }
 
 struct SeenTopic {
     is_recorded: bool,
-    /// The first of the latest scans that have found no running publisher.
+    /// Since when the scans have found no running publisher. `None`: the last scan has found one.
     absent_since: Option<Instant>,
     /// The last scan has found a publisher. That may be an ended one whose process has not freed its slot yet.
     is_found: bool,
@@ -38,46 +41,49 @@ struct SeenTopic {
 impl SeenTopics {
     /// Whether a topic is recorded. `None`: the topic is new.
     pub(super) fn is_recorded(&self, key: &TopicKey) -> Option<bool> {
-        self.topics.get(key).map(|topics| topics.is_recorded)
+        self.topics.get(key).map(|topic| topic.is_recorded)
     }
 
     pub(super) fn insert(&mut self, key: TopicKey, is_recorded: bool) {
         self.topics.insert(key, SeenTopic { is_recorded, absent_since: None, is_found: true });
     }
 
-    /// Notes which topics a scan has found, and which of them have a running publisher.
+    /// Records which topics a scan has found, and which of them have a running publisher.
     pub(super) fn on_scan(&mut self, is_found: impl Fn(&TopicKey) -> bool, is_running: impl Fn(&TopicKey) -> bool) {
         let now = Instant::now();
-        for (key, topics) in &mut self.topics {
-            topics.is_found = is_found(key);
-            topics.absent_since =
-                if topics.is_found && is_running(key) { None } else { topics.absent_since.or(Some(now)) };
+        for (key, topic) in &mut self.topics {
+            topic.is_found = is_found(key);
+            if topic.is_found && is_running(key) {
+                topic.absent_since = None;
+            } else if topic.absent_since.is_none() {
+                topic.absent_since = Some(now);
+            }
         }
     }
 
     /// The topics that have had no running publisher for this long, as of the last scan.
     pub(super) fn absent_for(&self, time: Duration) -> impl Iterator<Item = &TopicKey> {
-        let is_absent = move |topics: &SeenTopic| topics.absent_since.is_some_and(|since| since.elapsed() >= time);
-        self.topics.iter().filter(move |(_, topics)| is_absent(topics)).map(|(key, _)| key)
+        let is_absent = move |topic: &SeenTopic| topic.absent_since.is_some_and(|since| since.elapsed() >= time);
+        self.topics.iter().filter(move |(_, topic)| is_absent(topic)).map(|(key, _)| key)
     }
 
-    /// Whether the last scan has found a publisher of this topic, if only an ended one.
+    /// Whether the last scan has found a publisher of this topic, even one that has ended.
     pub(super) fn is_found(&self, key: &TopicKey) -> bool {
-        self.topics.get(key).is_some_and(|topics| topics.is_found)
+        self.topics.get(key).is_some_and(|topic| topic.is_found)
     }
 
-    /// Makes topics count as new when they come again. They stay among the [`names`](Self::names) only if `notes`
-    /// would change without them. That happens a few times at most, as when a topic was asked for by name.
-    pub(super) fn forget(&mut self, keys: &[TopicKey], notes: impl Fn(&SeenTopics) -> Vec<String>) {
-        let before = notes(self);
+    /// Removes topics, so that they count as new if they come again. Returns each with whether it was recorded.
+    pub(super) fn remove(&mut self, keys: &[TopicKey]) -> Vec<(TopicKey, bool)> {
         let removed = keys.iter().filter_map(|key| self.topics.remove_entry(key));
-        let removed: Vec<_> = removed.map(|(key, topics)| (key, topics.is_recorded)).collect();
-        if notes(self) != before {
-            self.witnesses.extend(removed);
-        }
+        removed.map(|(key, topic)| (key, topic.is_recorded)).collect()
     }
 
-    /// The topics that are not forgotten.
+    /// Keeps removed topics among the [`names`](Self::names).
+    pub(super) fn keep_for_report(&mut self, removed: Vec<(TopicKey, bool)>) {
+        self.kept_for_report.extend(removed);
+    }
+
+    /// The topics that were not removed.
     pub(super) fn keys(&self) -> impl Iterator<Item = &TopicKey> {
         self.topics.keys()
     }
@@ -94,7 +100,7 @@ impl SeenTopics {
     }
 
     fn all(&self) -> impl Iterator<Item = (&TopicKey, bool)> {
-        let topics = self.topics.iter().map(|(key, topics)| (key, topics.is_recorded));
-        topics.chain(self.witnesses.iter().map(|(key, was_recorded)| (key, *was_recorded)))
+        let topics = self.topics.iter().map(|(key, topic)| (key, topic.is_recorded));
+        topics.chain(self.kept_for_report.iter().map(|(key, was_recorded)| (key, *was_recorded)))
     }
 }

@@ -33,7 +33,7 @@ impl Senders {
         Senders { spared: if type_name == TRANSFORMS { MAX_DEPARTED } else { 0 }, ..Senders::default() }
     }
 
-    /// Notes the publishers that a scan of the graph has found.
+    /// Records the publishers that a scan of the graph has found.
     pub(super) fn update(&mut self, publishers: &[FoundPublisher]) {
         let volatile = publishers.iter().filter(|found| found.detail.qos.durability == Durability::Volatile);
         self.volatile = volatile.map(|found| found.detail.gid).collect();

@@ -94,7 +94,7 @@ impl SnapshotBuffer {
         self.next_number
     }
 
-    /// Notes that a snapshot gets all segments of the buffer. Returns whether the previous one has some of them.
+    /// Records that a snapshot gets all segments of the buffer. Returns whether the previous one has some of them.
     pub(super) fn mark_written(&mut self) -> bool {
         self.first_number() < std::mem::replace(&mut self.unwritten, self.next_number)
     }

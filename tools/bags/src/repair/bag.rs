@@ -89,7 +89,10 @@ pub fn repair_bag(path: &Path, on_event: &mut dyn FnMut(RepairEvent)) -> Result<
     };
     // Unlisted files are repaired, too, but are not added to `metadata.yaml`.
     for file in bag.unlisted.iter().filter(|file| file.extension().is_some_and(|end| end == "mcap")) {
-        failure = failure.or(check(file, &bag).map(|contents| checked.push(contents)).err());
+        match check(file, &bag) {
+            Ok(contents) => checked.push(contents),
+            Err(error) => failure = failure.or(Some(error)),
+        }
     }
     for Contents { path, .. } in checked.iter().filter(|file| !file.needs_repair()) {
         on_event(RepairEvent::Whole(path.clone()));

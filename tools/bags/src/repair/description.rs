@@ -1,5 +1,5 @@
 //! Updates `metadata.yaml` after a repair. Counts, times and the lists of files and topics change, and
-//! `custom_data` notes the damage. Other keys stay, unless stock readers would refuse them.
+//! `custom_data` names the damage. Other keys stay, unless stock readers would refuse them.
 
 use super::stock::{self, fresh, is_entry_of, new_topic};
 use crate::check::contents::{Contents, TopicContents};

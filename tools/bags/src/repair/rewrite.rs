@@ -47,7 +47,7 @@ impl<'a> Rewrite<'a> {
         Ok(Rewrite { old, writer, chunk: Chunk::default(), is_checked: true })
     }
 
-    /// Notes why the file is incomplete, which its new checksums no longer show. Call this before the first section.
+    /// Stores why the file is incomplete, which its new checksums no longer show. Call this before the first section.
     pub(super) fn mark(&mut self, reason: String) -> Result<()> {
         let record = Metadata { name: REPAIR_RECORD.into(), metadata: [(INCOMPLETE.into(), reason)].into() };
         append_record(&mut self.writer, &record)

@@ -1,5 +1,5 @@
 //! What stock readers, such as rosbag2 and `rosbags`, need of `metadata.yaml`. Our own readers need less, because they
-//! ask the files.
+//! read the rest from the files.
 
 use crate::check::contents::{Contents, TopicContents};
 use crate::error::{Error, Result};

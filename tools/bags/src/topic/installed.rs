@@ -98,8 +98,8 @@ fn action_fields(action: &str, suffix: &str) -> Option<Vec<Field>> {
 
 /// Finds the definitions of types, and caches them.
 ///
-/// Readers without ROS need a definition to decode a bag. The type's own `.msg` file comes first. Each type that it uses
-/// follows, after a line of 80 `=` and a line `MSG: package/Type`. A type without a `.msg` file is written in IDL.
+/// Readers without ROS need a definition to decode a bag. The type's own `.msg` file comes first. Each type that it
+/// uses follows, after a line of 80 `=` and a line `MSG: package/Type`. A type without a `.msg` file is written in IDL.
 pub(crate) struct Definitions {
     prefixes: Vec<PathBuf>,
     known: HashMap<String, Option<Arc<str>>>,

@@ -1,8 +1,8 @@
 //! Topic names, message types and QoS profiles, as bags store them.
 //!
-//! `selection` decides which topics a user wants. `installed` finds the types of this machine, and `types` handles those
-//! that a bag describes. `profile` writes the QoS profiles of a recording, and `offer` derives from them the profile
-//! with which a topic is played.
+//! `selection` decides which topics a user wants. `installed` finds the types of this machine, and `types` handles
+//! those that a bag describes. `profile` writes the QoS profiles of a recording, and `offer` derives from them the
+//! profile with which a topic is played.
 
 pub(crate) mod idl;
 pub(crate) mod installed;
