@@ -2,7 +2,7 @@
 
 use crate::file::format::Storage;
 use crate::file::index::Index;
-use crate::file::packed::Packing;
+use crate::file::packed::FileCompression;
 use mcap::records::Channel;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -17,7 +17,7 @@ pub struct Contents {
     /// The format of the file.
     pub storage: Storage,
     /// The compression of the file as a whole, if any.
-    pub packing: Option<Packing>,
+    pub packing: Option<FileCompression>,
     /// The log times of the first and the last message, in nanoseconds since 1970.
     pub times: Option<(u64, u64)>,
     /// The topics, sorted by name.

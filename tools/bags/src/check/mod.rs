@@ -12,9 +12,9 @@ use crate::error::{at, Error, Result};
 use crate::file::format::{self, Storage};
 use crate::file::fs;
 use crate::file::index::Index;
-use crate::file::packed::{is_packed, unpacked, Packing};
+use crate::file::packed::{is_packed, unpacked, FileCompression};
 use crate::file::records::HEAD;
-use crate::follow::follower::{Follower, Next};
+use crate::follow::follower::{McapFollower, Next};
 use crate::read::custom_data::repair_mark;
 use crate::read::journal::Journal;
 use crate::read::sqlite::Database;
@@ -91,13 +91,13 @@ pub(crate) fn sqlite_outline(path: &Path) -> Option<(Contents, u64)> {
 
 /// The journal format has no footer, so a journal file always counts as closed.
 fn journal(path: &Path, bytes: u64) -> Result<Contents> {
-    let (mut journal, mut index, mut troubles) = (Journal::open(path)?, Index::default(), Vec::new());
+    let (mut journal, mut index, mut problems) = (Journal::open(path)?, Index::default(), Vec::new());
     journal.descriptions().into_iter().try_for_each(|record| index.describe(record)).map_err(at("read", path))?;
-    while let Some((header, _)) = journal.next_whole(&mut troubles).map_err(at("read", path))? {
+    while let Some((header, _)) = journal.next_whole(&mut problems).map_err(at("read", path))? {
         index.count_one(header.channel_id, header.log_time);
     }
     let mut faults = Faults::default();
-    for what in troubles {
+    for what in problems {
         faults.add(0, what);
     }
     Ok(Contents::of_index(path, bytes, &index).with(faults))
@@ -105,9 +105,9 @@ fn journal(path: &Path, bytes: u64) -> Result<Contents> {
 
 /// Reads an MCAP file that was compressed as a whole, up to the first fault. Offsets in the decompressed stream mean
 /// nothing in the compressed file, so the fault is reported at offset 0.
-fn compressed_mcap(path: &Path, file: &File, packing: Packing, bytes: u64) -> Result<Contents> {
+fn compressed_mcap(path: &Path, file: &File, packing: FileCompression, bytes: u64) -> Result<Contents> {
     let (mut counted, mut faults) = (Index::default(), Faults::default());
-    let mut follower = Follower::open(path)?;
+    let mut follower = McapFollower::open(path)?;
     let ending = loop {
         match follower.try_next() {
             Ok(Next::Message(message)) => counted.count_one(message.channel.id, message.log_time),
@@ -131,7 +131,7 @@ fn compressed_mcap(path: &Path, file: &File, packing: Packing, bytes: u64) -> Re
 }
 
 /// Judges by the first chunk, because writers give a checksum to all chunks or to none.
-fn chunks_have_checksums(file: &File, packing: Packing) -> io::Result<bool> {
+fn chunks_have_checksums(file: &File, packing: FileCompression) -> io::Result<bool> {
     let mut records = unpacked(file, packing)?;
     let mut skipped = mcap::MAGIC.len() as u64;
     loop {

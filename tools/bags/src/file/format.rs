@@ -1,6 +1,6 @@
 //! Detects the format of a file from its first bytes.
 
-use super::packed::{self, Packing};
+use super::packed::{self, FileCompression};
 use crate::check::frame::is_zero;
 use crate::error::{at, Error, Result};
 use std::fs::File;
@@ -41,8 +41,8 @@ const SQLITE: &[u8; 16] = b"SQLite format 3\0";
 ///
 /// # Errors
 /// The file has another format. The error names the format if it is known, and says what to do.
-pub(crate) fn of(path: &Path, file: &File) -> Result<(Storage, Option<Packing>)> {
-    let (packing, mut first) = (Packing::of(file).map_err(at("read", path))?, vec![0; SQLITE.len()]);
+pub(crate) fn of(path: &Path, file: &File) -> Result<(Storage, Option<FileCompression>)> {
+    let (packing, mut first) = (FileCompression::of(file).map_err(at("read", path))?, vec![0; SQLITE.len()]);
     match packing {
         Some(packing) => {
             first.clear();
@@ -90,8 +90,8 @@ pub(crate) fn is_blank(file: &File) -> bool {
 pub(crate) fn error(path: &Path, file: &File) -> Error {
     let what = match of(path, file) {
         Err(error) => return error,
-        Ok((_, Some(Packing::Gzip))) => "compressed with gzip; decompress it first, with gunzip",
-        Ok((_, Some(Packing::Zstd))) => "compressed with zstd; decompress it first, with zstd -d",
+        Ok((_, Some(FileCompression::Gzip))) => "compressed with gzip; decompress it first, with gunzip",
+        Ok((_, Some(FileCompression::Zstd))) => "compressed with zstd; decompress it first, with zstd -d",
         Ok((Storage::Mcap, None)) => "cut within its first record, so nothing can be read",
         Ok((Storage::Sqlite, None)) => {
             "an SQLite bag, which shoal only reads; SQLite recovers it: sqlite3 OLD.db3 .recover | sqlite3 NEW.db3"

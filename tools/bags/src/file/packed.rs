@@ -17,27 +17,27 @@ const MAX_MESSAGE_BYTES: u64 = 1 << 30;
 
 /// The compression of a file as a whole.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Packing {
+pub enum FileCompression {
     /// gzip
     Gzip,
     /// Zstandard, as by `ros2 bag record --compression-mode file`.
     Zstd,
 }
 
-impl Packing {
+impl FileCompression {
     /// Detects the compression from the file's first bytes. `None`: the file is not compressed as a whole.
-    pub(crate) fn of(file: &File) -> Result<Option<Packing>> {
+    pub(crate) fn of(file: &File) -> Result<Option<FileCompression>> {
         let mut first = [0; 4];
         let size = file.read_at(&mut first, 0)?;
         Ok(match &first[..size] {
-            [0x1f, 0x8b, ..] => Some(Packing::Gzip),
-            begin => (begin == ZSTD).then_some(Packing::Zstd),
+            [0x1f, 0x8b, ..] => Some(FileCompression::Gzip),
+            begin => (begin == ZSTD).then_some(FileCompression::Zstd),
         })
     }
 
     /// Whether decompressing the file finds altered bytes.
     pub(crate) fn has_checksum(self, file: &File) -> Result<bool> {
-        if self == Packing::Gzip {
+        if self == FileCompression::Gzip {
             return Ok(true);
         }
         let mut flags = [0];
@@ -48,23 +48,23 @@ impl Packing {
     /// The name of the format.
     pub fn name(self) -> &'static str {
         match self {
-            Packing::Gzip => "gzip",
-            Packing::Zstd => "zstd",
+            FileCompression::Gzip => "gzip",
+            FileCompression::Zstd => "zstd",
         }
     }
 }
 
 /// Whether `path` is a readable file that is compressed as a whole.
 pub(crate) fn is_packed(path: &std::path::Path) -> bool {
-    File::open(path).and_then(|file| Packing::of(&file)).is_ok_and(|found| found.is_some())
+    File::open(path).and_then(|file| FileCompression::of(&file)).is_ok_and(|found| found.is_some())
 }
 
 /// A reader that decompresses the file. If the file is truncated, reading fails with `UnexpectedEof`.
-pub(crate) fn unpacked(file: &File, packing: Packing) -> Result<Box<dyn Read + Send>> {
+pub(crate) fn unpacked(file: &File, packing: FileCompression) -> Result<Box<dyn Read + Send>> {
     let from = FromStart { file: file.try_clone()?, at: 0 };
     Ok(match packing {
-        Packing::Gzip => Box::new(MultiGzDecoder::new(from)),
-        Packing::Zstd => Box::new(zstd::Decoder::new(from)?),
+        FileCompression::Gzip => Box::new(MultiGzDecoder::new(from)),
+        FileCompression::Zstd => Box::new(zstd::Decoder::new(from)?),
     })
 }
 

@@ -1,6 +1,6 @@
 //! Reads any input that the player accepts: a file or bag that may still grow, or several bags merged by time.
 
-use super::follower::{wait_for, Follower, Next};
+use super::follower::{wait_for, McapFollower, Next};
 use super::messages::channel;
 use crate::error::{at, Error, Result};
 use crate::file::format::{self, Storage};
@@ -10,7 +10,7 @@ use crate::read::bag::Bag;
 use crate::read::gaps;
 use crate::read::listing::Listing;
 use crate::read::merge::Merge;
-use crate::read::message::Trouble;
+use crate::read::message::ReadProblem;
 use crate::read::metadata::folder_of;
 use crate::read::numbered::{is_own, numbered};
 use crate::read::repeats::{Fingerprint, Repeats};
@@ -26,7 +26,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Reads bags as a [`Follower`] reads a file. ROS messages come as nodes read them: decompressed, and with the full
+/// Reads bags as a [`McapFollower`] reads a file. ROS messages come as nodes read them: decompressed, and with the full
 /// names of their topic and type.
 pub struct Feed {
     paths: Vec<PathBuf>,
@@ -49,7 +49,7 @@ impl Input {
 
 /// MCAP files that follow each other. The last one may still be written.
 struct FileSequence {
-    follower: Follower,
+    follower: McapFollower,
     path: PathBuf,
     later: VecDeque<PathBuf>,
     /// The input is a bag folder whose recorder may add more files, and the user has not excluded the next one.
@@ -79,7 +79,7 @@ impl Feed {
             [bag] if bag.tracks.len() == 1 && bag.files().all(|path| is_followed(path, bag)) => {
                 let mut later: VecDeque<_> = bag.files().cloned().collect();
                 let path = later.pop_front().unwrap_or_default();
-                let follower = Follower::open(&path)?;
+                let follower = McapFollower::open(&path)?;
                 let successor = bag.files().last().and_then(|last| numbered(last, 1));
                 let may_go_on = bag.folder.is_some() && successor.is_none_or(|next| !bag.unlisted.contains(&next));
                 Input::Files(Box::new(FileSequence {
@@ -127,7 +127,7 @@ impl Feed {
     /// Removes and returns the warnings about messages that are left out, could not be sorted, or have come twice.
     pub fn take_warnings(&mut self) -> Vec<String> {
         match &mut self.from {
-            Input::Merged(merge, _) => std::mem::take(&mut merge.topics.troubles),
+            Input::Merged(merge, _) => std::mem::take(&mut merge.topics.problems),
             Input::Files(files) => {
                 let taken = std::mem::replace(&mut files.taken_warnings, files.warnings.len());
                 files.warnings[taken..].to_vec()
@@ -141,7 +141,7 @@ impl Feed {
         gaps::of_bags(&bags, is_selected)
     }
 
-    /// As [`Follower::next`].
+    /// As [`McapFollower::next`].
     ///
     /// # Errors
     /// A file cannot be read, or is damaged.
@@ -149,7 +149,7 @@ impl Feed {
         wait_for(budget, || self.try_next())
     }
 
-    /// As [`Follower::try_next`].
+    /// As [`McapFollower::try_next`].
     ///
     /// # Errors
     /// A file cannot be read, or is damaged.
@@ -167,13 +167,13 @@ impl Feed {
         self.messages
     }
 
-    /// As [`Follower::knows_its_writer`].
+    /// As [`McapFollower::knows_its_writer`].
     pub fn knows_its_writer(&self) -> bool {
         matches!(&self.from, Input::Files(files) if files.follower.knows_its_writer())
     }
 }
 
-/// Whether a file is read by a [`Follower`]. A single file of unknown format is, because its first bytes may not be
+/// Whether a file is read by a [`McapFollower`]. A single file of unknown format is, because its first bytes may not be
 /// written yet.
 fn is_followed(path: &Path, bag: &Bag) -> bool {
     let found = std::fs::File::open(path).ok().and_then(|file| format::of(path, &file).ok());
@@ -204,7 +204,7 @@ impl FileSequence {
                 let is_broken = self.is_broken && outcome == Outcome::EndOfStream;
                 return Ok(Next::Nothing(if is_broken { Outcome::Broken } else { outcome }));
             };
-            self.follower = Follower::open(&path)?;
+            self.follower = McapFollower::open(&path)?;
             if self.later.pop_front().is_none() {
                 self.listing = Arc::default();
             }
@@ -290,9 +290,9 @@ impl FileSequence {
 /// The next merged message. Damage is reported only after all readable messages have been returned.
 fn next_merged(merge: &mut Merge, channels: &mut BTreeMap<usize, Arc<Channel<'static>>>) -> Result<Next> {
     let Some(message) = merge.next() else {
-        return match merge.troubles.iter().find(|trouble| matches!(trouble, Trouble::Damage(_))) {
+        return match merge.problems.iter().find(|problem| matches!(problem, ReadProblem::Damage(_))) {
             Some(damage) => Err(Error::Incomplete(damage.to_string())),
-            None => Ok(Next::Nothing(if merge.troubles.is_empty() { Outcome::EndOfStream } else { Outcome::Broken })),
+            None => Ok(Next::Nothing(if merge.problems.is_empty() { Outcome::EndOfStream } else { Outcome::Broken })),
         };
     };
     let topic = &merge.topics.list[message.topic];

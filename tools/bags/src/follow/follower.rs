@@ -34,7 +34,7 @@ pub enum Next {
 ///
 /// An incomplete record at the end counts as not yet written while the writer is alive. A [`Recorder`](crate::Recorder)
 /// shows that it is alive by locking the file. Files of other writers end only with their footer.
-pub struct Follower {
+pub struct McapFollower {
     path: PathBuf,
     growth: Growth,
     reader: MessageParser,
@@ -43,12 +43,12 @@ pub struct Follower {
     messages: u64,
 }
 
-impl Follower {
+impl McapFollower {
     /// Begins with the first message of the file.
     ///
     /// # Errors
     /// The file cannot be opened, or is not an MCAP file.
-    pub fn open(path: &Path) -> Result<Follower> {
+    pub fn open(path: &Path) -> Result<McapFollower> {
         let file = File::open(path).map_err(at("open", path))?;
         let found = file.metadata().map_err(at("read", path))?;
         if found.is_dir() {
@@ -59,7 +59,7 @@ impl Follower {
             return Err(Error::Foreign { path: path.to_owned(), what: "not an MCAP file, so it cannot be followed" });
         }
         let growth = Growth::new(file).map_err(at("read", path))?;
-        Ok(Follower { path: path.to_owned(), growth, reader: MessageParser::new(), read: 0, messages: 0 })
+        Ok(McapFollower { path: path.to_owned(), growth, reader: MessageParser::new(), read: 0, messages: 0 })
     }
 
     /// Returns the next message, waiting at most `budget` (`None`: no limit). A pending interruption is reported before

@@ -1,7 +1,7 @@
 //! Tracks how much of a growing file consists of complete records.
 
 use crate::file::fs;
-use crate::file::packed::{unpacked, Packing};
+use crate::file::packed::{unpacked, FileCompression};
 use crate::file::records::{parse, HEAD};
 use crate::file::writer::LIBRARY_PREFIX;
 use mcap::records::{op, Header, Record};
@@ -39,7 +39,7 @@ pub(super) struct Growth {
 
 impl Growth {
     pub(super) fn new(file: File) -> Result<Growth> {
-        let packed = Packing::of(&file)?.map(|packing| unpacked(&file, packing)).transpose()?;
+        let packed = FileCompression::of(&file)?.map(|packing| unpacked(&file, packing)).transpose()?;
         // The length of a compressed file's contents is unknown until they have been read.
         let whole = if packed.is_some() { u64::MAX } else { 0 };
         Ok(Growth { file, packed, whole, is_closed: false, is_locked_by_writer: None, polls: PollCounts::default() })

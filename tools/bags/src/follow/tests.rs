@@ -1,7 +1,7 @@
 //! Files that are cut short, and files of other writers. No process writes these files while a test reads them,
 //! so no test waits.
 
-use super::follower::{Follower, Next};
+use super::follower::{McapFollower, Next};
 use shoal_rmw::{Interrupt, Outcome};
 use shoal_test_support::{isolated, TempDir};
 use std::collections::BTreeMap;
@@ -11,7 +11,7 @@ use std::path::Path;
 use std::time::Duration;
 
 /// Returns the data of all available messages, and the outcome that ended the reading.
-fn read(follower: &mut Follower) -> (Vec<Vec<u8>>, Outcome) {
+fn read(follower: &mut McapFollower) -> (Vec<Vec<u8>>, Outcome) {
     let mut found = Vec::new();
     loop {
         match follower.next(Some(Duration::ZERO)).expect("the file is not damaged") {
@@ -25,7 +25,7 @@ fn read(follower: &mut Follower) -> (Vec<Vec<u8>>, Outcome) {
 fn a_file_that_is_cut_anywhere_never_ends_cleanly_and_keeps_its_whole_messages() {
     let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/samples/format_1.mcap");
     let whole = std::fs::read(&sample).expect("the sample");
-    let (all, outcome) = read(&mut Follower::open(&sample).expect("it opens"));
+    let (all, outcome) = read(&mut McapFollower::open(&sample).expect("it opens"));
     assert_eq!((all.len(), outcome), (3, Outcome::EndOfStream));
     let folder = TempDir::on_disk();
     let path = folder.join("cut");
@@ -34,7 +34,7 @@ fn a_file_that_is_cut_anywhere_never_ends_cleanly_and_keeps_its_whole_messages()
     let mut before = 0;
     for length in 0..whole.len() {
         std::fs::write(&path, &whole[..length]).expect("a file");
-        let (found, outcome) = read(&mut Follower::open(&path).expect("it opens"));
+        let (found, outcome) = read(&mut McapFollower::open(&path).expect("it opens"));
         assert!(all.starts_with(&found) && found.len() >= before, "{length} bytes: {found:?}");
         before = found.len();
         // The header says whether the writer locks its file. Without it the follower cannot tell whether the writer
@@ -48,12 +48,12 @@ fn a_file_that_is_cut_anywhere_never_ends_cleanly_and_keeps_its_whole_messages()
 #[test]
 fn a_short_read_is_no_end_while_the_writer_lives() {
     let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/samples/format_1.mcap");
-    let (all, _) = read(&mut Follower::open(&sample).expect("it opens"));
+    let (all, _) = read(&mut McapFollower::open(&sample).expect("it opens"));
     let folder = TempDir::on_disk();
     let (whole, path) = (std::fs::read(&sample).expect("the sample"), folder.join("short"));
     let mut file = File::create(&path).expect("a file");
     assert!(crate::file::fs::try_lock(&file).expect("it can be locked"));
-    let (mut follower, mut found) = (Follower::open(&path).expect("it opens"), Vec::new());
+    let (mut follower, mut found) = (McapFollower::open(&path).expect("it opens"), Vec::new());
     for (length, byte) in (1..).zip(&whole) {
         file.write_all(&[*byte]).expect("there is room");
         let (new, outcome) = read(&mut follower);
@@ -73,7 +73,7 @@ fn a_file_of_another_writer_is_followed_to_its_end() {
     let path = folder.join("other");
     let options = mcap::WriteOptions::new().chunk_size(None);
     let mut writer = options.create(File::create(&path).expect("a file")).expect("a writer");
-    let mut follower = Follower::open(&path).expect("it opens");
+    let mut follower = McapFollower::open(&path).expect("it opens");
     let channel = writer.add_channel(0, "/t", "cdr", &BTreeMap::new()).expect("a channel");
     let mut expected = Vec::new();
     for number in 0..10u8 {
@@ -100,12 +100,12 @@ fn a_large_compressed_chunk_is_read_and_one_that_only_says_so_is_refused() {
     let header = mcap::records::MessageHeader { channel_id, sequence: 0, log_time: 1, publish_time: 1 };
     writer.write_to_known_channel(&header, &data).expect("a message");
     let chunk = writer.finish().expect("it is closed").chunk_indexes[0].chunk_start_offset as usize;
-    assert!(read(&mut Follower::open(&path).expect("it opens")) == (vec![data], Outcome::EndOfStream));
+    assert!(read(&mut McapFollower::open(&path).expect("it opens")) == (vec![data], Outcome::EndOfStream));
     let mut bytes = std::fs::read(&path).expect("the file");
     // Corrupt the fourth byte of the uncompressed size, which follows the record header and two times.
     bytes[chunk + 9 + 16 + 3] = 0x30;
     std::fs::write(&path, bytes).expect("a file");
-    let error = Follower::open(&path).expect("it opens").try_next().expect_err("the size is wrong").to_string();
+    let error = McapFollower::open(&path).expect("it opens").try_next().expect_err("the size is wrong").to_string();
     assert!(error.contains("bytes instead of"), "{error}");
 }
 
@@ -114,7 +114,7 @@ fn a_large_compressed_chunk_is_read_and_one_that_only_says_so_is_refused() {
 fn an_interruption_comes_before_the_messages_of_a_file_and_consumes_none() {
     isolated(|| {
         let sample = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/samples/format_1.mcap");
-        let mut follower = Follower::open(&sample).expect("it opens");
+        let mut follower = McapFollower::open(&sample).expect("it opens");
         let interrupt = Interrupt::new(&[]).expect("it catches no signal");
         for _ in 0..3 {
             interrupt.interrupt();
@@ -151,7 +151,7 @@ fn a_forged_size_of_a_chunk_or_a_message_costs_no_memory_and_stays_an_error() {
             packer.write_all(&plain).expect("it is packed");
             for bytes in [plain, packer.finish().expect("it is packed")] {
                 std::fs::write(&path, bytes).expect("a file");
-                let mut follower = Follower::open(&path).expect("it opens");
+                let mut follower = McapFollower::open(&path).expect("it opens");
                 assert!(follower.try_next().is_err() && follower.try_next().is_err());
                 assert!(!crate::check::validate(&path).is_ok_and(|found| found.fault_count == 0));
             }

@@ -34,8 +34,8 @@ pub(super) fn has_topics(topics: &Topics, options: &PlayOptions) -> Result<()> {
     if missing.is_empty() && !topics.list.is_empty() {
         return Ok(());
     }
-    if let Some(trouble) = topics.troubles.first().filter(|_| missing.is_empty()) {
-        return Err(PlayError::Unreadable { path: named(options), reason: trouble.clone() });
+    if let Some(problem) = topics.problems.first().filter(|_| missing.is_empty()) {
+        return Err(PlayError::Unreadable { path: named(options), reason: problem.clone() });
     }
     let wanted = if missing.is_empty() { "that was asked for".to_owned() } else { missing.join(", ") };
     let names: BTreeSet<_> = topics.seen.iter().map(|(name, _)| name).collect();

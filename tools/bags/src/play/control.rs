@@ -62,7 +62,7 @@ pub(super) enum Item {
     /// The time that is played lasts until this log time, although no message follows.
     Until(u64),
     /// A warning for the user. No message is missing because of it.
-    Note(String),
+    Warning(String),
     /// A warning that messages are missing or damaged.
     Damage(String),
     /// The end of the bag.
@@ -239,7 +239,7 @@ impl Control {
 impl Item {
     /// Whether the item stays valid after a seek.
     fn survives_a_seek(&self) -> bool {
-        matches!(self, Item::Topic(_) | Item::Note(_) | Item::Damage(_))
+        matches!(self, Item::Topic(_) | Item::Warning(_) | Item::Damage(_))
     }
 
     fn size(&self) -> usize {

@@ -171,7 +171,7 @@ impl Stepper {
             if let Some(node) = self.run.ended().iter().find(|node| !node.has_shut_down) {
                 let text =
                     format!("{} has ended during the run, after the last message and without a shutdown", node.name);
-                on_event(PlayEvent::Note(text));
+                on_event(PlayEvent::Warning(text));
                 return Err(PlayEnd::Failed);
             }
             match self.run.finish(&|| control.is_stopped()) {
@@ -180,19 +180,19 @@ impl Stepper {
             }
         };
         for node in self.run.ended() {
-            on_event(PlayEvent::Note(format!("{} has shut down after the last message was sent", node.name)));
+            on_event(PlayEvent::Warning(format!("{} has shut down after the last message was sent", node.name)));
         }
         self.report(finished, on_event)
     }
 
     fn report(&mut self, result: Result<(), StepError>, on_event: OnEvent<'_>) -> Result<(), PlayEnd> {
         for warning in self.run.take_warnings() {
-            on_event(PlayEvent::Note(warning));
+            on_event(PlayEvent::Warning(warning));
         }
         result.map_err(|error| match error {
             StepError::Stopped => PlayEnd::Stopped,
             error => {
-                on_event(PlayEvent::Note(error.to_string()));
+                on_event(PlayEvent::Warning(error.to_string()));
                 PlayEnd::Failed
             }
         })

@@ -103,7 +103,7 @@ impl Player {
         let handle = PlayerHandle { control: self.control(), times: self.times, start };
         let server = Server::start(&self.node, services::OWNER, &services::CALLS, handle);
         if let Err(error) = &server {
-            on_event(PlayEvent::Note(format!("the player has no services: {error}")));
+            on_event(PlayEvent::Warning(format!("the player has no services: {error}")));
         }
         let earlier_losses = EarlierLosses::read(self.node.context())?;
         let mut end = self.play(on_event);
@@ -117,7 +117,7 @@ impl Player {
         let behind = if end == PlayEnd::Stopped { 0 } else { self.wait_for_acked()? };
         let undelivered = earlier_losses.undelivered(self.node.context(), &self.topics)?;
         for warning in unmatched(self.node.context(), &self.topics)? {
-            on_event(PlayEvent::Note(warning));
+            on_event(PlayEvent::Warning(warning));
         }
         if end == PlayEnd::Finished {
             let clock = self.clock.iter().map(|clock| &clock.offer);
@@ -251,9 +251,9 @@ impl Player {
             Item::Jump(time) => at.jump(time, Instant::now()),
             Item::Damage(what) => {
                 self.is_whole = false;
-                on_event(PlayEvent::Note(what));
+                on_event(PlayEvent::Warning(what));
             }
-            Item::Note(what) => on_event(PlayEvent::Note(what)),
+            Item::Warning(what) => on_event(PlayEvent::Warning(what)),
             Item::Message { .. } | Item::Until(_) | Item::End => {}
         }
     }
@@ -261,7 +261,7 @@ impl Player {
     fn offer(&mut self, topic: &Topic, on_event: OnEvent<'_>) -> Option<PlayedTopic> {
         let (name, type_name) = (self.options.name_of(&topic.name), &topic.type_name);
         if name == clock::TOPIC && self.clock.is_some() {
-            on_event(PlayEvent::Note(format!("{name} of the bag is not played: --clock publishes another one")));
+            on_event(PlayEvent::Warning(format!("{name} of the bag is not played: --clock publishes another one")));
             return None;
         }
         let installed = *self.installed.entry(type_name.clone()).or_insert_with(|| installed::hash(type_name));
@@ -270,12 +270,12 @@ impl Player {
                 offer.moves_clock = self.options.clock.as_ref().is_some_and(|clock| clock.follows(&topic.name));
                 on_event(PlayEvent::Offered { topic: name.to_owned(), type_name: type_name.clone() });
                 if let Some(note) = note {
-                    on_event(PlayEvent::Note(note));
+                    on_event(PlayEvent::Warning(note));
                 }
                 Some(offer)
             }
             Err(error) => {
-                on_event(PlayEvent::Note(format!("{name} is not played: {error}")));
+                on_event(PlayEvent::Warning(format!("{name} is not played: {error}")));
                 Some(PlayedTopic::refused(name.to_owned(), error))
             }
         }
@@ -312,7 +312,7 @@ impl Player {
             clock.publish(message.time);
         }
         if let Some(warning) = offer.admit(&self.node, message.sender) {
-            on_event(PlayEvent::Note(warning));
+            on_event(PlayEvent::Warning(warning));
         }
         self.messages += u64::from(offer.send(message.sender, &message.data, &|| self.control.is_stopped()));
         true

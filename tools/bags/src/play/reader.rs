@@ -46,7 +46,7 @@ pub(super) struct Prefetcher {
     topics: usize,
     messages: u64,
     /// The damage that has been found. A later round finds it again, and after a seek it may find more.
-    troubles: HashSet<String>,
+    problems: HashSet<String>,
     /// No round has reached the end of the bag yet.
     is_first_round: bool,
     /// The bag says that the recorder's clock was set back, so the log times begin again in a later file.
@@ -83,7 +83,7 @@ impl Prefetcher {
             // Reading finds out whether the files are damaged. A lost end comes last, and explains the rest.
             merge.next();
             let path = checks::named(options);
-            let damage = merge.troubles.last().map(ToString::to_string);
+            let damage = merge.problems.last().map(ToString::to_string);
             return Err(match damage.or_else(|| bags.iter().find_map(|bag| bag.listing.counts.shortfall(0))) {
                 Some(damage) => PlayError::Unreadable { path, reason: Error::Incomplete(damage).to_string() },
                 None => PlayError::Empty { path },
@@ -108,7 +108,7 @@ impl Prefetcher {
             start,
             until,
             topics: 0,
-            troubles: HashSet::new(),
+            problems: HashSet::new(),
             messages: 0,
             is_first_round: true,
             has_clock_resets: bags.iter().any(Bag::has_clock_resets),
@@ -144,7 +144,7 @@ impl Prefetcher {
     /// seek.
     fn rounds(&mut self, mut seek: Option<u64>) -> Queued {
         if seek.is_some() && self.has_episodes() {
-            self.push(Item::Note(checks::SEEK_ACROSS_EPISODES.into()))?;
+            self.push(Item::Warning(checks::SEEK_ACROSS_EPISODES.into()))?;
         }
         loop {
             if seek.is_some() || !self.is_first_round {
@@ -157,7 +157,7 @@ impl Prefetcher {
             self.round(seek.or(self.start.filter(|_| skips)).unwrap_or(0))?;
             if std::mem::take(&mut self.is_first_round) {
                 self.queue_option_warnings(!self.merge.is_described)?;
-                if let more @ 1.. = self.troubles.len().saturating_sub(MAX_DAMAGE_REPORTS) {
+                if let more @ 1.. = self.problems.len().saturating_sub(MAX_DAMAGE_REPORTS) {
                     self.push(Item::Damage(format!("{more} more places are damaged")))?;
                 }
             }
@@ -171,7 +171,7 @@ impl Prefetcher {
     fn warn_of_histories(&mut self) -> Queued {
         let topics = &self.merge.topics;
         if !self.has_warned_of_histories && (0..topics.list.len()).any(|topic| topics.is_latched(topic)) {
-            self.push(Item::Note(checks::HISTORIES_STAY.into()))?;
+            self.push(Item::Warning(checks::HISTORIES_STAY.into()))?;
             self.has_warned_of_histories = true;
         }
         Ok(())
@@ -180,7 +180,7 @@ impl Prefetcher {
     fn round(&mut self, start: u64) -> Queued {
         let skips = self.merge.times.is_some_and(|(first, _)| start > first);
         if let Some(warning) = self.skip_warning.take_if(|_| skips) {
-            self.push(Item::Note(warning))?;
+            self.push(Item::Warning(warning))?;
         }
         self.merge.start_at(start, self.has_episodes());
         self.shared_histories.rewind();
@@ -212,7 +212,7 @@ impl Prefetcher {
             return Ok(());
         }
         let warning = self.shared_histories.check(&self.merge.topics.list[message.topic], message);
-        warning.map_or(Ok(()), |warning| self.push(Item::Note(warning)))
+        warning.map_or(Ok(()), |warning| self.push(Item::Warning(warning)))
     }
 
     /// Keeps a latched message from before `start`, unless its lifespan has ended by then.
@@ -262,13 +262,13 @@ impl Prefetcher {
         let before = self.queued_time.replace(time).unwrap_or(time);
         if before.saturating_sub(time) > self.max_overlap() {
             if self.is_first_round && !self.has_clock_resets {
-                self.push(Item::Note(checks::step_back(before - time)))?;
+                self.push(Item::Warning(checks::step_back(before - time)))?;
             }
             self.push(Item::Jump(time))?;
         } else if time.saturating_sub(before) > MAX_GAP_NS {
             let offset = time.saturating_sub(self.merge.times.map_or(0, |(first, _)| first));
             if let Some(note) = checks::gap(&self.options, time - before, offset).filter(|_| self.is_first_round) {
-                self.push(Item::Note(note))?;
+                self.push(Item::Warning(note))?;
             }
             if self.options.lock_step.is_some() {
                 self.push(Item::Jump(time))?;
@@ -294,7 +294,7 @@ impl Prefetcher {
                 self.move_to(time)?;
             }
             if let Some(warning) = self.first_messages.check(topic, &self.merge.topics.list[topic], &data) {
-                self.push(Item::Note(warning))?;
+                self.push(Item::Warning(warning))?;
             }
             self.push(Item::Message { topic, sender, time, data })?;
         }
@@ -303,16 +303,16 @@ impl Prefetcher {
 
     /// Queues newly found topics, warnings and damage reports.
     fn queue_topics_and_warnings(&mut self) -> Queued {
-        for trouble in std::mem::take(&mut self.merge.topics.troubles) {
-            self.push(Item::Note(trouble))?;
+        for problem in std::mem::take(&mut self.merge.topics.problems) {
+            self.push(Item::Warning(problem))?;
         }
         while let Some(topic) = self.merge.topics.list.get(self.topics) {
             self.push(Item::Topic(Box::new(topic.clone())))?;
             self.topics += 1;
         }
-        for trouble in std::mem::take(&mut self.merge.troubles) {
-            if self.troubles.insert(trouble.to_string()) && self.troubles.len() <= MAX_DAMAGE_REPORTS {
-                self.push(Item::Damage(trouble.to_string()))?;
+        for problem in std::mem::take(&mut self.merge.problems) {
+            if self.problems.insert(problem.to_string()) && self.problems.len() <= MAX_DAMAGE_REPORTS {
+                self.push(Item::Damage(problem.to_string()))?;
             }
         }
         Ok(())
@@ -332,7 +332,7 @@ impl Prefetcher {
         } else if let Some((first, _)) = self.merge.times {
             notes.extend(checks::later_start(&self.bags, &self.options, first));
         }
-        notes.into_iter().try_for_each(|note| self.push(Item::Note(note)))
+        notes.into_iter().try_for_each(|note| self.push(Item::Warning(note)))
     }
 }
 

@@ -14,7 +14,7 @@ pub enum PlayEvent {
         type_name: String,
     },
     /// A warning for the user. Playback continues.
-    Note(String),
+    Warning(String),
     /// Something unusual that is no problem.
     Remark(String),
     /// The bag begins again.

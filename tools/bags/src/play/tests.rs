@@ -59,7 +59,7 @@ fn read(bag: &Path, set: impl FnOnce(&mut PlayOptions)) -> Result<Played, PlayEr
             Item::Message { topic, time, data, .. } => {
                 messages.push((topics[topic].clone(), time, data.last().copied().unwrap_or_default()));
             }
-            Item::Damage(what) | Item::Note(what) => said.push(what),
+            Item::Damage(what) | Item::Warning(what) => said.push(what),
             Item::Begin(_) | Item::Jump(_) | Item::Until(_) => {}
             Item::End => return Ok((messages, said)),
         }

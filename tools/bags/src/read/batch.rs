@@ -24,7 +24,7 @@ pub(super) struct Batch {
     /// The file offset at which the next batch begins.
     pub(super) next: u64,
     /// The damage that was found while this batch was read.
-    pub(super) troubles: Vec<String>,
+    pub(super) problems: Vec<String>,
     /// How many messages were read, including those of topics that are not selected.
     pub(super) seen: u64,
     size: u64,
@@ -33,9 +33,9 @@ pub(super) struct Batch {
 }
 
 impl Batch {
-    fn add_trouble(&mut self, trouble: String) {
-        if self.troubles.last() != Some(&trouble) {
-            self.troubles.push(trouble);
+    fn add_trouble(&mut self, problem: String) {
+        if self.problems.last() != Some(&problem) {
+            self.problems.push(problem);
         }
     }
 

@@ -5,7 +5,7 @@
 use crate::check::summary::footer;
 use crate::file::description::{RECORD, RECORD_TEXT};
 use crate::file::frame::{Frame, MAX_PARSED_RECORD_BYTES};
-use crate::file::packed::{unpacked, Packing};
+use crate::file::packed::{unpacked, FileCompression};
 use crate::file::records::{parse, HEAD};
 use crate::file::writer::LIBRARY_PREFIX;
 use crate::topic::yaml::{self, Node};
@@ -31,7 +31,7 @@ impl Embedded {
     }
 
     pub(crate) fn of_file(file: &File) -> Option<Embedded> {
-        match Packing::of(file).ok()? {
+        match FileCompression::of(file).ok()? {
             Some(packing) => in_stream(unpacked(file, packing).ok()?),
             None => in_file(file),
         }

@@ -1,6 +1,6 @@
 //! Reads the messages of one journal file. The log time of a message is the time at which it was published.
 
-use super::message::{Described, Message, Messages, Survey, Trouble};
+use super::message::{Described, Message, Messages, ReadProblem, Survey};
 use super::topics::{Channels, FileChannels, Topics};
 use crate::error::{at, Result};
 use crate::file::index::span;
@@ -81,12 +81,12 @@ impl Journal {
 }
 
 impl Messages for Journal {
-    fn next(&mut self, topics: &mut Topics, troubles: &mut Vec<Trouble>) -> Option<Message> {
+    fn next(&mut self, topics: &mut Topics, problems: &mut Vec<ReadProblem>) -> Option<Message> {
         let topic = Channels { known: &mut self.known, topics }.topic(CHANNEL, u64::MAX)??;
         let mut faults = Vec::new();
         let next = self.next_whole(&mut faults);
         faults.extend(next.as_ref().err().map(ToString::to_string));
-        troubles.extend(faults.into_iter().map(|what| Trouble::Damage(format!("{}: {what}", self.path.display()))));
+        problems.extend(faults.into_iter().map(|what| ReadProblem::Damage(format!("{}: {what}", self.path.display()))));
         next.ok()?.map(|(header, data)| Message { sender: Some(self.sender), ..Message::new(&header, topic, data) })
     }
 }

@@ -1,7 +1,7 @@
 //! Reads the messages of an MCAP file, and reports which messages are missing.
 
 use super::lookback::Lookback;
-use super::message::{Message, Messages, Survey, Trouble};
+use super::message::{Message, Messages, ReadProblem, Survey};
 use super::order::Order;
 use super::outline::Outline;
 use super::source::{chunk_header, OpenMcap};
@@ -44,11 +44,11 @@ impl McapFile {
     }
 
     /// Reports missing messages and a missing footer. Called after the last message.
-    fn finish(&self, troubles: &mut Vec<Trouble>) {
+    fn finish(&self, problems: &mut Vec<ReadProblem>) {
         let path = self.source.path.display();
         let count = self.outline.count.filter(|_| !self.outline.has_left_out);
         if let Some(missing @ 1..) = count.and_then(|count| count.checked_sub(self.order.seen)) {
-            troubles.push(Trouble::Damage(format!("{path}: {missing} messages are missing")));
+            problems.push(ReadProblem::Damage(format!("{path}: {missing} messages are missing")));
         }
         if self.outline.is_closed {
             return;
@@ -59,16 +59,16 @@ impl McapFile {
             "was not closed by its recorder: only its complete messages are played"
         };
         let short_copy = self.known.listing.counts.short_copy(&self.source.path, self.order.seen);
-        troubles.push(Trouble::Unclosed(short_copy.unwrap_or_else(|| format!("{path} {why}"))));
+        problems.push(ReadProblem::Unclosed(short_copy.unwrap_or_else(|| format!("{path} {why}"))));
     }
 }
 
 impl Messages for McapFile {
-    fn next(&mut self, topics: &mut Topics, troubles: &mut Vec<Trouble>) -> Option<Message> {
+    fn next(&mut self, topics: &mut Topics, problems: &mut Vec<ReadProblem>) -> Option<Message> {
         let next = self.order.next(&mut Channels { known: &mut self.known, topics });
         let path = &self.source.path;
-        let found = self.order.troubles.drain(..);
-        troubles.extend(found.map(|what| Trouble::Damage(format!("{}: {what}", path.display()))));
+        let found = self.order.problems.drain(..);
+        problems.extend(found.map(|what| ReadProblem::Damage(format!("{}: {what}", path.display()))));
         match next {
             Ok(Some(mut message)) => {
                 // The recorder writes the repeated messages to the first chunk. Other tools may spread them over
@@ -80,9 +80,9 @@ impl Messages for McapFile {
                 return Some(message);
             }
             Ok(None) => {}
-            Err(error) => troubles.push(Trouble::Damage(at("read", path)(error).to_string())),
+            Err(error) => problems.push(ReadProblem::Damage(at("read", path)(error).to_string())),
         }
-        self.finish(troubles);
+        self.finish(problems);
         None
     }
 }

@@ -7,7 +7,7 @@ use super::bag::{recordings_among, Bag};
 use super::listing::Listing;
 use super::lookback::Lookback;
 use super::mcap_file::McapFile;
-use super::message::{Message, Messages, Survey, Trouble};
+use super::message::{Message, Messages, ReadProblem, Survey};
 use super::metadata::{self, Metadata};
 use super::numbered::is_own;
 use super::repeats::{Duplicates, Fingerprint, Repeats};
@@ -31,7 +31,7 @@ pub(crate) struct Merge {
     /// Whether all topics are known before the messages are read.
     pub(crate) is_described: bool,
     /// Damage found so far, because of which messages may be missing. The caller may drain this list.
-    pub(crate) troubles: Vec<Trouble>,
+    pub(crate) problems: Vec<ReadProblem>,
     tracks: Vec<Track>,
     /// The time of each track's next message, and the number of the track.
     due: BinaryHeap<Reverse<(u64, usize)>>,
@@ -105,7 +105,7 @@ impl Merge {
             times: None,
             timeline: Timeline::default(),
             is_described: true,
-            troubles: Vec::new(),
+            problems: Vec::new(),
             tracks: Vec::new(),
             due: BinaryHeap::new(),
             taken: None,
@@ -175,7 +175,7 @@ impl Merge {
         }
         if counts.len() == bag.files().count() {
             let messages = counts.into_iter().fold(0, u64::saturating_add);
-            self.topics.troubles.extend(bag.listing.counts.shortfall(messages));
+            self.topics.problems.extend(bag.listing.counts.shortfall(messages));
         }
         failure.filter(|_| !is_readable).map_or(Ok(()), Err)
     }
@@ -255,7 +255,7 @@ impl Merge {
         }
         if self.tracks.len() > 1 && self.duplicates.is_first_duplicate(&topic.name, message.time, track, fingerprint) {
             let warning = format!("two files have the same messages of {}, and both copies are read", topic.name);
-            self.topics.troubles.push(warning);
+            self.topics.problems.push(warning);
         }
         false
     }
@@ -264,7 +264,7 @@ impl Merge {
     fn read(&mut self, number: usize) -> Option<Message> {
         let track = &mut self.tracks[number];
         loop {
-            if let Some(message) = track.open.as_mut().and_then(|open| open.next(&mut self.topics, &mut self.troubles))
+            if let Some(message) = track.open.as_mut().and_then(|open| open.next(&mut self.topics, &mut self.problems))
             {
                 return Some(message);
             }
@@ -277,7 +277,7 @@ impl Merge {
             known.replaced_before.clone_from(&track.replaced_before);
             match store.and_then(|store| store.messages(&mut self.topics, known)) {
                 Ok(open) => track.open = Some(open),
-                Err(error) => self.troubles.push(Trouble::Damage(error.to_string())),
+                Err(error) => self.problems.push(ReadProblem::Damage(error.to_string())),
             }
         }
     }
@@ -292,7 +292,7 @@ impl Merge {
             Ok(data) => Some(Message { data, ..message }),
             Err(error) => {
                 let text = format!("a message of {} cannot be decompressed: {error}", topic.name);
-                self.troubles.push(Trouble::Damage(text));
+                self.problems.push(ReadProblem::Damage(text));
                 None
             }
         }

@@ -33,7 +33,7 @@ impl Message {
 
 /// Why messages may be missing. Each text names its file.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Trouble {
+pub(crate) enum ReadProblem {
     /// A file is missing, or some of its bytes cannot be read.
     #[error("{0}")]
     Damage(String),
@@ -56,7 +56,7 @@ pub(super) struct Survey {
 /// The selected messages of one file, in the order of their log times.
 pub(super) trait Messages: Send {
     /// The next message. After `None`, the caller must not call this again.
-    fn next(&mut self, topics: &mut Topics, troubles: &mut Vec<Trouble>) -> Option<Message>;
+    fn next(&mut self, topics: &mut Topics, problems: &mut Vec<ReadProblem>) -> Option<Message>;
 }
 
 /// A topic of an SQLite bag or of a journal.

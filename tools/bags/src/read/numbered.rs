@@ -4,7 +4,7 @@ use crate::check::summary::footer;
 use crate::file::bag::{OWN_RECORD, RECORDING};
 use crate::file::frame::{Frame, MAX_PARSED_RECORD_BYTES};
 use crate::file::fs;
-use crate::file::packed::{unpacked, Packing};
+use crate::file::packed::{unpacked, FileCompression};
 use crate::file::records::{parse, HEAD};
 use crate::file::writer::LIBRARY_PREFIX;
 use mcap::records::{op, Record};
@@ -41,7 +41,7 @@ pub(crate) fn recording_of(file: &Path) -> Recording {
 /// The value of `key` in the record `name`, among the metadata records that follow the header of a file.
 pub(super) fn leading_entry(path: &Path, name: &str, key: &str) -> Option<String> {
     let file = path.is_file().then(|| File::open(path))?.ok()?;
-    let mut from: Box<dyn Read> = match Packing::of(&file).ok()? {
+    let mut from: Box<dyn Read> = match FileCompression::of(&file).ok()? {
         Some(packing) => unpacked(&file, packing).ok()?,
         None => Box::new(file),
     };

@@ -32,7 +32,7 @@ pub(super) struct Order {
     closed: VecDeque<Range>,
     open: Vec<OpenRange>,
     /// The damage found so far.
-    pub(super) troubles: Vec<String>,
+    pub(super) problems: Vec<String>,
     /// How many messages were read, including those of topics that are not selected.
     pub(super) seen: u64,
     /// The user was warned that messages may be out of order.
@@ -42,7 +42,7 @@ pub(super) struct Order {
 impl Order {
     pub(super) fn new(source: Arc<OpenMcap>, mut ranges: Vec<Range>) -> Order {
         ranges.sort_by_key(|range| (range.first, range.from));
-        Order { source, closed: ranges.into(), open: Vec::new(), troubles: Vec::new(), seen: 0, has_warned: false }
+        Order { source, closed: ranges.into(), open: Vec::new(), problems: Vec::new(), seen: 0, has_warned: false }
     }
 
     /// The next message. `None`: all messages have been read.
@@ -59,7 +59,7 @@ impl Order {
                 let path = self.source.path.display();
                 channels
                     .topics
-                    .troubles
+                    .problems
                     .push(format!("{path}: too many chunks overlap in time, so messages are out of order"));
             }
             if let Some(range) = self.closed.front().filter(is_due).copied() {
@@ -80,9 +80,9 @@ impl Order {
     /// Reads the next messages of a range, if it has more.
     fn read(&mut self, mut range: Range, channels: &mut Channels<'_>) -> Result<()> {
         while range.from < range.to {
-            let Batch { messages, next, troubles, seen, .. } =
+            let Batch { messages, next, problems, seen, .. } =
                 Batch::read(&self.source, range.from, range.to, channels)?;
-            self.troubles.extend(troubles);
+            self.problems.extend(problems);
             self.seen += seen;
             range.from = next;
             if !messages.is_empty() {

@@ -1,13 +1,13 @@
 //! SQLite bags, the default of rosbag2 up to Humble. They are only read.
 
 use super::listing::Listing;
-use super::message::{Described, Message, Messages, Survey, Trouble};
+use super::message::{Described, Message, Messages, ReadProblem, Survey};
 use super::topics::{Channels, FileChannels, Topics};
 use super::unpack::Unpacked;
 use crate::error::{at, Error, Result};
 use crate::file::fs::beside;
 use crate::file::index::Index;
-use crate::file::packed::Packing;
+use crate::file::packed::FileCompression;
 use mcap::records::{MessageHeader, Record};
 use rusqlite::{Connection, OpenFlags, Row};
 use std::collections::btree_map::Entry;
@@ -42,7 +42,7 @@ pub(crate) struct Database {
 impl Database {
     pub(crate) fn open(path: &Path) -> Result<Database> {
         let file = File::open(path).map_err(at("open", path))?;
-        let packing = Packing::of(&file).map_err(at("read", path))?;
+        let packing = FileCompression::of(&file).map_err(at("read", path))?;
         let mut unpacked = packing.map(|packing| Unpacked::of(path, &file, packing)).transpose()?;
         let connection = match &mut unpacked {
             Some(unpacked) => unpacked.with_name(connect).map_err(at("open the unpacked copy of", path))?,
@@ -273,7 +273,7 @@ pub(super) struct Rows {
 }
 
 impl Messages for Rows {
-    fn next(&mut self, topics: &mut Topics, troubles: &mut Vec<Trouble>) -> Option<Message> {
+    fn next(&mut self, topics: &mut Topics, problems: &mut Vec<ReadProblem>) -> Option<Message> {
         let (channels, path) = (Channels { known: &mut self.known, topics }, self.path.display());
         loop {
             for (header, data) in &mut self.batch {
@@ -285,14 +285,14 @@ impl Messages for Rows {
             }
             match self.batches.recv() {
                 Ok(Ok(batch)) => self.batch = batch.into_iter(),
-                Ok(Err(error)) => troubles.push(Trouble::Damage(format!("{path} cannot be read further: {error}"))),
+                Ok(Err(error)) => problems.push(ReadProblem::Damage(format!("{path} cannot be read further: {error}"))),
                 Err(_) => break,
             }
         }
         let unknown = format!("{path}: no topic is known for {} messages", self.unknown);
-        troubles.extend((self.unknown > 0).then_some(Trouble::Damage(unknown)));
-        troubles.extend(
-            self.is_truncated.then(|| Trouble::Unclosed(format!("{path} has lost its end, as in a short copy"))),
+        problems.extend((self.unknown > 0).then_some(ReadProblem::Damage(unknown)));
+        problems.extend(
+            self.is_truncated.then(|| ReadProblem::Unclosed(format!("{path} has lost its end, as in a short copy"))),
         );
         None
     }

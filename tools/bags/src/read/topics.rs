@@ -126,8 +126,8 @@ pub(crate) struct Topics {
     /// All topics of the bags, selected or not.
     pub(crate) seen: Seen,
     /// One sentence for each selected topic that is left out, and each file that cannot be sorted.
-    pub(crate) troubles: Vec<String>,
-    /// The warnings about `metadata.yaml` that have been in `troubles`.
+    pub(crate) problems: Vec<String>,
+    /// The warnings about `metadata.yaml` that have been in `problems`.
     warned: HashSet<String>,
 }
 
@@ -145,7 +145,7 @@ impl Topics {
             keys: HashMap::new(),
             lookbacks: Vec::new(),
             seen: Seen::new(),
-            troubles: Vec::new(),
+            problems: Vec::new(),
             warned: HashSet::new(),
         }
     }
@@ -166,12 +166,12 @@ impl Topics {
         if !self.wanted.has(&name, &type_name) {
             return None;
         }
-        self.troubles.extend(edit.warning.filter(|warning| self.warned.insert(warning.clone())));
+        self.problems.extend(edit.warning.filter(|warning| self.warned.insert(warning.clone())));
         if edit.is_removed {
             return None;
         }
         if let Some(why) = unreadable(&encoding, &type_name).filter(|_| self.is_for_nodes) {
-            self.troubles.extend(is_new.then(|| format!("{} cannot be played: {why}", name.escape_debug())));
+            self.problems.extend(is_new.then(|| format!("{} cannot be played: {why}", name.escape_debug())));
             return None;
         }
         let text = |name| channel.metadata.get(name).map_or("", String::as_str);

@@ -7,7 +7,7 @@
 
 use crate::error::{at, Error, Result};
 use crate::file::fs;
-use crate::file::packed::{unpacked, Packing};
+use crate::file::packed::{unpacked, FileCompression};
 use nix::fcntl::{AtFlags, AT_FDCWD};
 use std::fs::{File, OpenOptions};
 use std::io::{self, ErrorKind, Read, Write};
@@ -39,14 +39,14 @@ impl Drop for TemporaryName {
 
 impl Unpacked {
     /// A copy that is only read through its descriptor.
-    pub(super) fn file(path: &Path, packed: &File, packing: Packing) -> Result<File> {
+    pub(super) fn file(path: &Path, packed: &File, packing: FileCompression) -> Result<File> {
         let mut copy = Unpacked::create(path)?;
         copy.name = None;
         Ok(copy.fill(path, packed, packing)?.file)
     }
 
     /// A copy that can be opened [by name](Self::with_name).
-    pub(super) fn of(path: &Path, packed: &File, packing: Packing) -> Result<Unpacked> {
+    pub(super) fn of(path: &Path, packed: &File, packing: FileCompression) -> Result<Unpacked> {
         Unpacked::create(path)?.fill(path, packed, packing)
     }
 
@@ -76,7 +76,7 @@ impl Unpacked {
         Ok(Unpacked { file, is_truncated: false, folder: folder.to_owned(), name: Some(TemporaryName(name)) })
     }
 
-    fn fill(mut self, path: &Path, packed: &File, packing: Packing) -> Result<Unpacked> {
+    fn fill(mut self, path: &Path, packed: &File, packing: FileCompression) -> Result<Unpacked> {
         let mut from = unpacked(packed, packing).map_err(at("read", path))?;
         let mut buffer = vec![0; 1 << 20];
         loop {
@@ -141,7 +141,7 @@ mod tests {
         std::fs::write(folder.join(format!("{PREFIX}of-a-killed-player")), "rows").expect("a file");
         let unpack = || {
             let copy = Unpacked::named(&folder).expect("a file");
-            copy.fill(&path, &File::open(&path).expect("the file"), Packing::Zstd).expect("it is decompressed")
+            copy.fill(&path, &File::open(&path).expect("the file"), FileCompression::Zstd).expect("it is decompressed")
         };
         for mut copy in [unpack(), unpack()] {
             assert_eq!(copy.with_name(|name| std::fs::read(name).ok()).expect("a name"), Some(b"rows".to_vec()));

@@ -123,7 +123,7 @@ impl Control {
     /// are, and otherwise [`Outcome::TimedOut`] or [`Outcome::Interrupted`].
     ///
     /// A flush does not cover messages that the recorder does not write: those skipped during a pause, buffered for a
-    /// snapshot, [dropped](Self::losses), or on a topic that [cannot be recorded](crate::Event::Trouble).
+    /// snapshot, [dropped](Self::losses), or on a topic that [cannot be recorded](crate::Event::TopicFailed).
     ///
     /// # Errors
     /// Writing failed, for example because the disk is full, or the recording has ended.

@@ -33,7 +33,7 @@ pub(super) struct Intake {
     /// The clock was set back during a pause, so the next message needs a new file.
     needs_file: bool,
     /// The first failure of each topic that had one.
-    troubles: BTreeMap<String, String>,
+    problems: BTreeMap<String, String>,
     /// The bytes that each publisher may keep for the recorder. `None`: no limit.
     buffer: Option<u64>,
     is_black_box: bool,
@@ -52,7 +52,7 @@ impl Intake {
             before_clock: 0,
             postponed: Vec::new(),
             needs_file: false,
-            troubles: BTreeMap::new(),
+            problems: BTreeMap::new(),
             // In lock-step the recorder cannot take anything before its turn, so a limit would lose parts of a burst.
             buffer: (!options.ends_with_lock_step).then_some(options.buffer),
             is_black_box: options.black_box.is_some(),
@@ -135,14 +135,14 @@ impl Intake {
         let Ok(index) = self.find(key) else { return };
         output.bag.remove_topic(self.topics.remove(index).channel);
         if self.topics.iter().all(|topic| topic.name() != key.name) {
-            self.troubles.remove(&key.name);
+            self.problems.remove(&key.name);
         }
     }
 
     fn add_trouble(&mut self, topic: &str, reason: Error, on_event: OnEvent<'_>) {
-        if !self.troubles.contains_key(topic) {
-            self.troubles.insert(topic.to_owned(), reason.to_string());
-            on_event(Event::Trouble { topic: topic.to_owned(), reason });
+        if !self.problems.contains_key(topic) {
+            self.problems.insert(topic.to_owned(), reason.to_string());
+            on_event(Event::TopicFailed { topic: topic.to_owned(), reason });
         }
     }
 
@@ -189,7 +189,7 @@ impl Intake {
                 *dropped.entry(topic.name().to_owned()).or_default() += count;
             }
         }
-        Losses { dropped, failed: self.troubles.clone() }
+        Losses { dropped, failed: self.problems.clone() }
     }
 
     /// Takes the messages that were sent up to now. Returns true if there was any, or if the next round has work to do.

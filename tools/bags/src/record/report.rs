@@ -28,7 +28,7 @@ pub enum Event {
         type_name: String,
     },
     /// A topic cannot be recorded, at least for now. The other topics are not affected.
-    Trouble {
+    TopicFailed {
         /// The name of the topic.
         topic: String,
         /// Why the topic cannot be recorded.

@@ -5,7 +5,7 @@ use crate::check::contents::{Contents, TopicContents};
 use crate::error::{Error, Result};
 use crate::file::description::Description;
 use crate::file::fs::beside;
-use crate::file::packed::Packing;
+use crate::file::packed::FileCompression;
 use crate::read::bag::Bag;
 use crate::read::custom_data;
 use crate::read::metadata::{folder_of, resolve, Metadata, TOP};
@@ -54,8 +54,9 @@ pub(crate) fn accepts(bag: &Bag, files: &[Contents]) -> bool {
 pub(super) fn has_format(bag: &Bag, files: &[Contents]) -> bool {
     let is_by_file = bag.metadata.as_ref().and_then(Metadata::compression).is_some_and(|(mode, _)| mode == "file");
     // Where rosbag2 has left a decompressed copy, it goes on reading the compressed file.
-    let is_zstd =
-        |file: &Contents| file.packing == Some(Packing::Zstd) || is_by_file && beside(&file.path, ".zstd").is_file();
+    let is_zstd = |file: &Contents| {
+        file.packing == Some(FileCompression::Zstd) || is_by_file && beside(&file.path, ".zstd").is_file()
+    };
     let has_one_compression = files.iter().all(|file| file.packing.is_none()) || files.iter().all(is_zstd);
     has_one_compression && files.windows(2).all(|pair| pair[0].storage == pair[1].storage)
 }
@@ -125,14 +126,14 @@ fn correct_files(top: &mut Node, folder: &Path) {
             *name = name_of(&ours, folder, version);
         }
         let file = std::fs::File::open(theirs.unwrap_or(ours));
-        packings.extend(file.and_then(|file| Packing::of(&file)));
+        packings.extend(file.and_then(|file| FileCompression::of(&file)));
     }
     top.set("relative_file_paths", Node::List(names));
     let is_by_file = top.at("compression_mode").text().eq_ignore_ascii_case("file");
     let (mode, format) = match packings.first() {
         _ if packings.windows(2).any(|pair| pair[0] != pair[1]) => return,
         Some(None) if is_by_file => ("", ""),
-        Some(Some(Packing::Zstd)) if !is_by_file => ("FILE", "zstd"),
+        Some(Some(FileCompression::Zstd)) if !is_by_file => ("FILE", "zstd"),
         _ => return,
     };
     top.set("compression_mode", Node::Text(mode.into()));

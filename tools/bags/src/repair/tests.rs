@@ -9,7 +9,7 @@ use crate::check::validate;
 use crate::file::bag::BagWriter;
 use crate::file::chunk::{Chunk, Stamp};
 use crate::file::writer::Compression;
-use crate::follow::follower::{Follower, Next};
+use crate::follow::follower::{McapFollower, Next};
 use crate::topic::Topic;
 use mcap::sans_io::linear_reader::{LinearReadEvent, LinearReader, LinearReaderOptions};
 use mcap::Summary;
@@ -161,7 +161,7 @@ fn a_file_with_a_changed_byte_loses_no_other_messages() {
 
 /// The messages of a file that ends cleanly for a follower. However it ends, each message is one of `all`.
 fn follow(file: &Path, all: &[Vec<u8>]) -> Option<Vec<Vec<u8>>> {
-    let (mut follower, mut found) = (Follower::open(file).ok()?, Vec::new());
+    let (mut follower, mut found) = (McapFollower::open(file).ok()?, Vec::new());
     loop {
         match follower.next(Some(Duration::ZERO)).ok()? {
             Next::Message(message) if !all.iter().any(|sent| *sent == *message.data) => panic!("changed: {message:?}"),

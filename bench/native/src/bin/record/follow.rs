@@ -1,7 +1,7 @@
 //! A publisher, a recorder with the usual flush interval, and a follower, each in a process of its own.
 
 use super::roles::{record, wait, with_publisher, Counters, Options, TIMEOUT};
-use shoal_bags::{Follower, Next, PollCounts};
+use shoal_bags::{McapFollower, Next, PollCounts};
 use shoal_bench_native::{exit_code, start};
 use shoal_rmw::{Outcome, Publisher, Result};
 use shoal_tests::payload::{Mark, Message};
@@ -63,7 +63,7 @@ fn send(counters: &Counters, publisher: &Publisher, pace: &Pace, time: Duration)
 
 fn follow(counters: &Counters, file: &Path) -> i32 {
     assert!(wait(|| file.exists()), "the recorder makes no file");
-    let mut follower = Follower::open(file).expect("the file opens");
+    let mut follower = McapFollower::open(file).expect("the file opens");
     let (mut sum, mut longest) = (Duration::ZERO, Duration::ZERO);
     let outcome = loop {
         let message = match follower.next(Some(TIMEOUT)).expect("the file is not damaged") {

@@ -2,7 +2,7 @@
 //! the bag. Each process exits with 0 if its checks passed.
 
 use shoal_bags::{
-    repair, validate, End, Event, Follower, Next, PlayOptions, Player, RecordOptions, Recorder, Selection,
+    repair, validate, End, Event, McapFollower, Next, PlayOptions, Player, RecordOptions, Recorder, Selection,
 };
 use shoal_rmw::{Outcome, Publisher, Qos, Result};
 use shoal_tests::own::{ended, join};
@@ -136,7 +136,7 @@ pub(super) fn record(counters: &Counters, publishers: u32, bag: &Path) -> i32 {
 
 /// Reads all messages of a file.
 pub(super) fn read(file: &Path, count: u64) -> i32 {
-    let Ok(mut follower) = Follower::open(file) else { return 1 };
+    let Ok(mut follower) = McapFollower::open(file) else { return 1 };
     loop {
         match follower.next(Some(TIMEOUT)) {
             Ok(Next::Message(_)) => {}

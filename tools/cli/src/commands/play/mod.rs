@@ -31,7 +31,7 @@ pub fn run(place: &place::Options, options: &Options) -> Result<(), Problem> {
     let mut warnings = ros2_compat::option_warnings();
     let report = player.run(&mut |event| {
         reporter.on_event(&event);
-        if let PlayEvent::Note(text) = event {
+        if let PlayEvent::Warning(text) = event {
             warnings.push(text);
         }
     })?;

@@ -20,7 +20,7 @@ impl Reporter {
 
     pub fn on_event(&self, event: &PlayEvent) {
         match event {
-            PlayEvent::Note(text) => self.line.print(text),
+            PlayEvent::Warning(text) => self.line.print(text),
             _ if self.quiet => {}
             PlayEvent::Remark(text) => self.line.print(text),
             PlayEvent::Offered { topic, type_name } => self.line.print(&format!("plays {topic} ({type_name})")),

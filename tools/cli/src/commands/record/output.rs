@@ -19,7 +19,7 @@ impl Reporter {
 
     pub fn on_event(&mut self, event: &Event) {
         match event {
-            Event::Trouble { topic, reason } => self.print(&format!("{topic} is not recorded: {reason}")),
+            Event::TopicFailed { topic, reason } => self.print(&format!("{topic} is not recorded: {reason}")),
             Event::NoServices(reason) => self.print(&format!("the recorder has no services: {reason}")),
             Event::Warning(text) => self.print(text),
             Event::Dropping { topic } => self.print(&format!("{topic} is losing messages; the bag has their count")),

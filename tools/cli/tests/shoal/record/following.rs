@@ -3,13 +3,13 @@
 use super::repairing::repair;
 use super::robot::{files, publish, Robot};
 use nix::sys::signal::Signal;
-use shoal_bags::{Event, Follower, Next, RecordOptions, Recorder, Selection};
+use shoal_bags::{Event, McapFollower, Next, RecordOptions, Recorder, Selection};
 use shoal_rmw::{Outcome, Qos};
 use shoal_test_support::patience;
 use std::time::Duration;
 
 /// The numbers of all messages up to an outcome.
-fn follow(follower: &mut Follower, budget: Duration) -> (Vec<u64>, Outcome) {
+fn follow(follower: &mut McapFollower, budget: Duration) -> (Vec<u64>, Outcome) {
     let mut numbers = Vec::new();
     loop {
         match follower.next(Some(budget)).expect("the file is not damaged") {
@@ -27,7 +27,7 @@ fn a_follower_gets_each_message_in_order_and_the_end_after_the_last() {
     let publisher = robot.publisher("/t", Qos::default());
     let mut recording = robot.record(&["/t", "--flush-interval", "0.02"]);
     recording.hear("records /t");
-    let mut follower = Follower::open(&files(&robot.bag())[0]).expect("it opens");
+    let mut follower = McapFollower::open(&files(&robot.bag())[0]).expect("it opens");
     std::thread::scope(|scope| {
         let followed = scope.spawn(|| follow(&mut follower, patience()));
         for number in 0..200 {
@@ -48,7 +48,7 @@ fn a_killed_recorder_leaves_what_was_flushed_and_no_clean_end() {
         let mut recording = robot.record(&["/t", "--flush-interval", "0.01"]);
         recording.hear("records /t");
         let file = files(&robot.bag()).remove(0);
-        let mut follower = Follower::open(&file).expect("it opens");
+        let mut follower = McapFollower::open(&file).expect("it opens");
         publish(&publisher, 0..100);
         let first = follower.next(Some(patience())).expect("it is flushed");
         assert!(matches!(first, Next::Message(_)), "{first:?}");
@@ -81,7 +81,7 @@ fn no_message_is_in_a_file_before_the_description_has_its_topic() {
     std::fs::create_dir(robot.bag().join("metadata.yaml.new")).expect("the name is free");
     publish(&publisher, 0..1);
     assert_ne!(recording.wait(), Some(0));
-    let mut follower = Follower::open(&files(&robot.bag())[0]).expect("it opens");
+    let mut follower = McapFollower::open(&files(&robot.bag())[0]).expect("it opens");
     assert_eq!(follow(&mut follower, patience()).0, [0; 0]);
 }
 
@@ -116,7 +116,7 @@ fn a_flush_says_that_the_disk_has_everything_or_that_the_recording_has_ended() {
         for count in [5, 10] {
             publish(&publisher, count - 5..count);
             assert_eq!(control.flush(patience()).expect("the disk has room"), Outcome::Ready);
-            let mut follower = Follower::open(&files(&robot.bag())[0]).expect("it opens");
+            let mut follower = McapFollower::open(&files(&robot.bag())[0]).expect("it opens");
             assert_eq!(follow(&mut follower, Duration::ZERO), ((0..count).collect(), Outcome::TimedOut));
         }
         control.stop();

@@ -169,7 +169,7 @@ fn what_a_killed_recorder_left_is_played_without_a_clean_end() {
     recording.hear("records /t");
     publish(&publisher, 0..10);
     let file = files(&robot.bag()).remove(0);
-    let mut follower = shoal_bags::Follower::open(&file).expect("it opens");
+    let mut follower = shoal_bags::McapFollower::open(&file).expect("it opens");
     while follower.messages() < 10 {
         drop(follower.next(None).expect("it is flushed"));
     }
