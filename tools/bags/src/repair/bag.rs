@@ -22,8 +22,10 @@ use std::path::{Path, PathBuf};
 /// What a repair has found or done.
 #[derive(Debug)]
 pub enum RepairEvent {
-    /// Nothing is wrong with this file.
+    /// Nothing wrong was found in this file.
     Whole(PathBuf),
+    /// Messages of this file have no checksums, so the repair cannot tell whether they were altered.
+    Unchecked(PathBuf),
     /// This file was repaired.
     Repaired(PathBuf, Box<Repaired>),
     /// This file is missing or has no data, so it was removed from `metadata.yaml`.
@@ -100,6 +102,9 @@ pub fn repair_bag(path: &Path, on_event: &mut dyn FnMut(RepairEvent)) -> Result<
     for file in checked.iter().filter(|file| file.needs_repair()) {
         let repaired = repair(&file.path, counts.short_copy_of(file).is_some())?;
         on_event(RepairEvent::Repaired(file.path.clone(), Box::new(repaired)));
+    }
+    for file in checked.iter().filter(|file| file.lacks_checksums) {
+        on_event(RepairEvent::Unchecked(file.path.clone()));
     }
     if let Some(update) = update {
         update.write(on_event)?;

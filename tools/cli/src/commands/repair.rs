@@ -24,6 +24,9 @@ fn text(event: &RepairEvent) -> String {
     let shown = |path: &Path| plain(&path.to_string_lossy()).into_owned();
     match event {
         RepairEvent::Whole(path) => format!("{} is whole; there is nothing to repair.\n", shown(path)),
+        RepairEvent::Unchecked(path) => {
+            format!("Some or all messages of {} have no checksums, so altered bytes may go unnoticed.\n", shown(path))
+        }
         RepairEvent::LeftOut(path) => {
             format!("{} is missing or has no data, so the bag does not list it.\n", shown(path))
         }

@@ -135,7 +135,8 @@ fn records_that_are_longer_than_their_fields_are_whole() {
     std::fs::write(robot.folder.join("x.mcap"), [mcap::MAGIC, &records.concat(), mcap::MAGIC].concat())
         .expect("a file");
     assert!(robot.says(&["validate", "--strict", "x.mcap"]).contains("1 message, closed"));
-    assert!(robot.says(&["repair", "x.mcap"]).contains("nothing to repair"));
+    let repaired = robot.says(&["repair", "x.mcap"]);
+    assert!(repaired.contains("nothing to repair") && repaired.contains("no checksums"), "{repaired}");
     assert!(robot.says(&["play", "x.mcap"]).contains("played 1 message"));
     assert_eq!(robot.says(&["tail", "x.mcap"]).lines().count(), 1);
 }
