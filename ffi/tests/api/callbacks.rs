@@ -1,6 +1,6 @@
 //! What `tests/c/rmw/callbacks.c` does not check of callbacks: repeated calls, and the end of their entities.
 
-use crate::talk::Response;
+use crate::api::talk::Response;
 use std::ffi::c_void;
 use std::ptr::{null, null_mut};
 use std::sync::atomic::{AtomicPtr, AtomicUsize, Ordering};

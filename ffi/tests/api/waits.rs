@@ -86,7 +86,7 @@ fn idle_entries_may_be_destroyed_during_a_wait_and_their_successors_are_not_repo
     };
     let events = subscriptions[1..].iter().map(event).collect();
     let shared = &Shared(&world, subscriptions, events);
-    assert_eq!(wait(&world, &shared.1, &shared.2, NOW), [[], []]);
+    assert_eq!(wait(&world, &shared.1, &shared.2, NOW), [Vec::<usize>::new(), Vec::new()]);
     let replace_all_but_the_first = move || {
         let Shared(world, subscriptions, events) = shared;
         for (subscription, event) in subscriptions[1..].iter().zip(events) {

@@ -36,7 +36,7 @@ impl Topic {
         let (got, owed) = (sequences(&late), self.sent.min(self.depth));
         let missing = owed - got.len() as u32;
         assert!(!got.is_empty() && got.iter().copied().eq(self.sent + 1 - got.len() as u32..=self.sent), "{got:?}");
-        assert_eq!(lost(&late), missing.into(), "{}", self.name);
+        assert_eq!(lost(&late), u64::from(missing), "{}", self.name);
         drop(self.publisher);
         let line = format!("a publisher of {} drops the oldest of its {} latched", self.name, self.depth);
         if missing > 0 {

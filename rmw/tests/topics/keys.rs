@@ -185,7 +185,7 @@ fn keys_beyond_the_limit_replace_the_oldest_ones_which_count_as_lost() {
         // The publisher's share of a small `/dev/shm` may have room for fewer keys.
         let dropped = keys[0];
         assert!(dropped >= 100 && keys.into_iter().eq(dropped..sent));
-        assert_eq!(lost(&reader), dropped.into());
+        assert_eq!(lost(&reader), u64::from(dropped));
     }
 }
 

@@ -95,7 +95,7 @@ fn nothing_is_ready_before_the_commit_and_a_take_does_not_wait_for_it() {
             read_ahead(&viewer.context, &viewer.subscription);
             let mut frame = Frame::empty();
             assert_eq!((viewer.subscription.has_data(), frame.take(&viewer.subscription)), (false, None));
-            assert_eq!(frame.bytes(), []);
+            assert_eq!(frame.bytes(), b"");
         };
         assert!(Frame::new(1, MIB).publish_with_pause(&camera, MIB, try_to_take));
         assert_eq!(viewer.take(), Some(BufferUse::Moved));

@@ -16,6 +16,9 @@ use shoal_rmw::{
 };
 use shoal_test_support::{isolated, patience, until};
 
+/// The result of a wait in which no item is ready.
+const NOTHING: [usize; 0] = [];
+
 thread_local! {
     static CACHE: RefCell<WaitCache> = RefCell::default();
 }
@@ -48,7 +51,7 @@ impl<'a> Executor<'a> {
     fn new(context: &'a Arc<Context>, entries: impl IntoIterator<Item = Entry>) -> Self {
         let (events, readers) = entries.into_iter().partition(|entry| matches!(entry.1, Wanted::SubscriptionEvent(_)));
         let executor = Executor { context, readers, guards: Vec::new(), events, touched: AtomicUsize::new(0) };
-        assert_eq!(executor.wait(Duration::ZERO), []);
+        assert_eq!(executor.wait(Duration::ZERO), NOTHING);
         executor
     }
 
@@ -142,7 +145,7 @@ fn a_skipped_service_gets_its_request_and_a_skipped_client_its_response() {
     assert_eq!(executor.wait(A_DAY), [1]);
     assert_eq!(executor.wait(A_DAY), [1], "the response was not taken");
     assert!(response(&client).is_some());
-    assert_eq!(executor.wait(Duration::ZERO), []);
+    assert_eq!(executor.wait(Duration::ZERO), NOTHING);
 }
 
 #[test]
@@ -169,7 +172,7 @@ fn an_incompatible_peer_is_reported_before_a_wait_and_during_one_until_the_event
         assert_eq!(executor.wait(Duration::ZERO), [0]);
     }
     event.take().expect("a status");
-    assert_eq!(executor.wait(Duration::ZERO), []);
+    assert_eq!(executor.wait(Duration::ZERO), NOTHING);
     let _second = best_effort();
     assert_eq!(executor.wait(Duration::ZERO), [0]);
 }
@@ -197,7 +200,7 @@ fn a_subscription_that_begins_to_watch_streams_or_to_share_work_is_skipped_no_lo
         let executor = Executor::new(&context, readers(&subscriptions));
         let touched_when_settled = || {
             for _ in 0..2 {
-                assert_eq!(executor.wait(Duration::ZERO), []);
+                assert_eq!(executor.wait(Duration::ZERO), NOTHING);
             }
             executor.touched()
         };
@@ -215,7 +218,7 @@ fn the_notes_of_one_context_do_not_hold_in_the_wait_of_another() {
     let node = node(&own, "n");
     let (publisher, subscription) = (publisher(&node, "/t", depth(1)), subscription(&node, "/t", depth(1)));
     let executor = Executor { context: &other, ..Executor::new(&own, [message_of(&subscription)]) };
-    assert_eq!(executor.wait(Duration::ZERO), []);
+    assert_eq!(executor.wait(Duration::ZERO), NOTHING);
     assert_eq!(executor.woken_by(|| send(&publisher, [1])).0, [0]);
 }
 
@@ -228,7 +231,7 @@ fn a_warm_wait_finds_the_message_of_each_publisher_without_asking_the_subscripti
     let executor = Executor::new(&context, [message_of(&subscription)]);
     for publisher in &publishers {
         executor.warm_up(&subscription, || _ = send(publisher, [1]));
-        assert_eq!(executor.wait(Duration::ZERO), []);
+        assert_eq!(executor.wait(Duration::ZERO), NOTHING);
     }
 }
 
@@ -253,7 +256,7 @@ fn a_warm_wait_reports_nothing_that_a_take_would_not_find() {
         let executor = Executor::new(&context, [message_of(&subscription)]);
         executor.warm_up(&subscription, || _ = send(&publisher, [1]));
         change(&publisher, &subscription);
-        assert_eq!(executor.wait(Duration::ZERO), [], "{name}");
+        assert_eq!(executor.wait(Duration::ZERO), NOTHING, "{name}");
     }
 }
 
@@ -277,7 +280,7 @@ fn a_wait_does_not_report_the_message_that_another_thread_is_reading() {
             })
         });
         is_reading.recv_timeout(patience()).expect("a message");
-        assert_eq!(executor.wait(Duration::ZERO), []);
+        assert_eq!(executor.wait(Duration::ZERO), NOTHING);
         drop(waited);
     });
 }
