@@ -21,7 +21,7 @@ pub fn keep(stage: &Stage) {
     let publisher = publisher(&node(&context, "victim"), "/t", latched(1));
     make_journal(&publisher, folder.into());
     for number in 1..=2_u8 {
-        assert_eq!(send(&publisher, [number]), number.into());
+        assert_eq!(send(&publisher, [number]), u64::from(number));
     }
     stage.say("sent");
     stage.hear();

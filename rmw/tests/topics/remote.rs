@@ -5,8 +5,8 @@ use crate::common::*;
 use shoal_rmw::filter::SampleFilter;
 use shoal_rmw::tools::{remote_identity, Relayed};
 use shoal_rmw::{
-    graph, Context, Encapsulation, Incoming, JournalOptions, Node, Outgoing, Publisher, Qos, Result, Subscription,
-    SubscriptionOptions, CDR_LITTLE_ENDIAN,
+    graph, Context, Encapsulation, Incoming, JournalOptions, LagBounds, Node, Outgoing, Publisher, Qos, Result,
+    Subscription, SubscriptionOptions, WhenBehind, CDR_LITTLE_ENDIAN,
 };
 use std::sync::Arc;
 use std::time::Duration;
@@ -40,6 +40,15 @@ impl Outgoing for Passed {
 fn pass(publisher: &Publisher, origin: u32, sequence: u32, is_history: bool) {
     let relayed = Relayed { origin, sequence, is_history, source_timestamp: 77 };
     publisher.publish(&Passed(relayed, Duration::ZERO)).expect("publishing works");
+}
+
+#[derive(Debug)]
+struct All;
+
+impl SampleFilter for All {
+    fn accepts(&self, _: Incoming) -> bool {
+        true
+    }
 }
 
 fn remote(context: &Arc<Context>) -> Arc<Node> {
@@ -108,13 +117,6 @@ fn a_latched_message_that_is_passed_on_twice_comes_once() {
 
 #[test]
 fn a_filter_sees_a_message_once_that_is_passed_on_twice() {
-    #[derive(Debug)]
-    struct All;
-    impl SampleFilter for All {
-        fn accepts(&self, _: Incoming) -> bool {
-            true
-        }
-    }
     let domain = domain();
     let options = SubscriptionOptions { filter: Some(Arc::new(All)), ..SubscriptionOptions::default() };
     let reader = Subscription::new(&node(&context(domain), "r"), "/map", bytes_type(), latched(9), options);
@@ -129,6 +131,34 @@ fn a_filter_sees_a_message_once_that_is_passed_on_twice() {
         pass(&publishers[1], 9, number, true);
     }
     assert_eq!(numbers(&reader), [1, 2, 3, 4]);
+}
+
+#[test]
+fn a_repeated_history_counts_towards_no_bound() {
+    let by_count = LagBounds { messages: Some(3), ..LagBounds::default() };
+    let by_size = LagBounds { bytes: Some(3), ..LagBounds::default() };
+    for bounds in [by_count, by_size] {
+        for when_behind in [WhenBehind::KeepLast, WhenBehind::Shed] {
+            for has_filter in [false, true] {
+                let domain = domain();
+                let reader = subscription(&node(&context(domain), "r"), "/log", depth(20));
+                reader.bounds().set(LagBounds { when_behind, ..bounds }).expect("a bound");
+                if has_filter {
+                    reader.set_filter(Some(Arc::new(All))).expect("a filter");
+                }
+                let proxy = publisher(&remote(&context(domain)), "/log", latched(0));
+                proxy.as_proxy().keep_copies(10);
+                for number in 9..=10 {
+                    pass(&proxy, 9, number, false);
+                }
+                for number in 1..=10 {
+                    pass(&proxy, 9, number, true);
+                }
+                pass(&proxy, 9, 11, false);
+                assert_eq!(numbers(&reader), [9, 10, 11], "{bounds:?}, {when_behind:?}, with a filter: {has_filter}");
+            }
+        }
+    }
 }
 
 #[test]

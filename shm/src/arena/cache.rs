@@ -7,6 +7,7 @@ use super::error::AllocError;
 use super::give_back::KEEP;
 use super::spares::Spares;
 use crate::offer::{Entry, Full, Sample, LARGE};
+use crate::segment::sys::page_size;
 use crate::segment::Segment;
 use crate::sync::{AtomicU64, Mutex};
 use std::collections::BTreeMap;
@@ -14,9 +15,6 @@ use std::sync::Arc;
 
 /// A spare block that was not needed for this many nanoseconds goes back to the arena.
 const PERIOD: u64 = 2_000_000_000;
-
-/// The shortest block that contains a whole page of 4 KiB, wherever it begins.
-const TWO_PAGES: u64 = 8 << 10;
 
 /// One endpoint's part of the arena of its context.
 ///
@@ -136,7 +134,8 @@ impl Cache {
 
     /// From now on, also offers the new blocks below [`LARGE`] of which an evictor can free a page.
     pub fn offer_smaller_blocks(&mut self) {
-        self.min_offered = TWO_PAGES;
+        // A block of two pages contains a whole page, wherever it begins.
+        self.min_offered = LARGE.min(2 * page_size() as u64);
     }
 
     /// Only blocks of at least this many bytes are offered.

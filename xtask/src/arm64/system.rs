@@ -18,14 +18,16 @@ use std::time::Duration;
 const NAME: &str = "qemu-system";
 
 const NO_ROS: &str = "it reads the types of an installed ROS 2, and the emulated machine has none";
+const LARGE_PAGES: &str = "with pages of 16 KiB, no process can free a buffer below 32 KiB";
 const MANY_FILES: &str = "repairing so many damaged files is too slow under emulation";
 
 const EMULATOR: Emulator = Emulator {
     name: NAME,
     skipped: &[
-        ("decode::idl::tests::installed_idl_files_give_the_fields_of_their_types", NO_ROS),
-        ("topic::model::tests::every_installed_type_has_the_hash_that_its_package_says", NO_ROS),
-        ("topic::model::tests::installed_services_and_actions_have_the_hashes_that_their_packages_say", NO_ROS),
+        ("topic::installed::tests::installed_idl_files_give_the_hashes_of_their_types", NO_ROS),
+        ("topic::installed::tests::every_installed_type_has_the_hash_that_its_package_says", NO_ROS),
+        ("topic::installed::tests::installed_services_and_actions_have_the_hashes_that_their_packages_say", NO_ROS),
+        ("memory::small_queues::a_burst_is_kept_when_the_bursts_of_other_topics_have_been_read", LARGE_PAGES),
         ("repair::tests::a_file_that_is_cut_anywhere_keeps_every_message_before_the_cut", MANY_FILES),
         ("repair::tests::a_file_with_a_changed_byte_loses_no_other_messages", MANY_FILES),
     ],

@@ -116,8 +116,8 @@ impl<'a> Evictable<'a> {
         // A dead evictor has made the decision already.
         let rank = sample.filter(|_| evictor.is_none()).and_then(|sample| interests.of(&sample, used_at, len));
         if rank == Some(Rank::Promised) {
-            // The copies in a key table count as pinned, because only their owner can drop them.
-            if sample.is_some_and(|sample| sample.route.addressee != sample.route.sender) {
+            // Small samples and the copies in a key table count as pinned, because only their owner can drop them.
+            if len >= LARGE && sample.is_some_and(|sample| sample.route.addressee != sample.route.sender) {
                 self.promised = self.promised.saturating_add(len);
             }
             return;

@@ -121,7 +121,9 @@ impl BoundsCheck {
     ) -> Option<u64> {
         let head = sources.head(source).filter(|_| sources.has_unread(source))?;
         let read = if sources.window.would_shed(source) { source.taken() } else { source.watermark() };
-        let by_count = Some(copies.before_newest(head, limits.messages)).filter(|last| *last > read);
+        let skipped_copies = if read < source.watermark() { source.skipped_copies } else { 0 };
+        let by_count = Some(copies.before_newest(head, limits.messages));
+        let by_count = by_count.filter(|last| last.saturating_sub(skipped_copies) > read);
         let by_size = || self.last_too_large(sources, samples, source, (read, head), limits.bytes?, copies);
         by_count.or_else(by_size).or_else(|| {
             // A reader that goes on by itself keeps what a new reader would get, such as an old map.
@@ -165,7 +167,8 @@ impl BoundsCheck {
 
 /// Whether the bound on messages has left a sample behind that is still in a filter's queue. A journal has it anyway.
 pub(super) fn has_left_window(sources: &Sources, source: &Source, sequence: u64) -> bool {
-    let is_behind = |head: u64| head.saturating_sub(sources.window.size) >= sequence;
+    let is_behind =
+        |head: u64| head.saturating_sub(sources.window.size.saturating_add(source.skipped_copies)) >= sequence;
     sources.window.is_bounded && source.journal_id().is_none() && sources.head(source).is_some_and(is_behind)
 }
 

@@ -306,9 +306,13 @@ impl Sources {
         let count = last - source.watermark;
         match fate {
             Fate::Queued => {
+                if source.waiting.is_none() {
+                    source.skipped_copies = 0;
+                }
                 source.waiting.get_or_insert(last);
                 source.unsaved.get_or_insert(last);
             }
+            Fate::Duplicate | Fate::Unowed => source.skipped_copies = source.skipped_copies.saturating_add(count),
             Fate::Unfiltered => source.has_gap |= count > 0,
             _ => {}
         }

@@ -144,6 +144,12 @@ impl Delivery {
         Traffic::dropped(live.saturating_add(of_history))
     }
 
+    pub(crate) fn forget_upstream_counts(&mut self) {
+        self.lost_upstream = 0;
+        self.lost_history = 0;
+        self.missing_at_start = 0;
+    }
+
     /// The publisher's last message that was published or counted as lost. `None`: there is none yet.
     pub(crate) fn sequence(&self) -> Option<u64> {
         self.position.map(|position| position.sequence).max(Some(self.last_dropped).filter(|last| *last > 0))

@@ -175,7 +175,12 @@ impl<S: Sink> FeedReceiver<S> {
 
     /// Returns the answer to an offer. `None`: no subscription matches, or the proxy could not become a work queue.
     pub fn accept(&mut self, now: Time, round: u32, offer: &Offer, is_extended: bool) -> Option<Transmit> {
-        let is_repeated = std::mem::replace(&mut self.round, round) == round;
+        let is_repeated = self.round == round;
+        if round.wrapping_sub(self.round).min(self.round.wrapping_sub(round)) > OVERTAKEN_ROUNDS {
+            // A new sender begins with a random round, and with counts of its own.
+            self.delivery.forget_upstream_counts();
+        }
+        self.round = round;
         if self.readers.is_empty() {
             return None;
         }

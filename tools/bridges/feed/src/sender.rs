@@ -206,7 +206,7 @@ impl FeedSender {
         if self.cursor.is_over() {
             return false;
         }
-        self.upstream.of_ended_publishers += count;
+        self.upstream.of_ended_publishers = self.upstream.of_ended_publishers.saturating_add(count);
         true
     }
 

@@ -73,7 +73,8 @@ impl Upstream {
         let length = |counts: Range<u64>| counts.end.saturating_sub(counts.start);
         let unconfirmed_live = length(self.live.unconfirmed(stream.lost_upstream()));
         let unconfirmed_history = length(self.history.unconfirmed(self.lost_history(stream)));
-        self.missing_at_start = stream.lost_history().missing.saturating_sub(unconfirmed_live + unconfirmed_history);
+        self.missing_at_start =
+            stream.lost_history().missing.saturating_sub(unconfirmed_live).saturating_sub(unconfirmed_history);
         self.missing = RunningCount::default();
         self.checked = 0;
     }
@@ -90,7 +91,7 @@ impl Upstream {
     pub(crate) fn check_history(&mut self, stream: &impl Stream, after: u64, last: u64) {
         let first = after.max(self.checked) + 1;
         if first <= last {
-            self.missing_at_start += stream.count_missing_history(first..=last);
+            self.missing_at_start = self.missing_at_start.saturating_add(stream.count_missing_history(first..=last));
             self.checked = last;
         }
     }

@@ -79,7 +79,7 @@ impl Ledger {
         let has_depth = window.fate_of_surplus() == Fate::Replaced && !list.has_keys && !window.filters_all;
         let lost = if has_depth { count.min(window.depth) } else { count };
         self.has_cut_stream.set(true);
-        self.lost_of_ended += lost;
+        self.lost_of_ended = self.lost_of_ended.saturating_add(lost);
         self.count(count - lost, Fate::Replaced);
         self.count(lost, Fate::Lost(LossCause::Ended));
         true

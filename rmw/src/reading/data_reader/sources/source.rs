@@ -128,7 +128,9 @@ pub(crate) struct Source {
     pub(super) counted: u64,
     /// The oldest sample that has passed the filter and was not taken yet.
     pub(super) waiting: Option<u64>,
-    /// The oldest of those samples that the data writer has to keep, because the reader has no copy.
+    /// How many [copies](crate::reading::data_reader::relayed) the reader has skipped since a sample began to wait.
+    pub(crate) skipped_copies: u64,
+    /// The oldest waiting sample that the data writer has to keep, because the reader has no copy.
     pub(super) unsaved: Option<u64>,
     /// The samples just before the next one were gone before the filter saw them.
     pub(super) has_gap: bool,
@@ -172,6 +174,7 @@ impl Source {
             watermark: start,
             counted: start,
             waiting: None,
+            skipped_copies: 0,
             unsaved: None,
             has_gap: false,
             is_cut_short: false,

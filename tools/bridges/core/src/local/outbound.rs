@@ -73,7 +73,7 @@ pub trait Sending<Id> {
 
 /// The relays of one topic, and a `T` for each local publisher that matches one of them.
 pub struct Outbound<Id, T> {
-    /// The caller adds relays here, and removes them with [`remove`](Self::remove).
+    /// Relays are added with [`insert`](Self::insert), and removed with [`remove`](Self::remove).
     pub relays: Relays<Id>,
     /// By the publishers' GIDs. The caller removes a publisher after it has called [`LocalPublisher::forget`].
     pub publications: BTreeMap<Gid, T>,
@@ -99,6 +99,12 @@ impl<Id, T> Default for Outbound<Id, T> {
 }
 
 impl<Id: Ord + Copy, T: Sending<Id>> Outbound<Id, T> {
+    /// Adds the relay of a subscription, or replaces it. Before replacing a relay, the caller has to poll.
+    pub fn insert(&mut self, reader: Id, relay: Relay) {
+        self.relays.insert(reader, relay);
+        self.lost_before.remove(&reader);
+    }
+
     /// Whether a [`poll`](Self::poll) would find something.
     pub fn has_news(&self) -> bool {
         self.relays.values().any(Relay::has_news)

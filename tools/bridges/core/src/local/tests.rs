@@ -63,7 +63,7 @@ impl Sending<u8> for Publication {
 }
 
 fn join(outbound: &mut Outbound<u8, Publication>, far: &Arc<Node>, reader: u8) {
-    outbound.relays.insert(reader, Relay::new(far, "/t", &bytes_type(), depth(10)).expect("a relay"));
+    outbound.insert(reader, Relay::new(far, "/t", &bytes_type(), depth(10)).expect("a relay"));
 }
 
 fn new_matches(outbound: &mut Outbound<u8, Publication>) -> Vec<(u8, u64)> {

@@ -193,7 +193,11 @@ impl Topic {
             match self.changes.try_recv() {
                 Ok(Change::Add(id, relay, fallback, since)) => {
                     self.departed.has_new_reader |= id.guid().is_some() && history(relay.qos()) > 0;
-                    self.outbound.relays.insert(id, relay);
+                    if self.outbound.relays.contains_key(&id) {
+                        // Only the old relay knows the publishers that have ended before the new one joined.
+                        self.poll()?;
+                    }
+                    self.outbound.insert(id, relay);
                     if let (ReaderId::Dds(guid), Some(fallback)) = (id, fallback) {
                         self.fallbacks.insert(guid, fallback);
                     }

@@ -97,7 +97,7 @@ impl Route {
                 publication.drop_backlog();
             }
         }
-        self.outbound.relays.insert(reader, relay);
+        self.outbound.insert(reader, relay);
     }
 
     /// Removes a subscription. Returns false if it was the last one.
@@ -181,9 +181,10 @@ impl Route {
     pub(super) fn forward(&mut self, outbox: &Outbox, exports: &Exports, paths: &mut Paths) -> Result<Option<Time>> {
         let has_progress = self.read_progress()?;
         self.untold_losses += self.outbound.report_losses(now(), &self.destination.name, &self.counter);
+        // The next `send` may end the last feed, or begin the first one.
+        self.tell_losses();
         self.report_ended_publishers(exports);
         if !has_progress && !self.is_held_up && self.due.is_none_or(|due| due > now()) {
-            self.tell_losses();
             return Ok(self.due);
         }
         self.due = None;
