@@ -5,7 +5,6 @@ use crate::error::Result;
 use crate::fast_dds::{interfaces, set_writer_defaults, Interfaces, ParticipantFactory, Plugin};
 use crate::imports::DDS_NODE;
 use crate::ledger::Ledger;
-use crate::overflows;
 use crate::session::Session;
 use nix::fcntl::{Flock, FlockArg};
 use shoal_bridge_core::files;
@@ -17,7 +16,10 @@ use shoal_bridge_core::status::{DdsStatus, Status, StatusWriter};
 use shoal_bridge_core::time::{least, now, Time};
 use shoal_bridge_core::traffic::Counters;
 use shoal_rmw::{wait, Waitable};
+use std::cell::LazyCell;
+use std::collections::HashSet;
 use std::fs::File;
+use std::path::PathBuf;
 use std::time::Duration;
 
 /// How often the bridge writes its status, and a bridge on standby tries to take over.
@@ -211,7 +213,7 @@ impl Bridge {
                 ..Status::new(&self.options, &mut Counters::default(), &mut Counters::default())
             },
         };
-        overflows::add_to_troubles(&mut status);
+        report_dropped_datagrams(&mut status);
         status.obstacles.extend(self.environment.obstacle());
         if self.active.is_some() && !status.is_connected() {
             status.obstacles.extend(self.environment.conditions());
@@ -228,4 +230,28 @@ fn has_graph_changed(member: &Member) -> Result<bool> {
     let mut ready = [false];
     wait(&member.context, &[Waitable::Guard(member.node.graph_guard())], &mut ready, Some(Duration::ZERO))?;
     Ok(ready[0])
+}
+
+/// Adds the number of [`dropped_datagrams`] to the trouble of each topic that has lost incoming messages.
+fn report_dropped_datagrams(status: &mut Status) {
+    let Some(dds) = &mut status.dds else { return };
+    let dropped = LazyCell::new(dropped_datagrams);
+    for topic in status.topics.iter().filter(|topic| topic.direction == "in" && topic.traffic.dropped > 0) {
+        if let Some(trouble) = dds.troubles.get_mut(&topic.name).filter(|_| *dropped > 0) {
+            *trouble += &format!(". The kernel has dropped {} datagrams at the bridge's sockets so far", *dropped);
+            let small_buffer = dds.caveats.iter().find(|caveat| caveat.contains("rmem_max"));
+            trouble.extend(small_buffer.map(|caveat| format!("; {caveat}")));
+        }
+    }
+}
+
+/// How many datagrams the kernel has dropped at the bridge's sockets, as it does when a receive buffer is full.
+fn dropped_datagrams() -> u64 {
+    let descriptors = std::fs::read_dir("/proc/self/fd").into_iter().flatten().flatten();
+    let own: HashSet<PathBuf> = descriptors.flat_map(|entry| entry.path().read_link()).collect();
+    let of_socket = |line: &str| {
+        let [.., inode, _, _, drops] = Vec::from_iter(line.split_whitespace())[..] else { return None };
+        drops.parse::<u64>().ok().filter(|_| own.contains(&PathBuf::from(format!("socket:[{inode}]"))))
+    };
+    shoal_rmw::procfs::read("/proc/self/net/udp").unwrap_or_default().lines().filter_map(of_socket).sum()
 }

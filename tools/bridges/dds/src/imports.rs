@@ -5,6 +5,7 @@ use crate::discovery::{is_ros_name, Graph};
 use crate::entity::{Guid, Ignored, ParticipantId, ANNOUNCEMENT_DELAY};
 use crate::exports::Exports;
 use crate::keys;
+use crate::relief::Relief;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::handover::{self, site_key, Key, OVERLAP, SITE_BITS};
 use shoal_bridge_core::member::Site;
@@ -94,15 +95,6 @@ fn exact_bridges(graph: &Graph) -> HashSet<ParticipantId> {
     let is_exact = |node: &AnnouncedNode| node.name.strip_prefix(DDS_NODE).is_some_and(|id| id.starts_with("_0"));
     let exact = graph.announcements.iter().filter(|(_, said)| said.iter().flat_map(|it| &it.nodes).any(is_exact));
     exact.map(|(id, _)| *id).collect()
-}
-
-/// What DDS has to carry although a Zenoh bridge shows it.
-#[derive(Default, PartialEq)]
-pub(crate) struct Relief {
-    /// The robots that do not answer the Zenoh bridge.
-    pub(crate) silent_sites: HashSet<Site>,
-    /// The writers whose messages Zenoh does not deliver.
-    pub(crate) writers: HashSet<Guid>,
 }
 
 /// The inputs of one decision.

@@ -1,7 +1,8 @@
 //! What a bridge records about each publisher and client for its successor, in a file of the domain.
 
 use shoal_bridge_core::files::Record;
-use shoal_bridge_core::time::Time;
+use shoal_bridge_core::time::{timestamp, Time};
+use shoal_rmw::{Gid, ServiceInfo};
 use std::fs::File;
 use std::sync::Arc;
 use std::time::Duration;
@@ -42,5 +43,33 @@ impl Ledger {
     pub(crate) fn entry(&self, section: Section, key: &[u8; 16]) -> Record {
         let hash = xxh3_64(key);
         Record::new(self.0.clone(), hash, section as u64 * SLOTS_PER_SECTION + hash % SLOTS_PER_SECTION)
+    }
+}
+
+/// Which requests of a local client any bridge has written to DDS, so that the next bridge writes none of them again.
+pub(crate) struct SentRequests {
+    entry: Record,
+    /// Nothing is known of the requests before this [`timestamp`]. Another client may have displaced the entry.
+    since: i64,
+    highest: i64,
+}
+
+impl SentRequests {
+    pub(crate) fn load(ledger: &Ledger, client: Gid) -> Self {
+        let entry = ledger.entry(Section::LocalClients, &client.0);
+        let [since, highest, ..] = entry.load().map(|value| value as i64);
+        let mut sent = Self { entry, since: if since == 0 { timestamp() } else { since }, highest };
+        sent.record(highest);
+        sent
+    }
+
+    /// Call this before the request is written. If the bridge dies in between, the request counts as sent.
+    pub(crate) fn record(&mut self, sequence: i64) {
+        self.highest = self.highest.max(sequence);
+        self.entry.store([self.since as u64, self.highest as u64, 0, 0, 0, 0, 0]);
+    }
+
+    pub(crate) fn may_include(&self, request: &ServiceInfo) -> bool {
+        request.sequence <= self.highest || request.source_timestamp <= self.since
     }
 }

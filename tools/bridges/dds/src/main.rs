@@ -35,7 +35,6 @@ cfg_if::cfg_if! {
         mod acknowledgements;
         mod announcement;
         mod bridge;
-        mod callers;
         mod calls;
         mod deliveries;
         mod deviations;
@@ -50,23 +49,20 @@ cfg_if::cfg_if! {
         mod imports;
         mod interrupted;
         mod inward;
-        mod key_hash;
-mod keys;
+        mod keys;
         mod ledger;
         mod mirrors;
         mod nodes;
         mod outward;
-        mod overflows;
         mod owed;
         mod participants;
         mod payload;
+        mod proxies;
         mod relief;
-mod requests;
+        mod requests;
         mod routes;
         mod send_queue;
-        mod sent;
         mod session;
-        mod proxies;
         #[cfg(test)]
         mod testing;
         mod views;

@@ -1,6 +1,6 @@
 //! Creates and removes the mirrors on DDS, until they match the graph of the domain.
 
-use crate::callers::new_caller;
+use crate::calls::callers::new_caller;
 use crate::error::{Error, Result};
 use crate::events::{Event, Inbox};
 use crate::exports::Export;

@@ -1,6 +1,6 @@
 //! The bridge's presence on DDS. It keeps the mirrors and proxies in step with the two graphs, and passes on calls.
 
-use crate::callers::new_caller;
+use crate::calls::callers::new_caller;
 use crate::calls::Calls;
 use crate::discovery::Graph;
 use crate::entity::{peer_name, Guid, ParticipantId, ANNOUNCEMENT_DELAY};
@@ -10,7 +10,7 @@ use crate::events::{Event, Inbox};
 use crate::exports::{Export, Exports, CALL_DEPTH};
 use crate::fast_dds::{announces_for_humble, ParticipantFactory, ACKNOWLEDGEMENTS};
 use crate::humble::HumblePeers;
-use crate::imports::{bridges, Import, Imports, Relief, Situation};
+use crate::imports::{bridges, Import, Imports, Situation};
 use crate::interrupted::{loss_of, Interrupted};
 use crate::inward::Inward;
 use crate::keys;
@@ -20,7 +20,7 @@ use crate::outward::Outward;
 use crate::owed::Owed;
 use crate::participants::Participants;
 use crate::proxies::Proxies;
-use crate::relief;
+use crate::relief::{self, Relief};
 use crate::requests::Requests;
 use crate::routes::Routes;
 use shoal_bridge_core::endpoint::Endpoint;
@@ -202,7 +202,7 @@ impl Session {
     /// Returns whether the relief has changed.
     fn review_relief(&mut self) -> bool {
         self.relief_due = now() + relief::INTERVAL;
-        let relief = Relief::find(now(), &self.proxies.handover, &self.proxies.imports, &self.routes.inward);
+        let relief = Relief::find(now(), &self.proxies.handover, &self.proxies.imports.in_both, &self.routes.inward);
         std::mem::replace(&mut self.relief, relief) != self.relief
     }
 

@@ -4,12 +4,15 @@
 //! once, and DDS repeats it until the service has it. So it is executed at most once. When the lease of the
 //! service or the bridge itself has ended meanwhile, the call continues according to its [`Recovery`].
 
+pub(crate) mod callers;
+#[cfg(test)]
+mod tests;
+
 use crate::entity::{peer_name, Guid, REMATCH};
 use crate::error::Result;
 use crate::events::{Event, Inbox};
-use crate::ledger::Ledger;
+use crate::ledger::{Ledger, SentRequests};
 use crate::payload::Payload;
-use crate::sent::SentRequests;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::files::left_behind;
 use shoal_bridge_core::local::action::{self, Recovery};
@@ -358,6 +361,3 @@ impl Calls {
         }
     }
 }
-
-#[cfg(test)]
-mod tests;

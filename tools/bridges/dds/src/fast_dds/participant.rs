@@ -3,14 +3,31 @@
 use super::interposition::checks::Setup;
 use super::plugin::{c_string, other_distribution, string, Handle, Plugin};
 use super::{qos, sys};
-use crate::entity::Guid;
+use crate::entity::{Guid, ParticipantId};
 use crate::environment::{DiscoveryRange, Environment};
 use crate::error::Result;
+use parking_lot::RwLock;
 use shoal_rmw::{Qos, TypeHash};
 use std::ffi::c_char;
 use std::ptr::null_mut;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
+
+/// The participants that this process has or had. Nothing that comes from them is for the bridge.
+static OWN: RwLock<Vec<ParticipantId>> = RwLock::new(Vec::new());
+
+pub(crate) fn is_own(participant: ParticipantId) -> bool {
+    OWN.read().contains(&participant)
+}
+
+/// Records a new participant, and returns the earlier ones.
+pub(crate) fn add_own(participant: ParticipantId) -> Vec<ParticipantId> {
+    let mut own = OWN.write();
+    own.retain(|earlier| *earlier != participant);
+    let earlier = own.clone();
+    own.push(participant);
+    earlier
+}
 
 /// The settings of all participants.
 #[derive(Clone)]

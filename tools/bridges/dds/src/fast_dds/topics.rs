@@ -1,13 +1,12 @@
 //! DDS writers and readers. An endpoint whose name does not begin with `/` uses that name on DDS as it is.
 
 use super::interposition::sockets::{self, ACKNOWLEDGEMENTS};
-use super::interposition::timestamps::with_timestamp;
 use super::interposition::type_support;
 use super::listener::Listener;
 use super::native::use_short_fragments;
-use super::participant::DdsNode;
+use super::participant::{is_own, DdsNode};
 use super::plugin::{c_string, Handle};
-use super::{is_own, qos, sys};
+use super::{qos, sys};
 use crate::deliveries::{Deliveries, Review};
 use crate::entity::{Guid, SampleInfo};
 use crate::error::Result;
@@ -34,6 +33,21 @@ type Callback = Box<dyn Fn() + Send + Sync>;
 unsafe extern "C" fn call_back(callback: *const c_void, _count: usize) {
     // SAFETY: `on_matches` has registered this address, and the callback outlives its writer.
     unsafe { (*callback.cast::<Callback>())() };
+}
+
+extern "C" {
+    fn shoal_dds_set_timestamp(nanoseconds: i64);
+}
+
+/// Sets the source timestamp of the messages that `write` writes. interposition/timestamps.cc explains how.
+/// `timestamp` is in ns since 1970. With zero, a message gets the current time.
+fn with_timestamp<T>(timestamp: i64, write: impl FnOnce() -> T) -> T {
+    // SAFETY: timestamps.cc defines the function, which only sets a variable of this thread.
+    let set = |nanoseconds| unsafe { shoal_dds_set_timestamp(nanoseconds) };
+    set(timestamp);
+    let result = write();
+    set(0);
+    result
 }
 
 /// The addresses from which datagrams of these readers have come.

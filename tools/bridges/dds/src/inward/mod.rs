@@ -7,16 +7,10 @@
 //! DDS sends a latched history to each latched reader. So that a large history crosses only once, a subscription that
 //! joins later is a *follower*: its mirror asks for no history, and it gets its messages through an earlier mirror.
 //!
-//! - `carriers`: decides which copy of a message is published
-//! - `copies`: how many more messages the ring keeps, because some subscriptions skip them
-//! - `counted`: decides which subscriptions count a loss
-//! - `incarnation`: notices that a writer has restarted under the same GUID
-//! - `forwarded`: the history of a latched writer that other bridges pass on
-//! - `proxy`: publishes the messages of one writer
-//! - `topic`: the proxies of one topic, and the messages that wait for a proxy
+//! [`Inward`] is the main loop's side. To follow a message, start at [`Topic::receive`], which passes it to the
+//! [`Proxy`] of its writer. The other modules are parts of a proxy.
 
 mod carriers;
-mod copies;
 mod counted;
 mod forwarded;
 mod incarnation;

@@ -2,7 +2,7 @@
 //!
 //! On plain DDS, a volatile reader that has matched meanwhile would not get that message.
 
-use super::reader_id::ReaderId;
+use super::watchers::ReaderId;
 use crate::entity::{Guid, ANNOUNCEMENT_DELAY};
 use crate::send_queue::Audience;
 use crate::writer::{Route, Writer};

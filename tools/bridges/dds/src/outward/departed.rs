@@ -1,7 +1,6 @@
 //! The writers of publishers that have left. Such a writer stays until it has delivered its last messages.
 
-use super::mirror::Mirror;
-use super::shared::Shared;
+use super::mirror::{Mirror, Shared};
 use super::watchers::is_latched;
 use crate::entity::{Guid, ANNOUNCEMENT_DELAY};
 use crate::writer::Route;

@@ -4,24 +4,14 @@
 //! a message through one of the matching relays and writes it once, and DDS delivers it to all readers. A volatile topic
 //! without DDS readers has no relay, and costs nothing.
 //!
-//! - `mirror`: the writers
-//! - `reader_id`: what a relay stands for
-//! - `watchers`: the relays that stand for no DDS reader
-//! - `publication`: sends the messages of one publisher
-//! - `shared`: what the publishers of a topic share
-//! - `backlog`: which readers get a message that has waited
-//! - `overload`: when only the newest message goes next
-//! - `departed`: the writers of publishers that have left
-//! - `topic`: the relays and publishers of one topic
-//! - `threads`: which thread serves a topic
+//! [`Outward`] is the main loop's side. Each [`Topic`] runs in one of the [`threads`], and has a [`publication`] for each
+//! publisher. Start at `Publication::send` to follow a message.
 
 mod backlog;
 mod departed;
 mod mirror;
 mod overload;
 mod publication;
-mod reader_id;
-mod shared;
 #[cfg(test)]
 mod tests;
 mod threads;
@@ -34,7 +24,6 @@ use crate::keys;
 use crate::ledger::Ledger;
 use crate::writer::WriterFactory;
 use mirror::{Lookup, Mirror, Mirrors};
-use reader_id::ReaderId;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::policy::{Policy, TopicSetting};
 use shoal_bridge_core::rules::Rules;
@@ -46,7 +35,7 @@ use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Weak};
 use threads::Threads;
 use topic::{Fallback, Topic, TopicHandle};
-use watchers::{is_latched, Watchers, RELAY_DEPTH};
+use watchers::{is_latched, ReaderId, Watchers, RELAY_DEPTH};
 
 /// The fields are dropped in this order: the topics end before their threads are awaited.
 pub(crate) struct Outward {

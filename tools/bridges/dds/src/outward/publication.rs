@@ -2,10 +2,9 @@
 
 use super::backlog::Backlog;
 use super::departed::Departed;
-use super::mirror::Mirror;
+use super::mirror::{Mirror, Shared};
 use super::overload::Overload;
-use super::reader_id::ReaderId;
-use super::shared::Shared;
+use super::watchers::ReaderId;
 use crate::deviations::{Deviation, Deviations};
 use crate::entity::{Guid, WRITER_DISCOVERY};
 use crate::error::Result;

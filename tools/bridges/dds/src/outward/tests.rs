@@ -123,8 +123,8 @@ fn factory(network: &Recorder) -> WriterFactory {
     Arc::new(move |_| Ok(Box::new(network.clone())))
 }
 
-fn shared(topic: &str) -> shared::Shared {
-    shared::Shared {
+fn shared(topic: &str) -> mirror::Shared {
+    mirror::Shared {
         topic: topic.to_owned(),
         budget: Budget::new(Policy::default()),
         counter: Counter::default(),

@@ -1,10 +1,9 @@
 //! One topic on its way to DDS: its relays, and the publishers that match them.
 
 use super::departed::{Departed, JournalPosition, LINGER};
-use super::mirror::{Lookup, Mirror, Mirrors};
+use super::mirror::{Lookup, Mirror, Mirrors, Shared};
 use super::publication::Publication;
-use super::reader_id::ReaderId;
-use super::shared::Shared;
+use super::watchers::ReaderId;
 use crate::entity::Guid;
 use crate::error::Result;
 use crate::ledger::Ledger;

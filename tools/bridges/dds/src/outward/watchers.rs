@@ -5,6 +5,7 @@
 //! - A publisher is watched for a while when its writer has matched a reader. That reader already expects messages, but
 //!   gets its proxy only after its node was announced.
 
+use crate::entity::Guid;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::time::Time;
 use shoal_rmw::{Durability, Gid, Qos, Reliability, TypeHash};
@@ -13,6 +14,25 @@ use std::collections::{HashMap, HashSet};
 /// The history depth of a relay. DDS does not announce the depth of a reader, and a publisher has to keep a burst until
 /// the bridge has written it.
 pub(super) const RELAY_DEPTH: u32 = 100;
+
+/// Identifies a relay.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub(super) enum ReaderId {
+    /// The proxy of a DDS reader.
+    Dds(Guid),
+    /// A hidden relay: see [`Watchers`].
+    Watcher(u64),
+}
+
+impl ReaderId {
+    /// `None`: the relay stands for no DDS reader.
+    pub(super) fn guid(&self) -> Option<&Guid> {
+        match self {
+            Self::Dds(guid) => Some(guid),
+            Self::Watcher(_) => None,
+        }
+    }
+}
 
 /// One watcher reads all publishers with these properties.
 #[derive(Clone, PartialEq, Eq, Hash)]

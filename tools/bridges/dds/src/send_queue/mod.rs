@@ -4,50 +4,29 @@
 //! all other writers, also those whose readers are on another interface. Here no send blocks. A writer that is faster
 //! than its links asks with its [`Receipt`] whether to pause.
 //!
-//! - `rtps`: what a datagram contains, and where it can be cut
-//! - `withheld`: the histories that volatile readers must not get
-//! - `reserved`: the messages that are only for the readers of their time
-//! - `pause`: the announcements that a peer of ROS 2 Humble must not get
-//! - `receipt`: how one message may be sent, and where it has gone
-//! - `joined`: the long datagrams that only good links get
-//! - `heartbeats`: those that follow a large message
-//! - `path_key`, `path`, `flow`: the queue for one host, and for one writer in it
+//! Start at [`SendQueues::send`]. It passes a datagram through the [`filters`], and then to the [`path`] of its host.
 
-mod flow;
-mod heartbeats;
-mod joined;
+mod filters;
 mod path;
-mod path_key;
-mod pause;
 mod receipt;
-mod reserved;
 mod rtps;
 #[cfg(test)]
 mod tests;
-mod withheld;
 
-pub(crate) use flow::STALE;
-pub(crate) use path::{Load, Socket, PIECE};
-pub(crate) use path_key::Via;
-pub(crate) use pause::suspects;
-pub(crate) use receipt::{Depth, GoodLinks, Receipt};
-pub(crate) use reserved::Audience;
+pub(crate) use filters::{suspects, Audience};
+pub(crate) use path::{Depth, Load, Socket, Via, PIECE, STALE};
+pub(crate) use receipt::{GoodLinks, Receipt};
 pub(crate) use rtps::{acknowledgements, sender, Acknowledgement};
 
 use crate::entity::Guid;
-use flow::Queued;
-use heartbeats::Heartbeats;
-use joined::Joined;
-use path::{Backlog, Path};
-use path_key::PathKey;
-use pause::Pause;
-use receipt::Destination;
-use reserved::Reserved;
+use filters::{Pause, Reserved, Verdict, Withheld};
+use path::{Backlog, Path, PathKey, Queued};
+use receipt::{Destination, Joined};
 use shoal_bridge_core::time::Time;
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
+use std::ops::RangeInclusive;
 use std::time::Duration;
-use withheld::{Verdict, Withheld};
 
 /// A writer pauses while it has more than this many bytes queued for each of its hosts.
 const MAX_BACKLOG: usize = 16 << 10;
@@ -59,6 +38,9 @@ const IDLE_PATH: Duration = Duration::from_secs(30);
 
 /// Each path to another computer has a socket. Further hosts get their datagrams directly from Fast DDS.
 const MAX_PATHS: usize = 256;
+
+/// The counts of Fast DDS would need more than a year to reach this.
+const FIRST_COUNT: u32 = 1 << 30;
 
 pub(crate) struct SendQueues<S> {
     paths: HashMap<PathKey, Path<S>>,
@@ -219,5 +201,49 @@ impl<S: Socket> SendQueues<S> {
 
     fn backlog(&self, Destination { path, writer, .. }: &Destination, now: Time) -> Backlog {
         self.paths.get(path).map(|path| path.backlog(writer, now)).unwrap_or_default()
+    }
+}
+
+struct Writer {
+    count: u32,
+    /// The readers need not wait for the messages before this one.
+    first_wanted: u64,
+}
+
+/// Adds heartbeats to those of Fast DDS, which sends them either periodically, or with nearly every fragment.
+///
+/// A reader ignores a heartbeat unless its count is higher than the last one. So once a heartbeat was added, all heartbeats
+/// of that writer get their counts here.
+#[derive(Default)]
+pub(crate) struct Heartbeats(HashMap<Guid, Writer>);
+
+impl Heartbeats {
+    fn writer(&mut self, guid: &Guid) -> &mut Writer {
+        self.0.entry(*guid).or_insert(Writer { count: FIRST_COUNT, first_wanted: 1 })
+    }
+
+    /// A datagram that makes these readers report which of the messages they lack, and stop waiting for earlier ones.
+    fn add(&mut self, writer: &Guid, readers: &[Guid], messages: &RangeInclusive<u64>) -> Vec<u8> {
+        let known = self.writer(writer);
+        known.count = known.count.wrapping_add(1);
+        rtps::heartbeats(writer, readers, messages, known.count)
+    }
+
+    /// Makes the writer's own heartbeats end the wait for the messages before this one.
+    pub(crate) fn give_up_before(&mut self, writer: &Guid, message: u64) {
+        self.writer(writer).first_wanted = message;
+    }
+
+    /// The datagram to send in place of one from Fast DDS. `None`: it needs no change.
+    fn rewrite(&mut self, writer: &Guid, datagram: &[u8]) -> Option<Vec<u8>> {
+        let known = self.0.get_mut(writer)?;
+        rtps::with_heartbeats(datagram, known.first_wanted, || {
+            known.count = known.count.wrapping_add(1);
+            known.count
+        })
+    }
+
+    pub(crate) fn remove(&mut self, writer: &Guid) {
+        self.0.remove(writer);
     }
 }

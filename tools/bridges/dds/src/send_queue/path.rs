@@ -5,13 +5,11 @@
 //! bytes, so the few bytes of a command come before the next datagram of a camera. And a long datagram is cut into
 //! [pieces](PIECE), unless the link is known to be good.
 
-use super::flow::{Flow, Queued, STALE};
-use super::joined::MAX_DATAGRAM;
-use super::receipt::Depth;
-use super::rtps;
-use crate::entity::Guid;
+use super::rtps::{self, Part};
+use crate::entity::{Guid, ParticipantId};
 use shoal_bridge_core::time::Time;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet, HashSet, VecDeque};
+use std::net::IpAddr;
 use std::time::Duration;
 
 const WINDOW_TIME: Duration = Duration::from_millis(10);
@@ -23,6 +21,13 @@ const MIN_WINDOW: usize = 4 << 10;
 /// be lost more often, and its IP fragments would soon fill the receiver's table, which then drops all others.
 pub(crate) const PIECE: usize = 8000;
 
+/// The longest datagram that Fast DDS receives by default.
+pub(super) const MAX_DATAGRAM: usize = 65_500;
+
+/// A burst is sent completely, even beyond the publisher's depth, if its backlog lasts no longer than this. A longer
+/// backlog is a stream that is too fast for its link, however briefly each message has waited so far.
+pub(crate) const STALE: Duration = Duration::from_millis(500);
+
 /// If the socket has sent nothing for this long, the path lets the kernel queue or drop the datagrams.
 const STALL: Duration = Duration::from_secs(1);
 
@@ -31,6 +36,24 @@ const SLOW_TIME: Duration = Duration::from_secs(30);
 
 /// A flow drops what exceeds this, as a network would.
 const MAX_QUEUED_BYTES: usize = 1 << 30;
+
+/// How Fast DDS wanted to send a datagram.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(crate) enum Via {
+    /// From this local address. All participants share the path, because they share the link.
+    Address(IpAddr),
+    /// Through this socket. Only the socket knows the interface of a multicast.
+    Socket(ParticipantId, i32),
+}
+
+/// The datagrams with the same key share a path.
+#[derive(Clone, Copy, PartialEq, Eq, Hash)]
+pub(super) struct PathKey {
+    pub(super) via: Via,
+    pub(super) host: IpAddr,
+    /// On this computer each port has its own path, because each has its own receive buffer.
+    pub(super) local_port: Option<u16>,
+}
 
 /// A UDP socket that sends to one host.
 pub(crate) trait Socket {
@@ -46,6 +69,14 @@ pub(crate) struct Load {
     pub(crate) waiting: usize,
     /// The size of that receiver's buffer.
     pub(crate) capacity: Option<usize>,
+}
+
+/// How many of a writer's newest messages are still wanted.
+#[derive(Clone, Copy)]
+pub(crate) struct Depth {
+    pub(crate) of_writer: u64,
+    /// The same for a host whose [`Flow`] is overloaded.
+    pub(crate) in_overload: u64,
 }
 
 /// What waits for one writer.
@@ -182,6 +213,123 @@ impl<S: Socket> Path<S> {
             self.slow_until = now;
         } else if unsent > 0 && load.capacity.is_none() {
             self.slow_until = now + SLOW_TIME;
+        }
+    }
+}
+
+pub(super) struct Queued {
+    pub(super) port: u16,
+    pub(super) datagram: Vec<u8>,
+    pub(super) since: Time,
+    /// The number of the newest message that the datagram is about. Zero: none.
+    pub(super) message: u64,
+}
+
+impl Queued {
+    fn parts(&self) -> impl Iterator<Item = (u16, Part)> + '_ {
+        rtps::parts(&self.datagram).into_iter().map(|part| (self.port, part))
+    }
+}
+
+/// A message of which no datagram has left.
+struct Waiting {
+    message: u64,
+    depth: Depth,
+}
+
+/// The queued datagrams of one writer for one host.
+///
+/// A writer waits only for its fastest host. So the flow to a slower host falls behind, until messages have been waiting
+/// for [`STALE`] and one is no longer within the writer's depth. The flow is then *overloaded* until it is empty: each new
+/// message takes the place of those that have not begun. A message that has begun is finished, and its repairs go first.
+#[derive(Default)]
+pub(super) struct Flow {
+    /// How many bytes the flow has had of the link, on the scale that all flows of a path share.
+    turn: u64,
+    bytes: usize,
+    queue: VecDeque<Queued>,
+    parts: HashSet<(u16, Part)>,
+    waiting: VecDeque<Waiting>,
+    /// When `waiting` was last empty.
+    waiting_since: Time,
+    is_overloaded: bool,
+    /// The messages within the writer's depth that the host does not get. A reliable reader asks for them.
+    skipped: BTreeSet<u64>,
+}
+
+impl Flow {
+    fn new(turn: u64) -> Self {
+        Self { turn, ..Self::default() }
+    }
+
+    fn next(&self) -> Option<&Queued> {
+        self.queue.front()
+    }
+
+    /// Call this before the first datagram of a new message. Returns the messages that the host now misses.
+    fn make_room(&mut self, message: u64, depth: Depth, now: Time) -> Vec<u64> {
+        if let Some(oldest) = self.waiting.front() {
+            self.is_overloaded |= message - oldest.message >= depth.of_writer && now - self.waiting_since > STALE;
+        } else {
+            self.waiting_since = now;
+        }
+        let mut skipped = Vec::new();
+        if self.is_overloaded {
+            let is_replaced = |it: &&Waiting| message - it.message >= depth.in_overload.max(it.depth.in_overload);
+            let count = self.waiting.iter().take_while(is_replaced).count();
+            skipped.extend(self.waiting.drain(..count).map(|it| it.message));
+            self.skipped.retain(|number| message - number <= depth.of_writer);
+            self.skipped.extend(&skipped);
+            for queued in std::mem::take(&mut self.queue) {
+                if skipped.binary_search(&queued.message).is_ok() {
+                    self.forget(&queued);
+                } else {
+                    self.queue.push_back(queued);
+                }
+            }
+        }
+        self.waiting.push_back(Waiting { message, depth });
+        skipped
+    }
+
+    /// The first message for which the readers should still wait when this one has arrived. `None`: no overload.
+    pub(super) fn first_wanted(&self, message: u64, depth: Depth) -> Option<u64> {
+        let oldest_waiting = self.waiting.front().map_or(message, |oldest| oldest.message);
+        self.is_overloaded.then_some(oldest_waiting.min(message.saturating_sub(depth.in_overload) + 1))
+    }
+
+    pub(super) fn push(&mut self, queued: Queued) {
+        // A heartbeat makes a reader ask for all that it lacks, which includes what is still queued here.
+        let parts: Vec<_> = queued.parts().collect();
+        let is_queued = |&(port, part): &(u16, Part)| {
+            self.parts.contains(&(port, part)) || self.parts.contains(&(port, part.for_all_participants()))
+        };
+        if !parts.is_empty() && (parts.iter().all(is_queued) || self.skipped.contains(&queued.message)) {
+            return;
+        }
+        let is_repair = !parts.is_empty() && self.waiting.front().is_some_and(|oldest| queued.message < oldest.message);
+        self.parts.extend(parts);
+        self.bytes += queued.datagram.len();
+        if is_repair && self.is_overloaded {
+            self.queue.push_front(queued);
+        } else {
+            self.queue.push_back(queued);
+        }
+    }
+
+    fn pop(&mut self) {
+        let Some(sent) = self.queue.pop_front() else { return };
+        self.forget(&sent);
+        self.turn += sent.datagram.len() as u64;
+        while self.waiting.front().is_some_and(|oldest| oldest.message <= sent.message) {
+            self.waiting.pop_front();
+        }
+    }
+
+    fn forget(&mut self, queued: &Queued) {
+        self.bytes -= queued.datagram.len();
+        for part in queued.parts() {
+            self.parts.remove(&part);
         }
     }
 }

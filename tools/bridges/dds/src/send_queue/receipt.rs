@@ -1,7 +1,7 @@
 //! One message on its way through the queues: how it may be sent, and where it has gone.
 
-use super::joined::Joined;
-use super::path_key::PathKey;
+use super::path::{Depth, PathKey, MAX_DATAGRAM};
+use super::rtps;
 use crate::entity::Guid;
 use std::collections::HashSet;
 use std::net::IpAddr;
@@ -13,14 +13,6 @@ pub(crate) struct GoodLinks {
     pub(crate) lossless_hosts: HashSet<IpAddr>,
     /// These readers get a heartbeat right after the message.
     pub(crate) quick_readers: Vec<Guid>,
-}
-
-/// How many of a writer's newest messages are still wanted.
-#[derive(Clone, Copy)]
-pub(crate) struct Depth {
-    pub(crate) of_writer: u64,
-    /// The same for a host whose [flow](super::flow) is overloaded.
-    pub(crate) in_overload: u64,
 }
 
 #[derive(Default)]
@@ -64,5 +56,41 @@ impl Receipt {
         let first = paths.first()?;
         let count = first.skipped.iter().filter(|number| paths.iter().all(|it| it.skipped.contains(number))).count();
         (count > 0).then_some((first.path.host, count as u64))
+    }
+}
+
+/// Joins the fragments of one message into long datagrams, for one port of a host.
+///
+/// The fragments have to be short, because another reader of the same message may be behind a bad link. But each
+/// datagram costs system calls on both sides, and a wake-up.
+#[derive(Default)]
+pub(super) struct Joined {
+    datagram: Vec<u8>,
+    /// The length of the [preamble](rtps::split_preamble) that all its fragments share.
+    preamble: usize,
+}
+
+impl Joined {
+    /// Adds the next datagram of a writer, and calls `send` with each datagram that is complete.
+    pub(super) fn add(&mut self, datagram: &[u8], mut send: impl FnMut(&[u8])) {
+        let Some((preamble, fragments)) = rtps::split_preamble(datagram) else {
+            self.flush(&mut send);
+            return send(datagram);
+        };
+        let has_room = self.datagram.len() + fragments.len() <= MAX_DATAGRAM;
+        if !has_room || self.datagram.get(..self.preamble) != Some(preamble) {
+            self.flush(send);
+            self.datagram.reserve(MAX_DATAGRAM);
+            self.datagram.extend_from_slice(preamble);
+            self.preamble = preamble.len();
+        }
+        self.datagram.extend_from_slice(fragments);
+    }
+
+    pub(super) fn flush(&mut self, mut send: impl FnMut(&[u8])) {
+        if !self.datagram.is_empty() {
+            send(&self.datagram);
+            self.datagram.clear();
+        }
     }
 }

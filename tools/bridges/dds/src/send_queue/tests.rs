@@ -380,7 +380,7 @@ fn a_reserved_message_is_addressed_to_each_included_reader_and_the_others_get_a_
     let arrived = &network.links[0].borrow().arrived;
     assert_eq!([rtps::messages(&arrived[1]), rtps::messages(&arrived[2])], [[(1, first)], [(1, second)]]);
     assert_eq!(arrived[3..], [rtps::gaps(&old, &writer, &[excluded], &(1..=1)), new]);
-    assert_eq!(network.queues.reserved.replace(&writer, &old, network.now + reserved::RESERVATION_TIME), None);
+    assert_eq!(network.queues.reserved.replace(&writer, &old, network.now + filters::RESERVATION_TIME), None);
 }
 
 #[test]

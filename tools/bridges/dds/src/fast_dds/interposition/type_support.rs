@@ -10,14 +10,12 @@ use parking_lot::Mutex;
 use shoal_message::{ByteOrder, KeyEncoding, KeyFields};
 use shoal_rmw::TypeHash;
 use std::cell::RefCell;
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::Arc;
 
-pub(crate) use ffi::supports_keys;
-pub(crate) use ffi::{has_fast_dds_headers, intercept_announcements};
+pub(crate) use ffi::{has_fast_dds_headers, intercept_announcements, supports_keys};
 
-#[allow(clippy::missing_safety_doc)]
 /// The announcements have GIDs of 24 bytes. This never changes back.
 static IS_FOR_HUMBLE: AtomicBool = AtomicBool::new(false);
 
@@ -110,12 +108,47 @@ pub(crate) fn with_keys<R>(keys: &Option<Arc<KeyFields>>, call: impl FnOnce() ->
 /// The key fields of a message. The result is empty if the message is not valid.
 fn serialized_key(message: &Payload, is_big_endian: bool, max_alignment: usize) -> Vec<u8> {
     let encoding = KeyEncoding { order: if is_big_endian { ByteOrder::Big } else { ByteOrder::Little }, max_alignment };
-    CURRENT_KEYS
-        .with_borrow(|keys| crate::key_hash::serialize(keys.as_ref()?, message.bytes(), encoding))
-        .unwrap_or_default()
+    CURRENT_KEYS.with_borrow(|keys| key_bytes(keys.as_ref()?, message.bytes(), encoding)).unwrap_or_default()
 }
 
 /// The greatest length of the key fields, or 0 if there is no bound.
 fn max_key_length() -> usize {
     CURRENT_KEYS.with_borrow(|keys| keys.as_ref()?.max_length(MAX_BOUNDED_KEY)).unwrap_or(0)
+}
+
+const PADDING: &str = "its key fields have padding between them, so a Fast DDS publisher may give a key another hash \
+                       than this bridge does. A DDS reader then keeps its depth once for each. Put the widest field first";
+
+/// The types of whose padding the bridge has warned.
+static PADDED: Mutex<BTreeSet<String>> = Mutex::new(BTreeSet::new());
+
+/// The bytes from which Fast DDS computes the hash of a key. `None`: the message is not valid.
+fn key_bytes(keys: &KeyFields, message: &[u8], encoding: KeyEncoding) -> Option<Vec<u8>> {
+    let key = keys.serialize(message, encoding)?;
+    let packed = keys.serialize(message, KeyEncoding { max_alignment: 1, ..encoding })?;
+    let name = keys.model().name();
+    if packed.len() < key.len() && PADDED.lock().insert(name.to_owned()) {
+        log::warn!("{name}: {PADDING}");
+    }
+    Some(key)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use shoal_message::idl::parse_definition;
+
+    #[test]
+    fn only_a_key_with_padding_is_reported() {
+        let is_reported = |name: &str, fields: &str| {
+            let idl = format!("module test {{ module msg {{ struct {name} {{ {fields} }}; }}; }};");
+            let keys =
+                KeyFields::of(parse_definition(&format!("test/msg/{name}"), &idl).expect("a type")).expect("a key");
+            let encoding = KeyEncoding { order: ByteOrder::Big, max_alignment: 8 };
+            assert!(key_bytes(&keys, &[0, 1, 0, 0, 1, 0, 0, 0, 2, 0, 0, 0], encoding).is_some());
+            PADDED.lock().contains(keys.model().name())
+        };
+        assert!(is_reported("Padded", "@key octet kind; @key long id;"));
+        assert!(!is_reported("Packed", "@key long id; @key octet kind;"));
+    }
 }

@@ -1,7 +1,7 @@
 //! The mirrors of local clients. Fast DDS and Cyclone DDS identify calls in different ways, so a mirror is created for
 //! the vendor of its service.
 
-use crate::calls::Caller;
+use super::Caller;
 use crate::entity::WRITER_DISCOVERY;
 use crate::error::Result;
 use crate::events::{Event, Inbox};
