@@ -163,7 +163,7 @@ impl Bridge {
                 session.forget_interface();
             }
             session.tick();
-            let has_replaced = session.review_rediscoveries()? || session.replace_blind_participant()?;
+            let has_replaced = session.repair_participants()?;
             if has_replaced || session.has_client_without_mirror() {
                 self.sync_due = Some(now());
             }

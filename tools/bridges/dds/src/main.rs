@@ -58,6 +58,7 @@ cfg_if::cfg_if! {
         mod participants;
         mod payload;
         mod proxies;
+        mod reconnection;
         mod relief;
         mod requests;
         mod routes;

@@ -1,57 +1,43 @@
-//! The bridge's presence on DDS. It keeps the mirrors and proxies in step with the two graphs, and passes on calls.
+//! The state of an active bridge. It keeps the mirrors and proxies in step with the two graphs: see [`Session::sync`].
+//!
+//! The data crosses through the [`Routes`], and [`Reconnection`] deals with interruptions.
 
 use crate::calls::callers::new_caller;
-use crate::calls::Calls;
 use crate::discovery::Graph;
-use crate::entity::{peer_name, Guid, ParticipantId, ANNOUNCEMENT_DELAY};
-use crate::environment::has_interface_list;
+use crate::entity::{peer_name, Guid, ANNOUNCEMENT_DELAY};
 use crate::error::Result;
 use crate::events::{Event, Inbox};
 use crate::exports::{Export, Exports, CALL_DEPTH};
 use crate::fast_dds::{announces_for_humble, ParticipantFactory, ACKNOWLEDGEMENTS};
 use crate::humble::HumblePeers;
-use crate::imports::{bridges, Import, Imports, Situation};
-use crate::interrupted::{loss_of, Interrupted};
-use crate::inward::Inward;
+use crate::imports::{bridges, Imports, Situation};
+use crate::interrupted::Interrupted;
 use crate::keys;
 use crate::ledger::Ledger;
 use crate::mirrors::Mirrors;
-use crate::outward::Outward;
-use crate::owed::Owed;
 use crate::participants::Participants;
 use crate::proxies::Proxies;
+use crate::reconnection::Reconnection;
 use crate::relief::{self, Relief};
-use crate::requests::Requests;
 use crate::routes::Routes;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::local::graph::is_bridge_node;
 use shoal_bridge_core::losses;
 use shoal_bridge_core::member::Member;
-use shoal_bridge_core::memory::MemoryQuotas;
 use shoal_bridge_core::options::Options;
 use shoal_bridge_core::rejections::Rejections;
 use shoal_bridge_core::rules::Refusal;
 use shoal_bridge_core::status::{DdsStatus, Status};
 use shoal_bridge_core::time::{least, now, Time};
 use shoal_rmw::tools::read_note;
-use shoal_rmw::{Detail, Kind, LossCause, Qos};
+use shoal_rmw::{Detail, Kind, Qos};
 use std::collections::HashSet;
 use std::net::Ipv4Addr;
 use std::sync::mpsc::Receiver;
-use std::sync::{Arc, Weak};
-use std::time::Duration;
+use std::sync::Arc;
 
 /// The loop handles at most this many events before it checks the graphs again.
 const EVENTS_AT_ONCE: usize = 1024;
-
-/// A request waits this long after a new reader, so that the service's node has matched that reader if it publishes.
-const READER_DISCOVERY: Duration = Duration::from_millis(10);
-
-/// How often a session that has not shown itself yet checks whether the writers have their histories.
-const STARTUP_POLL: Duration = Duration::from_millis(5);
-
-/// A latched publisher that is faster than the bridge would otherwise keep it off DDS forever.
-const LONGEST_STARTUP: Duration = Duration::from_secs(30);
 
 const UNCHECKED_TYPES: &str = "its publishers have no type hashes, so the bridge takes their types for those of this \
                                computer. A type that has changed since ROS 2 Humble can give wrong values";
@@ -61,23 +47,9 @@ const TWO_FORWARDERS: &str = "If that is the same node, its messages arrive twic
 /// The note of a bridge with `--forward`. The other DDS bridges of the domain then keep histories for it.
 const FORWARDS: &str = "forwards";
 
-/// A participant stays unknown on DDS until its latched writers have their histories. A reader that matched earlier would
-/// get these old messages as new ones, even if it is volatile.
-struct Startup {
-    /// Lives until the histories are written. `None`: some writers do not exist yet.
-    writing: Option<Weak<()>>,
-    deadline: Time,
-}
-
-impl Startup {
-    fn begin() -> Self {
-        Self { writing: None, deadline: now() + LONGEST_STARTUP }
-    }
-}
-
 /// The fields are dropped in this order: first the threads, then the endpoints, and then the nodes.
 pub(crate) struct Session {
-    startup: Option<Startup>,
+    reconnection: Reconnection,
     relief: Relief,
     relief_due: Time,
     has_warned_of_forwarder: bool,
@@ -87,10 +59,7 @@ pub(crate) struct Session {
     graph: Graph,
     exports: Exports,
     humble_peers: HumblePeers,
-    interrupted: Interrupted,
     ledger: Ledger,
-    /// Until when the requests that are waiting now are held back for a new reader.
-    hold_requests: Option<Time>,
     rejections: Arc<Rejections>,
     inbox: Inbox,
     events: Receiver<Event>,
@@ -121,44 +90,20 @@ impl Session {
             interrupted.add(now(), &exports.wanted);
         }
         let participants = Participants::open(factory, member.site, inbox.clone(), nodes)?;
-        let (rejections, quotas) = (Arc::<Rejections>::default(), options.link.quotas);
-        let space = member.context.dir().space().map_or(u64::MAX, |space| space.total);
-        let memory = MemoryQuotas::new(space, quotas.memory, quotas.message, rejections.clone());
-        let (rules, settings) = (options.view.rules.clone(), options.topics.clone());
-        let owed = Owed::open(member.context.clone(), options.view.domain_id, now());
+        let rejections = Arc::<Rejections>::default();
+        let routes = Routes::open(options, member, participants.own_writers(), &ledger, &inbox, &rejections)?;
         Ok(Self {
-            startup: Some(Startup::begin()),
+            reconnection: Reconnection::new(interrupted),
             relief: Relief::default(),
             relief_due: Time::default(),
             has_warned_of_forwarder: false,
-            routes: Routes {
-                outward: Outward::new(
-                    &member.node,
-                    participants.own_writers(),
-                    rules,
-                    settings.clone(),
-                    ledger.clone(),
-                )?,
-                inward: Inward::new(settings, memory, ledger.clone()),
-                requests: Requests::new(owed, inbox.clone(), quotas.message, rejections.clone()),
-                calls: Calls::new(
-                    now(),
-                    &member.context,
-                    options.view.domain_id,
-                    ledger.clone(),
-                    inbox.clone(),
-                    quotas.message,
-                    rejections.clone(),
-                ),
-            },
+            routes,
             mirrors: Mirrors::new(participants, inbox.clone()),
             proxies: Proxies::new(&member.context, options.view.clone(), options.dds.forward),
             graph: Graph::empty(),
             exports: Exports::default(),
             humble_peers: HumblePeers::default(),
-            interrupted,
             ledger,
-            hold_requests: None,
             rejections,
             inbox,
             events,
@@ -167,7 +112,7 @@ impl Session {
 
     /// Handles the events of other threads. Returns whether a [`sync`](Self::sync) is due, and when there is more to do.
     pub(crate) fn handle_events(&mut self) -> (bool, Option<Time>) {
-        let Routes { outward, inward, requests, calls } = &mut self.routes;
+        let Routes { outward, inward, requests, calls, .. } = &mut self.routes;
         let (mut has_new_graph, mut handled) = (false, 0);
         for event in self.events.try_iter().take(EVENTS_AT_ONCE) {
             handled += 1;
@@ -196,7 +141,8 @@ impl Session {
         if is_beside_zenoh && self.relief_due <= now() {
             has_new_graph |= self.review_relief();
         }
-        (has_new_graph, least([due, self.finish_startup(), is_beside_zenoh.then_some(self.relief_due)]))
+        let startup_due = self.reconnection.finish_startup(&mut self.mirrors, &self.routes);
+        (has_new_graph, least([due, startup_due, is_beside_zenoh.then_some(self.relief_due)]))
     }
 
     /// Returns whether the relief has changed.
@@ -206,23 +152,6 @@ impl Session {
         std::mem::replace(&mut self.relief, relief) != self.relief
     }
 
-    /// Shows the bridge on DDS as soon as that is safe. Returns when to check again.
-    fn finish_startup(&mut self) -> Option<Time> {
-        let startup = self.startup.as_mut()?;
-        if startup.writing.is_none() && self.mirrors.has_latched_writers {
-            startup.writing = Some(self.routes.outward.catch_up());
-        }
-        if startup.writing.as_ref().is_none_or(|token| token.strong_count() > 0) {
-            if now() < startup.deadline {
-                return Some(now() + STARTUP_POLL);
-            }
-            log::warn!("the latched histories are not written yet, so volatile DDS readers may get old messages");
-        }
-        self.startup = None;
-        self.mirrors.participants.reveal();
-        None
-    }
-
     pub(crate) fn has_unsent_requests(&self) -> bool {
         self.routes.calls.has_unsent()
     }
@@ -230,19 +159,7 @@ impl Session {
     /// Sends the requests of local clients, and returns when there is more to do. The caller has mirrored the
     /// subscriptions that were created before these requests.
     pub(crate) fn send_requests(&mut self) -> Option<Time> {
-        least([self.send_unless_held(), self.routes.calls.save_if_due(now())])
-    }
-
-    fn send_unless_held(&mut self) -> Option<Time> {
-        if !self.has_unsent_requests() {
-            return None;
-        }
-        let end = *self.hold_requests.get_or_insert(self.mirrors.newest_reader + READER_DISCOVERY);
-        if now() < end {
-            return Some(end);
-        }
-        self.hold_requests = None;
-        self.routes.calls.send_requests(now())
+        self.routes.send_requests(self.mirrors.newest_reader)
     }
 
     /// Retries what has failed, and drops what has outlived its time. Call this each second.
@@ -250,16 +167,7 @@ impl Session {
         self.ledger.note_running(now());
         self.proxies.retry(&mut self.routes);
         self.proxies.deliver_last_requests(now(), &self.graph, &self.exports, &mut self.routes);
-        let Routes { outward, inward, requests, calls } = &mut self.routes;
-        outward.expire(now());
-        inward.expire(now());
-        requests.expire(now());
-        calls.expire(now());
-        requests.find_missed(now(), |client| ACKNOWLEDGEMENTS.lock().take_passed(client));
-        // Another bridge repeats its requests itself, and a server on DDS may have got the request.
-        requests.continue_interrupted(now(), |client, service| {
-            self.proxies.imports.bridges.contains_key(&client.participant()) || calls.service(service).is_some()
-        });
+        self.routes.tick(&self.proxies.imports);
         self.announce_reachable();
         self.humble_peers.review(now(), &self.graph, &self.mirrors.participants);
     }
@@ -269,42 +177,11 @@ impl Session {
         self.proxies.handover.announce(keys);
     }
 
-    /// Handles the interruptions that the graph does not show. Returns whether a [`sync`](Self::sync) has to follow.
-    pub(crate) fn review_rediscoveries(&mut self) -> Result<bool> {
-        let present = self.graph.participants();
-        ACKNOWLEDGEMENTS.lock().expire(now(), &present);
-        let pairs = ACKNOWLEDGEMENTS.lock().take_rediscovering();
-        self.resume_calls(&pairs.keys().map(|(peer, _)| *peer).collect());
-        let mut is_news = false;
-        for ((_, own), last_confirmed) in pairs.into_iter().filter(|((peer, _), _)| peer.is_discovery_server()) {
-            let Some(place) = self.mirrors.participants.note_forgotten(own) else { continue };
-            log::warn!(
-                "a discovery server has forgotten the bridge, as after a restart. If the server was killed, nodes that \
-                 ran before may miss new ones until they are restarted, as on Fast DDS"
-            );
-            // The server has passed no later node on to any peer.
-            self.mirrors.move_new_nodes(place, last_confirmed, &mut self.routes);
-            is_news = true;
-        }
-        let mut unused = self.mirrors.participants.forgotten();
-        unused.retain(|place| !self.mirrors.is_in_use(*place));
-        for place in &unused {
-            self.replace_participant(*place)?;
-        }
-        self.mirrors.participants.keep_one_open()?;
-        Ok(is_news || !unused.is_empty())
-    }
-
-    /// The lease of the bridge has ended only at these peers.
-    fn resume_calls(&mut self, peers: &HashSet<ParticipantId>) {
-        let imports = self.proxies.imports.endpoints.iter();
-        for (_, Import { endpoint, .. }) in imports.filter(|(guid, _)| peers.contains(&guid.participant())) {
-            let Some(loss) = loss_of(endpoint, self.mirrors.exports()) else { continue };
-            losses::warn_of(LossCause::Interruption, now(), &endpoint.name, loss);
-            if endpoint.kind == Kind::Service {
-                self.routes.calls.resume(now(), &endpoint.name);
-            }
-        }
+    /// Repairs the participants that peers have lost. Returns whether a [`sync`](Self::sync) has to follow.
+    pub(crate) fn repair_participants(&mut self) -> Result<bool> {
+        let Self { reconnection, graph, proxies, mirrors, routes, .. } = self;
+        Ok(reconnection.review_rediscoveries(graph, &proxies.imports, mirrors, routes)?
+            || reconnection.replace_blind_participant(mirrors, routes)?)
     }
 
     /// Reads the graph of the domain, and updates both sides. Returns when to do so again even if no graph changes.
@@ -338,7 +215,7 @@ impl Session {
                 "this bridge forwards the node {node:?}, and another bridge shows it on DDS too. {TWO_FORWARDERS}"
             );
         }
-        report_interruptions(&mut self.interrupted, before, &imports, exports);
+        self.reconnection.report_interruptions(before, &imports, exports);
         let known = before.troubles();
         keys::learn(&member.context, &exports.wanted);
         for (name, trouble) in imports.troubles().into_iter().filter(|(name, _)| !known.contains_key(name)) {
@@ -396,13 +273,7 @@ impl Session {
 
     /// Makes DDS use a network address that this computer has got. A [`sync`](Self::sync) has to follow.
     pub(crate) fn use_new_address(&mut self, address: Ipv4Addr) -> Result<()> {
-        // A new participant needs the update too, because Fast DDS keeps one list of interfaces for the process.
-        if self.mirrors.participants.update_addresses().is_ok() && !has_interface_list() {
-            log::info!("DDS now also uses the address {address}");
-            return Ok(());
-        }
-        log::warn!("the DDS participants are replaced, because they cannot use the new address {address}");
-        (0..self.mirrors.participants.count()).try_for_each(|place| self.replace_participant(place))
+        self.reconnection.use_new_address(address, &mut self.mirrors, &mut self.routes)
     }
 
     /// Tells DDS that an interface is gone, so that DDS joins its multicast group again if the adapter is replugged.
@@ -410,25 +281,6 @@ impl Session {
     pub(crate) fn forget_interface(&self) {
         // After a failure here, `use_new_address` fails too, and replaces the participants.
         let _ = self.mirrors.participants.update_addresses();
-    }
-
-    /// Replaces a participant that misses a peer. Returns whether it has, and a [`sync`](Self::sync) has to follow.
-    pub(crate) fn replace_blind_participant(&mut self) -> Result<bool> {
-        // A forgotten participant may miss new peers, and keep those that have left.
-        if !self.mirrors.participants.forgotten().is_empty() {
-            return Ok(false);
-        }
-        let Some((place, peer)) = self.mirrors.participants.take_blind_view(now()) else { return Ok(false) };
-        log::warn!("one DDS participant is replaced, because only the others reach {}", peer_name(peer));
-        self.replace_participant(place)?;
-        Ok(true)
-    }
-
-    fn replace_participant(&mut self, place: usize) -> Result<()> {
-        let moved = self.mirrors.replace_participant(place, &mut self.routes)?;
-        self.interrupted.add(now(), &moved);
-        self.startup = Some(Startup::begin());
-        Ok(())
     }
 
     pub(crate) fn refusals(&self) -> impl Iterator<Item = &Refusal> {
@@ -458,19 +310,6 @@ impl Session {
             rejections: self.rejections.all(),
             remote_nodes: self.proxies.node_count(),
             ..Status::new(options, &mut self.routes.inward.counters, &mut self.routes.outward.counters)
-        }
-    }
-}
-
-fn report_interruptions(interrupted: &mut Interrupted, before: &Imports, imports: &Imports, exports: &Exports) {
-    let is_gone = |guid| !imports.endpoints.contains_key(guid) && !imports.left_to_zenoh.contains_key(guid);
-    let gone = before.endpoints.iter().filter(|(guid, _)| is_gone(*guid));
-    interrupted.note_absent(&Vec::from_iter(gone.map(|(guid, import)| (*guid, &import.endpoint))), &exports.wanted);
-    for (guid, Import { endpoint, .. }) in &imports.endpoints {
-        let is_new = !before.endpoints.contains_key(guid);
-        let returned = is_new.then(|| interrupted.take_returned(*guid, endpoint)).flatten();
-        if let Some(loss) = interrupted.take(now(), endpoint).or(returned) {
-            losses::warn_of(LossCause::Interruption, now(), &endpoint.name, loss);
         }
     }
 }

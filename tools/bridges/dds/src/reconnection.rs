@@ -1,0 +1,166 @@
+//! Connects the bridge's participants with their peers: at the start, and again after an interruption.
+//!
+//! A participant is replaced if it has lost its peers, or cannot use a new network address. Each new participant goes
+//! through a [`Startup`], and the user learns what the interruption may have cost.
+
+use crate::discovery::Graph;
+use crate::entity::{peer_name, ParticipantId};
+use crate::environment::has_interface_list;
+use crate::error::Result;
+use crate::exports::Exports;
+use crate::fast_dds::ACKNOWLEDGEMENTS;
+use crate::imports::{Import, Imports};
+use crate::interrupted::{loss_of, Interrupted};
+use crate::mirrors::Mirrors;
+use crate::routes::Routes;
+use shoal_bridge_core::losses;
+use shoal_bridge_core::time::{now, Time};
+use shoal_rmw::{Kind, LossCause};
+use std::collections::HashSet;
+use std::net::Ipv4Addr;
+use std::sync::Weak;
+use std::time::Duration;
+
+/// How often the bridge checks during a [`Startup`] whether the writers have their histories.
+const STARTUP_POLL: Duration = Duration::from_millis(5);
+
+/// A latched publisher that is faster than the bridge would otherwise keep it off DDS forever.
+const LONGEST_STARTUP: Duration = Duration::from_secs(30);
+
+/// A participant stays unknown on DDS until its latched writers have their histories. A reader that matched earlier would
+/// get these old messages as new ones, even if it is volatile.
+struct Startup {
+    /// Lives until the histories are written. `None`: some writers do not exist yet.
+    writing: Option<Weak<()>>,
+    deadline: Time,
+}
+
+impl Startup {
+    fn begin() -> Self {
+        Self { writing: None, deadline: now() + LONGEST_STARTUP }
+    }
+}
+
+pub(crate) struct Reconnection {
+    /// `None`: the peers can discover all participants.
+    startup: Option<Startup>,
+    interrupted: Interrupted,
+}
+
+impl Reconnection {
+    /// `interrupted` has the endpoints that a previous bridge has served.
+    pub(crate) fn new(interrupted: Interrupted) -> Self {
+        Self { startup: Some(Startup::begin()), interrupted }
+    }
+
+    /// Shows the bridge on DDS as soon as that is safe. Returns when to check again.
+    pub(crate) fn finish_startup(&mut self, mirrors: &mut Mirrors, routes: &Routes) -> Option<Time> {
+        let startup = self.startup.as_mut()?;
+        if startup.writing.is_none() && mirrors.has_latched_writers {
+            startup.writing = Some(routes.outward.catch_up());
+        }
+        if startup.writing.as_ref().is_none_or(|token| token.strong_count() > 0) {
+            if now() < startup.deadline {
+                return Some(now() + STARTUP_POLL);
+            }
+            log::warn!("the latched histories are not written yet, so volatile DDS readers may get old messages");
+        }
+        self.startup = None;
+        mirrors.participants.reveal();
+        None
+    }
+
+    /// Reports the possible losses of the endpoints that have returned since `before`.
+    pub(crate) fn report_interruptions(&mut self, before: &Imports, imports: &Imports, exports: &Exports) {
+        let is_gone = |guid| !imports.endpoints.contains_key(guid) && !imports.left_to_zenoh.contains_key(guid);
+        let gone = before.endpoints.iter().filter(|(guid, _)| is_gone(*guid));
+        self.interrupted
+            .note_absent(&Vec::from_iter(gone.map(|(guid, import)| (*guid, &import.endpoint))), &exports.wanted);
+        for (guid, Import { endpoint, .. }) in &imports.endpoints {
+            let is_new = !before.endpoints.contains_key(guid);
+            let returned = is_new.then(|| self.interrupted.take_returned(*guid, endpoint)).flatten();
+            if let Some(loss) = self.interrupted.take(now(), endpoint).or(returned) {
+                losses::warn_of(LossCause::Interruption, now(), &endpoint.name, loss);
+            }
+        }
+    }
+
+    /// Handles the interruptions that the graph does not show. Returns whether the mirrors need an update.
+    pub(crate) fn review_rediscoveries(
+        &mut self,
+        graph: &Graph,
+        imports: &Imports,
+        mirrors: &mut Mirrors,
+        routes: &mut Routes,
+    ) -> Result<bool> {
+        let present = graph.participants();
+        ACKNOWLEDGEMENTS.lock().expire(now(), &present);
+        let pairs = ACKNOWLEDGEMENTS.lock().take_rediscovering();
+        resume_calls(&pairs.keys().map(|(peer, _)| *peer).collect(), imports, mirrors, routes);
+        let mut is_news = false;
+        for ((_, own), last_confirmed) in pairs.into_iter().filter(|((peer, _), _)| peer.is_discovery_server()) {
+            let Some(place) = mirrors.participants.note_forgotten(own) else { continue };
+            log::warn!(
+                "a discovery server has forgotten the bridge, as after a restart. If the server was killed, nodes that \
+                 ran before may miss new ones until they are restarted, as on Fast DDS"
+            );
+            // The server has passed no later node on to any peer.
+            mirrors.move_new_nodes(place, last_confirmed, routes);
+            is_news = true;
+        }
+        let mut unused = mirrors.participants.forgotten();
+        unused.retain(|place| !mirrors.is_in_use(*place));
+        for place in &unused {
+            self.replace_participant(*place, mirrors, routes)?;
+        }
+        mirrors.participants.keep_one_open()?;
+        Ok(is_news || !unused.is_empty())
+    }
+
+    /// Makes DDS use a network address that this computer has got.
+    pub(crate) fn use_new_address(
+        &mut self,
+        address: Ipv4Addr,
+        mirrors: &mut Mirrors,
+        routes: &mut Routes,
+    ) -> Result<()> {
+        // A new participant needs the update too, because Fast DDS keeps one list of interfaces for the process.
+        if mirrors.participants.update_addresses().is_ok() && !has_interface_list() {
+            log::info!("DDS now also uses the address {address}");
+            return Ok(());
+        }
+        log::warn!("the DDS participants are replaced, because they cannot use the new address {address}");
+        (0..mirrors.participants.count()).try_for_each(|place| self.replace_participant(place, mirrors, routes))
+    }
+
+    /// Replaces a participant that misses a peer. Returns whether it has, and the mirrors need an update.
+    pub(crate) fn replace_blind_participant(&mut self, mirrors: &mut Mirrors, routes: &mut Routes) -> Result<bool> {
+        // A forgotten participant may miss new peers, and keep those that have left.
+        if !mirrors.participants.forgotten().is_empty() {
+            return Ok(false);
+        }
+        let Some((place, peer)) = mirrors.participants.take_blind_view(now()) else { return Ok(false) };
+        log::warn!("one DDS participant is replaced, because only the others reach {}", peer_name(peer));
+        self.replace_participant(place, mirrors, routes)?;
+        Ok(true)
+    }
+
+    fn replace_participant(&mut self, place: usize, mirrors: &mut Mirrors, routes: &mut Routes) -> Result<()> {
+        let moved = mirrors.replace_participant(place, routes)?;
+        self.interrupted.add(now(), &moved);
+        self.startup = Some(Startup::begin());
+        Ok(())
+    }
+}
+
+/// Reports the possible losses at the peers that had let the lease of the bridge end, and continues the calls to them.
+fn resume_calls(peers: &HashSet<ParticipantId>, imports: &Imports, mirrors: &Mirrors, routes: &mut Routes) {
+    let imports = imports.endpoints.iter();
+    for (_, Import { endpoint, .. }) in imports.filter(|(guid, _)| peers.contains(&guid.participant())) {
+        let Some(loss) = loss_of(endpoint, mirrors.exports()) else { continue };
+        losses::warn_of(LossCause::Interruption, now(), &endpoint.name, loss);
+        if endpoint.kind == Kind::Service {
+            routes.calls.resume(now(), &endpoint.name);
+        }
+    }
+}
