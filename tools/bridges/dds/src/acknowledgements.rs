@@ -13,13 +13,13 @@ use std::time::Duration;
 const ANNOUNCER: [u8; 4] = [0, 0, 3, 0xc2];
 
 /// The network may reorder the acknowledgements of a discovery for this long.
-const REORDERING: Duration = Duration::from_secs(2);
+const REORDERING_TIME: Duration = Duration::from_secs(2);
 
 /// An acknowledgement waits this long for its peer to appear in the graph.
-const LONGEST_EARLY: Duration = Duration::from_secs(15);
+const ENTRY_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// Another bridge that has sent nothing for this long is out of reach. It announces itself every three seconds.
-const HEARD: Duration = Duration::from_secs(7);
+const PEER_TIMEOUT: Duration = Duration::from_secs(7);
 
 const MAX_ENTRIES: usize = 1 << 16;
 const MAX_ADDRESSES: usize = 16;
@@ -53,20 +53,24 @@ impl Acknowledgements {
         }
     }
 
-    pub(crate) fn note_sender(&mut self, now: Time, sender: ParticipantId, from: IpAddr) {
+    pub(crate) fn record_sender(&mut self, now: Time, sender: ParticipantId, from: IpAddr) {
         if self.addresses.len() < MAX_ENTRIES {
-            let (addresses, heard) = self.addresses.entry(sender).or_default();
-            *heard = now;
+            let (addresses, last_seen) = self.addresses.entry(sender).or_default();
+            *last_seen = now;
             addresses.extend((addresses.len() < MAX_ADDRESSES).then_some(from));
         }
     }
 
-    pub(crate) fn note_received(&mut self, now: Time, received: Acknowledgement) {
+    pub(crate) fn record_received(&mut self, now: Time, received: Acknowledgement) {
         if self.known.len().max(self.reports.len()) >= MAX_ENTRIES {
             return;
         }
         if received.writer.0.ends_with(&ANNOUNCER) {
-            self.note_discovery(now, (received.reader.participant(), received.writer.participant()), received.expected);
+            self.record_discovery(
+                now,
+                (received.reader.participant(), received.writer.participant()),
+                received.expected,
+            );
             return;
         }
         let pair = (received.writer, received.reader);
@@ -77,10 +81,10 @@ impl Acknowledgements {
         }
     }
 
-    fn note_discovery(&mut self, now: Time, pair: (ParticipantId, ParticipantId), expected: u64) {
+    fn record_discovery(&mut self, now: Time, pair: (ParticipantId, ParticipantId), expected: u64) {
         if expected > 1 {
             self.known.entry(pair).or_insert((now, now)).1 = now;
-        } else if let Some(&(_, last)) = self.known.get(&pair).filter(|(first, _)| now - *first > REORDERING) {
+        } else if let Some(&(_, last)) = self.known.get(&pair).filter(|(first, _)| now - *first > REORDERING_TIME) {
             self.known.remove(&pair);
             self.rediscovering.insert(pair, last);
         }
@@ -90,8 +94,8 @@ impl Acknowledgements {
         self.reports.remove(&(writer, reader))
     }
 
-    pub(crate) fn is_heard(&self, now: Time, peer: ParticipantId) -> bool {
-        self.addresses.get(&peer).is_some_and(|(_, heard)| now - *heard < HEARD)
+    pub(crate) fn is_reachable(&self, now: Time, peer: ParticipantId) -> bool {
+        self.addresses.get(&peer).is_some_and(|(_, last_seen)| now - *last_seen < PEER_TIMEOUT)
     }
 
     /// `None`: no datagram of this peer was seen.
@@ -112,11 +116,11 @@ impl Acknowledgements {
 
     /// `peers` are the participants in the graph.
     pub(crate) fn expire(&mut self, now: Time, peers: &HashSet<ParticipantId>) {
-        self.passed.retain(|_, (_, since)| now - *since < LONGEST_EARLY);
-        self.reports.retain(|_, report| now - report.arrived < LONGEST_EARLY);
-        self.addresses.retain(|peer, (_, since)| peers.contains(peer) || now - *since < LONGEST_EARLY);
+        self.passed.retain(|_, (_, since)| now - *since < ENTRY_TIMEOUT);
+        self.reports.retain(|_, report| now - report.arrived < ENTRY_TIMEOUT);
+        self.addresses.retain(|peer, (_, since)| peers.contains(peer) || now - *since < ENTRY_TIMEOUT);
         let is_present = |peer: &ParticipantId| peers.contains(peer) || peer.is_discovery_server();
-        self.known.retain(|(peer, _), (since, _)| is_present(peer) || now - *since < LONGEST_EARLY);
+        self.known.retain(|(peer, _), (since, _)| is_present(peer) || now - *since < ENTRY_TIMEOUT);
     }
 }
 
@@ -131,7 +135,7 @@ mod tests {
         let mut is_reported = |millis, own, expected| {
             let writer = ParticipantId([own; 12]).guid(ANNOUNCER);
             let received = Acknowledgement { reader: Guid([9; 16]), writer, expected, requested: Vec::new() };
-            acknowledgements.note_received(at(millis), received);
+            acknowledgements.record_received(at(millis), received);
             !acknowledgements.take_rediscovering().is_empty()
         };
         assert!(!is_reported(0, 1, 0) && !is_reported(1, 1, 7));

@@ -64,7 +64,7 @@ impl Announcements {
         self.0.insert(announcement.participant, Received { arrived, writer, announcement });
     }
 
-    pub(crate) fn has_news(&self, since: Time) -> bool {
+    pub(crate) fn has_changed(&self, since: Time) -> bool {
         self.0.values().any(|received| received.arrived >= since)
     }
 
@@ -87,8 +87,8 @@ impl Announcements {
         // DDS does not repeat an announcement for a participant that returns after an outage. So the announcements of
         // absent participants are kept, unless the participant has ended its nodes.
         absent.sort_unstable_by(|one, other| other.cmp(one));
-        for (place, (_, id)) in absent.into_iter().enumerate() {
-            if place >= MAX_ABSENT || self.0[&id].announcement.nodes.is_empty() {
+        for (index, (_, id)) in absent.into_iter().enumerate() {
+            if index >= MAX_ABSENT || self.0[&id].announcement.nodes.is_empty() {
                 self.0.remove(&id);
             }
         }

@@ -1,10 +1,10 @@
 //! The main loop of the DDS bridge.
 
+use crate::checkpoint::Checkpoint;
 use crate::environment::Environment;
 use crate::error::Result;
 use crate::fast_dds::{interfaces, set_writer_defaults, Interfaces, ParticipantFactory, Plugin};
 use crate::imports::DDS_NODE;
-use crate::ledger::Ledger;
 use crate::session::Session;
 use nix::fcntl::{Flock, FlockArg};
 use shoal_bridge_core::files;
@@ -27,7 +27,7 @@ const TICK: Duration = Duration::from_secs(1);
 
 /// While a large system starts, the graphs change constantly. After an update the bridge pauses for as long as the
 /// update took, but at most for this time.
-const LONGEST_PAUSE: Duration = Duration::from_millis(20);
+const MAX_PAUSE: Duration = Duration::from_millis(20);
 
 pub(crate) struct Bridge {
     /// `None`: the bridge is on standby. The lock is released after the session has left DDS.
@@ -107,8 +107,8 @@ impl Bridge {
         let Ok(lock) = Flock::lock(file, FlockArg::LockExclusiveNonblock) else { return Ok(false) };
         self.interfaces = interfaces();
         self.sync_due = Some(now());
-        let ledger = Ledger::new(lock.try_clone()?);
-        let session = Session::open(self.factory.clone(), &self.options, &self.member, ledger, had_predecessor)?;
+        let checkpoint = Checkpoint::new(lock.try_clone()?);
+        let session = Session::open(self.factory.clone(), &self.options, &self.member, checkpoint, had_predecessor)?;
         self.active = Some((session, lock));
         for caveat in self.factory.caveats() {
             log::warn!("{caveat}");
@@ -184,7 +184,7 @@ impl Bridge {
         let begun = now();
         if self.sync_due.is_some_and(|due| due <= begun && (has_requests || self.earliest_sync <= begun)) {
             self.sync_due = session.sync(&self.options, &self.member)?;
-            self.earliest_sync = now() + LONGEST_PAUSE.min(now() - begun);
+            self.earliest_sync = now() + MAX_PAUSE.min(now() - begun);
             // The update may have added leases, or completed the start.
             return Ok(least([session.send_requests(), Some(begun)]));
         }

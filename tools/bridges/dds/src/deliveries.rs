@@ -21,14 +21,14 @@ use std::ops::Range;
 use std::time::Duration;
 
 /// A reader that has not answered the heartbeats for this long counts as unreachable. That is ten heartbeats.
-const SILENCE: Duration = Duration::from_millis(400);
+const READER_TIMEOUT: Duration = Duration::from_millis(400);
 
 /// A reader that loses so many messages in a row is throttled for this time.
-const LOST_IN_A_ROW: u64 = 5;
-const THROTTLE: Duration = Duration::from_secs(5);
+const THROTTLE_THRESHOLD: u64 = 5;
+const THROTTLE_TIME: Duration = Duration::from_secs(5);
 
 /// A quick reader reports on a large message within this time, which includes the wait for a periodic heartbeat.
-const QUICK: Duration = Duration::from_millis(100);
+const LOW_LATENCY: Duration = Duration::from_millis(100);
 
 /// Linux keeps the packets of an incomplete datagram for this long. While they fill its table, it drops all datagrams
 /// of more than one packet.
@@ -39,13 +39,13 @@ const FAST_TIME: Duration = Duration::from_secs(1);
 const FAST_RATE: f64 = 25e6;
 
 /// A large message that a reader has not acknowledged. It shows how fast the link is.
-struct Trial {
+struct ThroughputSample {
     number: u64,
     begun: Time,
     length: usize,
 }
 
-impl Trial {
+impl ThroughputSample {
     /// The later messages that the report acknowledges count with the same length.
     fn is_fast(&self, report: &Report) -> bool {
         let bytes = (report.newest.expected - self.number) as f64 * self.length as f64;
@@ -58,33 +58,34 @@ impl Trial {
 struct Link {
     /// A large message on which the reader has not reported, and when the bridge has finished sending it.
     timed: Option<(u64, Time)>,
-    was_quick: bool,
+    had_low_latency: bool,
     lossy_until: Time,
-    trial: Option<Trial>,
+    throughput_sample: Option<ThroughputSample>,
     fast_until: Time,
 }
 
 impl Link {
-    fn hear(&mut self, report: &Report) {
+    fn on_report(&mut self, report: &Report) {
         // The requests of a new reader are for what it has missed during discovery.
-        if report.has_requested && self.was_quick {
+        if report.has_requested && self.had_low_latency {
             self.lossy_until = report.arrived + REASSEMBLY_TIME;
         }
-        if self.trial.take_if(|it| it.number < report.newest.expected).is_some_and(|it| it.is_fast(report)) {
+        if self.throughput_sample.take_if(|it| it.number < report.newest.expected).is_some_and(|it| it.is_fast(report))
+        {
             self.fast_until = report.arrived + FAST_TIME;
         }
         let is_reported = |number: u64| number < report.newest.expected || report.newest.requested.contains(&number);
         if let Some((_, sent)) = self.timed.take_if(|(number, _)| is_reported(*number)) {
-            self.was_quick = report.arrived - sent < QUICK;
+            self.had_low_latency = report.arrived - sent < LOW_LATENCY;
         }
     }
 
     fn is_lossless(&self, now: Time) -> bool {
-        self.is_quick(now) && (now >= self.lossy_until || now < self.fast_until)
+        self.has_low_latency(now) && (now >= self.lossy_until || now < self.fast_until)
     }
 
-    fn is_quick(&self, now: Time) -> bool {
-        self.was_quick && self.timed.is_none_or(|(_, sent)| now - sent < QUICK)
+    fn has_low_latency(&self, now: Time) -> bool {
+        self.had_low_latency && self.timed.is_none_or(|(_, sent)| now - sent < LOW_LATENCY)
     }
 }
 
@@ -94,9 +95,9 @@ struct Reader {
     /// The last message before the reader has joined.
     joined_after: u64,
     /// The last message that is known to be acknowledged in time or in doubt.
-    judged: u64,
+    checked_until: u64,
     /// How many messages are in doubt, and how many of those the bridge has skipped and counted as lost.
-    in_doubt: u64,
+    unconfirmed: u64,
     skipped: u64,
     has_shown_loss: bool,
     throttled_until: Time,
@@ -106,7 +107,7 @@ struct Reader {
     passed: Option<u64>,
     requested: Vec<u64>,
     /// When the reader has last answered, or has had nothing to acknowledge.
-    heard: Time,
+    last_seen: Time,
 }
 
 impl Reader {
@@ -115,54 +116,54 @@ impl Reader {
     }
 
     fn is_silent(&self, now: Time) -> bool {
-        now - self.heard > SILENCE
+        now - self.last_seen > READER_TIMEOUT
     }
 
-    fn hear(&mut self, now: Time, report: Report) {
+    fn on_report(&mut self, now: Time, report: Report) {
         let expected = report.newest.expected;
         // Cyclone DDS asks for a first heartbeat in this way.
-        let is_greeting = expected == 1 && report.newest.requested.is_empty();
+        let is_preemptive = expected == 1 && report.newest.requested.is_empty();
         // A slow second path delivers old acknowledgements.
-        if !is_greeting && self.passed <= Some(expected - 1) {
-            self.link.hear(&report);
+        if !is_preemptive && self.passed <= Some(expected - 1) {
+            self.link.on_report(&report);
             self.passed = Some(expected - 1);
             self.requested = report.newest.requested;
-            self.heard = now;
+            self.last_seen = now;
         }
     }
 
     /// Returns whether more messages are in doubt.
-    fn judge(&mut self, replaced: u64) -> bool {
-        let more = replaced.saturating_sub(self.judged.max(self.passed()));
-        self.judged = self.judged.max(replaced);
-        self.in_doubt += more;
+    fn count_unconfirmed(&mut self, replaced: u64) -> bool {
+        let more = replaced.saturating_sub(self.checked_until.max(self.passed()));
+        self.checked_until = self.checked_until.max(replaced);
+        self.unconfirmed += more;
         more > 0
     }
 
     /// Whether the reader asks for a message up to `replaced` that it has not been seen asking for.
-    fn asks_in_vain(&mut self, now: Time, replaced: u64) -> bool {
+    fn requests_replaced_message(&mut self, now: Time, replaced: u64) -> bool {
         let first = self.last_losses.end.max(self.joined_after + 1);
         let mut lost: Vec<_> = self.requested.iter().copied().filter(|it| (first..=replaced).contains(it)).collect();
         lost.sort_unstable();
         for &number in &lost {
             let start = if number == self.last_losses.end { self.last_losses.start } else { number };
             self.last_losses = start..number + 1;
-            if number + 1 - start >= LOST_IN_A_ROW {
-                self.throttled_until = now + THROTTLE;
+            if number + 1 - start >= THROTTLE_THRESHOLD {
+                self.throttled_until = now + THROTTLE_TIME;
             }
         }
         !lost.is_empty()
     }
 
     /// How many messages the reader has lost at most, besides those that the bridge has not sent to it.
-    fn most_losses(&self) -> u64 {
-        self.in_doubt.saturating_sub(self.skipped)
+    fn max_losses(&self) -> u64 {
+        self.unconfirmed.saturating_sub(self.skipped)
     }
 }
 
 /// A reader that has just shown that it may lose messages.
 #[derive(Debug, PartialEq)]
-pub(crate) struct Doubt {
+pub(crate) struct SuspectedLoss {
     pub(crate) reader: Guid,
     /// The reader does not answer. Otherwise it has asked for a replaced message.
     pub(crate) is_silent: bool,
@@ -170,7 +171,7 @@ pub(crate) struct Doubt {
 
 #[derive(Default)]
 pub(crate) struct Review {
-    pub(crate) doubts: Vec<Doubt>,
+    pub(crate) suspected_losses: Vec<SuspectedLoss>,
     /// By how much the highest bound of any reader has grown.
     pub(crate) unknown: u64,
 }
@@ -197,17 +198,18 @@ impl Deliveries {
         self.readers.retain(|known, _| reports.iter().any(|(guid, _)| guid == known));
         let replaced = self.written.saturating_sub(self.depth).max(self.given_up);
         let bound_before = self.highest_bound;
-        let mut doubts = Vec::new();
+        let mut suspected_losses = Vec::new();
         for (guid, report) in reports {
-            let new = Reader { joined_after: self.written, judged: self.written, heard: now, ..Reader::default() };
+            let new =
+                Reader { joined_after: self.written, checked_until: self.written, last_seen: now, ..Reader::default() };
             let reader = self.readers.entry(guid).or_insert(new);
             // The report may be newer than the replacement.
-            let has_new_doubt = reader.judge(replaced);
+            let has_new_unconfirmed = reader.count_unconfirmed(replaced);
             if is_sending || reader.passed() >= self.written {
-                reader.heard = now;
+                reader.last_seen = now;
             }
             if let Some(report) = report {
-                reader.hear(now, report);
+                reader.on_report(now, report);
             }
             if let Some((_, sent)) =
                 reader.link.timed.as_mut().filter(|(number, _)| is_sending && *number == self.written)
@@ -215,17 +217,17 @@ impl Deliveries {
                 *sent = now;
             }
             let is_silent = reader.is_silent(now);
-            let shows_loss =
-                reader.asks_in_vain(now, replaced) || is_silent && (has_new_doubt || !reader.has_shown_loss);
-            if shows_loss && reader.most_losses() > 0 {
+            let shows_loss = reader.requests_replaced_message(now, replaced)
+                || is_silent && (has_new_unconfirmed || !reader.has_shown_loss);
+            if shows_loss && reader.max_losses() > 0 {
                 reader.has_shown_loss = true;
-                doubts.push(Doubt { reader: guid, is_silent });
+                suspected_losses.push(SuspectedLoss { reader: guid, is_silent });
             }
             if reader.has_shown_loss {
-                self.highest_bound = self.highest_bound.max(reader.most_losses());
+                self.highest_bound = self.highest_bound.max(reader.max_losses());
             }
         }
-        Review { doubts, unknown: self.highest_bound - bound_before }
+        Review { suspected_losses, unknown: self.highest_bound - bound_before }
     }
 
     /// Records that the bridge has counted so many more messages as lost for a reader.
@@ -240,14 +242,17 @@ impl Deliveries {
         for reader in self.readers.values_mut() {
             reader.link.timed.get_or_insert((self.written, now));
             // A reader also acknowledges a message that was replaced.
-            reader.link.trial.take_if(|trial| self.written - trial.number >= self.depth);
-            reader.link.trial.get_or_insert(Trial { number: self.written, begun, length });
+            reader
+                .link
+                .throughput_sample
+                .take_if(|throughput_sample| self.written - throughput_sample.number >= self.depth);
+            reader.link.throughput_sample.get_or_insert(ThroughputSample { number: self.written, begun, length });
         }
     }
 
     /// A throttled reader does not count as quick, because more heartbeats would only cause more retransmissions.
-    pub(crate) fn is_quick(&self, now: Time, reader: &Guid) -> bool {
-        self.readers.get(reader).is_some_and(|reader| reader.link.is_quick(now) && now >= reader.throttled_until)
+    pub(crate) fn has_low_latency(&self, now: Time, reader: &Guid) -> bool {
+        self.readers.get(reader).is_some_and(|reader| reader.link.has_low_latency(now) && now >= reader.throttled_until)
     }
 
     pub(crate) fn is_lossless(&self, now: Time, reader: &Guid) -> bool {
@@ -275,7 +280,7 @@ mod tests {
     const READER: Guid = Guid([3; 16]);
 
     /// Writes one message to a writer of depth 2, and then hears an acknowledgement.
-    fn write_and_hear(deliveries: &mut Deliveries, millis: u64, report: Option<(u64, &[u64])>) -> Review {
+    fn write_and_review(deliveries: &mut Deliveries, millis: u64, report: Option<(u64, &[u64])>) -> Review {
         deliveries.review(at(millis), vec![(READER, None)], false);
         deliveries.written += 1;
         deliveries.review(at(millis), vec![(READER, report.map(|it| report_at(millis, it)))], false)
@@ -286,24 +291,24 @@ mod tests {
         Report { newest, arrived: at(millis), has_requested: !requested.is_empty() }
     }
 
-    /// Works like [`write_and_hear`], and returns the reader's bound if there is a doubt to report.
+    /// Works like [`write_and_review`], and returns the reader's bound if there is a doubt to report.
     fn step(deliveries: &mut Deliveries, millis: u64, report: Option<(u64, &[u64])>) -> Option<u64> {
-        let doubt = write_and_hear(deliveries, millis, report).doubts.pop()?;
-        Some(deliveries.readers[&doubt.reader].most_losses())
+        let suspected = write_and_review(deliveries, millis, report).suspected_losses.pop()?;
+        Some(deliveries.readers[&suspected.reader].max_losses())
     }
 
     #[test]
     fn a_reader_has_to_earn_long_datagrams_and_loses_them_for_a_while_with_one_request() {
         let mut deliveries = Deliveries::new(10);
         let mut link_after = |sent: u64, delay: u64, is_complete: bool| {
-            write_and_hear(&mut deliveries, sent, None);
+            write_and_review(&mut deliveries, sent, None);
             deliveries.time_last_message(at(sent), at(sent), 10_000);
             let last = deliveries.written;
             let report = if is_complete { (last + 1, &[][..]) } else { (last, &[last][..]) };
             let now = at(sent + delay);
-            assert!(delay < 100 || !deliveries.is_quick(now, &READER), "an overdue report ends the trust");
+            assert!(delay < 100 || !deliveries.has_low_latency(now, &READER), "an overdue report ends the trust");
             deliveries.review(now, vec![(READER, Some(report_at(sent + delay, report)))], false);
-            (deliveries.is_quick(now, &READER), deliveries.is_lossless(now, &READER))
+            (deliveries.has_low_latency(now, &READER), deliveries.is_lossless(now, &READER))
         };
         assert_eq!(link_after(0, 300, true), (false, false));
         assert_eq!(link_after(1000, 45, true), (true, true));
@@ -318,7 +323,7 @@ mod tests {
     fn requests_do_not_count_while_the_link_delivers_whole_messages_fast() {
         let mut deliveries = Deliveries::new(10);
         let mut is_lossless_after = |sent: u64, delay: u64, is_complete: bool| {
-            write_and_hear(&mut deliveries, sent, None);
+            write_and_review(&mut deliveries, sent, None);
             deliveries.time_last_message(at(sent), at(sent), 1_000_000);
             let last = deliveries.written;
             let report = if is_complete { (last + 1, &[][..]) } else { (last, &[last][..]) };
@@ -333,15 +338,15 @@ mod tests {
     }
 
     #[test]
-    fn the_bound_has_each_late_acknowledgement_but_is_reported_only_when_the_reader_asks_in_vain() {
+    fn the_bound_has_each_late_acknowledgement_but_is_reported_only_when_the_reader_requests_a_replaced_message() {
         let mut deliveries = Deliveries::new(2);
         let reports: [Option<(u64, &[u64])>; 7] =
             [None, None, None, Some((4, &[4])), Some((5, &[5])), Some((5, &[5])), Some((5, &[5, 7]))];
         let bounds = reports.map(|report| step(&mut deliveries, 0, report));
         assert_eq!(bounds, [None, None, None, None, None, None, Some(3)]);
         assert_eq!(deliveries.unacknowledged(&READER), Some(3));
-        let review = write_and_hear(&mut deliveries, 0, Some((9, &[])));
-        assert_eq!((review.doubts, review.unknown), (vec![], 1), "the status stays a bound");
+        let review = write_and_review(&mut deliveries, 0, Some((9, &[])));
+        assert_eq!((review.suspected_losses, review.unknown), (vec![], 1), "the status stays a bound");
         assert_eq!(step(&mut deliveries, 0, Some((7, &[7]))), None, "a second path has delayed this acknowledgement");
         assert_eq!(deliveries.unacknowledged(&READER), Some(1));
     }
@@ -373,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn a_greeting_acknowledges_nothing_and_takes_nothing_back() {
+    fn a_preemptive_acknowledgement_acknowledges_nothing_and_takes_nothing_back() {
         let mut deliveries = Deliveries { written: 100, ..Deliveries::new(2) };
         step(&mut deliveries, 0, Some((1, &[])));
         assert_eq!(deliveries.unacknowledged(&READER), Some(1));

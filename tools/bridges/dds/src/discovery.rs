@@ -20,11 +20,11 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 /// The thread checks this often whether the bridge has stopped, or an announcement has arrived.
-const POLL: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// After reading the graph, the thread pauses this many times as long as the reading took, but at most [`LONGEST_PAUSE`].
+/// After reading the graph, the thread pauses this many times as long as the reading took, but at most [`MAX_PAUSE`].
 const PAUSE_FACTOR: u32 = 4;
-const LONGEST_PAUSE: Duration = Duration::from_secs(1);
+const MAX_PAUSE: Duration = Duration::from_secs(1);
 
 /// The participants and endpoints on DDS, without those of this bridge.
 pub(crate) struct Graph {
@@ -110,16 +110,16 @@ impl GraphReader {
     fn run(&self, mut watcher: GraphWatcher, stopped: &Receiver<()>, on_graph: impl Fn(Graph)) {
         let (mut last_read, mut pause) = (Time::default(), Duration::ZERO);
         while stopped.recv_timeout(pause) == Err(RecvTimeoutError::Timeout) {
-            let has_news = || self.announcements.lock().has_news(last_read);
+            let has_changed = || self.announcements.lock().has_changed(last_read);
             pause = Duration::ZERO;
-            if has_news() || watcher.wait(POLL) {
+            if has_changed() || watcher.wait(POLL_INTERVAL) {
                 let begun = now();
                 match self.read(begun) {
                     Ok(graph) => on_graph(graph),
                     Err(reason) => log::warn!("cannot read the DDS graph: {reason}"),
                 }
                 last_read = begun;
-                pause = LONGEST_PAUSE.min((now() - begun) * PAUSE_FACTOR);
+                pause = MAX_PAUSE.min((now() - begun) * PAUSE_FACTOR);
             }
         }
     }

@@ -13,7 +13,7 @@ pub(crate) const WRITER_DISCOVERY: Duration = Duration::from_millis(200);
 pub(crate) const ANNOUNCEMENT_DELAY: Duration = Duration::from_secs(2);
 
 /// When the bridge has found a peer again, the interrupted calls wait this long for the peer to find the bridge.
-pub(crate) const REMATCH: Duration = Duration::from_secs(1);
+pub(crate) const REMATCH_DELAY: Duration = Duration::from_secs(1);
 
 /// The identity of a DDS reader or writer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]

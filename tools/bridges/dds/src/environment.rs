@@ -6,7 +6,7 @@ use crate::error::{Error, Result};
 use std::path::{Path, PathBuf};
 
 /// The RMW API stores the address of a static peer in 256 bytes, including a NUL.
-const LONGEST_PEER: usize = 255;
+const MAX_PEER_LENGTH: usize = 255;
 
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(crate) enum DiscoveryRange {
@@ -48,7 +48,7 @@ impl Environment {
         let peers = variable("ROS_STATIC_PEERS");
         let static_peers: Vec<_> =
             peers.split(';').filter(|peer| !peer.is_empty() && !is_localhost_only).map(str::to_owned).collect();
-        if let Some(peer) = static_peers.iter().find(|peer| peer.len() > LONGEST_PEER) {
+        if let Some(peer) = static_peers.iter().find(|peer| peer.len() > MAX_PEER_LENGTH) {
             return Err(Error::Setting(format!("{peer:?} in ROS_STATIC_PEERS is too long: separate the hosts with ;")));
         }
         let enclave =

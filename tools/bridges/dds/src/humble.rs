@@ -3,14 +3,14 @@
 use crate::discovery::Graph;
 use crate::entity::{peer_name, ParticipantId};
 use crate::error::Result;
-use crate::fast_dds::{announce_for_humble, announces_for_humble, clear_suspects, suspects};
+use crate::fast_dds::{announce_for_humble, announces_for_humble, clear_unidentified_peers, unidentified_peers};
 use crate::participants::Participants;
 use shoal_bridge_core::time::Time;
 use std::time::Duration;
 
 /// A process of Humble announces its first node at once. A peer that stays silent this long is something else, such as a
 /// micro-ROS agent without a board.
-const LONGEST_PAUSE: Duration = Duration::from_secs(10);
+const MAX_PAUSE: Duration = Duration::from_secs(10);
 
 #[derive(Default)]
 pub(crate) struct HumblePeers {
@@ -43,7 +43,7 @@ fn is_humble(graph: &Graph, peer: &ParticipantId) -> Option<bool> {
 
 /// Decides about the peers for which the announcements pause.
 fn end_pause(now: Time, graph: &Graph, participants: &Participants) -> Result<()> {
-    let mut decided = suspects();
+    let mut decided = unidentified_peers();
     if let Some(peer) = decided.keys().find(|peer| is_humble(graph, peer) == Some(true)) {
         if !announces_for_humble() {
             log::warn!(
@@ -55,14 +55,14 @@ fn end_pause(now: Time, graph: &Graph, participants: &Participants) -> Result<()
         announce_for_humble();
     }
     if !announces_for_humble() {
-        decided.retain(|peer, since| is_humble(graph, peer).is_some() || now - *since > LONGEST_PAUSE);
+        decided.retain(|peer, since| is_humble(graph, peer).is_some() || now - *since > MAX_PAUSE);
     }
     if decided.is_empty() {
         return Ok(());
     }
     // The writers still have announcements in the newer form, which this replaces.
     participants.announce_again()?;
-    clear_suspects(decided.keys());
+    clear_unidentified_peers(decided.keys());
     // Otherwise the peers would wait for a heartbeat.
     participants.announce_again()
 }

@@ -4,8 +4,8 @@ use crate::announcement::AnnouncedNode;
 use crate::discovery::{is_ros_name, Graph};
 use crate::entity::{Guid, Ignored, ParticipantId, ANNOUNCEMENT_DELAY};
 use crate::exports::Exports;
+use crate::failover::Failover;
 use crate::keys;
-use crate::relief::Relief;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::handover::{self, site_key, Key, OVERLAP, SITE_BITS};
 use shoal_bridge_core::member::Site;
@@ -37,7 +37,7 @@ pub(crate) struct NodeKey {
     pub(crate) namespace: String,
     pub(crate) name: String,
     /// Counts the earlier nodes of the participant with the same name.
-    twin: usize,
+    duplicate: usize,
     /// The proxy counts as a local node, so that other bridges forward it.
     pub(crate) is_forwarded: bool,
 }
@@ -63,7 +63,7 @@ pub(crate) struct Imports {
     /// The participants that are DDS bridges, with their sites.
     pub(crate) bridges: HashMap<ParticipantId, Site>,
     /// Those that pass source timestamps on. Only then can both bridges carry a topic without duplicates.
-    pub(crate) exact_bridges: HashSet<ParticipantId>,
+    pub(crate) timestamping_bridges: HashSet<ParticipantId>,
     /// The endpoints that only a Zenoh bridge shows.
     pub(crate) left_to_zenoh: HashMap<Guid, Key>,
     /// The publishers that both bridges show.
@@ -86,25 +86,31 @@ pub(crate) struct Imports {
 pub(crate) fn bridges(graph: &Graph) -> HashMap<ParticipantId, Site> {
     let site =
         |node: &AnnouncedNode| Site::from_str_radix(node.name.strip_prefix(DDS_NODE)?.strip_prefix('_')?, 16).ok();
-    let sites =
-        graph.announcements.iter().filter_map(|(id, said)| Some((*id, said.as_ref()?.nodes.iter().find_map(site)?)));
+    let sites = graph
+        .announcements
+        .iter()
+        .filter_map(|(id, announcement)| Some((*id, announcement.as_ref()?.nodes.iter().find_map(site)?)));
     sites.map(|(id, site)| (id, site & SITE_BITS)).collect()
 }
 
-fn exact_bridges(graph: &Graph) -> HashSet<ParticipantId> {
-    let is_exact = |node: &AnnouncedNode| node.name.strip_prefix(DDS_NODE).is_some_and(|id| id.starts_with("_0"));
-    let exact = graph.announcements.iter().filter(|(_, said)| said.iter().flat_map(|it| &it.nodes).any(is_exact));
-    exact.map(|(id, _)| *id).collect()
+fn timestamping_bridges(graph: &Graph) -> HashSet<ParticipantId> {
+    let passes_timestamps =
+        |node: &AnnouncedNode| node.name.strip_prefix(DDS_NODE).is_some_and(|id| id.starts_with("_0"));
+    let found = graph
+        .announcements
+        .iter()
+        .filter(|(_, announcement)| announcement.iter().flat_map(|it| &it.nodes).any(passes_timestamps));
+    found.map(|(id, _)| *id).collect()
 }
 
 /// The inputs of one decision.
-pub(crate) struct Situation<'a> {
+pub(crate) struct Inputs<'a> {
     pub(crate) now: Time,
     pub(crate) options: &'a Options,
     pub(crate) site: Site,
     pub(crate) graph: &'a Graph,
     pub(crate) exports: &'a Exports,
-    pub(crate) relief: &'a Relief,
+    pub(crate) failover: &'a Failover,
     /// The previous decision.
     pub(crate) before: &'a Imports,
 }
@@ -113,25 +119,27 @@ pub(crate) struct Situation<'a> {
 type NodeVerdict = Result<NodeKey, Refusal>;
 
 impl Imports {
-    pub(crate) fn of(situation: &Situation<'_>) -> Self {
-        let Situation { options, site, graph, exports, before, .. } = *situation;
+    pub(crate) fn of(inputs: &Inputs<'_>) -> Self {
+        let Inputs { options, site, graph, exports, before, .. } = *inputs;
         let bridges = bridges(graph);
-        let mut imports = Self { bridges: bridges.clone(), exact_bridges: exact_bridges(graph), ..Self::default() };
+        let mut imports =
+            Self { bridges: bridges.clone(), timestamping_bridges: timestamping_bridges(graph), ..Self::default() };
         let is_own = |participant: &ParticipantId| bridges.get(participant) == Some(&(site & SITE_BITS));
         // Another bridge's nodes are never forwarded, so that no set of bridges can make a loop.
-        let admit = |participant, namespace: &str, name: &str, twin| -> NodeVerdict {
+        let admit = |participant, namespace: &str, name: &str, duplicate| -> NodeVerdict {
             let (namespace, name) = (options.view.admit_node(namespace, name)?, name.to_owned());
             let is_forwarded = options.dds.forward && !bridges.contains_key(&participant);
-            Ok(NodeKey { participant, namespace, name, twin, is_forwarded })
+            Ok(NodeKey { participant, namespace, name, duplicate, is_forwarded })
         };
         let (mut nodes, mut owners) = (Vec::new(), HashMap::new());
         for (id, announcement) in graph.announcements.iter().filter(|(id, _)| !is_own(id)) {
-            let mut twins = HashMap::new();
+            let mut duplicates = HashMap::new();
             for node in announcement.iter().flat_map(|it| &it.nodes).filter(|node| has_valid_name(node)) {
-                let twin = *twins.entry((&node.namespace, &node.name)).and_modify(|count| *count += 1).or_insert(0);
+                let duplicate =
+                    *duplicates.entry((&node.namespace, &node.name)).and_modify(|count| *count += 1).or_insert(0);
                 owners.extend(node.endpoints.iter().map(|guid| (*guid, nodes.len())));
                 nodes.push((
-                    admit(*id, &node.namespace, &node.name, twin),
+                    admit(*id, &node.namespace, &node.name, duplicate),
                     options.view.shows_bare_node(&node.namespace),
                 ));
             }
@@ -146,13 +154,13 @@ impl Imports {
             let node = match owners.get(guid).map(|index| nodes[*index].0.clone()).or_else(earlier) {
                 _ if is_own(&participant) => None,
                 Some(node) => Some(node),
-                None if imports.waits_for_announcement(*guid, situation) => {
-                    imports.expect_reader(*guid, endpoint, situation);
+                None if imports.waits_for_announcement(*guid, inputs) => {
+                    imports.expect_reader(*guid, endpoint, inputs);
                     continue;
                 }
                 None => Some(admit(participant, "/", BARE_NODE, 0)),
             };
-            let ignored = node.map_or(Some(Ignored::Refused), |node| imports.add(*guid, endpoint, node, situation));
+            let ignored = node.map_or(Some(Ignored::Refused), |node| imports.add(*guid, endpoint, node, inputs));
             if let (Some(why), Kind::Publisher, Some(topic)) =
                 (ignored, endpoint.kind, options.view.to_domain(endpoint.kind, &endpoint.name))
             {
@@ -163,7 +171,7 @@ impl Imports {
             match node {
                 Ok(node) if imports.key(&node, Kind::Node, "").is_some_and(|key| exports.shown.contains(&key)) => {}
                 Ok(node) if is_shown_bare && !node.name.starts_with(DDS_NODE) => {
-                    imports.add_node(node, situation);
+                    imports.add_node(node, inputs);
                 }
                 Ok(_) => {}
                 Err(refusal) => imports.refused.push(refusal),
@@ -172,7 +180,7 @@ impl Imports {
         imports
     }
 
-    fn waits_for_announcement(&mut self, guid: Guid, Situation { now, graph, before, .. }: &Situation<'_>) -> bool {
+    fn waits_for_announcement(&mut self, guid: Guid, Inputs { now, graph, before, .. }: &Inputs<'_>) -> bool {
         if !graph.announcements.contains_key(&guid.participant()) {
             return false;
         }
@@ -182,13 +190,13 @@ impl Imports {
     }
 
     /// DDS already sends to a new reader. So its messages cross before the domain can show it under its node.
-    fn expect_reader(&mut self, guid: Guid, remote: &Endpoint, situation: &Situation<'_>) {
-        let has_room = self.expected_readers.len() < situation.options.link.quotas.entities;
+    fn expect_reader(&mut self, guid: Guid, remote: &Endpoint, inputs: &Inputs<'_>) {
+        let has_room = self.expected_readers.len() < inputs.options.link.quotas.entities;
         if remote.kind != Kind::Subscription || !has_room || self.bridges.contains_key(&guid.participant()) {
             return;
         }
-        if let Ok(Some(name)) = situation.options.view.admit_endpoint(remote.kind, &remote.name, "") {
-            self.expected_readers.insert(guid, with_hash(guid, Endpoint { name, ..remote.clone() }, situation));
+        if let Ok(Some(name)) = inputs.options.view.admit_endpoint(remote.kind, &remote.name, "") {
+            self.expected_readers.insert(guid, with_hash(guid, Endpoint { name, ..remote.clone() }, inputs));
         }
     }
 
@@ -197,40 +205,34 @@ impl Imports {
     }
 
     /// Whether an endpoint has waited for a Zenoh bridge for less than the [`OVERLAP`].
-    fn waits_for_zenoh(&mut self, guid: Guid, Situation { now, before, .. }: &Situation<'_>) -> bool {
+    fn waits_for_zenoh(&mut self, guid: Guid, Inputs { now, before, .. }: &Inputs<'_>) -> bool {
         let end = before.handovers.get(&guid).copied().unwrap_or(*now + OVERLAP);
         self.handovers.insert(guid, end);
         *now < end
     }
 
     /// Decides on an endpoint that a Zenoh bridge shows. `None`: this bridge shows it too.
-    fn leave_to_zenoh(
-        &mut self,
-        guid: Guid,
-        key: Key,
-        endpoint: Endpoint,
-        situation: &Situation<'_>,
-    ) -> Option<Ignored> {
-        let Situation { exports, relief, before, .. } = *situation;
+    fn leave_to_zenoh(&mut self, guid: Guid, key: Key, endpoint: Endpoint, inputs: &Inputs<'_>) -> Option<Ignored> {
+        let Inputs { exports, failover, before, .. } = *inputs;
         let is_topic = matches!(endpoint.kind, Kind::Publisher | Kind::Subscription);
-        let may_share = is_topic && self.exact_bridges.contains(&guid.participant());
-        let may_relieve = may_share && endpoint.kind == Kind::Publisher && !exports.lossless.contains(&key);
-        let is_needed = may_relieve && relief.writers.contains(&guid);
-        if is_needed || may_share && before.endpoints.contains_key(&guid) && self.waits_for_zenoh(guid, situation) {
-            self.in_both.extend(may_relieve.then_some((guid, key)));
+        let may_share = is_topic && self.timestamping_bridges.contains(&guid.participant());
+        let may_fail_over = may_share && endpoint.kind == Kind::Publisher && !exports.lossless.contains(&key);
+        let is_needed = may_fail_over && failover.writers.contains(&guid);
+        if is_needed || may_share && before.endpoints.contains_key(&guid) && self.waits_for_zenoh(guid, inputs) {
+            self.in_both.extend(may_fail_over.then_some((guid, key)));
             return None;
         }
-        let is_silent = self.bridges.get(&guid.participant()).is_some_and(|site| relief.silent_sites.contains(site));
+        let is_silent = self.bridges.get(&guid.participant()).is_some_and(|site| failover.silent_sites.contains(site));
         if may_share && endpoint.kind == Kind::Subscription && is_silent {
-            self.expected_readers.insert(guid, with_hash(guid, endpoint, situation));
+            self.expected_readers.insert(guid, with_hash(guid, endpoint, inputs));
         }
         self.left_to_zenoh.insert(guid, key);
-        Some(Ignored::LeftToZenoh(may_relieve.then_some(key)))
+        Some(Ignored::LeftToZenoh(may_fail_over.then_some(key)))
     }
 
     /// Adds an endpoint if it crosses. Returns why not, unless it may do so soon.
-    fn add(&mut self, guid: Guid, remote: &Endpoint, node: NodeVerdict, situation: &Situation<'_>) -> Option<Ignored> {
-        let Situation { options, exports, before, .. } = *situation;
+    fn add(&mut self, guid: Guid, remote: &Endpoint, node: NodeVerdict, inputs: &Inputs<'_>) -> Option<Ignored> {
+        let Inputs { options, exports, before, .. } = *inputs;
         let admitted = node.and_then(|node| {
             let name =
                 options.view.admit_endpoint(remote.kind, &remote.name, &full_name(&node.namespace, &node.name))?;
@@ -246,37 +248,35 @@ impl Imports {
         let key = self.key(&node, remote.kind, &name);
         let was_shown = before.endpoints.contains_key(&guid);
         if let Some(key) = key.filter(|key| exports.shown.contains(key)) {
-            let ignored = self.leave_to_zenoh(guid, key, Endpoint { name: name.clone(), ..remote.clone() }, situation);
+            let ignored = self.leave_to_zenoh(guid, key, Endpoint { name: name.clone(), ..remote.clone() }, inputs);
             if ignored.is_some() {
                 return ignored;
             }
         } else if !was_shown && !before.left_to_zenoh.contains_key(&guid) {
             // Zenoh may only be slower in announcing a new endpoint.
             let site = self.bridges.get(&node.participant);
-            if site.is_some_and(|site| exports.shown.contains(&site_key(*site)))
-                && self.waits_for_zenoh(guid, situation)
-            {
+            if site.is_some_and(|site| exports.shown.contains(&site_key(*site))) && self.waits_for_zenoh(guid, inputs) {
                 return None;
             }
         }
-        let endpoint = with_hash(guid, Endpoint { name, ..remote.clone() }, situation);
+        let endpoint = with_hash(guid, Endpoint { name, ..remote.clone() }, inputs);
         if remote.kind == Kind::Publisher && endpoint.type_hash != remote.type_hash {
             self.unchecked.insert(node.participant);
         }
         let is_forwarded = node.is_forwarded || exports.has_forwarder && remote.kind == Kind::Publisher;
-        let crosses = self.add_node(node.clone(), situation) && self.count(node.participant, situation);
+        let crosses = self.add_node(node.clone(), inputs) && self.count(node.participant, inputs);
         self.endpoints.extend(crosses.then_some((guid, Import { node, endpoint, is_forwarded, key })));
         (!crosses).then_some(Ignored::Refused)
     }
 
-    fn add_node(&mut self, node: NodeKey, situation: &Situation<'_>) -> bool {
-        self.nodes.contains(&node) || self.count(node.participant, situation) && self.nodes.insert(node)
+    fn add_node(&mut self, node: NodeKey, inputs: &Inputs<'_>) -> bool {
+        self.nodes.contains(&node) || self.count(node.participant, inputs) && self.nodes.insert(node)
     }
 
     /// Counts one more entity of a participant. Returns false if that would exceed a quota.
-    fn count(&mut self, participant: ParticipantId, situation: &Situation<'_>) -> bool {
+    fn count(&mut self, participant: ParticipantId, inputs: &Inputs<'_>) -> bool {
         let (total, count) = (self.nodes.len() + self.endpoints.len(), self.counts.entry(participant).or_default());
-        let fits = *count < situation.options.link.quotas.entities && total < situation.exports.slots;
+        let fits = *count < inputs.options.link.quotas.entities && total < inputs.exports.slots;
         *count += usize::from(fits);
         self.excesses.extend((!fits).then_some((participant, Excess::Entities)));
         fits
@@ -316,7 +316,7 @@ impl Imports {
         if key.is_some_and(|key| exports.shown.contains(&key)) {
             return None;
         }
-        Some(NodeKey { participant, namespace: "/".into(), name: BARE_NODE.into(), twin: 0, is_forwarded: false })
+        Some(NodeKey { participant, namespace: "/".into(), name: BARE_NODE.into(), duplicate: 0, is_forwarded: false })
     }
 
     /// The keys of the endpoints of other robots that this bridge shows, or could take over.
@@ -330,7 +330,7 @@ impl Imports {
 
 /// The domain matches by the hash, so an endpoint without one gets the hash that the local endpoints use. A service or
 /// client never has one on DDS. Until a local endpoint appears, it gets the hash of the installed package.
-fn with_hash(guid: Guid, mut endpoint: Endpoint, Situation { exports, before, .. }: &Situation<'_>) -> Endpoint {
+fn with_hash(guid: Guid, mut endpoint: Endpoint, Inputs { exports, before, .. }: &Inputs<'_>) -> Endpoint {
     if !endpoint.type_hash.is_known() {
         let local = exports.hashes.get(&endpoint.name, &endpoint.type_name);
         let earlier = before.endpoints.get(&guid).map(|import| import.endpoint.type_hash);

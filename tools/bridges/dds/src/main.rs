@@ -2,7 +2,7 @@
 //!
 //! Each local node and endpoint gets a *mirror* on DDS, and each node and endpoint on DDS gets a *proxy* in the
 //! domain. A module imports only from the modules that come earlier in this list.
-//! - `entity`, `payload`, `announcement`, `environment`, `ledger`, `deviations`: plain data
+//! - `entity`, `payload`, `announcement`, `environment`, `checkpoint`, `warnings`: plain data
 //! - `overflows`: the datagrams that the kernel has dropped
 //! - `send_queue`: the order in which datagrams leave
 //! - `acknowledgements`, `deliveries`: what the bridge learns from datagrams
@@ -10,11 +10,11 @@
 //! - `discovery`, `views`: the graph on DDS
 //! - `events`: what other threads send to the main loop
 //! - `outward`, `inward`: topics, to DDS and from DDS
-//! - `owed`, `sent`: what the bridge records about calls for its successor
+//! - `action_calls`, `sent`: what the bridge records about calls for its successor
 //! - `requests`, `calls`, `callers`: services, called from DDS and called from the domain
 //! - `exports`, `imports`: which mirrors and which proxies should exist
-//! - `relief`: what DDS carries while a Zenoh link is silent
-//! - `interrupted`: the calls and messages that a restart of the bridge may have cost
+//! - `failover`: what DDS carries while a Zenoh link is silent
+//! - `interruptions`: the calls and messages that a restart of the bridge may have cost
 //! - `participants`, `nodes`: the bridge's DDS participants, and which of them has each node
 //! - `humble`: the peers that run ROS 2 Humble
 //! - `routes`, `mirrors`, `proxies`, `session`: create and remove them
@@ -35,38 +35,37 @@ cfg_if::cfg_if! {
         mod acknowledgements;
         mod announcement;
         mod bridge;
-        mod calls;
+        mod checkpoint;
         mod deliveries;
-        mod deviations;
         mod discovery;
         mod entity;
         mod environment;
         mod error;
         mod events;
         mod exports;
+        mod failover;
         mod fast_dds;
         mod humble;
         mod imports;
-        mod interrupted;
+        mod incoming_calls;
+        mod interruptions;
         mod inward;
         mod keys;
-        mod ledger;
         mod mirrors;
         mod nodes;
+        mod outgoing_calls;
         mod outward;
-        mod owed;
         mod participants;
         mod payload;
         mod proxies;
         mod reconnection;
-        mod relief;
-        mod requests;
         mod routes;
         mod send_queue;
         mod session;
         #[cfg(test)]
         mod testing;
         mod views;
+        mod warnings;
         mod writer;
 
         fn main() -> std::process::ExitCode {

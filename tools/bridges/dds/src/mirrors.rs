@@ -1,11 +1,11 @@
 //! Creates and removes the mirrors on DDS, until they match the graph of the domain.
 
-use crate::calls::callers::new_caller;
 use crate::error::{Error, Result};
 use crate::events::{Event, Inbox};
 use crate::exports::Export;
 use crate::fast_dds::{is_own, DdsNode, DdsService, DdsWriter};
 use crate::nodes::Nodes;
+use crate::outgoing_calls::callers::new_caller;
 use crate::participants::Participants;
 use crate::routes::Routes;
 use crate::writer::WriterFactory;
@@ -17,11 +17,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// Creating a DDS endpoint is slow. After this time of creating or removing mirrors, calls get their turn.
-const SLICE: Duration = Duration::from_millis(100);
+const TIME_SLICE: Duration = Duration::from_millis(100);
 
 /// The pause before the bridge tries again to create a mirror. DDS refuses an endpoint, for example, as long as another
 /// mirror uses the same topic with another type.
-const RETRY: Duration = Duration::from_secs(1);
+const RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// A mirror that exists, or that could not be created.
 struct Mirrored {
@@ -90,8 +90,8 @@ impl Mirrors {
     ) -> Option<Time> {
         self.participants.grow(wanted.iter().filter(|(_, export)| matches!(export, Export::Node { .. })).count());
         let living: HashSet<_> = wanted.iter().map(|(gid, _)| *gid).collect();
-        self.nodes.note_departures(|gid| living.contains(gid));
-        let end = now() + SLICE;
+        self.nodes.record_departures(|gid| living.contains(gid));
+        let end = now() + TIME_SLICE;
         // A large system takes a while to appear on DDS. The endpoints that DDS nodes are waiting for come first. Latched
         // writers are next, because whatever is published before they exist reaches all readers as a new message.
         wanted.sort_by_key(|(_, export)| match export {
@@ -101,7 +101,7 @@ impl Mirrors {
             Export::Endpoint { .. } => 3,
         });
         for (gid, export) in &wanted {
-            let service = export.is_of(Kind::Client).then(|| routes.calls.service(export.name())).flatten();
+            let service = export.is_of(Kind::Client).then(|| routes.outgoing_calls.service(export.name())).flatten();
             let is_for_cyclone = service.map(|service| service.participant().is_cyclone());
             let is_needed = match self.mirrored.get(gid) {
                 // The mirror of a client for the wrong vendor must not send, so it is replaced even if the time is up.
@@ -121,7 +121,7 @@ impl Mirrors {
         let mut latched = wanted.iter().filter(|(_, export)| is_latched_publisher(export));
         self.has_latched_writers = latched.all(|(gid, _)| self.mirrored.contains_key(gid));
         let gone: Vec<_> = self.mirrored.keys().filter(|gid| !living.contains(*gid)).copied().collect();
-        for gid in gone.iter().take_while(|_| now() < end + SLICE) {
+        for gid in gone.iter().take_while(|_| now() < end + TIME_SLICE) {
             self.remove(gid, routes);
         }
         if now() >= end {
@@ -131,23 +131,23 @@ impl Mirrors {
     }
 
     /// Whether the replacement of a participant could separate a node from a peer.
-    pub(crate) fn is_in_use(&self, place: usize) -> bool {
-        self.nodes.are_in(place) && self.participants.has_peers(place)
+    pub(crate) fn is_in_use(&self, index: usize) -> bool {
+        self.nodes.are_in(index) && self.participants.has_peers(index)
     }
 
     /// Replaces a participant, and returns the mirrors that the old one had. The next updates create them again.
-    pub(crate) fn replace_participant(&mut self, place: usize, routes: &mut Routes) -> Result<Vec<(Gid, Export)>> {
-        self.participants.replace(place)?;
-        self.nodes.forget_departed(place);
+    pub(crate) fn replace_participant(&mut self, index: usize, routes: &mut Routes) -> Result<Vec<(Gid, Export)>> {
+        self.participants.replace(index)?;
+        self.nodes.forget_departed(index);
         routes.outward.forget_journals();
-        Ok(self.withdraw(&self.nodes.added_since(place, Time::default()), routes))
+        Ok(self.withdraw(&self.nodes.added_since(index, Time::default()), routes))
     }
 
     /// Takes the nodes that were added from this time on out of a participant. The next updates create them in another.
-    pub(crate) fn move_new_nodes(&mut self, place: usize, time: Time, routes: &mut Routes) {
-        let nodes = self.nodes.added_since(place, time);
+    pub(crate) fn move_new_nodes(&mut self, index: usize, time: Time, routes: &mut Routes) {
+        let nodes = self.nodes.added_since(index, time);
         self.withdraw(&nodes, routes);
-        self.nodes.forget_places(&nodes);
+        self.nodes.forget_participants(&nodes);
     }
 
     /// Removes the mirrors of these nodes and of their endpoints, and returns them.
@@ -176,7 +176,7 @@ impl Mirrors {
         if let Some(reason) = created.as_ref().err().filter(|_| !has_warned) {
             log::warn!("cannot show {:?} on DDS for now: {}", export.name(), reason.to_string().escape_debug());
         }
-        let failure = created.err().map(|reason| Failure { reason: reason.to_string(), retry: now() + RETRY });
+        let failure = created.err().map(|reason| Failure { reason: reason.to_string(), retry: now() + RETRY_DELAY });
         self.mirrored.insert(gid, Mirrored { export: export.clone(), is_for_cyclone, failure });
     }
 
@@ -191,11 +191,11 @@ impl Mirrors {
             Kind::Subscription => routes.inward.add_reader(now(), gid, name, node, endpoint)?,
             Kind::Service => {
                 let service = Box::new(self.service(gid, node, endpoint)?);
-                routes.requests.add_service(gid, Endpoint { name: name.clone(), ..endpoint.clone() }, service);
+                routes.incoming_calls.add_service(gid, Endpoint { name: name.clone(), ..endpoint.clone() }, service);
             }
-            Kind::Client => {
-                routes.calls.add_client(gid, new_caller(gid, node, endpoint, is_for_cyclone, self.inbox.clone())?)
-            }
+            Kind::Client => routes
+                .outgoing_calls
+                .add_client(gid, new_caller(gid, node, endpoint, is_for_cyclone, self.inbox.clone())?),
             Kind::Node => {}
         }
         Ok(())
@@ -232,8 +232,8 @@ impl Mirrors {
             Some(Export::Endpoint { name, endpoint, .. }) => match endpoint.kind {
                 Kind::Publisher => routes.outward.remove_writer(gid, &name),
                 Kind::Subscription => routes.inward.remove_reader(gid, &name),
-                Kind::Service => routes.requests.remove_service(now(), gid),
-                Kind::Client | Kind::Node => routes.calls.remove_client(now(), gid),
+                Kind::Service => routes.incoming_calls.remove_service(now(), gid),
+                Kind::Client | Kind::Node => routes.outgoing_calls.remove_client(now(), gid),
             },
             Some(Export::Node { .. }) => self.nodes.remove(gid),
             None => {}

@@ -16,7 +16,7 @@ pub(crate) struct Nodes {
     /// Each mirror with its name, and the time at which it was added.
     mirrors: HashMap<Gid, (Name, Arc<DdsNode>, Time)>,
     /// The place of each node's participant. It outlasts a mirror whose participant is replaced.
-    places: HashMap<Gid, usize>,
+    participants: HashMap<Gid, usize>,
     /// The mirrors of nodes that have left, with their places. A writer may keep such a mirror on DDS for a while, so a
     /// restarted node takes it over.
     departed: HashMap<Name, (usize, Weak<DdsNode>)>,
@@ -27,48 +27,48 @@ impl Nodes {
         self.mirrors.get(gid).map(|(_, node, _)| node)
     }
 
-    pub(crate) fn place_of(&self, gid: &Gid) -> Option<usize> {
-        self.places.get(gid).copied()
+    pub(crate) fn participant_of(&self, gid: &Gid) -> Option<usize> {
+        self.participants.get(gid).copied()
     }
 
     /// The nodes of a participant that were added from this time on.
-    pub(crate) fn added_since(&self, place: usize, time: Time) -> HashSet<Gid> {
+    pub(crate) fn added_since(&self, index: usize, time: Time) -> HashSet<Gid> {
         let added = self.mirrors.iter().filter(|(_, (_, _, added))| *added >= time);
-        added.map(|(gid, _)| *gid).filter(|gid| self.place_of(gid) == Some(place)).collect()
+        added.map(|(gid, _)| *gid).filter(|gid| self.participant_of(gid) == Some(index)).collect()
     }
 
     /// Lets the next mirror of each of these nodes choose its participant again.
-    pub(crate) fn forget_places(&mut self, nodes: &HashSet<Gid>) {
-        self.places.retain(|gid, _| !nodes.contains(gid));
+    pub(crate) fn forget_participants(&mut self, nodes: &HashSet<Gid>) {
+        self.participants.retain(|gid, _| !nodes.contains(gid));
     }
 
-    pub(crate) fn are_in(&self, place: usize) -> bool {
-        self.places.values().any(|other| *other == place)
+    pub(crate) fn are_in(&self, index: usize) -> bool {
+        self.participants.values().any(|other| *other == index)
     }
 
     pub(crate) fn add(&mut self, gid: Gid, namespace: &str, name: &str, participants: &mut Participants) -> Result<()> {
         let key = (namespace.to_owned(), name.to_owned());
-        let earlier = self.departed.remove(&key).and_then(|(place, node)| Some((place, node.upgrade()?)));
-        let (place, node) = match earlier.filter(|(place, _)| !participants.forgotten().contains(place)) {
+        let earlier = self.departed.remove(&key).and_then(|(index, node)| Some((index, node.upgrade()?)));
+        let (index, node) = match earlier.filter(|(index, _)| !participants.forgotten().contains(index)) {
             Some(earlier) => earlier,
             None => {
-                let load = |place: &usize| self.places.values().filter(|other| *other == place).count();
-                let emptiest = || participants.open_places(now()).into_iter().min_by_key(load);
-                let place = self.place_of(&gid).or_else(emptiest).unwrap_or(0);
-                (place, participants.create_node(place, namespace, name)?)
+                let load = |index: &usize| self.participants.values().filter(|other| *other == index).count();
+                let emptiest = || participants.open_for_nodes(now()).into_iter().min_by_key(load);
+                let index = self.participant_of(&gid).or_else(emptiest).unwrap_or(0);
+                (index, participants.create_node(index, namespace, name)?)
             }
         };
-        self.places.insert(gid, place);
+        self.participants.insert(gid, index);
         self.mirrors.insert(gid, (key, node, now()));
         Ok(())
     }
 
     /// Records which nodes have left the domain. Call this before their successors are added.
-    pub(crate) fn note_departures(&mut self, is_living: impl Fn(&Gid) -> bool) {
+    pub(crate) fn record_departures(&mut self, is_living: impl Fn(&Gid) -> bool) {
         self.departed.retain(|_, (_, node)| node.strong_count() > 0);
-        self.places.retain(|gid, place| {
+        self.participants.retain(|gid, index| {
             if let Some((name, node, _)) = self.mirrors.get(gid).filter(|_| !is_living(gid)) {
-                self.departed.insert(name.clone(), (*place, Arc::downgrade(node)));
+                self.departed.insert(name.clone(), (*index, Arc::downgrade(node)));
             }
             is_living(gid)
         });
@@ -80,6 +80,6 @@ impl Nodes {
 
     /// Lets no new node take over a mirror of a participant that was replaced.
     pub(crate) fn forget_departed(&mut self, replaced: usize) {
-        self.departed.retain(|_, (place, _)| *place != replaced);
+        self.departed.retain(|_, (index, _)| *index != replaced);
     }
 }

@@ -13,7 +13,7 @@ use crate::discovery::{own_participant, Discovery, Graph};
 use crate::entity::ParticipantId;
 use crate::error::{Error, Result};
 use crate::events::{Event, Inbox};
-use crate::fast_dds::{add_announcer, add_own, DdsNode, DdsWriter, Participant, ParticipantFactory, Silence};
+use crate::fast_dds::{add_announcer, add_own, DdsNode, DdsWriter, Mute, Participant, ParticipantFactory};
 use crate::imports::DDS_NODE;
 use crate::views::Views;
 use crate::writer::WriterFactory;
@@ -32,8 +32,8 @@ const MAX_PARTICIPANTS: usize = 4;
 /// A participant that was added takes no nodes for this long, in which it discovers the peers.
 const WARM_UP: Duration = Duration::from_secs(1);
 
-struct Place {
-    silence: Option<Silence>,
+struct Entry {
+    mute: Option<Mute>,
     _discovery: Discovery,
     /// Tells other bridges that the participant belongs to a bridge.
     own_node: Arc<DdsNode>,
@@ -46,7 +46,7 @@ struct Place {
 }
 
 pub(crate) struct Participants {
-    places: Vec<Place>,
+    entries: Vec<Entry>,
     views: Views,
     has_new_view: bool,
     /// The own node of the first participant, for endpoints whose local node has left.
@@ -59,10 +59,10 @@ pub(crate) struct Participants {
 }
 
 impl Participants {
-    /// Opens the participants for so many nodes. They are silent until they are [revealed](Self::reveal).
+    /// Opens the participants for so many nodes. They are silent until they are [revealed](Self::unmute).
     pub(crate) fn open(factory: ParticipantFactory, site: Site, inbox: Inbox, nodes: usize) -> Result<Self> {
         let mut participants = Self {
-            places: Vec::new(),
+            entries: Vec::new(),
             views: Views::default(),
             has_new_view: false,
             first_node: Arc::default(),
@@ -71,19 +71,19 @@ impl Participants {
             site,
             inbox,
         };
-        let first = participants.open_place(0)?;
-        participants.places.push(first);
+        let first = participants.open_participant(0)?;
+        participants.entries.push(first);
         participants.grow(nodes);
         Ok(participants)
     }
 
-    fn open_place(&self, index: usize) -> Result<Place> {
+    fn open_participant(&self, index: usize) -> Result<Entry> {
         let participant = self.factory.create()?;
         let namespace = if index == 0 { "/".into() } else { format!("/_{index}") };
         let own_node = participant.create_node(&namespace, &format!("{DDS_NODE}_0{:x}", self.site))?;
         let id = own_participant(&own_node)?;
-        let silence = Some(Silence::of(id));
-        if self.places.iter().any(|place| place.id == id) {
+        let mute = Some(Mute::of(id));
+        if self.entries.iter().any(|entry| entry.id == id) {
             return Err(Error::Setting("an XML profile gives each participant the same GUID".into()));
         }
         for writer in own_node.writers(announcement::TOPIC)?.iter().filter(|it| it.guid.participant() == id) {
@@ -93,21 +93,21 @@ impl Participants {
         for earlier in add_own(id) {
             own_node.ignore(earlier)?;
         }
-        for place in &self.places {
-            place.own_node.ignore(id)?;
+        for entry in &self.entries {
+            entry.own_node.ignore(id)?;
         }
         let inbox = self.inbox.clone();
         let _discovery = Discovery::start(&own_node, move |graph| inbox.send(Event::Graph(id, graph)))?;
         if index == 0 {
             *self.first_node.lock() = Some(own_node.clone());
         }
-        Ok(Place {
+        Ok(Entry {
             _discovery,
             own_node,
             participant,
             id,
             view: Graph::empty(),
-            silence,
+            mute,
             warm_at: None,
             is_forgotten: false,
         })
@@ -115,13 +115,13 @@ impl Participants {
 
     /// Adds participants if there are too few for so many nodes.
     pub(crate) fn grow(&mut self, nodes: usize) {
-        while self.places.len() < nodes.div_ceil(NODES_PER_PARTICIPANT).min(self.limit) {
-            match self.open_place(self.places.len()) {
-                Ok(place) if self.places.iter().all(|other| other.silence.is_some()) => self.places.push(place),
-                Ok(place) => self.places.push(Place { silence: None, warm_at: Some(now() + WARM_UP), ..place }),
+        while self.entries.len() < nodes.div_ceil(NODES_PER_PARTICIPANT).min(self.limit) {
+            match self.open_participant(self.entries.len()) {
+                Ok(entry) if self.entries.iter().all(|other| other.mute.is_some()) => self.entries.push(entry),
+                Ok(entry) => self.entries.push(Entry { mute: None, warm_at: Some(now() + WARM_UP), ..entry }),
                 Err(reason) => {
-                    log::info!("the nodes share {} DDS participants: {reason}", self.places.len());
-                    self.limit = self.places.len();
+                    log::info!("the nodes share {} DDS participants: {reason}", self.entries.len());
+                    self.limit = self.entries.len();
                 }
             }
         }
@@ -129,68 +129,68 @@ impl Participants {
 
     /// Puts a new, silent participant in a place. The old one ends with its last endpoint.
     pub(crate) fn replace(&mut self, index: usize) -> Result<()> {
-        self.places[index] = self.open_place(index)?;
+        self.entries[index] = self.open_participant(index)?;
         self.has_new_view = true;
         Ok(())
     }
 
     /// Lets the peers discover the silent participants.
-    pub(crate) fn reveal(&mut self) {
-        for place in &mut self.places {
-            place.silence = None;
+    pub(crate) fn unmute(&mut self) {
+        for entry in &mut self.entries {
+            entry.mute = None;
         }
     }
 
     /// Makes each participant announce its nodes, which it does whenever it gets or loses an endpoint.
     pub(crate) fn announce_again(&self) -> Result<()> {
-        self.places.iter().try_for_each(|place| own_participant(&place.own_node).map(drop))
+        self.entries.iter().try_for_each(|entry| own_participant(&entry.own_node).map(drop))
     }
 
     /// Notes that a discovery server has forgotten a participant. Returns its place if that is news.
-    pub(crate) fn note_forgotten(&mut self, id: ParticipantId) -> Option<usize> {
-        let index = self.places.iter().position(|place| place.id == id && !place.is_forgotten)?;
-        self.places[index].is_forgotten = true;
+    pub(crate) fn record_forgotten(&mut self, id: ParticipantId) -> Option<usize> {
+        let index = self.entries.iter().position(|entry| entry.id == id && !entry.is_forgotten)?;
+        self.entries[index].is_forgotten = true;
         Some(index)
     }
 
     /// The places of the forgotten participants.
     pub(crate) fn forgotten(&self) -> Vec<usize> {
-        (0..self.places.len()).filter(|index| self.places[*index].is_forgotten).collect()
+        (0..self.entries.len()).filter(|index| self.entries[*index].is_forgotten).collect()
     }
 
-    pub(crate) fn has_peers(&self, place: usize) -> bool {
-        !self.places[place].view.participants().is_empty()
+    pub(crate) fn has_peers(&self, index: usize) -> bool {
+        !self.entries[index].view.participants().is_empty()
     }
 
     /// Adds a participant for new nodes if all others are forgotten.
     pub(crate) fn keep_one_open(&mut self) -> Result<()> {
-        if self.places.iter().all(|place| place.is_forgotten) {
-            let place = self.open_place(self.places.len())?;
-            self.places.push(Place { silence: None, ..place });
+        if self.entries.iter().all(|entry| entry.is_forgotten) {
+            let entry = self.open_participant(self.entries.len())?;
+            self.entries.push(Entry { mute: None, ..entry });
         }
         Ok(())
     }
 
     pub(crate) fn count(&self) -> usize {
-        self.places.len()
+        self.entries.len()
     }
 
     /// The places for new nodes. A node expects that its first message reaches the subscriptions that it sees, so its
     /// participant has to know them.
-    pub(crate) fn open_places(&mut self, now: Time) -> Vec<usize> {
-        for place in &mut self.places {
-            place.warm_at.take_if(|warm_at| *warm_at <= now && self.views.is_complete(&place.view));
+    pub(crate) fn open_for_nodes(&mut self, now: Time) -> Vec<usize> {
+        for entry in &mut self.entries {
+            entry.warm_at.take_if(|warm_at| *warm_at <= now && self.views.is_complete(&entry.view));
         }
-        let is_open = |index: &usize| self.places[*index].warm_at.is_none() && !self.places[*index].is_forgotten;
-        (0..self.places.len()).filter(is_open).collect()
+        let is_open = |index: &usize| self.entries[*index].warm_at.is_none() && !self.entries[*index].is_forgotten;
+        (0..self.entries.len()).filter(is_open).collect()
     }
 
-    pub(crate) fn create_node(&self, place: usize, namespace: &str, name: &str) -> Result<Arc<DdsNode>> {
-        self.places[place].participant.create_node(namespace, name)
+    pub(crate) fn create_node(&self, index: usize, namespace: &str, name: &str) -> Result<Arc<DdsNode>> {
+        self.entries[index].participant.create_node(namespace, name)
     }
 
     pub(crate) fn own_node(&self) -> &Arc<DdsNode> {
-        &self.places[0].own_node
+        &self.entries[0].own_node
     }
 
     /// Creates writers in the [own node](Self::own_node), whichever participant has it then.
@@ -206,12 +206,12 @@ impl Participants {
 
     /// Makes all participants use the network addresses that this computer has now.
     pub(crate) fn update_addresses(&self) -> Result<()> {
-        self.places.iter().try_for_each(|place| place.own_node.update_interfaces())
+        self.entries.iter().try_for_each(|entry| entry.own_node.update_interfaces())
     }
 
     pub(crate) fn set_view(&mut self, id: ParticipantId, view: Graph) {
-        if let Some(place) = self.places.iter_mut().find(|place| place.id == id) {
-            place.view = view;
+        if let Some(entry) = self.entries.iter_mut().find(|entry| entry.id == id) {
+            entry.view = view;
             self.has_new_view = true;
         }
     }
@@ -221,7 +221,7 @@ impl Participants {
         if !std::mem::take(&mut self.has_new_view) && self.graph_due().is_none_or(|due| now < due) {
             return None;
         }
-        Some(self.views.merge(now, &Vec::from_iter(self.places.iter().map(|place| &place.view))))
+        Some(self.views.merge(now, &Vec::from_iter(self.entries.iter().map(|entry| &entry.view))))
     }
 
     /// When the graph changes even if no participant sees a change.
@@ -230,7 +230,7 @@ impl Participants {
     }
 
     /// The place of a participant that keeps missing a peer which the others see, and that peer.
-    pub(crate) fn take_blind_view(&mut self, now: Time) -> Option<(usize, ParticipantId)> {
-        self.views.take_blind_view(now)
+    pub(crate) fn take_partitioned_view(&mut self, now: Time) -> Option<(usize, ParticipantId)> {
+        self.views.take_partitioned_view(now)
     }
 }

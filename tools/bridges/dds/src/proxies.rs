@@ -18,7 +18,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// When DDS takes a subscription over, it repeats the messages of this time, which Zenoh may not have delivered.
-const REPEATED: Duration = Duration::from_millis(1500);
+const REPEAT_WINDOW: Duration = Duration::from_millis(1500);
 
 pub(crate) struct Proxies {
     context: Arc<Context>,
@@ -55,7 +55,7 @@ impl Proxies {
     pub(crate) fn update(&mut self, mut imports: Imports, routes: &mut Routes) {
         routes.inward.ignore(std::mem::take(&mut imports.ignored));
         let before = std::mem::take(&mut self.imports);
-        self.imports.exact_bridges.clone_from(&imports.exact_bridges);
+        self.imports.timestamping_bridges.clone_from(&imports.timestamping_bridges);
         report_handovers(&before, &imports);
         for key in imports.nodes.difference(&before.nodes) {
             if let Err(reason) = self.node(key) {
@@ -93,8 +93,9 @@ impl Proxies {
 
     /// `None`: the reader's node is not shown.
     fn add_reader(&self, guid: Guid, node: Option<&Arc<Node>>, reader: &Endpoint, routes: &mut Routes) -> Result<()> {
-        let left = self.left_since.get(&guid).filter(|_| self.imports.exact_bridges.contains(&guid.participant()));
-        let since = left.map(|left| (now() - REPEATED).max(*left));
+        let left =
+            self.left_since.get(&guid).filter(|_| self.imports.timestamping_bridges.contains(&guid.participant()));
+        let since = left.map(|left| (now() - REPEAT_WINDOW).max(*left));
         routes.outward.add_reader(guid, node, reader, self.view.to_network(reader.kind, &reader.name), since)
     }
 
@@ -154,7 +155,7 @@ impl Proxies {
 
     /// Sends the requests of clients that have left again before they got a proxy.
     pub(crate) fn deliver_last_requests(&self, now: Time, graph: &Graph, exports: &Exports, routes: &mut Routes) {
-        for (participant, client) in routes.requests.undiscovered_clients(now) {
+        for (participant, client) in routes.incoming_calls.undiscovered_clients(now) {
             let dds_name = self.view.to_network(Kind::Client, &client.name);
             let is_listed = graph.endpoints.iter().any(|(guid, endpoint)| {
                 guid.participant() == participant && endpoint.kind == Kind::Client && endpoint.name == dds_name
@@ -165,7 +166,7 @@ impl Proxies {
             self.warn_if_forwarding(&client);
             let node = new_node(&self.context, &key);
             if let Err(reason) =
-                node.and_then(|node| routes.requests.add_temporary_client(now, participant, &node, &client))
+                node.and_then(|node| routes.incoming_calls.add_temporary_client(now, participant, &node, &client))
             {
                 log::warn!("cannot pass on a request to {:?}: {reason}", client.name);
             }
@@ -193,13 +194,13 @@ impl Proxies {
     fn add(&mut self, guid: Guid, Import { node, endpoint, is_forwarded, key }: &Import, routes: &mut Routes) {
         let added = self.node(node).and_then(|node| match endpoint.kind {
             Kind::Publisher => {
-                let key = key.filter(|_| self.imports.exact_bridges.contains(&guid.participant()));
+                let key = key.filter(|_| self.imports.timestamping_bridges.contains(&guid.participant()));
                 let names = key.and_then(|key| self.handover.message_names(key, history(&endpoint.qos) > 0));
                 routes.inward.add_writer(now(), guid, &node, endpoint, *is_forwarded, names)
             }
             Kind::Subscription => self.add_reader(guid, Some(&node), endpoint, routes),
-            Kind::Service => routes.calls.add_service(now(), guid, &node, endpoint),
-            Kind::Client => routes.requests.add_client(guid, &node, endpoint),
+            Kind::Service => routes.outgoing_calls.add_service(now(), guid, &node, endpoint),
+            Kind::Client => routes.incoming_calls.add_client(guid, &node, endpoint),
             Kind::Node => Ok(()),
         });
         let Err(reason) = added else {
@@ -216,8 +217,8 @@ impl Proxies {
         match kind {
             Kind::Publisher => routes.inward.remove_writer(guid, name),
             Kind::Subscription => routes.outward.remove_reader(guid, name),
-            Kind::Service => routes.calls.remove_service(now(), guid, name),
-            Kind::Client => routes.requests.remove_client(now(), guid, name),
+            Kind::Service => routes.outgoing_calls.remove_service(now(), guid, name),
+            Kind::Client => routes.incoming_calls.remove_client(now(), guid, name),
             Kind::Node => {}
         }
     }
@@ -239,7 +240,7 @@ fn report_handovers(before: &Imports, imports: &Imports) {
             losses::add_to_status(LossCause::Interruption, now(), topic, LOST_IN_HANDOVER);
         }
         let text = format!("{} topics of another robot, such as {first:?}, move from {direction}", topics.len());
-        if moved.iter().any(|(guid, _)| !shown.exact_bridges.contains(&guid.participant())) {
+        if moved.iter().any(|(guid, _)| !shown.timestamping_bridges.contains(&guid.participant())) {
             log::warn!("{text}. Messages may be lost without being counted, or arrive again. Upgrade that robot");
         } else if is_to_dds {
             log::warn!(

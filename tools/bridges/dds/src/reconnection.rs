@@ -10,7 +10,7 @@ use crate::error::Result;
 use crate::exports::Exports;
 use crate::fast_dds::ACKNOWLEDGEMENTS;
 use crate::imports::{Import, Imports};
-use crate::interrupted::{loss_of, Interrupted};
+use crate::interruptions::{loss_of, Interruptions};
 use crate::mirrors::Mirrors;
 use crate::routes::Routes;
 use shoal_bridge_core::losses;
@@ -25,7 +25,7 @@ use std::time::Duration;
 const STARTUP_POLL: Duration = Duration::from_millis(5);
 
 /// A latched publisher that is faster than the bridge would otherwise keep it off DDS forever.
-const LONGEST_STARTUP: Duration = Duration::from_secs(30);
+const STARTUP_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A participant stays unknown on DDS until its latched writers have their histories. A reader that matched earlier would
 /// get these old messages as new ones, even if it is volatile.
@@ -37,20 +37,20 @@ struct Startup {
 
 impl Startup {
     fn begin() -> Self {
-        Self { writing: None, deadline: now() + LONGEST_STARTUP }
+        Self { writing: None, deadline: now() + STARTUP_TIMEOUT }
     }
 }
 
 pub(crate) struct Reconnection {
     /// `None`: the peers can discover all participants.
     startup: Option<Startup>,
-    interrupted: Interrupted,
+    interruptions: Interruptions,
 }
 
 impl Reconnection {
-    /// `interrupted` has the endpoints that a previous bridge has served.
-    pub(crate) fn new(interrupted: Interrupted) -> Self {
-        Self { startup: Some(Startup::begin()), interrupted }
+    /// `interruptions` has the endpoints that a previous bridge has served.
+    pub(crate) fn new(interruptions: Interruptions) -> Self {
+        Self { startup: Some(Startup::begin()), interruptions }
     }
 
     /// Shows the bridge on DDS as soon as that is safe. Returns when to check again.
@@ -66,7 +66,7 @@ impl Reconnection {
             log::warn!("the latched histories are not written yet, so volatile DDS readers may get old messages");
         }
         self.startup = None;
-        mirrors.participants.reveal();
+        mirrors.participants.unmute();
         None
     }
 
@@ -74,12 +74,12 @@ impl Reconnection {
     pub(crate) fn report_interruptions(&mut self, before: &Imports, imports: &Imports, exports: &Exports) {
         let is_gone = |guid| !imports.endpoints.contains_key(guid) && !imports.left_to_zenoh.contains_key(guid);
         let gone = before.endpoints.iter().filter(|(guid, _)| is_gone(*guid));
-        self.interrupted
-            .note_absent(&Vec::from_iter(gone.map(|(guid, import)| (*guid, &import.endpoint))), &exports.wanted);
+        self.interruptions
+            .record_absent(&Vec::from_iter(gone.map(|(guid, import)| (*guid, &import.endpoint))), &exports.wanted);
         for (guid, Import { endpoint, .. }) in &imports.endpoints {
             let is_new = !before.endpoints.contains_key(guid);
-            let returned = is_new.then(|| self.interrupted.take_returned(*guid, endpoint)).flatten();
-            if let Some(loss) = self.interrupted.take(now(), endpoint).or(returned) {
+            let returned = is_new.then(|| self.interruptions.take_returned(*guid, endpoint)).flatten();
+            if let Some(loss) = self.interruptions.take(now(), endpoint).or(returned) {
                 losses::warn_of(LossCause::Interruption, now(), &endpoint.name, loss);
             }
         }
@@ -97,24 +97,24 @@ impl Reconnection {
         ACKNOWLEDGEMENTS.lock().expire(now(), &present);
         let pairs = ACKNOWLEDGEMENTS.lock().take_rediscovering();
         resume_calls(&pairs.keys().map(|(peer, _)| *peer).collect(), imports, mirrors, routes);
-        let mut is_news = false;
+        let mut is_newly_forgotten = false;
         for ((_, own), last_confirmed) in pairs.into_iter().filter(|((peer, _), _)| peer.is_discovery_server()) {
-            let Some(place) = mirrors.participants.note_forgotten(own) else { continue };
+            let Some(index) = mirrors.participants.record_forgotten(own) else { continue };
             log::warn!(
                 "a discovery server has forgotten the bridge, as after a restart. If the server was killed, nodes that \
                  ran before may miss new ones until they are restarted, as on Fast DDS"
             );
             // The server has passed no later node on to any peer.
-            mirrors.move_new_nodes(place, last_confirmed, routes);
-            is_news = true;
+            mirrors.move_new_nodes(index, last_confirmed, routes);
+            is_newly_forgotten = true;
         }
         let mut unused = mirrors.participants.forgotten();
-        unused.retain(|place| !mirrors.is_in_use(*place));
-        for place in &unused {
-            self.replace_participant(*place, mirrors, routes)?;
+        unused.retain(|index| !mirrors.is_in_use(*index));
+        for index in &unused {
+            self.replace_participant(*index, mirrors, routes)?;
         }
         mirrors.participants.keep_one_open()?;
-        Ok(is_news || !unused.is_empty())
+        Ok(is_newly_forgotten || !unused.is_empty())
     }
 
     /// Makes DDS use a network address that this computer has got.
@@ -130,24 +130,28 @@ impl Reconnection {
             return Ok(());
         }
         log::warn!("the DDS participants are replaced, because they cannot use the new address {address}");
-        (0..mirrors.participants.count()).try_for_each(|place| self.replace_participant(place, mirrors, routes))
+        (0..mirrors.participants.count()).try_for_each(|index| self.replace_participant(index, mirrors, routes))
     }
 
     /// Replaces a participant that misses a peer. Returns whether it has, and the mirrors need an update.
-    pub(crate) fn replace_blind_participant(&mut self, mirrors: &mut Mirrors, routes: &mut Routes) -> Result<bool> {
+    pub(crate) fn replace_partitioned_participant(
+        &mut self,
+        mirrors: &mut Mirrors,
+        routes: &mut Routes,
+    ) -> Result<bool> {
         // A forgotten participant may miss new peers, and keep those that have left.
         if !mirrors.participants.forgotten().is_empty() {
             return Ok(false);
         }
-        let Some((place, peer)) = mirrors.participants.take_blind_view(now()) else { return Ok(false) };
+        let Some((index, peer)) = mirrors.participants.take_partitioned_view(now()) else { return Ok(false) };
         log::warn!("one DDS participant is replaced, because only the others reach {}", peer_name(peer));
-        self.replace_participant(place, mirrors, routes)?;
+        self.replace_participant(index, mirrors, routes)?;
         Ok(true)
     }
 
-    fn replace_participant(&mut self, place: usize, mirrors: &mut Mirrors, routes: &mut Routes) -> Result<()> {
-        let moved = mirrors.replace_participant(place, routes)?;
-        self.interrupted.add(now(), &moved);
+    fn replace_participant(&mut self, index: usize, mirrors: &mut Mirrors, routes: &mut Routes) -> Result<()> {
+        let moved = mirrors.replace_participant(index, routes)?;
+        self.interruptions.add(now(), &moved);
         self.startup = Some(Startup::begin());
         Ok(())
     }
@@ -160,7 +164,7 @@ fn resume_calls(peers: &HashSet<ParticipantId>, imports: &Imports, mirrors: &Mir
         let Some(loss) = loss_of(endpoint, mirrors.exports()) else { continue };
         losses::warn_of(LossCause::Interruption, now(), &endpoint.name, loss);
         if endpoint.kind == Kind::Service {
-            routes.calls.resume(now(), &endpoint.name);
+            routes.outgoing_calls.resume(now(), &endpoint.name);
         }
     }
 }

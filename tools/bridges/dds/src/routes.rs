@@ -1,15 +1,15 @@
 //! The four ways in which data crosses the bridge: topics and service calls, each in both directions.
 
-use crate::calls::Calls;
+use crate::checkpoint::Checkpoint;
 use crate::error::Result;
 use crate::events::Inbox;
 use crate::fast_dds::ACKNOWLEDGEMENTS;
 use crate::imports::Imports;
+use crate::incoming_calls::action_calls::ActionCalls;
+use crate::incoming_calls::IncomingCalls;
 use crate::inward::Inward;
-use crate::ledger::Ledger;
+use crate::outgoing_calls::OutgoingCalls;
 use crate::outward::Outward;
-use crate::owed::Owed;
-use crate::requests::Requests;
 use crate::writer::WriterFactory;
 use shoal_bridge_core::member::Member;
 use shoal_bridge_core::memory::MemoryQuotas;
@@ -25,8 +25,8 @@ const READER_DISCOVERY: Duration = Duration::from_millis(10);
 pub(crate) struct Routes {
     pub(crate) outward: Outward,
     pub(crate) inward: Inward,
-    pub(crate) requests: Requests,
-    pub(crate) calls: Calls,
+    pub(crate) incoming_calls: IncomingCalls,
+    pub(crate) outgoing_calls: OutgoingCalls,
     /// Until when the requests that are waiting now are held back for a new reader.
     hold_requests: Option<Time>,
 }
@@ -36,7 +36,7 @@ impl Routes {
         options: &Options,
         member: &Member,
         own_writers: WriterFactory,
-        ledger: &Ledger,
+        checkpoint: &Checkpoint,
         inbox: &Inbox,
         rejections: &Arc<Rejections>,
     ) -> Result<Self> {
@@ -44,16 +44,16 @@ impl Routes {
         let space = member.context.dir().space().map_or(u64::MAX, |space| space.total);
         let memory = MemoryQuotas::new(space, quotas.memory, quotas.message, rejections.clone());
         let (rules, settings) = (options.view.rules.clone(), options.topics.clone());
-        let owed = Owed::open(member.context.clone(), options.view.domain_id, now());
+        let action_calls = ActionCalls::open(member.context.clone(), options.view.domain_id, now());
         Ok(Self {
-            outward: Outward::new(&member.node, own_writers, rules, settings.clone(), ledger.clone())?,
-            inward: Inward::new(settings, memory, ledger.clone()),
-            requests: Requests::new(owed, inbox.clone(), quotas.message, rejections.clone()),
-            calls: Calls::new(
+            outward: Outward::new(&member.node, own_writers, rules, settings.clone(), checkpoint.clone())?,
+            inward: Inward::new(settings, memory, checkpoint.clone()),
+            incoming_calls: IncomingCalls::new(action_calls, inbox.clone(), quotas.message, rejections.clone()),
+            outgoing_calls: OutgoingCalls::new(
                 now(),
                 &member.context,
                 options.view.domain_id,
-                ledger.clone(),
+                checkpoint.clone(),
                 inbox.clone(),
                 quotas.message,
                 rejections.clone(),
@@ -64,11 +64,11 @@ impl Routes {
 
     /// `newest_reader` is when a DDS reader was last created. Returns when there is more to do.
     pub(crate) fn send_requests(&mut self, newest_reader: Time) -> Option<Time> {
-        least([self.send_unless_held(newest_reader), self.calls.save_if_due(now())])
+        least([self.send_unless_held(newest_reader), self.outgoing_calls.save_if_due(now())])
     }
 
     fn send_unless_held(&mut self, newest_reader: Time) -> Option<Time> {
-        if !self.calls.has_unsent() {
+        if !self.outgoing_calls.has_unsent() {
             return None;
         }
         let end = *self.hold_requests.get_or_insert(newest_reader + READER_DISCOVERY);
@@ -76,20 +76,20 @@ impl Routes {
             return Some(end);
         }
         self.hold_requests = None;
-        self.calls.send_requests(now())
+        self.outgoing_calls.send_requests(now())
     }
 
     /// Drops what has expired, and continues the interrupted calls. Call this each second.
     pub(crate) fn tick(&mut self, imports: &Imports) {
-        let Self { outward, inward, requests, calls, .. } = self;
+        let Self { outward, inward, incoming_calls, outgoing_calls, .. } = self;
         outward.expire(now());
         inward.expire(now());
-        requests.expire(now());
-        calls.expire(now());
-        requests.find_missed(now(), |client| ACKNOWLEDGEMENTS.lock().take_passed(client));
+        incoming_calls.expire(now());
+        outgoing_calls.expire(now());
+        incoming_calls.find_missed(now(), |client| ACKNOWLEDGEMENTS.lock().take_passed(client));
         // Another bridge repeats its requests itself, and a server on DDS may have got the request.
-        requests.continue_interrupted(now(), |client, service| {
-            imports.bridges.contains_key(&client.participant()) || calls.service(service).is_some()
+        incoming_calls.continue_interrupted(now(), |client, service| {
+            imports.bridges.contains_key(&client.participant()) || outgoing_calls.service(service).is_some()
         });
     }
 }

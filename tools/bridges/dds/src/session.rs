@@ -2,23 +2,23 @@
 //!
 //! The data crosses through the [`Routes`], and [`Reconnection`] deals with interruptions.
 
-use crate::calls::callers::new_caller;
+use crate::checkpoint::Checkpoint;
 use crate::discovery::Graph;
 use crate::entity::{peer_name, Guid, ANNOUNCEMENT_DELAY};
 use crate::error::Result;
 use crate::events::{Event, Inbox};
 use crate::exports::{Export, Exports, CALL_DEPTH};
+use crate::failover::{self, Failover};
 use crate::fast_dds::{announces_for_humble, ParticipantFactory, ACKNOWLEDGEMENTS};
 use crate::humble::HumblePeers;
-use crate::imports::{bridges, Imports, Situation};
-use crate::interrupted::Interrupted;
+use crate::imports::{bridges, Imports, Inputs};
+use crate::interruptions::Interruptions;
 use crate::keys;
-use crate::ledger::Ledger;
 use crate::mirrors::Mirrors;
+use crate::outgoing_calls::callers::new_caller;
 use crate::participants::Participants;
 use crate::proxies::Proxies;
 use crate::reconnection::Reconnection;
-use crate::relief::{self, Relief};
 use crate::routes::Routes;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::local::graph::is_bridge_node;
@@ -37,7 +37,7 @@ use std::sync::mpsc::Receiver;
 use std::sync::Arc;
 
 /// The loop handles at most this many events before it checks the graphs again.
-const EVENTS_AT_ONCE: usize = 1024;
+const MAX_EVENT_BATCH: usize = 1024;
 
 const UNCHECKED_TYPES: &str = "its publishers have no type hashes, so the bridge takes their types for those of this \
                                computer. A type that has changed since ROS 2 Humble can give wrong values";
@@ -50,8 +50,8 @@ const FORWARDS: &str = "forwards";
 /// The fields are dropped in this order: first the threads, then the endpoints, and then the nodes.
 pub(crate) struct Session {
     reconnection: Reconnection,
-    relief: Relief,
-    relief_due: Time,
+    failover: Failover,
+    failover_due: Time,
     has_warned_of_forwarder: bool,
     routes: Routes,
     mirrors: Mirrors,
@@ -59,7 +59,7 @@ pub(crate) struct Session {
     graph: Graph,
     exports: Exports,
     humble_peers: HumblePeers,
-    ledger: Ledger,
+    checkpoint: Checkpoint,
     rejections: Arc<Rejections>,
     inbox: Inbox,
     events: Receiver<Event>,
@@ -70,7 +70,7 @@ impl Session {
         factory: ParticipantFactory,
         options: &Options,
         member: &Member,
-        ledger: Ledger,
+        checkpoint: Checkpoint,
         had_predecessor: bool,
     ) -> Result<Self> {
         let (inbox, events) = Inbox::new(member.wake_up.clone());
@@ -79,23 +79,23 @@ impl Session {
         }
         let exports = Exports::of(&member.entries()?, options, member.context.id(), &HashSet::new());
         let nodes = exports.wanted.iter().filter(|(_, export)| matches!(export, Export::Node { .. })).count();
-        let mut interrupted = Interrupted::default();
+        let mut interruptions = Interruptions::default();
         if had_predecessor {
-            let ended = ledger.downtime(now()).map(|time| format!(" about {} s ago", time.as_secs() + 1));
+            let ended = checkpoint.downtime(now()).map(|time| format!(" about {} s ago", time.as_secs() + 1));
             log::warn!(
                 "the previous bridge has ended{}. Nothing has crossed since then, and the messages of publishers that \
                  have ended meanwhile are not counted",
                 ended.unwrap_or_default()
             );
-            interrupted.add(now(), &exports.wanted);
+            interruptions.add(now(), &exports.wanted);
         }
         let participants = Participants::open(factory, member.site, inbox.clone(), nodes)?;
         let rejections = Arc::<Rejections>::default();
-        let routes = Routes::open(options, member, participants.own_writers(), &ledger, &inbox, &rejections)?;
+        let routes = Routes::open(options, member, participants.own_writers(), &checkpoint, &inbox, &rejections)?;
         Ok(Self {
-            reconnection: Reconnection::new(interrupted),
-            relief: Relief::default(),
-            relief_due: Time::default(),
+            reconnection: Reconnection::new(interruptions),
+            failover: Failover::default(),
+            failover_due: Time::default(),
             has_warned_of_forwarder: false,
             routes,
             mirrors: Mirrors::new(participants, inbox.clone()),
@@ -103,7 +103,7 @@ impl Session {
             graph: Graph::empty(),
             exports: Exports::default(),
             humble_peers: HumblePeers::default(),
-            ledger,
+            checkpoint,
             rejections,
             inbox,
             events,
@@ -112,9 +112,9 @@ impl Session {
 
     /// Handles the events of other threads. Returns whether a [`sync`](Self::sync) is due, and when there is more to do.
     pub(crate) fn handle_events(&mut self) -> (bool, Option<Time>) {
-        let Routes { outward, inward, requests, calls, .. } = &mut self.routes;
+        let Routes { outward, inward, incoming_calls, outgoing_calls, .. } = &mut self.routes;
         let (mut has_new_graph, mut handled) = (false, 0);
-        for event in self.events.try_iter().take(EVENTS_AT_ONCE) {
+        for event in self.events.try_iter().take(MAX_EVENT_BATCH) {
             handled += 1;
             match event {
                 Event::Graph(participant, view) => {
@@ -126,34 +126,35 @@ impl Session {
                         outward.expect_reader(now(), publisher, topic);
                     }
                 }
-                Event::DdsRequest(service, id, request) => requests.forward_request(now(), service, id, request),
-                Event::LocalResponses(client) => requests.forward_responses(now(), client),
-                Event::LocalRequests(service) => calls.take_requests(now(), &service),
+                Event::DdsRequest(service, id, request) => incoming_calls.forward_request(now(), service, id, request),
+                Event::LocalResponses(client) => incoming_calls.forward_responses(now(), client),
+                Event::LocalRequests(service) => outgoing_calls.take_requests(now(), &service),
                 Event::DdsResponse(client, sequence, response) => {
-                    calls.forward_response(now(), client, sequence, response)
+                    outgoing_calls.forward_response(now(), client, sequence, response)
                 }
             }
         }
-        let more = (handled == EVENTS_AT_ONCE).then(now);
-        let due = least([more, calls.retry_responses(now()), inward.renew_leases(now())]);
+        let more = (handled == MAX_EVENT_BATCH).then(now);
+        let due = least([more, outgoing_calls.retry_responses(now()), inward.renew_leases(now())]);
         let Imports { left_to_zenoh, in_both, .. } = &self.proxies.imports;
         let is_beside_zenoh = !left_to_zenoh.is_empty() || !in_both.is_empty();
-        if is_beside_zenoh && self.relief_due <= now() {
-            has_new_graph |= self.review_relief();
+        if is_beside_zenoh && self.failover_due <= now() {
+            has_new_graph |= self.review_failover();
         }
         let startup_due = self.reconnection.finish_startup(&mut self.mirrors, &self.routes);
-        (has_new_graph, least([due, startup_due, is_beside_zenoh.then_some(self.relief_due)]))
+        (has_new_graph, least([due, startup_due, is_beside_zenoh.then_some(self.failover_due)]))
     }
 
     /// Returns whether the relief has changed.
-    fn review_relief(&mut self) -> bool {
-        self.relief_due = now() + relief::INTERVAL;
-        let relief = Relief::find(now(), &self.proxies.handover, &self.proxies.imports.in_both, &self.routes.inward);
-        std::mem::replace(&mut self.relief, relief) != self.relief
+    fn review_failover(&mut self) -> bool {
+        self.failover_due = now() + failover::INTERVAL;
+        let failover =
+            Failover::find(now(), &self.proxies.handover, &self.proxies.imports.in_both, &self.routes.inward);
+        std::mem::replace(&mut self.failover, failover) != self.failover
     }
 
     pub(crate) fn has_unsent_requests(&self) -> bool {
-        self.routes.calls.has_unsent()
+        self.routes.outgoing_calls.has_unsent()
     }
 
     /// Sends the requests of local clients, and returns when there is more to do. The caller has mirrored the
@@ -164,7 +165,7 @@ impl Session {
 
     /// Retries what has failed, and drops what has outlived its time. Call this each second.
     pub(crate) fn tick(&mut self) {
-        self.ledger.note_running(now());
+        self.checkpoint.record_running(now());
         self.proxies.retry(&mut self.routes);
         self.proxies.deliver_last_requests(now(), &self.graph, &self.exports, &mut self.routes);
         self.routes.tick(&self.proxies.imports);
@@ -173,7 +174,7 @@ impl Session {
     }
 
     fn announce_reachable(&mut self) {
-        let keys = self.proxies.imports.keys_behind(|peer| ACKNOWLEDGEMENTS.lock().is_heard(now(), peer));
+        let keys = self.proxies.imports.keys_behind(|peer| ACKNOWLEDGEMENTS.lock().is_reachable(now(), peer));
         self.proxies.handover.announce(keys);
     }
 
@@ -181,7 +182,7 @@ impl Session {
     pub(crate) fn repair_participants(&mut self) -> Result<bool> {
         let Self { reconnection, graph, proxies, mirrors, routes, .. } = self;
         Ok(reconnection.review_rediscoveries(graph, &proxies.imports, mirrors, routes)?
-            || reconnection.replace_blind_participant(mirrors, routes)?)
+            || reconnection.replace_partitioned_participant(mirrors, routes)?)
     }
 
     /// Reads the graph of the domain, and updates both sides. Returns when to do so again even if no graph changes.
@@ -197,12 +198,12 @@ impl Session {
         self.exports.has_forwarder = others.any(|it| read_note(member.context.dir(), it.ctx_id, FORWARDS).is_some());
         self.routes.outward.hide(std::mem::take(&mut self.exports.hidden));
         self.humble_peers.review(now(), &self.graph, &self.mirrors.participants);
-        self.review_relief();
+        self.review_failover();
         // Proxies come first: a new reader gets latched messages at once, and their proxy needs the reader's hash.
         let (graph, exports, before) = (&self.graph, &self.exports, &self.proxies.imports);
         let start = now();
-        let (site, relief) = (member.site, &self.relief);
-        let imports = Imports::of(&Situation { now: start, options, site, graph, exports, relief, before });
+        let (site, failover) = (member.site, &self.failover);
+        let imports = Imports::of(&Inputs { now: start, options, site, graph, exports, failover, before });
         for (participant, excess) in imports.excesses.difference(&before.excesses) {
             self.rejections.exceed(&peer_name(*participant), *excess);
         }
@@ -236,13 +237,13 @@ impl Session {
     /// Sends the requests of clients that have left before the bridge saw them, through the bridge's own node. That is
     /// left out if a rule might deny such a client's node, or if the client might have belonged to another bridge.
     fn mirror_departed_clients(&mut self, entries: &[Detail], options: &Options) {
-        let calls = &mut self.routes.calls;
-        for (gid, name) in calls.clients_without_mirror() {
+        let outgoing_calls = &mut self.routes.outgoing_calls;
+        for (gid, name) in outgoing_calls.clients_without_mirror() {
             let has_left = entries.iter().all(|entry| entry.gid != gid);
             if !has_left || options.dds.forward || options.view.rules.depend_on_node(&name) {
                 continue;
             }
-            let Some(guid) = calls.service(&name) else { continue };
+            let Some(guid) = outgoing_calls.service(&name) else { continue };
             let Some(service) = self.proxies.imports.endpoints.get(&guid).map(|it| &it.endpoint) else { continue };
             let client = Endpoint {
                 kind: Kind::Client,
@@ -258,8 +259,8 @@ impl Session {
                 self.inbox.clone(),
             ) {
                 Ok(caller) => {
-                    calls.add_client(gid, caller);
-                    calls.remove_client(now(), &gid);
+                    outgoing_calls.add_client(gid, caller);
+                    outgoing_calls.remove_client(now(), &gid);
                 }
                 Err(reason) => log::warn!("cannot send a request to {name:?}: {reason}"),
             }
@@ -268,7 +269,7 @@ impl Session {
 
     /// Whether a request waits for a mirror that only a [`sync`](Self::sync) can create.
     pub(crate) fn has_client_without_mirror(&self) -> bool {
-        !self.routes.calls.clients_without_mirror().is_empty()
+        !self.routes.outgoing_calls.clients_without_mirror().is_empty()
     }
 
     /// Makes DDS use a network address that this computer has got. A [`sync`](Self::sync) has to follow.

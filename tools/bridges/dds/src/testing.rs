@@ -1,6 +1,6 @@
 //! What the unit tests share. They use a real domain, but no DDS.
 
-use crate::ledger::Ledger;
+use crate::checkpoint::Checkpoint;
 use crate::payload::Payload;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::time::Time;
@@ -19,8 +19,8 @@ pub(crate) fn nodes() -> (Arc<Node>, Arc<Node>) {
     (node(&context(domain), "local"), Node::new_remote(&context(domain), "remote", "/", 5).expect("a node"))
 }
 
-pub(crate) fn ledger(node: &Node) -> Ledger {
-    Ledger::new(node.context().dir().create_new("test-ledger").expect("a file"))
+pub(crate) fn checkpoint(node: &Node) -> Checkpoint {
+    Checkpoint::new(node.context().dir().create_new("test-ledger").expect("a file"))
 }
 
 /// An endpoint with the name `/t`.

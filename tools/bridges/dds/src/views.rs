@@ -10,11 +10,11 @@ use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 /// An endpoint that only some participants know enters the graph after this time.
-const LONGEST_HOLD: Duration = Duration::from_secs(2);
+const HOLD_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A participant is blind if it has missed a peer for this long. That is more than two leases of Fast DDS, and 15 of its
 /// announcements.
-const BLIND_AFTER: Duration = Duration::from_secs(45);
+const PARTITION_TIMEOUT: Duration = Duration::from_secs(45);
 
 #[derive(Default)]
 pub(crate) struct Views {
@@ -49,7 +49,7 @@ impl Views {
         let before = std::mem::take(&mut self.held);
         graph.endpoints.retain(|(guid, _)| {
             let since = before.get(guid).copied().unwrap_or(now);
-            let enters = counts[guid] == views.len() || self.merged.contains(guid) || now - since >= LONGEST_HOLD;
+            let enters = counts[guid] == views.len() || self.merged.contains(guid) || now - since >= HOLD_TIMEOUT;
             if !enters {
                 self.held.insert(*guid, since);
             }
@@ -60,11 +60,11 @@ impl Views {
             graph.read_at = Time::default();
         }
         self.merged = graph.endpoints.iter().map(|(guid, _)| *guid).collect();
-        self.note_missed_peers(now, views);
+        self.record_missed_peers(now, views);
         graph
     }
 
-    fn note_missed_peers(&mut self, now: Time, views: &[&Graph]) {
+    fn record_missed_peers(&mut self, now: Time, views: &[&Graph]) {
         let seen: Vec<_> = views.iter().map(|view| view.participants()).collect();
         let all: HashSet<_> = seen.iter().flatten().copied().collect();
         let before = std::mem::take(&mut self.missed);
@@ -78,7 +78,7 @@ impl Views {
 
     /// When to merge again even if no view changes.
     pub(crate) fn due(&self) -> Option<Time> {
-        self.held.values().min().map(|since| *since + LONGEST_HOLD)
+        self.held.values().min().map(|since| *since + HOLD_TIMEOUT)
     }
 
     /// Whether a view has every endpoint of the last merged graph.
@@ -87,8 +87,8 @@ impl Views {
     }
 
     /// The index of a blind view, and the peer that it misses. Each peer is reported once.
-    pub(crate) fn take_blind_view(&mut self, now: Time) -> Option<(usize, ParticipantId)> {
-        let overdue = self.missed.iter().filter(|(_, since)| now - **since >= BLIND_AFTER);
+    pub(crate) fn take_partitioned_view(&mut self, now: Time) -> Option<(usize, ParticipantId)> {
+        let overdue = self.missed.iter().filter(|(_, since)| now - **since >= PARTITION_TIMEOUT);
         let (index, peer) = overdue.map(|(key, _)| *key).find(|(_, peer)| !self.reported.contains(peer))?;
         self.reported.extend(self.missed.keys().filter(|(other, _)| *other == index).map(|(_, peer)| *peer));
         Some((index, peer))
@@ -115,7 +115,7 @@ mod tests {
     fn an_endpoint_enters_when_all_know_it_or_after_a_while_and_leaves_when_none_does() {
         let mut views = Views::default();
         assert_eq!(merge(&mut views, 0, &[1, 2], &[1]), [1]);
-        assert_eq!(views.due(), Some(at(0) + LONGEST_HOLD));
+        assert_eq!(views.due(), Some(at(0) + HOLD_TIMEOUT));
         assert_eq!(merge(&mut views, 10, &[1, 2], &[1, 2, 3]), [1, 2]);
         assert_eq!(merge(&mut views, 3000, &[2], &[1, 3]), [2, 1, 3]);
         assert!(!views.is_complete(&view(&[1, 3, 4])) && views.is_complete(&view(&[1, 2, 3, 4])));
@@ -124,13 +124,13 @@ mod tests {
     }
 
     #[test]
-    fn a_participant_that_keeps_missing_a_peer_is_blind_once() {
+    fn a_participant_that_keeps_missing_a_peer_is_partitioned_once() {
         let mut views = Views::default();
         merge(&mut views, 0, &[1, 2], &[2]);
         merge(&mut views, 30_000, &[1], &[2]);
-        assert_eq!(views.take_blind_view(at(30_000)), None);
-        assert_eq!(views.take_blind_view(at(0) + BLIND_AFTER), Some((1, ParticipantId([1; 12]))));
+        assert_eq!(views.take_partitioned_view(at(30_000)), None);
+        assert_eq!(views.take_partitioned_view(at(0) + PARTITION_TIMEOUT), Some((1, ParticipantId([1; 12]))));
         merge(&mut views, 50_000, &[1, 2], &[2]);
-        assert_eq!(views.take_blind_view(at(500_000)), None);
+        assert_eq!(views.take_partitioned_view(at(500_000)), None);
     }
 }

@@ -4,7 +4,7 @@ use crate::deliveries::Review;
 use crate::entity::{Guid, RequestId};
 use crate::error::Result;
 use crate::payload::Payload;
-use crate::send_queue::Audience;
+use crate::send_queue::Recipients;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::time::Time;
 use std::collections::BTreeMap;
@@ -49,9 +49,9 @@ pub(crate) trait Writer: Send {
     /// Keeps all messages from all readers but these.
     fn withhold_from_others(&self, readers: Vec<Guid>);
     /// Sends the next message only to the included readers.
-    fn reserve_next(&mut self, audience: Audience);
+    fn restrict_next(&mut self, recipients: Recipients);
     /// Decides whether a reader that was in no audience gets the reserved messages.
-    fn add_to_reservations(&self, reader: Guid, is_included: bool);
+    fn add_to_restrictions(&self, reader: Guid, is_included: bool);
     /// When a reader has last matched or left, after the writer was created.
     fn last_match(&self) -> Option<Time>;
     fn assert_liveliness(&self) -> Result<()>;

@@ -20,7 +20,9 @@ mod sys {
     include!(concat!(env!("OUT_DIR"), "/rmw.rs"));
 }
 
-pub(crate) use interposition::sockets::{add_announcer, clear_suspects, suspects, Silence, ACKNOWLEDGEMENTS};
+pub(crate) use interposition::sockets::{
+    add_announcer, clear_unidentified_peers, unidentified_peers, Mute, ACKNOWLEDGEMENTS,
+};
 pub(crate) use interposition::type_support::{announce_for_humble, announces_for_humble, supports_keys};
 pub(crate) use native::{interfaces, set_writer_defaults, Interfaces};
 pub(crate) use participant::{add_own, is_own, DdsNode, Discovered, GraphWatcher, Participant, ParticipantFactory};

@@ -8,7 +8,7 @@ use super::plugin::function;
 use super::sys;
 use crate::entity::ParticipantId;
 use crate::error::{Error, Result};
-use crate::send_queue::PIECE;
+use crate::send_queue::SHORT_DATAGRAM;
 use nix::libc;
 use parking_lot::Mutex;
 use std::collections::BTreeSet;
@@ -58,7 +58,7 @@ fn check(code: u32) -> Result<()> {
 /// Sets the defaults of all writers. Call this before a participant exists: a default in the user's XML profiles is
 /// loaded later, and replaces this one.
 pub(crate) fn set_writer_defaults() -> Result<()> {
-    load_writer_profile(r#"profile_name="shoal_bridge" is_default_profile="true""#, PIECE)
+    load_writer_profile(r#"profile_name="shoal_bridge" is_default_profile="true""#, SHORT_DATAGRAM)
 }
 
 /// Makes the next writers of a topic send fragments that fit one packet. A latched message is repeated until it has

@@ -8,7 +8,7 @@ use super::{qos, sys};
 use crate::entity::{Guid, RequestId};
 use crate::error::Result;
 use crate::payload::Payload;
-use crate::send_queue::Receipt;
+use crate::send_queue::Transmission;
 use crate::writer::Responder;
 use shoal_bridge_core::endpoint::Endpoint;
 use std::cell::RefCell;
@@ -19,7 +19,7 @@ pub(crate) struct DdsService {
     node: Arc<DdsNode>,
     handle: Handle<sys::rmw_service_t>,
     listener: Box<Listener>,
-    last_response: RefCell<Receipt>,
+    last_response: RefCell<Transmission>,
 }
 
 impl DdsService {
@@ -61,8 +61,8 @@ impl Responder for DdsService {
         let mut id = sys::rmw_request_id_t { writer_guid: request.client.0, sequence_number: request.sequence };
         // SAFETY: the service is valid, and its responses are `Payload`s.
         let send = || unsafe { plugin.0.rmw_send_response(self.handle.get(), &mut id, from_mut(response).cast()) };
-        let (code, receipt) = sockets::with_receipt(Receipt::default(), send);
-        self.last_response.replace(receipt);
+        let (code, transmission) = sockets::with_transmission(Transmission::default(), send);
+        self.last_response.replace(transmission);
         plugin.check(code)
     }
 

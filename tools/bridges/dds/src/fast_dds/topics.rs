@@ -12,7 +12,7 @@ use crate::entity::{Guid, SampleInfo};
 use crate::error::Result;
 use crate::keys;
 use crate::payload::Payload;
-use crate::send_queue::{Audience, Depth, GoodLinks, Receipt, PIECE};
+use crate::send_queue::{Depth, GoodLinks, Recipients, Transmission, SHORT_DATAGRAM};
 use crate::writer::{Congestion, Route, Writer};
 use parking_lot::Mutex;
 use shoal_bridge_core::endpoint::Endpoint;
@@ -61,7 +61,7 @@ pub(crate) struct DdsWriter {
     handle: Handle<sys::rmw_publisher_t>,
     keys: Option<Arc<KeyFields>>,
     is_latched: bool,
-    last_message: Receipt,
+    last_message: Transmission,
     was_large: bool,
     /// Those of the last write, and those of the last review.
     readers: Vec<Guid>,
@@ -105,7 +105,7 @@ impl DdsWriter {
             handle,
             keys,
             is_latched: endpoint.qos.durability == Durability::TransientLocal,
-            last_message: Receipt::default(),
+            last_message: Transmission::default(),
             was_large: false,
             readers: Vec::new(),
             reliable_readers: Vec::new(),
@@ -146,7 +146,8 @@ impl DdsWriter {
             let messages = self.deliveries.unacknowledged(reader).unwrap_or(0) + 1;
             messages.saturating_mul(length as u64) > MAX_BYTES_WITHOUT_HEARTBEAT
         };
-        good.quick_readers.extend(readers.iter().filter(|it| may_overflow(it) && self.deliveries.is_quick(now, it)));
+        good.low_latency_readers
+            .extend(readers.iter().filter(|it| may_overflow(it) && self.deliveries.has_low_latency(now, it)));
         good
     }
 
@@ -173,17 +174,18 @@ impl DdsWriter {
 impl Writer for DdsWriter {
     fn write(&mut self, message: &Payload, timestamp: i64, readers: &[Guid]) -> Result<()> {
         let plugin = self.node.plugin;
-        let is_large = message.0.len() > PIECE;
+        let is_large = message.0.len() > SHORT_DATAGRAM;
         let begun = now();
         let good_links = if is_large { self.good_links(begun, message.0.len(), readers) } else { GoodLinks::default() };
         let depth = self.depth(is_large);
-        let receipt = Receipt::for_topic(self.deliveries.written + 1, depth, good_links);
+        let transmission = Transmission::for_topic(self.deliveries.written + 1, depth, good_links);
         // SAFETY: the publisher is valid, and the messages of its type support are `Payload`s.
         let publish = || unsafe { plugin.0.rmw_publish(self.handle.get(), from_ref(message).cast(), null_mut()) };
         let publish = || with_timestamp(timestamp, publish);
-        let (code, receipt) = sockets::with_receipt(receipt, || type_support::with_keys(&self.keys, publish));
+        let (code, transmission) =
+            sockets::with_transmission(transmission, || type_support::with_keys(&self.keys, publish));
         plugin.check(code)?;
-        self.last_message = receipt;
+        self.last_message = transmission;
         self.was_large = is_large;
         self.deliveries.written += 1;
         self.deliveries.given_up = self.deliveries.given_up.max(self.last_message.given_up);
@@ -233,12 +235,12 @@ impl Writer for DdsWriter {
         sockets::withhold_from_others(self.guid, readers);
     }
 
-    fn reserve_next(&mut self, audience: Audience) {
-        sockets::reserve(self.guid, self.deliveries.written + 1, audience);
+    fn restrict_next(&mut self, recipients: Recipients) {
+        sockets::restrict(self.guid, self.deliveries.written + 1, recipients);
     }
 
-    fn add_to_reservations(&self, reader: Guid, is_included: bool) {
-        sockets::add_to_reservations(&self.guid, reader, is_included);
+    fn add_to_restrictions(&self, reader: Guid, is_included: bool) {
+        sockets::add_to_restrictions(&self.guid, reader, is_included);
     }
 
     fn last_match(&self) -> Option<Time> {

@@ -20,7 +20,7 @@ const MAX_BYTES: usize = 128 << 20;
 const MAX_BYTES_OF_FULL_WRITER: usize = 8 << 20;
 
 /// A message is history if the volatile reader has not received it this long after a latched reader.
-const LONGEST_LAG: Duration = Duration::from_millis(100);
+const MAX_LAG: Duration = Duration::from_millis(100);
 
 /// The history depth of a proxy whose first message has this number and this length.
 pub(super) fn depth_for(sequence: u64, length: usize) -> u32 {
@@ -29,16 +29,16 @@ pub(super) fn depth_for(sequence: u64, length: usize) -> u32 {
 }
 
 #[derive(Default)]
-pub(super) struct Forwarded {
+pub(super) struct ForwardedHistory {
     /// The messages of which it is not known yet whether they are history, and when each arrived.
     undecided: Vec<(Time, Relayed, Payload)>,
     /// The number of the first message that the proxy has got.
     first: Option<u64>,
 }
 
-impl Forwarded {
+impl ForwardedHistory {
     /// Records a new message, and returns whether it is the first.
-    pub(super) fn note_message(&mut self, sequence: u64) -> bool {
+    pub(super) fn record_message(&mut self, sequence: u64) -> bool {
         let is_first = self.first.is_none();
         self.first.get_or_insert(sequence);
         is_first
@@ -64,7 +64,7 @@ impl Forwarded {
 
     /// Takes the held messages that the volatile reader would have received by now.
     pub(super) fn expire(&mut self, now: Time) -> Vec<(Relayed, Payload)> {
-        let overdue = self.undecided.partition_point(|(arrived, ..)| now - *arrived >= LONGEST_LAG);
+        let overdue = self.undecided.partition_point(|(arrived, ..)| now - *arrived >= MAX_LAG);
         self.undecided.drain(..overdue).map(|(_, relayed, message)| (relayed, message)).collect()
     }
 

@@ -5,8 +5,8 @@
 //! that only sends its history again, after an outage or to a restarted bridge, has to keep its origin. The source
 //! timestamps show which of the two has happened.
 
+use crate::checkpoint::{Checkpoint, Section};
 use crate::entity::{Guid, SampleInfo};
-use crate::ledger::{Ledger, Section};
 use shoal_bridge_core::files;
 use shoal_bridge_core::time::Time;
 use xxhash_rust::xxh3::xxh3_64_with_seed;
@@ -40,9 +40,9 @@ pub(super) struct Incarnation {
 
 impl Incarnation {
     /// A volatile writer repeats no message, so each of its proxies may have a new origin. `unique` ensures that.
-    pub(super) fn new(writer: Guid, is_latched: bool, ledger: &Ledger, unique: u64) -> Self {
+    pub(super) fn new(writer: Guid, is_latched: bool, checkpoint: &Checkpoint, unique: u64) -> Self {
         let section = if is_latched { Section::LatchedWriters } else { Section::VolatileWriters };
-        let entry = ledger.entry(section, &writer.0);
+        let entry = checkpoint.entry(section, &writer.0);
         let [number, last, last_timestamp, first_timestamp, highest_timestamp, wanted, last_live] = entry.load();
         let record = Record {
             number: if is_latched { number } else { unique },

@@ -10,25 +10,25 @@
 //! [`Inward`] is the main loop's side. To follow a message, start at [`Topic::receive`], which passes it to the
 //! [`Proxy`] of its writer. The other modules are parts of a proxy.
 
-mod carriers;
-mod counted;
 mod forwarded;
 mod incarnation;
+mod loss_attribution;
+mod primary_readers;
 mod proxy;
 #[cfg(test)]
 mod tests;
 mod topic;
 
-use crate::deviations::Deviation;
+use crate::checkpoint::Checkpoint;
 use crate::entity::{peer_name, Guid, Ignored};
 use crate::error::Result;
 use crate::fast_dds::{DdsNode, DdsReader};
-use crate::ledger::Ledger;
-use carriers::is_latched;
+use crate::warnings::Warning;
 use forwarded::MAX_DEPTH;
 use incarnation::Incarnation;
 use parking_lot::Mutex;
-use proxy::{Admission, Proxy};
+use primary_readers::is_latched;
+use proxy::{Proxy, ProxySettings};
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::handover::{Key, MessageNames};
 use shoal_bridge_core::local::leases::Leases;
@@ -50,7 +50,7 @@ struct SubscriptionMirror {
     dds_name: String,
 }
 
-struct Follower {
+struct PassiveMirror {
     /// Only shows the subscription on DDS.
     _reader: DdsReader,
     node: Arc<DdsNode>,
@@ -63,25 +63,25 @@ struct Follower {
 pub(crate) struct Inward {
     /// By the GIDs of the local subscriptions.
     mirrors: HashMap<Gid, SubscriptionMirror>,
-    followers: HashMap<Gid, Follower>,
+    passive_mirrors: HashMap<Gid, PassiveMirror>,
     /// By their names in the domain.
     topics: HashMap<String, Arc<Mutex<Topic>>>,
     /// By the writers and the names of their topics.
     leases: Leases<(Guid, String)>,
-    ledger: Ledger,
+    checkpoint: Checkpoint,
     memory: Arc<MemoryQuotas>,
     settings: Vec<TopicSetting>,
     pub(crate) counters: Counters,
 }
 
 impl Inward {
-    pub(crate) fn new(settings: Vec<TopicSetting>, memory: Arc<MemoryQuotas>, ledger: Ledger) -> Self {
+    pub(crate) fn new(settings: Vec<TopicSetting>, memory: Arc<MemoryQuotas>, checkpoint: Checkpoint) -> Self {
         Self {
             mirrors: HashMap::new(),
-            followers: HashMap::new(),
+            passive_mirrors: HashMap::new(),
             topics: HashMap::new(),
             leases: Leases::default(),
-            ledger,
+            checkpoint,
             memory,
             settings,
             counters: Counters::default(),
@@ -104,22 +104,24 @@ impl Inward {
     ) -> Result<()> {
         let forwarded = self.topics.get(topic).and_then(|shared| shared.lock().forwarded_qos());
         if let Some(writer) = forwarded.filter(|_| !is_latched(&endpoint.qos)) {
-            self.add_companion(topic, node, endpoint, &writer);
+            self.add_history_reader(topic, node, endpoint, &writer);
         }
-        let shared = self.topics.get(topic).filter(|_| is_latched(&endpoint.qos) && self.can_follow(topic, endpoint));
+        let shared =
+            self.topics.get(topic).filter(|_| is_latched(&endpoint.qos) && self.can_share_mirror(topic, endpoint));
         if !shared.is_some_and(|shared| shared.lock().repeat_large_history(now, &endpoint.qos)) {
             return self.add_mirror(gid, topic, node, endpoint);
         }
         // Cyclone DDS sends its history to each reliable reader of Fast DDS, even to a volatile one.
         let qos = Qos { durability: Durability::Volatile, reliability: Reliability::BestEffort, ..endpoint.qos };
         let _reader = DdsReader::new(node, &Endpoint { qos, ..endpoint.clone() }, |_, _| {})?;
-        let follower = Follower { _reader, node: node.clone(), topic: topic.to_owned(), endpoint: endpoint.clone() };
-        self.followers.insert(gid, follower);
+        let passive =
+            PassiveMirror { _reader, node: node.clone(), topic: topic.to_owned(), endpoint: endpoint.clone() };
+        self.passive_mirrors.insert(gid, passive);
         Ok(())
     }
 
     /// Whether a mirror exists that receives all that a mirror of this subscription would.
-    fn can_follow(&self, topic: &str, subscription: &Endpoint) -> bool {
+    fn can_share_mirror(&self, topic: &str, subscription: &Endpoint) -> bool {
         let wanted = Endpoint { name: topic.to_owned(), qos: reader_qos(subscription.qos), ..subscription.clone() };
         self.mirrors.values().any(|mirror| mirror.endpoint == wanted)
     }
@@ -139,61 +141,62 @@ impl Inward {
     }
 
     /// Gives the topic its [companion](forwarded) if it has none. `subscription` has the name on DDS.
-    fn add_companion(&mut self, topic: &str, node: &Arc<DdsNode>, subscription: &Endpoint, writer: &Qos) {
-        if self.mirrors.contains_key(&companion_id(topic)) {
+    fn add_history_reader(&mut self, topic: &str, node: &Arc<DdsNode>, subscription: &Endpoint, writer: &Qos) {
+        if self.mirrors.contains_key(&history_reader_id(topic)) {
             return;
         }
         let qos =
             Qos { durability: writer.durability, reliability: writer.reliability, depth: MAX_DEPTH, ..Qos::DEFAULT };
         if let Err(reason) =
-            self.add_mirror(companion_id(topic), topic, node, &Endpoint { qos, ..subscription.clone() })
+            self.add_mirror(history_reader_id(topic), topic, node, &Endpoint { qos, ..subscription.clone() })
         {
             log::warn!("{topic:?}: late joiners may miss a part of the history: {reason}");
         }
     }
 
     /// Gives the companion to a volatile subscription of the topic, if there is one.
-    fn add_companion_if_needed(&mut self, topic: &str, writer: &Qos) {
+    fn add_history_reader_if_needed(&mut self, topic: &str, writer: &Qos) {
         let is_volatile =
             |mirror: &&SubscriptionMirror| mirror.endpoint.name == topic && !is_latched(&mirror.endpoint.qos);
         let Some(SubscriptionMirror { endpoint, node, dds_name, .. }) = self.mirrors.values().find(is_volatile) else {
             return;
         };
         let (node, subscription) = (node.clone(), Endpoint { name: dds_name.clone(), ..endpoint.clone() });
-        self.add_companion(topic, &node, &subscription, writer);
+        self.add_history_reader(topic, &node, &subscription, writer);
     }
 
     /// Removes the companion unless a forwarded writer and a volatile subscription of its own node need it.
-    fn review_companion(&mut self, topic: &str) {
-        let Some(companion) = self.mirrors.get(&companion_id(topic)) else { return };
+    fn review_history_reader(&mut self, topic: &str) {
+        let Some(history_reader) = self.mirrors.get(&history_reader_id(topic)) else { return };
         let writer = self.topics.get(topic).and_then(|shared| shared.lock().forwarded_qos());
         let needs_it = |mirror: &SubscriptionMirror| {
             mirror.endpoint.name == topic
                 && !is_latched(&mirror.endpoint.qos)
-                && Arc::ptr_eq(&mirror.node, &companion.node)
+                && Arc::ptr_eq(&mirror.node, &history_reader.node)
         };
         if writer.is_none() || !self.mirrors.values().any(needs_it) {
-            self.remove_reader(&companion_id(topic), topic);
+            self.remove_reader(&history_reader_id(topic), topic);
             if let Some(writer) = writer {
-                self.add_companion_if_needed(topic, &writer);
+                self.add_history_reader_if_needed(topic, &writer);
             }
         }
     }
 
     pub(crate) fn remove_reader(&mut self, gid: &Gid, topic: &str) {
-        self.followers.remove(gid);
+        self.passive_mirrors.remove(gid);
         // Other readers take over first, so that no message is lost while this reader is destroyed.
         let _removed = self.mirrors.remove(gid);
-        let is_orphan = |it: &Follower| it.topic == topic && !self.can_follow(topic, &it.endpoint);
-        let orphan = self.followers.iter().find(|(_, follower)| is_orphan(follower)).map(|(gid, _)| *gid);
-        if let Some((heir, Follower { node, endpoint, .. })) = orphan.and_then(|gid| self.followers.remove_entry(&gid))
+        let is_orphan = |it: &PassiveMirror| it.topic == topic && !self.can_share_mirror(topic, &it.endpoint);
+        let orphan = self.passive_mirrors.iter().find(|(_, passive)| is_orphan(passive)).map(|(gid, _)| *gid);
+        if let Some((successor, PassiveMirror { node, endpoint, .. })) =
+            orphan.and_then(|gid| self.passive_mirrors.remove_entry(&gid))
         {
-            if let Err(reason) = self.add_mirror(heir, topic, &node, &endpoint) {
+            if let Err(reason) = self.add_mirror(successor, topic, &node, &endpoint) {
                 log::warn!("a subscription of {topic:?} gets no more messages from DDS: {reason}");
             }
         }
         self.change(topic, |topic| topic.remove_reader(gid));
-        self.review_companion(topic);
+        self.review_history_reader(topic);
     }
 
     /// `endpoint` has the name in the domain. `is_forwarded`: another bridge passes the messages on.
@@ -208,7 +211,7 @@ impl Inward {
     ) -> Result<()> {
         let Endpoint { name, qos, .. } = endpoint;
         let max_age = Policy::of(&self.settings, name, None).max_age;
-        let admission = Admission {
+        let settings = ProxySettings {
             counter: self.counters.of(name),
             memory: self.memory.clone(),
             peer: peer_name(guid.participant()),
@@ -216,11 +219,11 @@ impl Inward {
             is_forwarded,
             names,
         };
-        let incarnation = Incarnation::new(guid, is_latched(qos), &self.ledger, now.0);
-        let proxy = Proxy::new(node, endpoint, incarnation, admission)?;
+        let incarnation = Incarnation::new(guid, is_latched(qos), &self.checkpoint, now.0);
+        let proxy = Proxy::new(node, endpoint, incarnation, settings)?;
         self.leases.add((guid, name.clone()), qos);
         if proxy.keeps_history() {
-            self.add_companion_if_needed(name, qos);
+            self.add_history_reader_if_needed(name, qos);
         }
         self.topic(name).lock().add_proxy(now, guid, proxy);
         Ok(())
@@ -229,7 +232,7 @@ impl Inward {
     pub(crate) fn remove_writer(&mut self, guid: Guid, topic: &str) {
         self.leases.remove(&(guid, topic.to_owned()));
         self.change(topic, |topic| drop(topic.proxies.remove(&guid)));
-        self.review_companion(topic);
+        self.review_history_reader(topic);
     }
 
     fn change(&mut self, name: &str, change: impl FnOnce(&mut Topic)) {
@@ -287,30 +290,30 @@ impl Inward {
         self.leases.poll(now, |(writer, name), lease| {
             let Some(topic) = self.topics.get(name) else { return };
             let Some(qos) = topic.lock().proxies.get(writer).map(|proxy| *proxy.qos()) else { return };
-            let watches = |SubscriptionMirror { endpoint, .. }: &&SubscriptionMirror| {
+            let has_lease = |SubscriptionMirror { endpoint, .. }: &&SubscriptionMirror| {
                 endpoint.name == *name
                     && span(endpoint.qos.lease).is_some()
                     && qos_compatible(&qos, &endpoint.qos).is_ok()
             };
             // Without a reader that has a lease, Fast DDS reports only whether the writer exists.
-            let watcher = self.mirrors.values().filter(watches).min_by_key(|mirror| mirror.endpoint.qos.lease);
-            let counts = watcher.map(|mirror| mirror.reader.writer_liveliness());
+            let shortest_lease = self.mirrors.values().filter(has_lease).min_by_key(|mirror| mirror.endpoint.qos.lease);
+            let counts = shortest_lease.map(|mirror| mirror.reader.writer_liveliness());
             let mut topic = topic.lock();
             let Some(proxy) = topic.proxies.get_mut(writer) else { return };
             if counts.map_or(qos.liveliness == Liveliness::Automatic, |it| it.alive > 0 && it.not_alive == 0) {
                 // DDS has already waited for one lease when it reports a loss, so the proxy gets only half a lease more.
                 proxy.local.was_alive(lease / 2);
             } else if counts.is_some_and(|counts| counts.alive > 0) {
-                proxy.report(now, Deviation::SharedLiveliness);
-            } else if counts.is_none() && !proxy.carriers.is_empty() {
-                proxy.report(now, Deviation::UnseenAssertions);
+                proxy.report(now, Warning::SharedLiveliness);
+            } else if counts.is_none() && !proxy.primary_readers.is_empty() {
+                proxy.report(now, Warning::UnseenAssertions);
             }
         })
     }
 }
 
 /// Takes the place of a subscription's GID.
-fn companion_id(topic: &str) -> Gid {
+fn history_reader_id(topic: &str) -> Gid {
     Gid(xxhash_rust::xxh3::xxh3_128(topic.as_bytes()).to_le_bytes())
 }
 

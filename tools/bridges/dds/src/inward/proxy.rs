@@ -5,14 +5,14 @@
 //! subscriptions recognize those messages by their numbers, and skip them. Where the newest message is all that a late
 //! joiner would get, the proxy can repeat that message without the writer.
 
-use super::carriers::{is_latched, AcceptedCopy, Carriers};
-use super::counted::Counted;
-use super::forwarded::{depth_for, Forwarded, MAX_DEPTH};
+use super::forwarded::{depth_for, ForwardedHistory, MAX_DEPTH};
 use super::incarnation::Incarnation;
-use crate::deviations::{Deviation, Deviations, LOG_TOPIC};
+use super::loss_attribution::LossAttribution;
+use super::primary_readers::{is_latched, AcceptedCopy, PrimaryReaders};
 use crate::entity::SampleInfo;
 use crate::error::Result;
 use crate::payload::Payload;
+use crate::warnings::{Warning, Warnings, LOG_TOPIC};
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::handover::MessageNames;
 use shoal_bridge_core::local::publisher::{Affected, ProxyPublisher};
@@ -34,13 +34,13 @@ const UNDELIVERED: &str = "DDS has not delivered them";
 const INTERRUPTED: &str = "they were published while no bridge ran, or during a long outage";
 
 /// A writer that sends its history again reaches its newest message within this time.
-const LONGEST_REPETITION: Duration = Duration::from_secs(10);
+const MAX_REPETITION_TIME: Duration = Duration::from_secs(10);
 
 /// The user is told if a best-effort subscription waits longer than this for a reliable reader.
 const NOTABLE_DELAY: Duration = Duration::from_millis(150);
 
 /// The settings and counters for the messages of one writer.
-pub(super) struct Admission {
+pub(super) struct ProxySettings {
     pub(super) counter: Counter,
     pub(super) memory: Arc<MemoryQuotas>,
     /// The writer's participant, as the quotas name it.
@@ -52,7 +52,7 @@ pub(super) struct Admission {
     pub(super) names: Option<MessageNames>,
 }
 
-impl Admission {
+impl ProxySettings {
     fn local(&self, node: &Arc<Node>, writer: &Endpoint, depth: u32) -> Result<ProxyPublisher> {
         let account = Account::new(&self.memory, &self.peer, &Qos { depth: depth.max(1), ..writer.qos });
         let endpoint = Endpoint { qos: Qos { depth, ..writer.qos }, ..writer.clone() };
@@ -63,16 +63,16 @@ impl Admission {
 pub(super) struct Proxy {
     node: Arc<Node>,
     /// `None`: the writer is volatile, or is not forwarded.
-    forwarded: Option<Forwarded>,
+    forwarded: Option<ForwardedHistory>,
     pub(super) local: ProxyPublisher,
-    admission: Admission,
+    settings: ProxySettings,
     transit: Transit,
     incarnation: Incarnation,
-    pub(super) carriers: Carriers,
+    pub(super) primary_readers: PrimaryReaders,
     /// The newest message of a latched writer.
     newest: Option<(Relayed, Payload)>,
     has_received: bool,
-    counted: Counted,
+    attribution: LossAttribution,
     /// Up to which message the volatile subscriptions of an earlier proxy have got or counted everything. `None`: they
     /// have got a message from this one.
     resumes_after: Option<u64>,
@@ -90,7 +90,7 @@ pub(super) struct Proxy {
     /// Since when a latched writer has sent only messages that are older than its newest one.
     repeats_since: Option<Time>,
     losses: Losses,
-    pub(super) deviations: Deviations,
+    pub(super) warnings: Warnings,
 }
 
 impl Proxy {
@@ -98,9 +98,9 @@ impl Proxy {
         node: &Arc<Node>,
         writer: &Endpoint,
         incarnation: Incarnation,
-        admission: Admission,
+        settings: ProxySettings,
     ) -> Result<Self> {
-        let forwarded = (admission.is_forwarded && is_latched(&writer.qos)).then(Forwarded::default);
+        let forwarded = (settings.is_forwarded && is_latched(&writer.qos)).then(ForwardedHistory::default);
         let depth = match forwarded {
             Some(_) => MAX_DEPTH,
             None if is_latched(&writer.qos) => 0,
@@ -108,13 +108,13 @@ impl Proxy {
         };
         Ok(Self {
             node: node.clone(),
-            carriers: Carriers::new(forwarded.is_some()),
+            primary_readers: PrimaryReaders::new(forwarded.is_some()),
             forwarded,
-            local: admission.local(node, writer, depth)?,
-            admission,
+            local: settings.local(node, writer, depth)?,
+            settings,
             transit: Transit::default(),
             resumes_after: incarnation.last_live(),
-            counted: Counted::new(incarnation.counted().filter(|_| is_latched(&writer.qos))),
+            attribution: LossAttribution::new(incarnation.counted().filter(|_| is_latched(&writer.qos))),
             incarnation,
             newest: None,
             has_received: false,
@@ -127,7 +127,7 @@ impl Proxy {
             last_ahead: 0,
             repeats_since: None,
             losses: Losses::default(),
-            deviations: Deviations::default(),
+            warnings: Warnings::default(),
         })
     }
 
@@ -142,17 +142,17 @@ impl Proxy {
     /// Call this before the carriers are chosen again.
     pub(super) fn add_reader(&mut self, reader: Gid, qos: &Qos) {
         if is_latched(qos) {
-            self.counted.note_join(!self.carriers.has_waiting_joiner());
+            self.attribution.record_join(!self.primary_readers.has_waiting_joiner());
         }
-        self.carriers.add_reader(reader, qos);
+        self.primary_readers.add_reader(reader, qos);
     }
 
     /// `readers` are all readers of the topic, sorted by age.
-    pub(super) fn choose_carriers(&mut self, readers: &[(Gid, Qos)]) {
+    pub(super) fn choose_primary_readers(&mut self, readers: &[(Gid, Qos)]) {
         let matching: Vec<_> = readers.iter().filter(|(_, qos)| self.matches(qos)).copied().collect();
-        let had_carriers = !self.carriers.is_empty();
-        let had_volatile = self.carriers.has_volatile();
-        self.carriers.choose(&matching);
+        let had_primary = !self.primary_readers.is_empty();
+        let had_volatile = self.primary_readers.has_volatile();
+        self.primary_readers.choose(&matching);
         self.deepest = matching.iter().map(|(_, qos)| qos.depth).max().unwrap_or(0);
         self.local.set_deepest_subscription(self.deepest);
         let volatile = matching.iter().filter(|(_, qos)| !is_latched(qos));
@@ -160,15 +160,15 @@ impl Proxy {
         let best_effort = matching.iter().filter(|(_, qos)| qos.reliability == Reliability::BestEffort);
         self.best_effort_subscriptions = best_effort.map(|(gid, _)| *gid).collect();
         self.awaited = None;
-        if had_volatile && !self.carriers.has_volatile() {
+        if had_volatile && !self.primary_readers.has_volatile() {
             self.incarnation.end_live();
             self.resumes_after = None;
             self.volatile_losses = 0;
         }
         self.show_volatile_losses();
-        if had_carriers && self.carriers.is_empty() {
+        if had_primary && self.primary_readers.is_empty() {
             self.incarnation.set_unwanted();
-            self.counted.forget_messages();
+            self.attribution.forget_messages();
             // The proxy will not learn of newer messages.
             self.newest = None;
         }
@@ -180,7 +180,7 @@ impl Proxy {
 
     /// Whether the proxy keeps a message for late joiners, but no longer learns of newer ones.
     pub(super) fn is_outdated(&self) -> bool {
-        self.forwarded.is_some() && self.carriers.last > 0 && self.carriers.is_empty()
+        self.forwarded.is_some() && self.primary_readers.last > 0 && self.primary_readers.is_empty()
     }
 
     /// The bytes of the history that the writer would send to a late joiner. `None`: only the writer knows that history.
@@ -188,7 +188,7 @@ impl Proxy {
         let (_, message) = self.newest.as_ref().filter(|_| span(self.qos().lifespan).is_none())?;
         let wants_only_newest = kept(joiner.history, joiner.depth) == 1 && !self.local.is_keyed();
         // A filter may reject the newest message, and accept an older one.
-        let is_enough = self.carriers.last == 1 || wants_only_newest && !self.local.has_filtered_subscription();
+        let is_enough = self.primary_readers.last == 1 || wants_only_newest && !self.local.has_filtered_subscription();
         is_enough.then_some(message.0.len())
     }
 
@@ -201,24 +201,24 @@ impl Proxy {
         self.make_room(now, self.newest.as_ref().map(|(_, message)| message.0.len()));
         if let Some((relayed, message)) = &self.newest {
             let history = message.outgoing(Some(Relayed { is_history: true, ..*relayed }));
-            self.local.publish_or_keep(now, &history, Affected::JoinedAfter(self.counted.newest_join));
+            self.local.publish_or_keep(now, &history, Affected::JoinedAfter(self.attribution.newest_join));
         }
     }
 
     /// Publishes a message that the DDS reader of the subscription `reader` has received, unless it is a duplicate.
     pub(super) fn receive(&mut self, now: Time, reader: Gid, info: SampleInfo, message: Payload) {
         let sequence = info.sequence;
-        let is_volatile = self.carriers.is_volatile(reader, sequence);
+        let is_volatile = self.primary_readers.is_volatile(reader, sequence);
         self.count_interruption(now, sequence, is_volatile);
-        if self.incarnation.observe(&info, self.carriers.has_gone_back(reader, sequence), is_volatile) {
+        if self.incarnation.observe(&info, self.primary_readers.has_gone_back(reader, sequence), is_volatile) {
             self.resumes_after = None;
             self.awaited = None;
             self.last_ahead = 0;
-            self.carriers.restart();
-            self.counted.forget_messages();
+            self.primary_readers.restart();
+            self.attribution.forget_messages();
             self.transit = Transit::default();
             if self.repeats_since.is_some() {
-                self.report(now, Deviation::UnnoticedRestart);
+                self.report(now, Warning::UnnoticedRestart);
             }
         }
         if is_latched(self.qos()) && sequence < self.incarnation.last() {
@@ -226,43 +226,43 @@ impl Proxy {
         } else {
             self.repeats_since = None;
         }
-        let accepted = self.carriers.receive(reader, sequence);
+        let accepted = self.primary_readers.receive(reader, sequence);
         self.serve_best_effort(now, reader, info, &message);
-        if let (Some(forwarded), Some(first_live)) = (&mut self.forwarded, self.carriers.first_volatile) {
+        if let (Some(forwarded), Some(first_live)) = (&mut self.forwarded, self.primary_readers.first_volatile) {
             let decided = forwarded.decide(first_live);
             self.publish_all(now, decided);
         }
-        if let Some(accepted) = accepted.filter(|it| !it.is_live || !self.counted.is_ahead(sequence)) {
+        if let Some(accepted) = accepted.filter(|it| !it.is_live || !self.attribution.is_ahead(sequence)) {
             self.deliver(now, reader, info, accepted, message);
         }
         if self.local.has_waiting() {
             // If the bridge dies now, no subscription has got or counted the messages that wait.
             self.incarnation.set_counted_at(Time::default());
         } else if sequence == self.incarnation.last() {
-            let is_held = self.forwarded.as_ref().is_some_and(Forwarded::is_holding);
-            let is_delivered = self.carriers.last >= sequence && !is_held;
-            self.incarnation.set_counted_at(if is_delivered { self.counted.newest_join } else { Time::default() });
+            let is_held = self.forwarded.as_ref().is_some_and(ForwardedHistory::is_holding);
+            let is_delivered = self.primary_readers.last >= sequence && !is_held;
+            self.incarnation.set_counted_at(if is_delivered { self.attribution.newest_join } else { Time::default() });
         }
     }
 
     fn deliver(&mut self, now: Time, reader: Gid, info: SampleInfo, accepted: AcceptedCopy, message: Payload) {
         let SampleInfo { sequence, source_timestamp, .. } = info;
         let AcceptedCopy { is_new, is_live, lost } = accepted;
-        if !is_new && self.admission.is_forwarded {
+        if !is_new && self.settings.is_forwarded {
             return self.count_missing_history(now, sequence, is_live);
         }
-        if self.carriers.is_overtaken(reader, sequence) {
+        if self.primary_readers.is_overtaken(reader, sequence) {
             self.count(now, Traffic::dropped(1), "a new message has overtaken this part of a late joiner's history");
         }
         // A reliable writer with keys leaves out the messages that newer ones of the same keys have replaced.
         let has_replaced = info.writer.has_key() && self.qos().reliability == Reliability::Reliable;
         let lost = if has_replaced { 0 } else { lost };
-        let lost = self.admission.names.as_ref().map_or(lost, |names| names.lost(now, lost, source_timestamp));
-        let (repeated, affected) = self.counted.repeated_before(sequence, lost);
+        let lost = self.settings.names.as_ref().map_or(lost, |names| names.lost(now, lost, source_timestamp));
+        let (repeated, affected) = self.attribution.repeated_before(sequence, lost);
         let mut undelivered = self.local.give_up(repeated, affected);
         undelivered += self.local.count_lost(lost - repeated);
         self.count(now, undelivered, UNDELIVERED);
-        let is_late = self.admission.max_age.is_some_and(|max_age| {
+        let is_late = self.settings.max_age.is_some_and(|max_age| {
             if is_new {
                 self.transit.may_be_too_late(now, wall(), source_timestamp, max_age)
             } else {
@@ -274,7 +274,7 @@ impl Proxy {
         }
         let origin = self.incarnation.origin();
         let mut relayed = Relayed { origin, sequence: sequence as u32, is_history: !is_live, source_timestamp };
-        if let Some(names) = &mut self.admission.names {
+        if let Some(names) = &mut self.settings.names {
             let Some(named) = names.name(now, &self.local.endpoint().name, relayed, Duration::ZERO) else {
                 return self.count_lost(now, 1, "a newer message has come through Zenoh before them");
             };
@@ -286,17 +286,17 @@ impl Proxy {
         let traffic = if is_late {
             Traffic::dropped(1)
         } else {
-            let is_copy = !is_new || !is_live && self.carriers.has_volatile();
+            let is_copy = !is_new || !is_live && self.primary_readers.has_volatile();
             self.make_room(now, is_copy.then_some(message.0.len()));
-            let affected = self.counted.affected(sequence, accepted, self.carriers.has_volatile());
+            let affected = self.attribution.affected(sequence, accepted, self.primary_readers.has_volatile());
             let traffic = self.local.publish_or_keep(now, &message.outgoing(Some(relayed)), affected);
             if affected == Affected::All && !is_live && traffic.messages == 0 && !self.local.has_waiting() {
-                self.counted.note_ahead(sequence);
+                self.attribution.record_ahead(sequence);
             }
             traffic
         };
         self.count(now, traffic, if is_late { "they were older than max-age" } else { UNPUBLISHED });
-        if sequence == self.carriers.last && is_latched(self.qos()) {
+        if sequence == self.primary_readers.last && is_latched(self.qos()) {
             self.newest = (traffic.dropped == 0).then_some((relayed, message));
         }
     }
@@ -304,7 +304,7 @@ impl Proxy {
     fn check_lifespan(&mut self, now: Time, source_timestamp: i64) {
         let Some(lifespan) = span(self.qos().lifespan) else { return };
         if self.local.endpoint().name != LOG_TOPIC && self.transit.is_old(now, wall(), source_timestamp, lifespan / 4) {
-            self.report(now, Deviation::LongerLocalLifespan);
+            self.report(now, Warning::LongerLocalLifespan);
         }
     }
 
@@ -312,17 +312,17 @@ impl Proxy {
     /// best-effort subscriptions get their own copies of these, where that is possible.
     fn serve_best_effort(&mut self, now: Time, reader: Gid, info: SampleInfo, message: &Payload) {
         let SampleInfo { sequence, source_timestamp, .. } = info;
-        let last = self.carriers.last;
+        let last = self.primary_readers.last;
         let published = self.awaited.take_if(|(awaited, _)| *awaited <= last);
         if published.is_some_and(|(_, since)| now - since > NOTABLE_DELAY) {
-            self.report(now, Deviation::DelayedBestEffort);
+            self.report(now, Warning::DelayedBestEffort);
         }
         if sequence <= last.max(self.last_ahead) || !self.best_effort_subscriptions.contains(&reader) {
             return;
         }
         // Latched subscriptions and other bridges would take such a copy for history, and Zenoh may bring it again.
-        let has_bridge = self.admission.is_forwarded || self.admission.names.as_ref().is_some_and(|it| it.is_shared());
-        let can_go_ahead = last > 0 && !self.carriers.has_latched() && !has_bridge;
+        let has_bridge = self.settings.is_forwarded || self.settings.names.as_ref().is_some_and(|it| it.is_shared());
+        let can_go_ahead = last > 0 && !self.primary_readers.has_latched() && !has_bridge;
         let has_reliable = self.volatile_subscriptions.len() > self.best_effort_subscriptions.len();
         if !can_go_ahead || !has_reliable || sequence == last + 1 {
             self.awaited.get_or_insert((sequence, now));
@@ -330,7 +330,7 @@ impl Proxy {
         }
         self.last_ahead = sequence;
         let is_old = |max_age| self.transit.is_old(now, wall(), source_timestamp, max_age);
-        if !self.admission.max_age.is_some_and(is_old) {
+        if !self.settings.max_age.is_some_and(is_old) {
             let origin = self.incarnation.origin();
             let relayed = Relayed { origin, sequence: sequence as u32, is_history: false, source_timestamp };
             self.make_room(now, Some(message.0.len()));
@@ -352,7 +352,7 @@ impl Proxy {
             Some(_) => {
                 let lags = self.local.publisher().stream().lag().unwrap_or_default();
                 if lags.iter().any(|lag| lag.messages.is_none_or(|unread| unread > before.into())) {
-                    self.report(now, Deviation::HistoryInQueue);
+                    self.report(now, Warning::HistoryInQueue);
                 }
             }
         }
@@ -361,8 +361,8 @@ impl Proxy {
         }
     }
 
-    pub(super) fn report(&mut self, now: Time, deviation: Deviation) {
-        self.deviations.report(now, &self.local.endpoint().name, deviation);
+    pub(super) fn report(&mut self, now: Time, warning: Warning) {
+        self.warnings.report(now, &self.local.endpoint().name, warning);
     }
 
     /// Counts what was published between the previous proxy's last message and this one.
@@ -375,7 +375,7 @@ impl Proxy {
         }
         // The messages in between may have come as history, which volatile subscriptions skip.
         let Some(last) = self.resumes_after.take_if(|_| is_volatile) else { return };
-        let missed = sequence.saturating_sub(last + 1 + self.counted.ahead_before(sequence));
+        let missed = sequence.saturating_sub(last + 1 + self.attribution.ahead_before(sequence));
         self.count(now, Traffic::dropped(missed), INTERRUPTED);
         self.volatile_losses += missed;
         self.show_volatile_losses();
@@ -383,7 +383,7 @@ impl Proxy {
 
     /// The lost event reaches all subscriptions. So these losses wait while there are latched ones, which have the messages.
     fn show_volatile_losses(&mut self) {
-        if !self.carriers.has_latched() {
+        if !self.primary_readers.has_latched() {
             self.local.count_lost(std::mem::take(&mut self.volatile_losses));
         }
     }
@@ -392,8 +392,8 @@ impl Proxy {
     fn forward(&mut self, now: Time, sequence: u64, relayed: Relayed, message: Payload) {
         let Some(forwarded) = &mut self.forwarded else { return };
         let depth = depth_for(sequence, message.0.len());
-        if forwarded.note_message(sequence) && depth != MAX_DEPTH {
-            match self.admission.local(&self.node, self.local.endpoint(), depth) {
+        if forwarded.record_message(sequence) && depth != MAX_DEPTH {
+            match self.settings.local(&self.node, self.local.endpoint(), depth) {
                 Ok(shallower) => {
                     self.local = shallower;
                     self.local.set_deepest_subscription(self.deepest);
@@ -401,9 +401,9 @@ impl Proxy {
                 Err(reason) => log::warn!("{:?} keeps a long history: {reason}", self.local.endpoint().name),
             }
         }
-        let first_live = self.carriers.first_volatile;
+        let first_live = self.primary_readers.first_volatile;
         let relayed = Relayed { is_history: first_live.is_none_or(|first| sequence < first), ..relayed };
-        if first_live.is_none() && (self.carriers.has_volatile() || forwarded.is_holding()) {
+        if first_live.is_none() && (self.primary_readers.has_volatile() || forwarded.is_holding()) {
             return forwarded.hold(now, relayed, message);
         }
         self.publish_all(now, vec![(relayed, message)]);
@@ -413,9 +413,9 @@ impl Proxy {
     fn count_missing_history(&mut self, now: Time, sequence: u64, is_live: bool) {
         // The depth counts for each key, so the number of a message does not show whether it was replaced.
         let depth = if self.local.is_keyed() { u32::MAX } else { self.qos().depth };
-        let lacks = |forwarded: &Forwarded| forwarded.lacks(sequence, self.carriers.last, depth);
+        let lacks = |forwarded: &ForwardedHistory| forwarded.lacks(sequence, self.primary_readers.last, depth);
         if !is_live && self.forwarded.as_ref().is_some_and(lacks) {
-            let traffic = self.local.give_up(1, self.counted.late_joiner());
+            let traffic = self.local.give_up(1, self.attribution.late_joiner());
             self.count(now, traffic, "a late joiner has missed them, because a forwarded history is incomplete");
         }
     }
@@ -423,7 +423,7 @@ impl Proxy {
     fn publish_all(&mut self, now: Time, messages: Vec<(Relayed, Payload)>) {
         for (relayed, message) in messages {
             let accepted = AcceptedCopy { is_new: true, is_live: !relayed.is_history, lost: 0 };
-            let affected = self.counted.affected(relayed.sequence.into(), accepted, true);
+            let affected = self.attribution.affected(relayed.sequence.into(), accepted, true);
             let traffic = self.local.publish_or_keep(now, &message.outgoing(Some(relayed)), affected);
             self.count(now, traffic, UNPUBLISHED);
         }
@@ -438,7 +438,7 @@ impl Proxy {
     }
 
     fn count(&mut self, now: Time, traffic: Traffic, reason: &str) {
-        self.admission.counter.add(traffic);
+        self.settings.counter.add(traffic);
         self.losses.report(now, &self.local.endpoint().name, traffic.dropped, reason);
     }
 
@@ -449,11 +449,11 @@ impl Proxy {
         let history = self.forwarded.as_mut().map(|forwarded| forwarded.expire(now));
         self.publish_all(now, history.unwrap_or_default());
         if self.awaited.take_if(|(_, since)| now - *since > NOTABLE_DELAY).is_some() {
-            self.report(now, Deviation::DelayedBestEffort);
+            self.report(now, Warning::DelayedBestEffort);
         }
-        if self.repeats_since.is_some_and(|since| now - since >= LONGEST_REPETITION) {
+        if self.repeats_since.is_some_and(|since| now - since >= MAX_REPETITION_TIME) {
             self.repeats_since = None;
-            self.report(now, Deviation::UnnoticedRestart);
+            self.report(now, Warning::UnnoticedRestart);
         }
     }
 }

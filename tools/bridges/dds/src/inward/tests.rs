@@ -4,7 +4,7 @@ use super::topic::MAX_EARLY;
 use super::*;
 use crate::entity::SampleInfo;
 use crate::payload::Payload;
-use crate::testing::{at, endpoint, ledger, nodes, payload};
+use crate::testing::{at, checkpoint, endpoint, nodes, payload};
 use shoal_rmw::{EventKind, Subscription};
 use shoal_test_fixtures::{depth, latched, subscription, take_all};
 use shoal_test_support::{domain_root, mount, privileged};
@@ -20,13 +20,13 @@ struct Bridge {
     local: Arc<Node>,
     remote: Arc<Node>,
     subscription: Arc<Subscription>,
-    ledger: Ledger,
+    checkpoint: Checkpoint,
     millis: u64,
 }
 
-fn new_inward(ledger: &Ledger, qos: Qos) -> Inward {
+fn new_inward(checkpoint: &Checkpoint, qos: Qos) -> Inward {
     let memory = MemoryQuotas::new(1 << 20, None, MAX_MESSAGE_BYTES, Arc::default());
-    let mut inward = Inward::new(Vec::new(), memory, ledger.clone());
+    let mut inward = Inward::new(Vec::new(), memory, checkpoint.clone());
     inward.topic("/t").lock().add_reader(READER, qos);
     inward
 }
@@ -34,19 +34,19 @@ fn new_inward(ledger: &Ledger, qos: Qos) -> Inward {
 impl Bridge {
     fn new(qos: Qos) -> Self {
         let (local, remote) = nodes();
-        let ledger = ledger(&remote);
+        let checkpoint = checkpoint(&remote);
         Self {
-            inward: new_inward(&ledger, qos),
+            inward: new_inward(&checkpoint, qos),
             subscription: subscription(&local, "/t", qos),
             local,
             remote,
-            ledger,
+            checkpoint,
             millis: 0,
         }
     }
 
     fn restart(&mut self) {
-        self.inward = new_inward(&self.ledger, *self.subscription.qos());
+        self.inward = new_inward(&self.checkpoint, *self.subscription.qos());
         self.discover_writer();
     }
 
@@ -78,10 +78,10 @@ impl Bridge {
         }
     }
 
-    fn has_reported(&mut self, millis: u64, deviation: Deviation) -> bool {
+    fn has_reported(&mut self, millis: u64, warning: Warning) -> bool {
         self.inward.expire(at(millis));
         self.inward.renew_leases(at(millis));
-        self.inward.topic("/t").lock().proxies[&WRITER].deviations.is_recent(at(millis), deviation)
+        self.inward.topic("/t").lock().proxies[&WRITER].warnings.is_recent(at(millis), warning)
     }
 
     /// The lost messages by the subscription's event, and by the status.
@@ -93,7 +93,7 @@ impl Bridge {
 }
 
 #[test]
-fn a_device_with_a_fixed_guid_is_heard_after_each_restart() {
+fn a_device_with_a_fixed_guid_is_received_after_each_restart() {
     for qos in [depth(10), latched(10)] {
         let mut bridge = Bridge::new(qos);
         bridge.discover_writer();
@@ -171,7 +171,7 @@ fn a_forwarded_history_is_kept_for_late_joiners_and_reaches_no_volatile_subscrip
     const LATCHED_READER: Gid = Gid([2; 16]);
     let (local, remote) = nodes();
     let volatile = subscription(&local, "/t", depth(10));
-    let mut inward = new_inward(&ledger(&remote), depth(10));
+    let mut inward = new_inward(&checkpoint(&remote), depth(10));
     inward.topic("/t").lock().add_reader(LATCHED_READER, latched(10));
     let node = Node::new_forwarded(remote.context(), "forwarded", "/").expect("a node");
     inward.add_writer(at(0), WRITER, &node, &endpoint(Kind::Publisher, latched(10)), true, None).expect("a proxy");
@@ -224,7 +224,7 @@ fn the_old_message_of_a_rare_key_in_a_forwarded_history_is_not_lost() {
     let keys = shoal_rmw::KeyFields::of(model).expect("a key");
     let (_local, remote) = nodes();
     remote.context().describe_keys(&keys).expect("described");
-    let mut inward = new_inward(&ledger(&remote), latched(1));
+    let mut inward = new_inward(&checkpoint(&remote), latched(1));
     let node = Node::new_forwarded(remote.context(), "forwarded", "/").expect("a node");
     let writer = Endpoint { type_hash: keys.model().hash(), ..endpoint(Kind::Publisher, latched(1)) };
     inward.add_writer(at(0), KEYED_WRITER, &node, &writer, true, None).expect("a proxy");
@@ -247,7 +247,7 @@ fn a_volatile_subscription_counts_what_only_a_latched_one_has_got_after_a_restar
     let writer = endpoint(Kind::Publisher, latched(10));
     bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false, None).expect("a proxy");
     assert_eq!(bridge.receive(&[(1, 1)]), [1]);
-    bridge.inward = new_inward(&bridge.ledger, depth(10));
+    bridge.inward = new_inward(&bridge.checkpoint, depth(10));
     bridge.inward.add_writer(at(1), WRITER, &bridge.remote, &writer, false, None).expect("a proxy");
     bridge.inward.topic("/t").lock().add_reader(visitor, latched(2));
     for number in [4, 5] {
@@ -317,18 +317,18 @@ fn the_history_for_a_late_joiner_replaces_no_unread_message_of_another_subscript
 fn early_copies_replace_no_unread_message_of_a_reliable_or_a_best_effort_subscription() {
     let mut bridge = Bridge::new(depth(5));
     let best_effort = Qos { reliability: Reliability::BestEffort, ..depth(4) };
-    let watcher = subscription(&bridge.local, "/t", best_effort);
+    let viewer = subscription(&bridge.local, "/t", best_effort);
     let topic = bridge.inward.topic("/t");
-    topic.lock().add_reader(watcher.gid(), best_effort);
+    topic.lock().add_reader(viewer.gid(), best_effort);
     bridge.discover_writer();
-    assert_eq!((bridge.receive(&[(1, 1)]), take_all(&watcher).concat()), (vec![1], vec![1]));
+    assert_eq!((bridge.receive(&[(1, 1)]), take_all(&viewer).concat()), (vec![1], vec![1]));
     bridge.receive_one(2, 2, payload(2));
     for number in 4..=6 {
         let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
-        topic.lock().receive(at(1), watcher.gid(), info, payload(number));
+        topic.lock().receive(at(1), viewer.gid(), info, payload(number));
     }
     assert_eq!(bridge.receive(&[(3, 3), (4, 4), (5, 5), (6, 6)]), [2, 3, 4, 5, 6]);
-    assert_eq!(take_all(&watcher).concat(), [2, 4, 5, 6]);
+    assert_eq!(take_all(&viewer).concat(), [2, 4, 5, 6]);
 }
 
 #[test]
@@ -336,20 +336,20 @@ fn a_best_effort_subscription_counts_each_loss_once_whenever_it_takes_and_asks()
     for schedule in 0..16 {
         let mut bridge = Bridge::new(depth(5));
         let best_effort = Qos { reliability: Reliability::BestEffort, ..depth(10) };
-        let watcher = subscription(&bridge.local, "/t", best_effort);
+        let viewer = subscription(&bridge.local, "/t", best_effort);
         let topic = bridge.inward.topic("/t");
-        topic.lock().add_reader(watcher.gid(), best_effort);
+        topic.lock().add_reader(viewer.gid(), best_effort);
         bridge.discover_writer();
         bridge.receive(&[(1, 1)]);
-        let mut taken = take_all(&watcher).concat();
+        let mut taken = take_all(&viewer).concat();
         let mut act = |bit: u8| match schedule & bit {
             0 => {}
-            1 | 4 => taken.extend(take_all(&watcher).concat()),
-            _ => drop(lost(&watcher)),
+            1 | 4 => taken.extend(take_all(&viewer).concat()),
+            _ => drop(lost(&viewer)),
         };
         for number in [3, 6] {
             let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
-            topic.lock().receive(at(1), watcher.gid(), info, payload(number));
+            topic.lock().receive(at(1), viewer.gid(), info, payload(number));
             act(1);
             bridge.receive(&[(number.into(), number)]);
             act(2);
@@ -357,8 +357,8 @@ fn a_best_effort_subscription_counts_each_loss_once_whenever_it_takes_and_asks()
             act(4);
             act(8);
         }
-        taken.extend(take_all(&watcher).concat());
-        assert_eq!((taken, lost(&watcher)), (vec![1, 3, 4, 6, 7], 2), "schedule {schedule:04b}");
+        taken.extend(take_all(&viewer).concat());
+        assert_eq!((taken, lost(&viewer)), (vec![1, 3, 4, 6, 7], 2), "schedule {schedule:04b}");
     }
 }
 
@@ -372,7 +372,7 @@ fn a_restart_that_looks_like_a_repeated_history_is_reported() {
         bridge.receive(&history);
         bridge.discover_writer();
         bridge.receive(messages);
-        assert_eq!(bridge.has_reported(60_000, Deviation::UnnoticedRestart), is_restart, "{messages:?}");
+        assert_eq!(bridge.has_reported(60_000, Warning::UnnoticedRestart), is_restart, "{messages:?}");
     }
 }
 
@@ -382,7 +382,7 @@ fn assertions_that_no_subscription_with_a_lease_would_show_are_reported() {
         let mut bridge = Bridge::new(depth(1));
         let writer = endpoint(Kind::Publisher, Qos { liveliness, lease: 1_000_000_000, ..depth(1) });
         bridge.inward.add_writer(at(0), WRITER, &bridge.remote, &writer, false, None).expect("a proxy");
-        assert_eq!(bridge.has_reported(1, Deviation::UnseenAssertions), liveliness != Liveliness::Automatic);
+        assert_eq!(bridge.has_reported(1, Warning::UnseenAssertions), liveliness != Liveliness::Automatic);
     }
 }
 
@@ -392,7 +392,7 @@ fn the_message_of_a_writer_that_has_left_unseen_reaches_subscriptions_of_each_qo
     let best_effort = Qos { reliability: Reliability::BestEffort, ..depth(10) };
     let readers = [(READER, depth(10)), (Gid([2; 16]), latched(10)), (Gid([3; 16]), best_effort)];
     let subscriptions = readers.map(|(_, qos)| subscription(&local, "/t", qos));
-    let mut inward = new_inward(&ledger(&remote), depth(10));
+    let mut inward = new_inward(&checkpoint(&remote), depth(10));
     let topic = inward.topic("/t");
     for (reader, qos) in &readers[1..] {
         topic.lock().add_reader(*reader, *qos);
@@ -421,7 +421,7 @@ fn a_best_effort_subscription_that_waits_for_a_reliable_reader_is_reported() {
         topic.lock().receive(at(1), BEST_EFFORT_READER, info, payload(2));
         bridge.millis = millis;
         assert_eq!(bridge.receive(&[(1, 1), (2, 2)]), [1, 2]);
-        assert_eq!(bridge.has_reported(millis, Deviation::DelayedBestEffort), is_late);
+        assert_eq!(bridge.has_reported(millis, Warning::DelayedBestEffort), is_late);
     }
 }
 
@@ -512,7 +512,7 @@ fn as_many_messages_wait_for_memory_as_the_deepest_subscription_keeps() {
         for (writer, reader) in [(depth(10), depth(20)), (latched(10), latched(20))] {
             let mut bridge = Bridge::new(reader);
             let quotas = MemoryQuotas::new(32 << 20, None, 1 << 20, Arc::default());
-            bridge.inward = Inward::new(Vec::new(), quotas, bridge.ledger.clone());
+            bridge.inward = Inward::new(Vec::new(), quotas, bridge.checkpoint.clone());
             let topic = bridge.inward.topic("/t");
             topic.lock().add_reader(READER, reader);
             let writer = endpoint(Kind::Publisher, writer);
@@ -549,7 +549,7 @@ fn a_best_effort_subscription_keeps_its_messages_while_the_writer_discovers_a_re
     }
     assert_eq!((bridge.receive(&[]), lost(&bridge.subscription)), (vec![], 1));
     assert_eq!((take_all(&logger).concat(), lost(&logger)), (vec![3, 4], 0));
-    assert!(!bridge.has_reported(5000, Deviation::DelayedBestEffort));
+    assert!(!bridge.has_reported(5000, Warning::DelayedBestEffort));
     // After a dropout, the writer no longer has 5 and 6.
     assert_eq!(bridge.receive(&[(8, 8)]), [8]);
     for number in 7..=8 {
@@ -566,6 +566,6 @@ fn a_lifespan_that_begins_again_for_an_old_message_is_reported() {
         let mut bridge = Bridge::new(Qos { lifespan: 1_000_000_000_000, ..depth(10) });
         bridge.discover_writer();
         bridge.receive_one(1, ((shoal_bridge_core::time::wall() - age) * 1e9) as i64, payload(1));
-        assert_eq!(bridge.has_reported(1, Deviation::LongerLocalLifespan), is_reported);
+        assert_eq!(bridge.has_reported(1, Warning::LongerLocalLifespan), is_reported);
     }
 }

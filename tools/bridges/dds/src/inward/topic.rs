@@ -1,6 +1,6 @@
 //! The state of one topic that the main loop shares with the threads of Fast DDS.
 
-use super::carriers::is_latched;
+use super::primary_readers::is_latched;
 use super::proxy::Proxy;
 use crate::entity::{Guid, Ignored, SampleInfo};
 use crate::payload::Payload;
@@ -16,14 +16,14 @@ use std::time::Duration;
 /// single message may be larger.
 pub(super) const MAX_EARLY: usize = 16_384;
 const MAX_EARLY_BYTES: usize = 256 << 20;
-const LONGEST_EARLY: Duration = Duration::from_secs(30);
+const MAX_EARLY_AGE: Duration = Duration::from_secs(30);
 
 /// A history of this many bytes is large: it is not fetched again for a late joiner, if the proxies can repeat it.
 const LARGE_HISTORY: usize = 1 << 20;
 
 const TOO_EARLY: &str = "they have arrived long before the bridge could show their DDS publisher";
 
-pub(super) struct Early {
+pub(super) struct EarlyMessage {
     arrived: Time,
     reader: Gid,
     pub(super) info: SampleInfo,
@@ -40,8 +40,8 @@ pub(super) struct Topic {
     ignored: HashMap<Guid, Ignored>,
     /// For each reader, the newest message of each writer that is left to Zenoh without a key. Zenoh may fail before it
     /// delivers that. The messages of the other such writers stay in `early` until Zenoh has delivered them.
-    spare: HashMap<(Guid, Gid), Early>,
-    early: VecDeque<Early>,
+    spare: HashMap<(Guid, Gid), EarlyMessage>,
+    early: VecDeque<EarlyMessage>,
     early_bytes: usize,
     /// How many messages of each writer had no room in `early`, counted for each reader.
     overflow: HashMap<(Guid, Gid), u64>,
@@ -72,7 +72,7 @@ impl Topic {
         self.readers.push((reader, qos));
         for proxy in self.proxies.values_mut() {
             proxy.add_reader(reader, &qos);
-            proxy.choose_carriers(&self.readers);
+            proxy.choose_primary_readers(&self.readers);
         }
     }
 
@@ -93,13 +93,13 @@ impl Topic {
     pub(super) fn remove_reader(&mut self, reader: &Gid) {
         self.readers.retain(|(gid, _)| gid != reader);
         for proxy in self.proxies.values_mut() {
-            proxy.choose_carriers(&self.readers);
+            proxy.choose_primary_readers(&self.readers);
         }
     }
 
     /// Adds a proxy, and publishes the messages that have waited for it.
     pub(super) fn add_proxy(&mut self, now: Time, writer: Guid, mut proxy: Proxy) {
-        proxy.choose_carriers(&self.readers);
+        proxy.choose_primary_readers(&self.readers);
         let overflows = self.overflow.iter().filter(|((other, _), _)| *other == writer);
         proxy.count_lost(now, overflows.map(|(_, count)| *count).max().unwrap_or(0), TOO_EARLY);
         self.overflow.retain(|(other, _), _| *other != writer);
@@ -109,7 +109,7 @@ impl Topic {
                 proxy.receive(now, *reader, spare.info, spare.message);
             }
         }
-        for Early { reader, info, message, .. } in self.take_early(|early| early.info.writer == writer) {
+        for EarlyMessage { reader, info, message, .. } in self.take_early(|early| early.info.writer == writer) {
             proxy.receive(now, reader, info, message);
         }
         self.proxies.insert(writer, proxy);
@@ -131,7 +131,7 @@ impl Topic {
         match self.ignored.get(&info.writer) {
             Some(Ignored::Refused) => return,
             Some(Ignored::LeftToZenoh(None)) => {
-                self.spare.insert((info.writer, reader), Early { arrived: now, reader, info, message });
+                self.spare.insert((info.writer, reader), EarlyMessage { arrived: now, reader, info, message });
                 return;
             }
             Some(Ignored::LeftToZenoh(Some(_))) | None => {}
@@ -142,7 +142,7 @@ impl Topic {
             *self.overflow.entry((oldest.info.writer, oldest.reader)).or_default() += 1;
         }
         self.early_bytes += message.0.len();
-        self.early.push_back(Early { arrived: now, reader, info, message });
+        self.early.push_back(EarlyMessage { arrived: now, reader, info, message });
     }
 
     /// The writers of the messages that have been waiting since before `time`. Each comes with a reader that got one,
@@ -167,7 +167,7 @@ impl Topic {
     /// keeps those of the others. Returns the writers of the messages that Zenoh should have delivered by now.
     pub(super) fn drop_delivered(&mut self, now: Time, keep: impl Fn(Key, &mut HashSet<i64>)) -> HashSet<Guid> {
         let mut waiting: HashMap<Guid, HashSet<i64>> = HashMap::new();
-        for Early { info, .. } in &self.early {
+        for EarlyMessage { info, .. } in &self.early {
             waiting.entry(info.writer).or_default().insert(info.source_timestamp);
         }
         waiting.retain(|writer, timestamps| {
@@ -175,7 +175,7 @@ impl Topic {
             keep(*key, timestamps);
             true
         });
-        self.take_early(|Early { info, .. }| {
+        self.take_early(|EarlyMessage { info, .. }| {
             waiting.get(&info.writer).is_some_and(|undelivered| !undelivered.contains(&info.source_timestamp))
         });
         let overdue = self.early.iter().filter(|early| now - early.arrived > PATIENCE);
@@ -189,9 +189,9 @@ impl Topic {
         self.overflow.retain(|(writer, _), _| !self.ignored.contains_key(writer));
         for (_, proxy) in self.proxies.iter_mut().filter(|(writer, _)| self.ignored.contains_key(writer)) {
             // The next proxy must not count the messages in between as lost.
-            proxy.choose_carriers(&[]);
+            proxy.choose_primary_readers(&[]);
         }
-        for Early { arrived, reader, info, message } in early {
+        for EarlyMessage { arrived, reader, info, message } in early {
             self.receive(arrived, reader, info, message);
         }
     }
@@ -203,7 +203,7 @@ impl Topic {
         }
         let has_reader = |reader: &Gid| self.readers.iter().any(|(gid, _)| gid == reader);
         self.spare.retain(|(writer, reader), _| self.ignored.contains_key(writer) && has_reader(reader));
-        let mut lost = self.take_early(|early| now - early.arrived > LONGEST_EARLY).len() as u64;
+        let mut lost = self.take_early(|early| now - early.arrived > MAX_EARLY_AGE).len() as u64;
         if self.early.is_empty() {
             lost += self.overflow.drain().map(|(_, count)| count).sum::<u64>();
         }
@@ -211,7 +211,7 @@ impl Topic {
         self.losses.report(now, &self.name, lost, TOO_EARLY);
     }
 
-    pub(super) fn take_early(&mut self, is_wanted: impl Fn(&Early) -> bool) -> VecDeque<Early> {
+    pub(super) fn take_early(&mut self, is_wanted: impl Fn(&EarlyMessage) -> bool) -> VecDeque<EarlyMessage> {
         let (wanted, others) = std::mem::take(&mut self.early).into_iter().partition(is_wanted);
         self.early = others;
         self.early_bytes = self.early.iter().map(|early| early.message.0.len()).sum();

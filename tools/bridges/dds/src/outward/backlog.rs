@@ -2,9 +2,9 @@
 //!
 //! On plain DDS, a volatile reader that has matched meanwhile would not get that message.
 
-use super::watchers::ReaderId;
+use super::relays::RelayId;
 use crate::entity::{Guid, ANNOUNCEMENT_DELAY};
-use crate::send_queue::Audience;
+use crate::send_queue::Recipients;
 use crate::writer::{Route, Writer};
 use shoal_bridge_core::local::outbound::{JoinPoints, Relays, NOTABLE_WAIT};
 use shoal_bridge_core::time::Time;
@@ -22,15 +22,15 @@ fn is_latched(relay: &Relay) -> bool {
 #[derive(Default)]
 pub(super) struct Backlog {
     /// When the last message was reserved, and for whom.
-    last: Option<(Time, Audience)>,
+    last: Option<(Time, Recipients)>,
     matches: VecDeque<Time>,
     /// When a message was last reserved whose publisher may have had a matched reader without a proxy.
-    doubted: Option<Time>,
+    last_uncertain: Option<Time>,
 }
 
 impl Backlog {
     /// Call this whenever the publisher has sent something.
-    pub(super) fn note_matches(&mut self, writer: &dyn Writer) {
+    pub(super) fn record_matches(&mut self, writer: &dyn Writer) {
         let Some(matched) = writer.last_match().filter(|it| self.matches.back() != Some(it)) else { return };
         if self.matches.len() == MAX_MATCHES {
             self.matches.pop_front();
@@ -39,49 +39,52 @@ impl Backlog {
     }
 
     /// Call this before a message is written. Reserves it if a reader has matched while it waited.
-    pub(super) fn reserve(
+    pub(super) fn restrict(
         &mut self,
         now: Time,
         writer: &mut dyn Writer,
         message: &Peeked,
-        join_points: &JoinPoints<ReaderId>,
-        relays: &Relays<ReaderId>,
+        join_points: &JoinPoints<RelayId>,
+        relays: &Relays<RelayId>,
     ) {
         if message.age < NOTABLE_WAIT || writer.last_match().is_none_or(|matched| now - matched > message.age) {
             return;
         }
         let published = now - message.age;
         if self.matches.iter().any(|matched| (*matched..*matched + 2 * ANNOUNCEMENT_DELAY).contains(&published)) {
-            self.doubted = Some(now);
+            self.last_uncertain = Some(now);
         }
-        let mut audience = Audience::default();
+        let mut recipients = Recipients::default();
         for (id, joined) in join_points {
-            if let ReaderId::Dds(reader) = id {
-                audience.add(*reader, *joined < message.sequence || relays.get(id).is_some_and(is_latched));
+            if let RelayId::Dds(reader) = id {
+                recipients.add(*reader, *joined < message.sequence || relays.get(id).is_some_and(is_latched));
             }
         }
-        self.last = Some((now, audience.clone()));
-        writer.reserve_next(audience);
+        self.last = Some((now, recipients.clone()));
+        writer.restrict_next(recipients);
     }
 
     /// Call this when a reader has got its proxy, which is a while after it has matched the writer.
     pub(super) fn add_reader(&mut self, writer: &dyn Writer, reader: Guid, relay: &Relay) {
-        if let Some((_, audience)) = &mut self.last {
-            audience.add(reader, is_latched(relay));
-            writer.add_to_reservations(reader, is_latched(relay));
+        if let Some((_, recipients)) = &mut self.last {
+            recipients.add(reader, is_latched(relay));
+            writer.add_to_restrictions(reader, is_latched(relay));
         }
     }
 
     /// Whether a message may just have been kept from a reader that had matched before it was published.
-    pub(super) fn has_withheld_in_doubt(&self, now: Time) -> bool {
-        self.doubted.is_some_and(|doubted| now - doubted < 2 * ANNOUNCEMENT_DELAY)
-            && self.last.as_ref().is_some_and(|(_, audience)| !audience.excluded.is_empty())
+    pub(super) fn may_have_withheld_wrongly(&self, now: Time) -> bool {
+        self.last_uncertain.is_some_and(|last_uncertain| now - last_uncertain < 2 * ANNOUNCEMENT_DELAY)
+            && self.last.as_ref().is_some_and(|(_, recipients)| !recipients.excluded.is_empty())
     }
 
     /// Whether a reserved message may just have reached an excluded reader.
     pub(super) fn has_leaked(&self, now: Time, writer: &dyn Writer) -> bool {
-        let Some((reserved, audience)) = &self.last else { return false };
-        now - *reserved < 2 * ANNOUNCEMENT_DELAY
-            && audience.excluded.iter().any(|reader| audience.reaches(reader) || writer.route(reader) != Route::Visible)
+        let Some((restricted, recipients)) = &self.last else { return false };
+        now - *restricted < 2 * ANNOUNCEMENT_DELAY
+            && recipients
+                .excluded
+                .iter()
+                .any(|reader| recipients.reaches(reader) || writer.route(reader) != Route::Visible)
     }
 }

@@ -1,9 +1,9 @@
 //! The DDS writers of local publishers. The main loop creates them, and the threads of the topics write to them.
 
-use crate::deliveries::Doubt;
+use crate::checkpoint::Checkpoint;
+use crate::deliveries::SuspectedLoss;
 use crate::entity::{peer_name, Guid};
 use crate::error::Result;
-use crate::ledger::Ledger;
 use crate::payload::Payload;
 use crate::writer::{Writer, WriterFactory};
 use parking_lot::Mutex;
@@ -107,25 +107,25 @@ impl Mirrors {
 }
 
 /// The state that the writers of one topic share.
-pub(super) struct Shared {
+pub(super) struct TopicState {
     /// The name in the domain.
     pub(super) topic: String,
     pub(super) budget: Budget,
     pub(super) counter: Counter,
     pub(super) buffer: Payload,
-    pub(super) ledger: Ledger,
+    pub(super) checkpoint: Checkpoint,
 }
 
-impl Shared {
+impl TopicState {
     /// Reads the acknowledgements of these reliable readers, and reports the messages that they may have lost.
     pub(super) fn review_deliveries(&self, now: Time, writer: &mut dyn Writer, readers: &[Guid], losses: &mut Losses) {
         let review = writer.review_deliveries(now, readers);
         self.counter.add(Traffic { unknown: review.unknown, ..Traffic::default() });
-        for Doubt { reader, is_silent } in review.doubts {
-            let place = writer.host(&reader).map_or_else(|| peer_name(reader.participant()), |host| host.to_string());
+        for SuspectedLoss { reader, is_silent } in review.suspected_losses {
+            let address = writer.host(&reader).map_or_else(|| peer_name(reader.participant()), |host| host.to_string());
             let sign = if is_silent { "does not answer" } else { "has asked for some of them again" };
             let reason = format!(
-                "newer ones have replaced them before a reliable DDS reader at {place} acknowledged them. The reader \
+                "newer ones have replaced them before a reliable DDS reader at {address} acknowledged them. The reader \
                  {sign}"
             );
             losses.report_doubt(reader.0, now, &self.topic, reason);

@@ -8,22 +8,23 @@
 //! publisher. Start at `Publication::send` to follow a message.
 
 mod backlog;
-mod departed;
+mod lingering;
 mod mirror;
 mod overload;
 mod publication;
+mod relays;
 #[cfg(test)]
 mod tests;
 mod threads;
 mod topic;
-mod watchers;
 
+use crate::checkpoint::Checkpoint;
 use crate::entity::{Guid, ANNOUNCEMENT_DELAY};
 use crate::error::Result;
 use crate::keys;
-use crate::ledger::Ledger;
 use crate::writer::WriterFactory;
 use mirror::{Lookup, Mirror, Mirrors};
+use relays::{is_latched, PrefetchRelays, RelayId, RELAY_DEPTH};
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::policy::{Policy, TopicSetting};
 use shoal_bridge_core::rules::Rules;
@@ -35,7 +36,6 @@ use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Weak};
 use threads::Threads;
 use topic::{Fallback, Topic, TopicHandle};
-use watchers::{is_latched, ReaderId, Watchers, RELAY_DEPTH};
 
 /// The fields are dropped in this order: the topics end before their threads are awaited.
 pub(crate) struct Outward {
@@ -43,13 +43,13 @@ pub(crate) struct Outward {
     topics: HashMap<String, TopicHandle>,
     threads: Threads,
     mirrors: Arc<Mirrors>,
-    watchers: Watchers,
+    prefetch_relays: PrefetchRelays,
     /// The bridge's own node in the domain, and the writers of its own node on DDS.
     own_node: Arc<Node>,
     own_writers: WriterFactory,
     rules: Rules,
     settings: Vec<TopicSetting>,
-    ledger: Ledger,
+    checkpoint: Checkpoint,
     pub(crate) counters: Counters,
 }
 
@@ -59,18 +59,18 @@ impl Outward {
         own_writers: WriterFactory,
         rules: Rules,
         settings: Vec<TopicSetting>,
-        ledger: Ledger,
+        checkpoint: Checkpoint,
     ) -> Result<Self> {
         Ok(Self {
             topics: HashMap::new(),
             threads: Threads::start(own_node.context())?,
             mirrors: Arc::new(Mirrors::new(own_node.context().id())),
-            watchers: Watchers::default(),
+            prefetch_relays: PrefetchRelays::default(),
             own_node: own_node.clone(),
             own_writers,
             rules,
             settings,
-            ledger,
+            checkpoint,
             counters: Counters::default(),
         })
     }
@@ -86,7 +86,7 @@ impl Outward {
     ) -> Result<()> {
         let mut mirror = Mirror::new(factory, endpoint.clone(), &Policy::of(&self.settings, topic, None), now);
         if mirror.is_ok() && is_latched(endpoint) {
-            mirror = self.watch(gid, &in_domain(endpoint, topic), None).and(mirror);
+            mirror = self.start_prefetch(gid, &in_domain(endpoint, topic), None).and(mirror);
         }
         self.mirrors.insert(gid, mirror.as_ref().ok().cloned());
         self.wake(topic);
@@ -96,7 +96,7 @@ impl Outward {
     /// The writer stays until its topic has sent the publisher's last messages.
     pub(crate) fn remove_writer(&mut self, gid: &Gid, topic: &str) {
         if let Some(mirror) = self.mirrors.remove(gid) {
-            self.unwatch(gid, &in_domain(&mirror.endpoint, topic));
+            self.stop_prefetch(gid, &in_domain(&mirror.endpoint, topic));
         }
         self.wake(topic);
     }
@@ -120,14 +120,14 @@ impl Outward {
         let Lookup::Mirrored(mirror) = self.mirrors.find(&gid) else { return };
         if !is_latched(&mirror.endpoint) {
             // Without a watcher, the messages cross as soon as the reader has its proxy.
-            let _ = self.watch(gid, &in_domain(&mirror.endpoint, topic), Some(now + 2 * ANNOUNCEMENT_DELAY));
+            let _ = self.start_prefetch(gid, &in_domain(&mirror.endpoint, topic), Some(now + 2 * ANNOUNCEMENT_DELAY));
         }
     }
 
     /// Stops watching the publishers whose readers have had enough time to get their proxies.
     pub(crate) fn expire(&mut self, now: Time) {
-        for (gid, publisher) in self.watchers.expired(now) {
-            self.unwatch(&gid, &publisher);
+        for (gid, publisher) in self.prefetch_relays.expired(now) {
+            self.stop_prefetch(&gid, &publisher);
         }
     }
 
@@ -164,7 +164,7 @@ impl Outward {
         let reader = Endpoint { name: dds_name, ..endpoint.clone() };
         let fallback = Box::new(Fallback { factory: self.fallback_writers(name), reader });
         let fallback = (!self.rules.depend_on_node(name)).then_some(fallback);
-        self.topic(name).add(ReaderId::Dds(guid), relay, fallback, since);
+        self.topic(name).add(RelayId::Dds(guid), relay, fallback, since);
         Ok(())
     }
 
@@ -178,35 +178,40 @@ impl Outward {
     }
 
     pub(crate) fn remove_reader(&mut self, guid: Guid, topic: &str) {
-        self.remove_relay(ReaderId::Dds(guid), topic);
+        self.remove_relay(RelayId::Dds(guid), topic);
     }
 
-    fn watch(&mut self, gid: Gid, publisher: &Endpoint, until: Option<Time>) -> Result<()> {
-        let Some(number) = self.watchers.watch(gid, publisher, until) else { return Ok(()) };
-        let relay =
-            Relay::hidden(&self.own_node, &publisher.name, &publisher.type_info(), watchers::qos_for(publisher));
-        let relay = relay.inspect_err(|_| self.unwatch(&gid, publisher))?;
-        self.topic(&publisher.name).add(ReaderId::Watcher(number), relay, None, None);
+    fn start_prefetch(&mut self, gid: Gid, publisher: &Endpoint, until: Option<Time>) -> Result<()> {
+        let Some(number) = self.prefetch_relays.start_prefetch(gid, publisher, until) else { return Ok(()) };
+        let relay = Relay::hidden(&self.own_node, &publisher.name, &publisher.type_info(), relays::qos_for(publisher));
+        let relay = relay.inspect_err(|_| self.stop_prefetch(&gid, publisher))?;
+        self.topic(&publisher.name).add(RelayId::Prefetch(number), relay, None, None);
         Ok(())
     }
 
-    fn unwatch(&mut self, gid: &Gid, publisher: &Endpoint) {
-        if let Some(number) = self.watchers.unwatch(gid, publisher) {
-            self.remove_relay(ReaderId::Watcher(number), &publisher.name);
+    fn stop_prefetch(&mut self, gid: &Gid, publisher: &Endpoint) {
+        if let Some(number) = self.prefetch_relays.stop_prefetch(gid, publisher) {
+            self.remove_relay(RelayId::Prefetch(number), &publisher.name);
         }
     }
 
     fn topic(&mut self, name: &str) -> &mut TopicHandle {
         self.topics.entry(name.to_owned()).or_insert_with(|| {
             let (policy, counter) = (Policy::of(&self.settings, name, None), self.counters.of(name));
-            let (handle, topic) =
-                Topic::new(name, self.own_node.context(), self.mirrors.clone(), policy, counter, self.ledger.clone());
+            let (handle, topic) = Topic::new(
+                name,
+                self.own_node.context(),
+                self.mirrors.clone(),
+                policy,
+                counter,
+                self.checkpoint.clone(),
+            );
             self.threads.add(topic);
             handle
         })
     }
 
-    fn remove_relay(&mut self, id: ReaderId, topic: &str) {
+    fn remove_relay(&mut self, id: RelayId, topic: &str) {
         if self.topics.get_mut(topic).is_some_and(|handle| !handle.remove(id)) {
             self.topics.remove(topic);
         }

@@ -1,7 +1,7 @@
 //! Notices that a publisher sends more than all its links carry. Some messages are then lost in any case, so the newest
 //! large message goes next, and not the oldest one within the depth.
 
-use crate::send_queue::{PIECE, STALE};
+use crate::send_queue::{MAX_BURST_TIME, SHORT_DATAGRAM};
 use crate::writer::Congestion;
 use shoal_bridge_core::time::Time;
 
@@ -18,7 +18,7 @@ pub(super) struct Overload {
 }
 
 impl Overload {
-    pub(super) fn note_wait(&mut self, now: Time, congestion: Congestion) {
+    pub(super) fn record_wait(&mut self, now: Time, congestion: Congestion) {
         self.wait = Some(congestion);
         self.waiting_since.get_or_insert(now);
         // A throttled reader has lost messages already.
@@ -28,12 +28,12 @@ impl Overload {
     }
 
     /// Call this when messages were left out.
-    pub(super) fn note_skip(&mut self) {
+    pub(super) fn record_skip(&mut self) {
         self.cause = self.cause.or(self.wait);
     }
 
-    pub(super) fn note_write(&mut self, length: usize) {
-        if length <= PIECE {
+    pub(super) fn record_write(&mut self, length: usize) {
+        if length <= SHORT_DATAGRAM {
             self.large_since_small = Some(0);
         } else if let Some(count) = &mut self.large_since_small {
             *count += 1;
@@ -45,13 +45,13 @@ impl Overload {
     }
 
     /// Call this when no message is left to send.
-    pub(super) fn note_empty(&mut self) {
+    pub(super) fn record_empty(&mut self) {
         self.waiting_since = None;
     }
 
-    /// Whether the messages beyond the depth may still be a [burst](STALE).
+    /// Whether the messages beyond the depth may still be a [burst](MAX_BURST_TIME).
     pub(super) fn allows_burst(&self, now: Time) -> bool {
-        self.waiting_since.is_none_or(|since| now - since <= STALE)
+        self.waiting_since.is_none_or(|since| now - since <= MAX_BURST_TIME)
     }
 
     /// A publisher that mixes sizes keeps its depth, because the sizes of its waiting messages are not known.

@@ -1,15 +1,15 @@
 //! Sends the messages of one local publisher to its DDS writer.
 
 use super::backlog::Backlog;
-use super::departed::Departed;
-use super::mirror::{Mirror, Shared};
+use super::lingering::LingeringWriters;
+use super::mirror::{Mirror, TopicState};
 use super::overload::Overload;
-use super::watchers::ReaderId;
-use crate::deviations::{Deviation, Deviations};
+use super::relays::RelayId;
+use crate::checkpoint::{Checkpoint, Section};
 use crate::entity::{Guid, WRITER_DISCOVERY};
 use crate::error::Result;
-use crate::ledger::{Ledger, Section};
-use crate::send_queue::STALE;
+use crate::send_queue::MAX_BURST_TIME;
+use crate::warnings::{Warning, Warnings};
 use crate::writer::{Route, Writer};
 use shoal_bridge_core::local::cursor::{Cursor, Limits};
 use shoal_bridge_core::local::leases::Heartbeat;
@@ -31,12 +31,12 @@ use std::time::Duration;
 /// At most this many messages of one publisher are sent before the other publishers of the topic get their turn.
 const BATCH: usize = 64;
 
-/// Like [`STALE`] for a new writer, whose first messages have waited for it. Otherwise they would arrive late and all at
+/// Like [`MAX_BURST_TIME`] for a new writer, whose first messages have waited for it. Otherwise they would arrive late and all at
 /// once.
-const STALE_AT_START: Duration = Duration::from_millis(50);
+const MAX_FIRST_BURST_TIME: Duration = Duration::from_millis(50);
 
 /// The pause after a lossless writer has refused a message because its history is full.
-const RETRY: Duration = Duration::from_millis(10);
+const RETRY_DELAY: Duration = Duration::from_millis(10);
 
 /// How often a writer checks whether its links have room again.
 const CONGESTION_POLL: Duration = Duration::from_millis(1);
@@ -48,7 +48,7 @@ const ACKNOWLEDGEMENT_POLL: Duration = Duration::from_millis(50);
 const CLOCK_TOLERANCE: Duration = Duration::from_millis(100);
 
 pub(super) struct Publication {
-    pub(super) publisher: LocalPublisher<ReaderId>,
+    pub(super) publisher: LocalPublisher<RelayId>,
     /// `None`: the main loop has not created the writer yet.
     pub(super) mirror: Option<Arc<Mirror>>,
     pub(super) cursor: Cursor,
@@ -68,11 +68,11 @@ pub(super) struct Publication {
     losses: Losses,
     /// The messages that only one host misses.
     host_losses: BTreeMap<IpAddr, Losses>,
-    pub(super) deviations: Deviations,
+    pub(super) warnings: Warnings,
 }
 
-impl Sending<ReaderId> for Publication {
-    fn new(publisher: LocalPublisher<ReaderId>) -> Self {
+impl Sending<RelayId> for Publication {
+    fn new(publisher: LocalPublisher<RelayId>) -> Self {
         Self {
             mirror: None,
             cursor: Cursor::without_days(publisher.progress.bound),
@@ -86,12 +86,12 @@ impl Sending<ReaderId> for Publication {
             overload: Overload::default(),
             losses: Losses::default(),
             host_losses: BTreeMap::new(),
-            deviations: Deviations::default(),
+            warnings: Warnings::default(),
             publisher,
         }
     }
 
-    fn publisher(&mut self) -> &mut LocalPublisher<ReaderId> {
+    fn publisher(&mut self) -> &mut LocalPublisher<RelayId> {
         &mut self.publisher
     }
 }
@@ -113,8 +113,8 @@ fn timestamp_on_dds(message: &Peeked, writer: &Qos) -> i64 {
 
 impl Publication {
     /// Records that a relay has matched the publisher.
-    pub(super) fn add_relay(&mut self, id: ReaderId, relay: &Relay) {
-        if let (ReaderId::Dds(reader), Some(mirror)) = (id, &self.mirror) {
+    pub(super) fn add_relay(&mut self, id: RelayId, relay: &Relay) {
+        if let (RelayId::Dds(reader), Some(mirror)) = (id, &self.mirror) {
             self.backlog.add_reader(&**mirror.writer.lock(), reader, relay);
         }
         // From its first message on, the DDS writer has the history for later readers.
@@ -149,14 +149,14 @@ impl Publication {
     pub(super) fn continue_journal(
         &mut self,
         now: Time,
-        departed: &mut Departed,
-        relays: &Relays<ReaderId>,
+        lingering: &mut LingeringWriters,
+        relays: &Relays<RelayId>,
         topic: &str,
     ) {
         let progress = self.publisher.progress;
         let (Some(journal), Some(mirror), false) = (progress.journal, &self.mirror, self.is_continued) else { return };
         self.is_continued = true;
-        if let Some((earlier, written)) = departed.take_over(journal, mirror) {
+        if let Some((earlier, written)) = lingering.take_over(journal, mirror) {
             std::mem::swap(&mut *mirror.writer.lock(), &mut *earlier.writer.lock());
             self.has_written = true;
             self.cursor.go_to(written.min(progress.base), u64::MAX);
@@ -179,26 +179,26 @@ impl Publication {
 
     /// The DDS readers whose proxies match the publisher.
     pub(super) fn dds_readers(&self) -> impl Iterator<Item = &Guid> {
-        self.publisher.join_points.keys().filter_map(ReaderId::guid)
+        self.publisher.join_points.keys().filter_map(RelayId::guid)
     }
 
-    fn readers_with(&self, relays: &Relays<ReaderId>, is_wanted: impl Fn(&Qos) -> bool) -> Vec<Guid> {
-        let has_qos = |reader: &Guid| relays.get(&ReaderId::Dds(*reader)).is_some_and(|relay| is_wanted(relay.qos()));
+    fn readers_with(&self, relays: &Relays<RelayId>, is_wanted: impl Fn(&Qos) -> bool) -> Vec<Guid> {
+        let has_qos = |reader: &Guid| relays.get(&RelayId::Dds(*reader)).is_some_and(|relay| is_wanted(relay.qos()));
         self.dds_readers().copied().filter(has_qos).collect()
     }
 
-    fn volatile_readers(&self, relays: &Relays<ReaderId>) -> Vec<Guid> {
+    fn volatile_readers(&self, relays: &Relays<RelayId>) -> Vec<Guid> {
         self.readers_with(relays, |qos| qos.durability == Durability::Volatile)
     }
 
     /// Reports the messages that the reliable readers may have lost.
-    fn review_deliveries(&mut self, now: Time, writer: &mut dyn Writer, relays: &Relays<ReaderId>, shared: &Shared) {
+    fn review_deliveries(&mut self, now: Time, writer: &mut dyn Writer, relays: &Relays<RelayId>, state: &TopicState) {
         let readers = self.readers_with(relays, |qos| qos.reliability == Reliability::Reliable);
-        shared.review_deliveries(now, writer, &readers, &mut self.losses);
+        state.review_deliveries(now, writer, &readers, &mut self.losses);
     }
 
     /// Tells the publisher that each reader has taken what it has acknowledged. Returns when to do so again.
-    pub(super) fn confirm(&self, now: Time, relays: &Relays<ReaderId>) -> Option<Time> {
+    pub(super) fn confirm(&self, now: Time, relays: &Relays<RelayId>) -> Option<Time> {
         let writer = self.mirror.as_ref().map(|mirror| mirror.writer.lock());
         let sent = self.cursor.sequence;
         let mut due = None;
@@ -238,39 +238,39 @@ impl Publication {
     }
 
     /// Sends the next messages, and returns when there is more to do without a new message.
-    pub(super) fn send(&mut self, now: Time, relays: &Relays<ReaderId>, shared: &mut Shared) -> Result<Option<Time>> {
+    pub(super) fn send(&mut self, now: Time, relays: &Relays<RelayId>, state: &mut TopicState) -> Result<Option<Time>> {
         let progress = self.publisher.progress;
         let (Some(mirror), Some(relay)) = (self.mirror.clone(), self.publisher.relays(relays).next()) else {
             return Ok(None);
         };
         let ring = Ring { progress: &progress, relay };
         if self.recorded.is_none() {
-            self.count_missed_without_bridge(now, shared);
+            self.count_missed_without_bridge(now, state);
         }
-        self.backlog.note_matches(&**mirror.writer.lock());
-        self.review_deliveries(now, &mut **mirror.writer.lock(), relays, shared);
+        self.backlog.record_matches(&**mirror.writer.lock());
+        self.review_deliveries(now, &mut **mirror.writer.lock(), relays, state);
         let mut pause = self.wait_for_discovery(now, &mirror, relays);
         for _ in 0..BATCH {
             if !self.is_behind() || pause.is_some() {
                 break;
             }
-            pause = self.send_next(now, &mirror, &ring, relays, shared)?;
+            pause = self.send_next(now, &mirror, &ring, relays, state)?;
         }
         if !self.is_behind() {
-            self.overload.note_empty();
+            self.overload.record_empty();
         }
         if self.backlog.has_leaked(now, &**mirror.writer.lock()) {
-            self.deviations.report(now, &shared.topic, Deviation::BacklogForNewReader);
+            self.warnings.report(now, &state.topic, Warning::BacklogForNewReader);
         }
-        if self.backlog.has_withheld_in_doubt(now) {
-            self.deviations.report(now, &shared.topic, Deviation::WithheldFromNewReader);
+        if self.backlog.may_have_withheld_wrongly(now) {
+            self.warnings.report(now, &state.topic, Warning::WithheldFromNewReader);
         }
-        self.record_progress(&shared.ledger);
-        let dropped = self.count_dropped(&shared.counter);
-        let policy = shared.budget.policy;
+        self.record_progress(&state.checkpoint);
+        let dropped = self.count_dropped(&state.counter);
+        let policy = state.budget.policy;
         if !policy.is_limited() && policy.max_age.is_none() {
             let reason = self.overload.reason();
-            self.losses.report(now, &shared.topic, dropped, reason);
+            self.losses.report(now, &state.topic, dropped, reason);
         }
         if self.heartbeat.as_mut().is_some_and(|heartbeat| heartbeat.has_asserted(now, &ring)) {
             mirror.writer.lock().assert_liveliness()?;
@@ -279,23 +279,25 @@ impl Publication {
     }
 
     /// Records the next message that the DDS readers expect, or zero if there are no readers.
-    pub(super) fn record_progress(&mut self, ledger: &Ledger) {
+    pub(super) fn record_progress(&mut self, checkpoint: &Checkpoint) {
         let expected = if self.dds_readers().next().is_some() { self.cursor.sequence + 1 } else { 0 };
         if self.recorded.is_some_and(|recorded| recorded != expected) {
             self.recorded = Some(expected);
-            ledger.entry(Section::LocalPublishers, &self.publisher.progress.gid.0).store([expected, 0, 0, 0, 0, 0, 0]);
+            checkpoint
+                .entry(Section::LocalPublishers, &self.publisher.progress.gid.0)
+                .store([expected, 0, 0, 0, 0, 0, 0]);
         }
     }
 
     /// Reports the messages that the readers of the previous bridge have expected, but that no bridge has sent.
-    fn count_missed_without_bridge(&mut self, now: Time, shared: &Shared) {
-        let [expected, ..] = shared.ledger.entry(Section::LocalPublishers, &self.publisher.progress.gid.0).load();
+    fn count_missed_without_bridge(&mut self, now: Time, state: &TopicState) {
+        let [expected, ..] = state.checkpoint.entry(Section::LocalPublishers, &self.publisher.progress.gid.0).load();
         self.recorded = Some(expected);
         if expected > 0 {
             let missed = (self.publisher.progress.bound + 1).saturating_sub(expected);
-            shared.counter.add(Traffic::dropped(missed));
+            state.counter.add(Traffic::dropped(missed));
             let reason = "they were published while no bridge ran. Only latched DDS readers get those in the history";
-            self.losses.report(now, &shared.topic, missed, reason);
+            self.losses.report(now, &state.topic, missed, reason);
         }
     }
 
@@ -311,10 +313,10 @@ impl Publication {
 
     /// Returns until when the first messages of a new writer wait for [its discovery](WRITER_DISCOVERY). That is for
     /// messages which are sent once. A publisher that keeps sending needs its newest message to arrive in time.
-    fn wait_for_discovery(&mut self, now: Time, mirror: &Mirror, relays: &Relays<ReaderId>) -> Option<Time> {
+    fn wait_for_discovery(&mut self, now: Time, mirror: &Mirror, relays: &Relays<RelayId>) -> Option<Time> {
         let ready = mirror.created + WRITER_DISCOVERY;
         let would_miss = |reader: &Guid| {
-            let relay = relays.get(&ReaderId::Dds(*reader));
+            let relay = relays.get(&RelayId::Dds(*reader));
             reader.participant().is_cyclone() || relay.is_some_and(|it| it.qos().reliability == Reliability::BestEffort)
         };
         if now >= ready || self.has_written || !self.is_behind() || !self.dds_readers().any(would_miss) {
@@ -322,7 +324,7 @@ impl Publication {
         }
         let head = self.publisher.progress.head;
         let (begun, last) = self.first_burst.get_or_insert((now, head));
-        if now - *begun <= STALE_AT_START {
+        if now - *begun <= MAX_FIRST_BURST_TIME {
             *last = head;
         }
         let keeps_sending = head > *last || head - self.cursor.sequence > depth(&mirror.endpoint.qos);
@@ -342,8 +344,16 @@ impl Publication {
         if self.overload.wants_only_newest(depth(writer_qos)) && history(&self.publisher.qos) == 0 {
             return Limits { newest: Some(1), ..limits };
         }
-        let stale = if now - mirror.created < STALE && !self.has_written { STALE_AT_START } else { STALE };
-        Limits { newest: Some(depth(writer_qos)), burst: self.overload.allows_burst(now).then_some(stale), ..limits }
+        let burst_time = if now - mirror.created < MAX_BURST_TIME && !self.has_written {
+            MAX_FIRST_BURST_TIME
+        } else {
+            MAX_BURST_TIME
+        };
+        Limits {
+            newest: Some(depth(writer_qos)),
+            burst: self.overload.allows_burst(now).then_some(burst_time),
+            ..limits
+        }
     }
 
     /// Writes or skips the next message. Returns when to try again if that is not possible now.
@@ -352,32 +362,32 @@ impl Publication {
         now: Time,
         mirror: &Mirror,
         ring: &Ring<'_>,
-        relays: &Relays<ReaderId>,
-        shared: &mut Shared,
+        relays: &Relays<RelayId>,
+        state: &mut TopicState,
     ) -> Result<Option<Time>> {
         let mut writer = mirror.writer.lock();
         let readers: Vec<Guid> = self.dds_readers().copied().collect();
         // Without readers, a latched message only goes into the writer's history.
         let uses_network = !readers.is_empty() || history(&self.publisher.qos) == 0;
-        if let Some(free) = shared.budget.spent_until(now).filter(|_| uses_network) {
+        if let Some(free) = state.budget.spent_until(now).filter(|_| uses_network) {
             return Ok(Some(free));
         }
         let can_wait = |writer: &dyn Writer| readers.iter().all(|reader| writer.route(reader) != Route::SharedMemory);
         if let Some(congestion) = writer.congestion(now).filter(|_| can_wait(&**writer)) {
-            self.overload.note_wait(now, congestion);
+            self.overload.record_wait(now, congestion);
             return Ok(Some(now + CONGESTION_POLL));
         }
-        shared.buffer.0.clear();
-        let limits = self.limits(now, mirror, &shared.budget);
-        let Some(message) = self.cursor.message(ring, &limits, &mut shared.buffer.0)? else {
-            self.overload.note_skip();
+        state.buffer.0.clear();
+        let limits = self.limits(now, mirror, &state.budget);
+        let Some(message) = self.cursor.message(ring, &limits, &mut state.buffer.0)? else {
+            self.overload.record_skip();
             return Ok(None);
         };
         if self.since.is_some() && message.sequence <= mirror.last_written.load(Ordering::Relaxed) {
             // An earlier relay has read this message, and DDS has sent it to all readers.
             return Ok(None);
         }
-        let (topic, length) = (&shared.topic, shared.buffer.0.len());
+        let (topic, length) = (&state.topic, state.buffer.0.len());
         let volatile_readers = if message.is_history { self.volatile_readers(relays) } else { Vec::new() };
         if !self.has_written && volatile_readers.iter().any(|reader| writer.route(reader) != Route::Visible) {
             losses::warn(now, topic, "volatile DDS readers may get a forwarded history: see `shoal bridge --status`");
@@ -386,18 +396,18 @@ impl Publication {
             writer.withhold_next(volatile_readers);
         }
         if !message.is_history && message.sequence > self.cursor.bound {
-            self.backlog.reserve(now, &mut **writer, &message, &self.publisher.join_points, relays);
+            self.backlog.restrict(now, &mut **writer, &message, &self.publisher.join_points, relays);
         }
-        match writer.write(&shared.buffer, timestamp_on_dds(&message, &mirror.endpoint.qos), &readers) {
+        match writer.write(&state.buffer, timestamp_on_dds(&message, &mirror.endpoint.qos), &readers) {
             Ok(()) => {
-                self.overload.note_write(length);
+                self.overload.record_write(length);
                 self.has_written = true;
                 mirror.last_written.store(message.sequence, Ordering::Relaxed);
                 let skipped = writer.skipped();
                 if uses_network {
-                    shared.budget.spend(now, length);
+                    state.budget.spend(now, length);
                     let dropped = skipped.values().copied().max().unwrap_or(0);
-                    shared.counter.add(Traffic { dropped, ..Traffic::message(length) });
+                    state.counter.add(Traffic { dropped, ..Traffic::message(length) });
                 }
                 for (host, count) in skipped {
                     let reason = format!("the bridge has not sent them to {host}, because earlier ones still waited");
@@ -405,18 +415,18 @@ impl Publication {
                     let there = there.map(|reader| reader.0).collect();
                     self.host_losses.entry(host).or_default().report_for(there, now, topic, count, reason);
                 }
-                self.review_deliveries(now, &mut **writer, relays, shared);
+                self.review_deliveries(now, &mut **writer, relays, state);
             }
             Err(_) if is_lossless(&mirror.endpoint.qos) && !ring.progress.has_left => {
                 self.cursor.put_back();
-                return Ok(Some(now + RETRY));
+                return Ok(Some(now + RETRY_DELAY));
             }
             Err(reason) => {
                 // A full writer would block for each remaining message of a publisher that has left.
                 let last = if ring.progress.has_left { ring.progress.head } else { self.cursor.sequence };
                 self.cursor.put_back();
                 self.cursor.drop_to(last);
-                let dropped = self.count_dropped(&shared.counter);
+                let dropped = self.count_dropped(&state.counter);
                 self.losses.report(now, topic, dropped, format_args!("DDS has refused them: {reason}"));
             }
         }

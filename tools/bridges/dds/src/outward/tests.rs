@@ -2,11 +2,11 @@
 
 use super::*;
 use crate::deliveries::Review;
-use crate::deviations::Deviation;
 use crate::entity::{ParticipantId, WRITER_DISCOVERY};
 use crate::payload::Payload;
-use crate::send_queue::{Audience, PIECE, STALE};
-use crate::testing::{at, endpoint, ledger, nodes, payload};
+use crate::send_queue::{Recipients, MAX_BURST_TIME, SHORT_DATAGRAM};
+use crate::testing::{at, checkpoint, endpoint, nodes, payload};
+use crate::warnings::Warning;
 use crate::writer::{Congestion, Route, Writer};
 use parking_lot::Mutex;
 use shoal_bridge_core::local::outbound::NOTABLE_WAIT;
@@ -33,7 +33,7 @@ struct Network {
     /// The only readers that still get messages.
     last_readers: Option<Vec<Guid>>,
     /// For each reserved message: how many were written before it, and its readers.
-    reserved: Vec<(usize, Audience)>,
+    restricted: Vec<(usize, Recipients)>,
     last_match: Option<Time>,
     route: Route,
     is_congested: bool,
@@ -85,14 +85,14 @@ impl Writer for Recorder {
         self.lock().last_readers = Some(readers);
     }
 
-    fn reserve_next(&mut self, audience: Audience) {
+    fn restrict_next(&mut self, recipients: Recipients) {
         let network = &mut *self.lock();
-        network.reserved.push((network.written.len(), audience));
+        network.restricted.push((network.written.len(), recipients));
     }
 
-    fn add_to_reservations(&self, reader: Guid, is_included: bool) {
-        for (_, audience) in &mut self.lock().reserved {
-            audience.add(reader, is_included);
+    fn add_to_restrictions(&self, reader: Guid, is_included: bool) {
+        for (_, recipients) in &mut self.lock().restricted {
+            recipients.add(reader, is_included);
         }
     }
 
@@ -123,13 +123,13 @@ fn factory(network: &Recorder) -> WriterFactory {
     Arc::new(move |_| Ok(Box::new(network.clone())))
 }
 
-fn shared(topic: &str) -> mirror::Shared {
-    mirror::Shared {
+fn topic_state(topic: &str) -> mirror::TopicState {
+    mirror::TopicState {
         topic: topic.to_owned(),
         budget: Budget::new(Policy::default()),
         counter: Counter::default(),
         buffer: Payload::default(),
-        ledger: ledger(&nodes().1),
+        checkpoint: checkpoint(&nodes().1),
     }
 }
 
@@ -142,7 +142,7 @@ fn send_all(publisher: &Publisher, bodies: impl IntoIterator<Item = u8>) {
 /// The outward side with its threads, and one publisher of `/t`.
 struct Running {
     outward: Outward,
-    ledger: Ledger,
+    checkpoint: Checkpoint,
     remote: Arc<Node>,
     publisher: Arc<Publisher>,
     network: Recorder,
@@ -151,10 +151,10 @@ struct Running {
 impl Running {
     fn new(qos: Qos) -> Self {
         let ((local, remote), network) = (nodes(), Recorder::default());
-        let ledger = ledger(&remote);
-        let outward =
-            Outward::new(&remote, factory(&network), Rules::default(), Vec::new(), ledger.clone()).expect("threads");
-        Self { outward, ledger, remote, publisher: publisher(&local, "/t", qos), network }
+        let checkpoint = checkpoint(&remote);
+        let outward = Outward::new(&remote, factory(&network), Rules::default(), Vec::new(), checkpoint.clone())
+            .expect("threads");
+        Self { outward, checkpoint, remote, publisher: publisher(&local, "/t", qos), network }
     }
 
     fn add_writer(&mut self) {
@@ -263,8 +263,9 @@ fn what_was_published_while_no_bridge_ran_is_counted_and_not_sent() {
     running.add_reader(READER, Qos::DEFAULT);
     send_all(&running.publisher, [1]);
     assert_eq!(running.written(), [1]);
-    let (writers, ledger) = (factory(&running.network), running.ledger.clone());
-    running.outward = Outward::new(&running.remote, writers, Rules::default(), Vec::new(), ledger).expect("threads");
+    let (writers, checkpoint) = (factory(&running.network), running.checkpoint.clone());
+    running.outward =
+        Outward::new(&running.remote, writers, Rules::default(), Vec::new(), checkpoint).expect("threads");
     send_all(&running.publisher, [2, 3]);
     running.add_writer();
     running.add_reader(READER, Qos::DEFAULT);
@@ -291,15 +292,15 @@ impl Stepped {
         let mirror = Mirror::new(&factory(&network), endpoint(Kind::Publisher, qos), &policy, at(0));
         mirrors.insert(publisher.gid(), mirror.ok());
         let (mut handle, topic) =
-            Topic::new("/t", remote.context(), mirrors, policy, Counter::default(), ledger(&remote));
+            Topic::new("/t", remote.context(), mirrors, policy, Counter::default(), checkpoint(&remote));
         let relay = Relay::new(&remote, "/t", &bytes_type(), Qos { depth: RELAY_DEPTH, ..qos }).expect("a relay");
-        handle.add(ReaderId::Dds(reader), relay, None, None);
+        handle.add(RelayId::Dds(reader), relay, None, None);
         Self { handle, local, remote, topic, publisher, network }
     }
 
     fn add_reader(&mut self, reader: Guid, qos: Qos) {
         let relay = Relay::new(&self.remote, "/t", &bytes_type(), qos).expect("a relay");
-        self.handle.add(ReaderId::Dds(reader), relay, None, None);
+        self.handle.add(RelayId::Dds(reader), relay, None, None);
     }
 
     /// Publishes, and returns all that was written after a step at the given millisecond.
@@ -356,7 +357,7 @@ fn after_a_loss_on_busy_links_only_the_newest_large_message_goes_until_none_has_
     let mut write = |bodies: &[u8], has_to_wait: bool, wait: Duration| {
         stepped.network.lock().is_congested = has_to_wait;
         for body in bodies {
-            send(&stepped.publisher, vec![*body; 1 + usize::from(*body) * PIECE]);
+            send(&stepped.publisher, vec![*body; 1 + usize::from(*body) * SHORT_DATAGRAM]);
         }
         let sent = now();
         stepped.step(1000, &[]);
@@ -365,13 +366,13 @@ fn after_a_loss_on_busy_links_only_the_newest_large_message_goes_until_none_has_
         stepped.step(1000, &[]);
         std::mem::take(&mut stepped.network.lock().written)
     };
-    assert_eq!(write(&[1, 2, 3], true, STALE), [1, 2, 3], "the depth keeps these");
-    assert_eq!(write(&[4, 5, 6, 7], true, STALE), [7]);
+    assert_eq!(write(&[1, 2, 3], true, MAX_BURST_TIME), [1, 2, 3], "the depth keeps these");
+    assert_eq!(write(&[4, 5, 6, 7], true, MAX_BURST_TIME), [7]);
     assert_eq!(write(&[8, 9], true, Duration::ZERO), [9]);
     assert_eq!(write(&[10], false, Duration::ZERO), [10]);
     assert_eq!(write(&[11, 12], true, Duration::ZERO), [11, 12]);
     assert_eq!(write(&[0], false, Duration::ZERO), [0]);
-    assert_eq!(write(&[13, 14, 15, 16], true, STALE), [14, 15, 16], "one of these might be small too");
+    assert_eq!(write(&[13, 14, 15, 16], true, MAX_BURST_TIME), [14, 15, 16], "one of these might be small too");
 }
 
 #[test]
@@ -423,15 +424,15 @@ fn the_history_of_a_forwarded_publisher_is_withheld_from_volatile_readers() {
 #[test]
 fn the_writer_of_an_ended_publisher_stays_until_its_messages_are_acknowledged() {
     let network = Recorder::default();
-    let mut departed = departed::Departed::default();
+    let mut lingering = lingering::LingeringWriters::default();
     let mut writers_at = |millis, is_new| {
         if is_new {
             let mirror =
                 Mirror::new(&factory(&network), endpoint(Kind::Publisher, depth(1)), &Policy::default(), at(millis));
-            departed.add(at(millis), mirror.expect("a writer"), &[READER], None);
+            lingering.add(at(millis), mirror.expect("a writer"), &[READER], None);
         }
-        departed.expire(at(millis), &shared("/ended"));
-        (!departed.is_empty(), losses::recent(at(millis)).contains_key("/ended"))
+        lingering.expire(at(millis), &topic_state("/ended"));
+        (!lingering.is_empty(), losses::recent(at(millis)).contains_key("/ended"))
     };
     network.lock().is_unacknowledged = true;
     assert_eq!([writers_at(0, true), writers_at(8000, false)], [(true, false); 2]);
@@ -442,14 +443,14 @@ fn the_writer_of_an_ended_publisher_stays_until_its_messages_are_acknowledged() 
 }
 
 #[test]
-fn a_watcher_that_comes_after_its_publisher_has_left_repeats_no_message() {
+fn a_prefetch_relay_that_comes_after_its_publisher_has_left_repeats_no_message() {
     let mut stepped = Stepped::new(READER, latched(10));
     assert_eq!(stepped.step(0, &[1]), [1]);
-    let watcher = Relay::hidden(&stepped.remote, "/t", &bytes_type(), latched(10)).expect("a relay");
+    let prefetch = Relay::hidden(&stepped.remote, "/t", &bytes_type(), latched(10)).expect("a relay");
     // This ends the publisher of `/t`.
     stepped.publisher = publisher(&stepped.local, "/other", depth(1));
     stepped.step(1, &[]);
-    stepped.handle.add(ReaderId::Watcher(1), watcher, None, None);
+    stepped.handle.add(RelayId::Prefetch(1), prefetch, None, None);
     assert_eq!(stepped.step(2, &[]), [1]);
 }
 
@@ -457,12 +458,12 @@ fn a_watcher_that_comes_after_its_publisher_has_left_repeats_no_message() {
 fn the_history_of_a_publisher_that_has_left_gets_no_second_writer() {
     let mut stepped = Stepped::new(READER, latched(10));
     let unmirrored = publisher(&stepped.local, "/t", latched(10));
-    stepped.handle.remove(ReaderId::Dds(READER));
+    stepped.handle.remove(RelayId::Dds(READER));
     stepped.step(0, &[]);
     send_all(&unmirrored, [1]);
     let relay = Relay::new(&stepped.remote, "/t", &bytes_type(), latched(10)).expect("a relay");
     let fallback = Fallback { factory: factory(&stepped.network), reader: endpoint(Kind::Subscription, latched(10)) };
-    stepped.handle.add(ReaderId::Dds(READER), relay, Some(Box::new(fallback)), None);
+    stepped.handle.add(RelayId::Dds(READER), relay, Some(Box::new(fallback)), None);
     send_all(&unmirrored, [2]);
     drop(unmirrored);
     assert_eq!(stepped.step(1, &[]), [2]);
@@ -471,23 +472,23 @@ fn the_history_of_a_publisher_that_has_left_gets_no_second_writer() {
 #[test]
 fn a_reader_that_zenoh_has_served_gets_the_messages_that_the_publisher_has_kept_for_zenoh() {
     let mut stepped = Stepped::new(READER, depth(3));
-    stepped.handle.remove(ReaderId::Dds(READER));
+    stepped.handle.remove(RelayId::Dds(READER));
     stepped.step(0, &[]);
     let _zenoh = Relay::new(&stepped.remote, "/t", &bytes_type(), depth(3)).expect("a relay");
     send_all(&stepped.publisher, 1..=5);
     let relay = Relay::new(&stepped.remote, "/t", &bytes_type(), depth(3)).expect("a relay");
-    stepped.handle.add(ReaderId::Dds(READER), relay, None, Some(at(0)));
+    stepped.handle.add(RelayId::Dds(READER), relay, None, Some(at(0)));
     assert_eq!(stepped.step(3_600_000, &[]), [3, 4, 5]);
     let relay = Relay::new(&stepped.remote, "/t", &bytes_type(), depth(3)).expect("a relay");
-    stepped.handle.add(ReaderId::Dds(Guid([4; 16])), relay, None, Some(at(0)));
+    stepped.handle.add(RelayId::Dds(Guid([4; 16])), relay, None, Some(at(0)));
     assert_eq!(stepped.step(3_600_000, &[6]), [3, 4, 5, 6], "the writer has sent them to all readers");
     for reader in [READER, Guid([4; 16])] {
-        stepped.handle.remove(ReaderId::Dds(reader));
+        stepped.handle.remove(RelayId::Dds(reader));
     }
     stepped.step(3_600_000, &[]);
     send_all(&stepped.publisher, [7]);
     let relay = Relay::new(&stepped.remote, "/t", &bytes_type(), depth(3)).expect("a relay");
-    stepped.handle.add(ReaderId::Dds(READER), relay, None, Some(at(0)));
+    stepped.handle.add(RelayId::Dds(READER), relay, None, Some(at(0)));
     assert_eq!(stepped.step(3_600_000, &[]), [3, 4, 5, 6, 7], "an earlier relay has read the others");
 }
 
@@ -519,9 +520,9 @@ fn the_publishers_of_a_topic_share_its_rate_limit() {
         mirrors.insert(publisher.gid(), mirror.ok());
     }
     let (mut handle, mut topic) =
-        Topic::new("/t", remote.context(), mirrors, policy, Counter::default(), ledger(&remote));
+        Topic::new("/t", remote.context(), mirrors, policy, Counter::default(), checkpoint(&remote));
     let relay = Relay::new(&remote, "/t", &bytes_type(), depth(10)).expect("a relay");
-    handle.add(ReaderId::Dds(READER), relay, None, None);
+    handle.add(RelayId::Dds(READER), relay, None, None);
     for millis in [0, 1000, 2000, 3000] {
         send_all(&publishers[0], [1]);
         send_all(&publishers[1], [2]);
@@ -561,11 +562,11 @@ fn a_backlog_is_kept_from_new_volatile_readers_or_is_reported() {
         stepped.add_reader(late_volatile, depth(10));
         stepped.add_reader(late_latched, latched(10));
         assert_eq!(stepped.step(100_000, &[2]), [1, 2]);
-        let audience = Audience { included: vec![READER, late_latched], excluded: vec![volatile, late_volatile] };
-        assert_eq!(stepped.network.lock().reserved, [(0, audience)]);
-        let deviations = &stepped.topic.outbound.publications[&stepped.publisher.gid()].deviations;
-        assert_eq!(deviations.is_recent(at(1000), Deviation::BacklogForNewReader), route == Route::Opaque);
-        assert!(!deviations.is_recent(at(1000), Deviation::WithheldFromNewReader));
+        let recipients = Recipients { included: vec![READER, late_latched], excluded: vec![volatile, late_volatile] };
+        assert_eq!(stepped.network.lock().restricted, [(0, recipients)]);
+        let warnings = &stepped.topic.outbound.publications[&stepped.publisher.gid()].warnings;
+        assert_eq!(warnings.is_recent(at(1000), Warning::BacklogForNewReader), route == Route::Opaque);
+        assert!(!warnings.is_recent(at(1000), Warning::WithheldFromNewReader));
     }
 }
 
@@ -574,14 +575,14 @@ fn a_backlog_that_is_kept_from_a_reader_which_may_have_matched_in_time_is_report
     let (mut network, mut backlog) = (Recorder::default(), backlog::Backlog::default());
     for matched in [1000, 1500] {
         network.lock().last_match = Some(at(matched));
-        backlog.note_matches(&network);
+        backlog.record_matches(&network);
     }
-    let join_points = [(ReaderId::Dds(READER), 5)].into();
+    let join_points = [(RelayId::Dds(READER), 5)].into();
     for published in [900, 1100] {
         let age = at(2000) - at(published);
         let message = shoal_rmw::tools::Peeked { sequence: 1, source_timestamp: 0, age, is_history: false };
-        backlog.reserve(at(2000), &mut network, &message, &join_points, &[].into());
-        assert_eq!(backlog.has_withheld_in_doubt(at(2000)), published > 1000);
+        backlog.restrict(at(2000), &mut network, &message, &join_points, &[].into());
+        assert_eq!(backlog.may_have_withheld_wrongly(at(2000)), published > 1000);
     }
 }
 
@@ -592,37 +593,37 @@ const AFTER_OTHER_TESTS: u64 = 100_000;
 fn a_latched_reader_that_matches_the_writer_of_an_ended_publisher_is_reported() {
     let ended = at(AFTER_OTHER_TESTS);
     let network = Recorder::default();
-    let mut departed = departed::Departed::default();
+    let mut lingering = lingering::LingeringWriters::default();
     let mirror = Mirror::new(&factory(&network), endpoint(Kind::Publisher, latched(1)), &Policy::default(), ended);
-    departed.add(ended, mirror.expect("a writer"), &[READER], None);
+    lingering.add(ended, mirror.expect("a writer"), &[READER], None);
     for matched in [at(0), at(AFTER_OTHER_TESTS + 1)] {
         network.lock().last_match = Some(matched);
-        departed.has_new_reader = true;
-        departed.expire(at(AFTER_OTHER_TESTS + 2), &shared("/late"));
+        lingering.has_new_reader = true;
+        lingering.expire(at(AFTER_OTHER_TESTS + 2), &topic_state("/late"));
         assert_eq!(losses::recent(ended).contains_key("/late"), matched > ended);
     }
 }
 
 #[test]
 fn a_reader_that_leaves_without_the_last_message_of_an_ended_publisher_is_reported() {
-    let journal = Some(departed::JournalPosition { journal: 1, sequence: 1 });
+    let journal = Some(lingering::JournalPosition { journal: 1, sequence: 1 });
     let cases = [("/left", true, None), ("/journal", true, journal), ("/done", false, None), ("/opaque", true, None)];
     for (topic, is_lost, position) in cases {
         let later = |millis| at(AFTER_OTHER_TESTS + millis);
         let network = Recorder::default();
-        let mut departed = departed::Departed::default();
+        let mut lingering = lingering::LingeringWriters::default();
         let mirror = Mirror::new(&factory(&network), endpoint(Kind::Publisher, depth(1)), &Policy::default(), later(0));
         let is_opaque = topic == "/opaque";
         network.lock().route = if is_opaque { Route::Opaque } else { Route::Visible };
         network.lock().is_unacknowledged = true;
-        departed.add(later(0), mirror.expect("a writer"), &[READER], position);
-        departed.expire(later(3000), &shared(topic));
+        lingering.add(later(0), mirror.expect("a writer"), &[READER], position);
+        lingering.expire(later(3000), &topic_state(topic));
         *network.lock() =
             Network { is_unacknowledged: is_lost && !is_opaque, has_lease_ended: true, ..Network::default() };
-        departed.expire(later(3020), &shared(topic));
+        lingering.expire(later(3020), &topic_state(topic));
         network.lock().last_match = Some(later(3021));
-        departed.expire(later(if position.is_some() { 30_000 } else { 3300 }), &shared(topic));
-        assert!(departed.is_empty(), "{topic}");
+        lingering.expire(later(if position.is_some() { 30_000 } else { 3300 }), &topic_state(topic));
+        assert!(lingering.is_empty(), "{topic}");
         assert_eq!(losses::recent(later(0)).contains_key(topic), is_lost, "{topic}");
     }
 }
@@ -649,7 +650,8 @@ fn with_a_rule_about_nodes_the_message_of_a_publisher_that_has_left_unseen_is_re
     let (local, remote) = nodes();
     let network = Recorder::default();
     let rules = Rules { allow: Vec::new(), deny: vec!["node:/planner,direction=out".parse().expect("a rule")] };
-    let mut outward = Outward::new(&remote, factory(&network), rules, Vec::new(), ledger(&remote)).expect("threads");
+    let mut outward =
+        Outward::new(&remote, factory(&network), rules, Vec::new(), checkpoint(&remote)).expect("threads");
     let reader = Endpoint { name: "/unseen".into(), ..endpoint(Kind::Subscription, Qos::DEFAULT) };
     outward.add_reader(READER, Some(&remote), &reader, reader.name.clone(), None).expect("added");
     send_all(&publisher(&local, "/unseen", depth(1)), [1]);

@@ -14,58 +14,58 @@ use std::thread::{Builder, JoinHandle, Scope};
 use std::time::Duration;
 
 /// A topic's thread ends after this time without messages.
-const QUIET: Duration = Duration::from_secs(3);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// The pause after an error.
-const AFTER_ERROR: Duration = Duration::from_secs(1);
+const ERROR_BACKOFF: Duration = Duration::from_secs(1);
 
-enum Order {
+enum Command {
     Add(Box<Topic>),
     Stop,
 }
 
 /// Dropping this waits for all threads. Drop the handles of the topics first.
 pub(super) struct Threads {
-    orders: Inbox<Order>,
+    commands: Inbox<Command>,
     thread: Option<JoinHandle<()>>,
 }
 
 impl Threads {
     pub(super) fn start(context: &Arc<Context>) -> Result<Self> {
         let wake_up = GuardCondition::new(context);
-        let (orders, received) = Inbox::new(wake_up.clone());
-        let quiet = QuietTopics { context: context.clone(), wake_up, orders: orders.clone(), topics: Vec::new() };
+        let (commands, received) = Inbox::new(wake_up.clone());
+        let idle = IdleTopics { context: context.clone(), wake_up, commands: commands.clone(), topics: Vec::new() };
         let thread = Builder::new().name("quiet-topics".into());
-        let thread = thread.spawn(move || std::thread::scope(|scope| quiet.run(scope, received)))?;
-        Ok(Self { orders, thread: Some(thread) })
+        let thread = thread.spawn(move || std::thread::scope(|scope| idle.run(scope, received)))?;
+        Ok(Self { commands, thread: Some(thread) })
     }
 
     pub(super) fn add(&self, topic: Topic) {
-        self.orders.send(Order::Add(Box::new(topic)));
+        self.commands.send(Command::Add(Box::new(topic)));
     }
 }
 
 impl Drop for Threads {
     fn drop(&mut self) {
-        self.orders.send(Order::Stop);
+        self.commands.send(Command::Stop);
         // This fails only if the thread has panicked, which ends the process.
         let _ = self.thread.take().map(JoinHandle::join);
     }
 }
 
-struct QuietTopics {
+struct IdleTopics {
     context: Arc<Context>,
     wake_up: Arc<GuardCondition>,
-    orders: Inbox<Order>,
+    commands: Inbox<Command>,
     /// Each with the time at which it has something to do.
     topics: Vec<(Box<Topic>, Option<Time>)>,
 }
 
-impl QuietTopics {
-    fn run<'scope>(mut self, scope: &'scope Scope<'scope, '_>, orders: Receiver<Order>) {
+impl IdleTopics {
+    fn run<'scope>(mut self, scope: &'scope Scope<'scope, '_>, commands: Receiver<Command>) {
         loop {
-            for order in orders.try_iter() {
-                let Order::Add(topic) = order else { return };
+            for command in commands.try_iter() {
+                let Command::Add(topic) = command else { return };
                 self.topics.push((topic, Some(Time::default())));
             }
             let start = now();
@@ -78,7 +78,7 @@ impl QuietTopics {
             }
             if let Err(reason) = self.sleep() {
                 log::warn!("cannot wait for local publishers: {reason}");
-                std::thread::sleep(AFTER_ERROR);
+                std::thread::sleep(ERROR_BACKOFF);
             }
         }
     }
@@ -91,10 +91,10 @@ impl QuietTopics {
         if updated.is_ok() && topic.is_behind() {
             // The topic is handed over once the thread exists. Without a thread, this one sends the messages.
             let (hand_over, received) = sync_channel(1);
-            let (context, orders) = (self.context.clone(), self.orders.clone());
+            let (context, commands) = (self.context.clone(), self.commands.clone());
             let work = move || {
                 for topic in received {
-                    serve_until_quiet(topic, &context, &orders);
+                    serve_until_idle(topic, &context, &commands);
                 }
             };
             if Builder::new().name("topic".into()).spawn_scoped(scope, work).is_ok() {
@@ -104,7 +104,7 @@ impl QuietTopics {
         }
         let due = updated.and_then(|()| topic.send(now())).unwrap_or_else(|reason| {
             warn(&topic, &reason);
-            Some(now() + AFTER_ERROR)
+            Some(now() + ERROR_BACKOFF)
         });
         self.topics.push((topic, due));
     }
@@ -132,18 +132,18 @@ fn warn(topic: &Topic, reason: &Error) {
     log::warn!("cannot send {:?} to DDS: {reason}", topic.name());
 }
 
-fn serve_until_quiet(mut topic: Box<Topic>, context: &Arc<Context>, orders: &Inbox<Order>) {
-    let mut quiet_at = now() + QUIET;
+fn serve_until_idle(mut topic: Box<Topic>, context: &Arc<Context>, commands: &Inbox<Command>) {
+    let mut idle_at = now() + IDLE_TIMEOUT;
     while !topic.has_ended {
         if topic.is_behind() {
-            quiet_at = now() + QUIET;
-        } else if now() >= quiet_at {
+            idle_at = now() + IDLE_TIMEOUT;
+        } else if now() >= idle_at {
             topic.shrink();
-            return orders.send(Order::Add(topic));
+            return commands.send(Command::Add(topic));
         }
-        if let Err(reason) = send_and_wait(&mut topic, context, quiet_at) {
+        if let Err(reason) = send_and_wait(&mut topic, context, idle_at) {
             warn(&topic, &reason);
-            std::thread::sleep(AFTER_ERROR);
+            std::thread::sleep(ERROR_BACKOFF);
             // Only an update notices that the topic has ended.
             let _ = topic.update(now());
         }

@@ -1,12 +1,12 @@
 //! One topic on its way to DDS: its relays, and the publishers that match them.
 
-use super::departed::{Departed, JournalPosition, LINGER};
-use super::mirror::{Lookup, Mirror, Mirrors, Shared};
+use super::lingering::{JournalPosition, LingeringWriters, LINGER};
+use super::mirror::{Lookup, Mirror, Mirrors, TopicState};
 use super::publication::Publication;
-use super::watchers::ReaderId;
+use super::relays::RelayId;
+use crate::checkpoint::Checkpoint;
 use crate::entity::Guid;
 use crate::error::Result;
-use crate::ledger::Ledger;
 use crate::payload::Payload;
 use crate::writer::WriterFactory;
 use shoal_bridge_core::endpoint::Endpoint;
@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// How often a topic checks what does not wake it: acknowledgements, and the main loop's verdict on a publisher.
-const POLL: Duration = Duration::from_millis(20);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 const UNKNOWN_NODE: &str =
     "the messages of a publisher that has ended at once stay off DDS, because a rule may deny its unknown node";
@@ -40,8 +40,8 @@ pub(super) struct Fallback {
 enum Change {
     /// The fallback is `None` if a rule might deny the node of such a publisher. With a time, the publishers that only
     /// this relay matches begin with their messages since then.
-    Add(ReaderId, Relay, Option<Box<Fallback>>, Option<Time>),
-    Remove(ReaderId),
+    Add(RelayId, Relay, Option<Box<Fallback>>, Option<Time>),
+    Remove(RelayId),
     /// The writer of this publisher belongs to a participant that was replaced.
     Withdraw(Gid),
     /// A participant was replaced, to which the writers of departed publishers may belong.
@@ -52,20 +52,20 @@ enum Change {
 
 /// The main loop's handle of a topic. Dropping it ends the topic.
 pub(super) struct TopicHandle {
-    readers: HashSet<ReaderId>,
+    readers: HashSet<RelayId>,
     /// `None`: the topic has to end.
     changes: Option<Sender<Change>>,
     wake_up: Arc<GuardCondition>,
 }
 
 impl TopicHandle {
-    pub(super) fn add(&mut self, id: ReaderId, relay: Relay, fallback: Option<Box<Fallback>>, since: Option<Time>) {
+    pub(super) fn add(&mut self, id: RelayId, relay: Relay, fallback: Option<Box<Fallback>>, since: Option<Time>) {
         self.readers.insert(id);
         self.send(Change::Add(id, relay, fallback, since));
     }
 
     /// Returns false if that was the last relay.
-    pub(super) fn remove(&mut self, id: ReaderId) -> bool {
+    pub(super) fn remove(&mut self, id: RelayId) -> bool {
         self.readers.remove(&id);
         self.send(Change::Remove(id));
         !self.readers.is_empty()
@@ -110,12 +110,12 @@ pub(super) struct Topic {
     changes: Receiver<Change>,
     wake_up: Arc<GuardCondition>,
     mirrors: Arc<Mirrors>,
-    pub(super) outbound: Outbound<ReaderId, Publication>,
+    pub(super) outbound: Outbound<RelayId, Publication>,
     fallbacks: HashMap<Guid, Box<Fallback>>,
-    shared: Shared,
+    state: TopicState,
     /// The publisher that last used up the topic's rate limits. The one after it goes first in the next `send`.
     last_spender: Gid,
-    departed: Departed,
+    lingering: LingeringWriters,
     /// The publishers that have left and whose messages are written, and since when. A relay that has joined such a
     /// publisher may reach the topic only afterwards, and then reports it as a new one.
     retired: HashMap<Gid, Time>,
@@ -129,7 +129,7 @@ impl Topic {
         mirrors: Arc<Mirrors>,
         policy: Policy,
         counter: Counter,
-        ledger: Ledger,
+        checkpoint: Checkpoint,
     ) -> (TopicHandle, Self) {
         let (sender, changes) = channel();
         let wake_up = GuardCondition::new(context);
@@ -141,15 +141,15 @@ impl Topic {
             mirrors,
             outbound: Outbound::default(),
             fallbacks: HashMap::new(),
-            shared: Shared {
+            state: TopicState {
                 topic: name.to_owned(),
-                ledger,
+                checkpoint,
                 budget: Budget::new(policy),
                 counter,
                 buffer: Payload::default(),
             },
             last_spender: Gid::default(),
-            departed: Departed::default(),
+            lingering: LingeringWriters::default(),
             retired: HashMap::new(),
             tokens: Vec::new(),
         };
@@ -158,7 +158,7 @@ impl Topic {
 
     /// The name in the domain.
     pub(super) fn name(&self) -> &str {
-        &self.shared.topic
+        &self.state.topic
     }
 
     /// When one of these is ready, the topic needs an [`update`](Self::update).
@@ -172,7 +172,7 @@ impl Topic {
         let Outbound { relays, publications, .. } = &mut self.outbound;
         publications.retain(|gid, publication| {
             let crosses = !self.retired.contains_key(gid)
-                && attach_mirror(now, publication, &self.mirrors, &self.fallbacks, &self.shared);
+                && attach_mirror(now, publication, &self.mirrors, &self.fallbacks, &self.state);
             if !crosses {
                 publication.publisher.forget(relays);
             }
@@ -180,9 +180,9 @@ impl Topic {
         });
         // A writer that was just found may have come with a watcher, whose history has to be written first.
         self.apply_changes()?;
-        self.outbound.report_losses(now, &self.shared.topic, &self.shared.counter);
+        self.outbound.report_losses(now, &self.state.topic, &self.state.counter);
         if self.has_ended {
-            self.departed.give_up(now, &self.shared);
+            self.lingering.give_up(now, &self.state);
         }
         Ok(())
     }
@@ -191,13 +191,13 @@ impl Topic {
         loop {
             match self.changes.try_recv() {
                 Ok(Change::Add(id, relay, fallback, since)) => {
-                    self.departed.has_new_reader |= id.guid().is_some() && history(relay.qos()) > 0;
+                    self.lingering.has_new_reader |= id.guid().is_some() && history(relay.qos()) > 0;
                     if self.outbound.relays.contains_key(&id) {
                         // Only the old relay knows the publishers that have ended before the new one joined.
                         self.poll()?;
                     }
                     self.outbound.insert(id, relay);
-                    if let (ReaderId::Dds(guid), Some(fallback)) = (id, fallback) {
+                    if let (RelayId::Dds(guid), Some(fallback)) = (id, fallback) {
                         self.fallbacks.insert(guid, fallback);
                     }
                     // A publisher is read from where its oldest relay has joined.
@@ -207,7 +207,7 @@ impl Topic {
                     }
                 }
                 Ok(Change::Remove(id)) => self.remove_relay(id),
-                Ok(Change::ForgetJournals) => self.departed.forget_journals(),
+                Ok(Change::ForgetJournals) => self.lingering.forget_journals(),
                 Ok(Change::Withdraw(publisher)) => {
                     if let Some(publication) = self.outbound.publications.get_mut(&publisher) {
                         publication.withdraw_writer();
@@ -227,7 +227,7 @@ impl Topic {
         Ok(())
     }
 
-    fn go_back(&mut self, relay: ReaderId, since: Time) {
+    fn go_back(&mut self, relay: RelayId, since: Time) {
         for publication in self.outbound.publications.values_mut() {
             if publication.publisher.join_points.keys().eq([&relay]) && !publication.has_written {
                 publication.go_back(since);
@@ -235,12 +235,12 @@ impl Topic {
         }
     }
 
-    fn remove_relay(&mut self, id: ReaderId) {
-        if let ReaderId::Dds(guid) = id {
+    fn remove_relay(&mut self, id: RelayId) {
+        if let RelayId::Dds(guid) = id {
             self.fallbacks.remove(&guid);
         }
         for mut publication in self.outbound.remove(id) {
-            publication.record_progress(&self.shared.ledger);
+            publication.record_progress(&self.state.checkpoint);
             let Publication { publisher, mirror, has_written, .. } = publication;
             let is_wanted = matches!(self.mirrors.find(&publisher.progress.gid), Lookup::Mirrored(_));
             if let Some(mirror) = mirror.filter(|_| is_wanted && has_written && history(&publisher.qos) > 0) {
@@ -269,24 +269,24 @@ impl Topic {
         let mut due = None;
         for turn in [(Excluded(self.last_spender), Unbounded), (Unbounded, Included(self.last_spender))] {
             for (gid, publication) in publications.range_mut(turn) {
-                publication.continue_journal(now, &mut self.departed, relays, &self.shared.topic);
-                let spent = self.shared.budget.spent_until(now);
-                let next = publication.send(now, relays, &mut self.shared)?;
-                if self.shared.budget.spent_until(now) != spent {
+                publication.continue_journal(now, &mut self.lingering, relays, &self.state.topic);
+                let spent = self.state.budget.spent_until(now);
+                let next = publication.send(now, relays, &mut self.state)?;
+                if self.state.budget.spent_until(now) != spent {
                     self.last_spender = *gid;
                 }
-                due = least([due, next, publication.mirror.is_none().then(|| now + POLL)]);
+                due = least([due, next, publication.mirror.is_none().then(|| now + POLL_INTERVAL)]);
                 due = least([due, publication.confirm(now, relays)]);
             }
         }
         self.retire_publications(now);
-        self.departed
-            .close_histories(now, || self.outbound.relays.keys().filter_map(ReaderId::guid).copied().collect());
-        self.departed.expire(now, &self.shared);
+        self.lingering
+            .close_histories(now, || self.outbound.relays.keys().filter_map(RelayId::guid).copied().collect());
+        self.lingering.expire(now, &self.state);
         if !self.tokens.is_empty() && !self.lacks_history() {
             self.tokens.clear();
         }
-        Ok(least([due, (!self.departed.is_empty()).then(|| now + POLL)]))
+        Ok(least([due, (!self.lingering.is_empty()).then(|| now + POLL_INTERVAL)]))
     }
 
     /// Ends the publications whose publishers have left, and whose messages are all written.
@@ -301,7 +301,7 @@ impl Topic {
             let journal = publication.publisher.progress.journal.filter(|_| publication.dds_readers().next().is_some());
             if let Some(mirror) = publication.mirror.take().filter(|_| publication.has_written) {
                 let readers: Vec<Guid> = publication.dds_readers().copied().collect();
-                self.departed.add(now, mirror, &readers, journal.map(|journal| JournalPosition { journal, sequence }));
+                self.lingering.add(now, mirror, &readers, journal.map(|journal| JournalPosition { journal, sequence }));
                 self.retired.retain(|_, since| now - *since < LINGER);
                 self.retired.insert(*gid, now);
             }
@@ -311,7 +311,7 @@ impl Topic {
 
     /// Frees the memory of the last message.
     pub(super) fn shrink(&mut self) {
-        self.shared.buffer = Payload::default();
+        self.state.buffer = Payload::default();
     }
 }
 
@@ -321,7 +321,7 @@ fn attach_mirror(
     publication: &mut Publication,
     mirrors: &Mirrors,
     fallbacks: &HashMap<Guid, Box<Fallback>>,
-    shared: &Shared,
+    state: &TopicState,
 ) -> bool {
     if publication.mirror.is_some() {
         return true;
@@ -331,23 +331,23 @@ fn attach_mirror(
         Lookup::Mirrored(mirror) => publication.mirror = Some(mirror),
         Lookup::Hidden => return false,
         Lookup::Failed => {
-            publication.skip_all_but_history(&shared.counter);
+            publication.skip_all_but_history(&state.counter);
             return !has_left;
         }
         // The publisher has left before the main loop saw it. Its messages cross through a writer of the bridge's node.
         Lookup::Unknown if has_left && publication.skip_history() => {
             let Some(fallback) = publication.dds_readers().find_map(|reader| fallbacks.get(reader)) else {
                 if publication.dds_readers().next().is_some() {
-                    losses::warn(now, &shared.topic, UNKNOWN_NODE);
+                    losses::warn(now, &state.topic, UNKNOWN_NODE);
                 }
                 return false;
             };
             let endpoint =
                 Endpoint { kind: Kind::Publisher, qos: publication.publisher.qos, ..fallback.reader.clone() };
-            match Mirror::new(&fallback.factory, endpoint, &shared.budget.policy, now) {
+            match Mirror::new(&fallback.factory, endpoint, &state.budget.policy, now) {
                 Ok(mirror) => publication.mirror = Some(mirror),
                 Err(reason) => {
-                    losses::warn(now, &shared.topic, &format!("the last messages of a publisher are lost: {reason}"));
+                    losses::warn(now, &state.topic, &format!("the last messages of a publisher are lost: {reason}"));
                     return false;
                 }
             }

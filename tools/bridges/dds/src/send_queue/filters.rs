@@ -27,13 +27,13 @@ pub(super) struct Verdict {
 ///
 /// The history of a publisher that has ended is withheld in the same way, from the readers that have come since.
 #[derive(Default)]
-pub(crate) struct Withheld {
+pub(crate) struct HistoryFilter {
     histories: HashMap<Guid, History>,
     /// The only readers that still get the messages of a closed writer.
     last_readers: HashMap<Guid, Vec<Guid>>,
 }
 
-impl Withheld {
+impl HistoryFilter {
     /// Call this before the writer sends its message with this number.
     pub(crate) fn add(&mut self, writer: Guid, sequence: u64, volatile_readers: Vec<Guid>) {
         let earlier =
@@ -53,11 +53,11 @@ impl Withheld {
     }
 
     /// `None`: the datagram carries no such history.
-    pub(super) fn judge(&self, writer: &Guid, datagram: &[u8]) -> Option<Verdict> {
-        self.judge_closed(writer, datagram).or_else(|| self.judge_history(writer, datagram))
+    pub(super) fn check(&self, writer: &Guid, datagram: &[u8]) -> Option<Verdict> {
+        self.check_closed(writer, datagram).or_else(|| self.check_history(writer, datagram))
     }
 
-    fn judge_closed(&self, writer: &Guid, datagram: &[u8]) -> Option<Verdict> {
+    fn check_closed(&self, writer: &Guid, datagram: &[u8]) -> Option<Verdict> {
         let readers = self.last_readers.get(writer)?;
         let mut carried = rtps::messages(datagram);
         carried.retain(|(_, address)| !readers.iter().any(|reader| is_addressed(address, reader)));
@@ -65,7 +65,7 @@ impl Withheld {
         Some(Verdict { gaps: rtps::gaps(datagram, writer, &[newcomer], &(1..=sequence)), is_for_excluded_reader: true })
     }
 
-    fn judge_history(&self, writer: &Guid, datagram: &[u8]) -> Option<Verdict> {
+    fn check_history(&self, writer: &Guid, datagram: &[u8]) -> Option<Verdict> {
         let History { messages, volatile_readers } = self.histories.get(writer)?;
         let mut carried = rtps::messages(datagram);
         carried.retain(|(sequence, _)| messages.contains(sequence));
@@ -81,16 +81,16 @@ impl Withheld {
 
 /// A reservation ends, because a reader that never gets a proxy would ask forever. The other readers have their GAPs
 /// by then, or have lost their leases.
-pub(super) const RESERVATION_TIME: Duration = Duration::from_secs(40);
+pub(super) const RESTRICTION_TIME: Duration = Duration::from_secs(40);
 
 /// Which readers get a message.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub(crate) struct Audience {
+pub(crate) struct Recipients {
     pub(crate) included: Vec<Guid>,
     pub(crate) excluded: Vec<Guid>,
 }
 
-impl Audience {
+impl Recipients {
     /// Cyclone DDS applies a message or a GAP to all readers of a participant, whichever of them is addressed.
     pub(crate) fn reaches(&self, reader: &Guid) -> bool {
         let participant = reader.participant();
@@ -105,9 +105,9 @@ impl Audience {
     }
 }
 
-struct Reservation {
+struct Restriction {
     messages: RangeInclusive<u64>,
-    audience: Audience,
+    recipients: Recipients,
     until: Time,
 }
 
@@ -117,28 +117,28 @@ struct Reservation {
 /// for each reader that may get the message, and a GAP for the others. A reader that the bridge does not know yet gets
 /// neither, and asks again if it is reliable.
 #[derive(Default)]
-pub(crate) struct Reserved(HashMap<Guid, Vec<Reservation>>);
+pub(crate) struct BacklogFilter(HashMap<Guid, Vec<Restriction>>);
 
-impl Reserved {
+impl BacklogFilter {
     /// Call this before the writer sends its message with this number.
-    pub(crate) fn add(&mut self, writer: Guid, sequence: u64, audience: Audience, now: Time) {
-        let reservations = self.0.entry(writer).or_default();
+    pub(crate) fn add(&mut self, writer: Guid, sequence: u64, recipients: Recipients, now: Time) {
+        let restrictions = self.0.entry(writer).or_default();
         // The second condition holds unless the writer has refused the message before.
-        reservations.retain(|it| now < it.until && *it.messages.start() < sequence);
-        let until = now + RESERVATION_TIME;
-        match reservations.last_mut() {
-            Some(last) if last.messages.end() + 1 >= sequence && last.audience == audience => {
+        restrictions.retain(|it| now < it.until && *it.messages.start() < sequence);
+        let until = now + RESTRICTION_TIME;
+        match restrictions.last_mut() {
+            Some(last) if last.messages.end() + 1 >= sequence && last.recipients == recipients => {
                 last.messages = *last.messages.start()..=sequence;
                 last.until = until;
             }
-            _ => reservations.push(Reservation { messages: sequence..=sequence, audience, until }),
+            _ => restrictions.push(Restriction { messages: sequence..=sequence, recipients, until }),
         }
     }
 
     /// Decides for a reader that was not known when the writer's messages were reserved.
     pub(crate) fn add_reader(&mut self, writer: &Guid, reader: Guid, is_included: bool) {
-        for reservation in self.0.get_mut(writer).into_iter().flatten() {
-            reservation.audience.add(reader, is_included);
+        for restriction in self.0.get_mut(writer).into_iter().flatten() {
+            restriction.recipients.add(reader, is_included);
         }
     }
 
@@ -148,21 +148,22 @@ impl Reserved {
 
     /// The datagrams to send in place of this one. `None`: it carries no reserved message.
     pub(super) fn replace(&self, writer: &Guid, datagram: &[u8], now: Time) -> Option<Vec<Vec<u8>>> {
-        let reservations = self.0.get(writer)?;
+        let restrictions = self.0.get(writer)?;
         let find = |(sequence, address): (u64, Guid)| {
-            Some((reservations.iter().rfind(|it| now < it.until && it.messages.contains(&sequence))?, address))
+            Some((restrictions.iter().rfind(|it| now < it.until && it.messages.contains(&sequence))?, address))
         };
         rtps::messages(datagram).into_iter().find_map(find)?;
         let mut replacements = Vec::new();
         for single in rtps::cut(datagram, 0) {
-            let Some((Reservation { messages, audience, .. }, address)) = rtps::messages(&single).pop().and_then(find)
+            let Some((Restriction { messages, recipients, .. }, address)) =
+                rtps::messages(&single).pop().and_then(find)
             else {
                 replacements.push(single);
                 continue;
             };
-            let readers = audience.included.iter().chain(&audience.excluded);
+            let readers = recipients.included.iter().chain(&recipients.excluded);
             for reader in readers.filter(|reader| is_addressed(&address, reader)) {
-                replacements.push(if audience.reaches(reader) {
+                replacements.push(if recipients.reaches(reader) {
                     rtps::addressed_to(&single, reader)
                 } else {
                     rtps::gaps(&single, writer, &[*reader], messages)
@@ -180,7 +181,7 @@ const ENDPOINT_GUID: u16 = 0x5a;
 
 const TYPE_HASH: &[u8] = b"typehash=RIHS01";
 
-const MAX_SUSPECTS: usize = 1024;
+const MAX_UNIDENTIFIED_PEERS: usize = 1024;
 
 /// Pauses the bridge's [announcements](crate::announcement) while a peer that may run ROS 2 Humble is unidentified.
 ///
@@ -188,27 +189,27 @@ const MAX_SUSPECTS: usize = 1024;
 /// reader first, and one of Humble has no type hash. All announcements pause, because the bridge cannot tell which port
 /// belongs to that reader.
 #[derive(Default)]
-pub(crate) struct Pause {
+pub(crate) struct AnnouncementFilter {
     /// The writers of the bridge's announcements.
     pub(crate) writers: HashSet<Guid>,
     /// The peers that read announcements without a type hash, and since when.
-    pub(crate) suspects: HashMap<ParticipantId, Time>,
+    pub(crate) unidentified_peers: HashMap<ParticipantId, Time>,
 }
 
-impl Pause {
-    pub(crate) fn add_suspect(&mut self, peer: ParticipantId, now: Time) {
-        if self.suspects.len() < MAX_SUSPECTS {
-            self.suspects.entry(peer).or_insert(now);
+impl AnnouncementFilter {
+    pub(crate) fn add_unidentified_peer(&mut self, peer: ParticipantId, now: Time) {
+        if self.unidentified_peers.len() < MAX_UNIDENTIFIED_PEERS {
+            self.unidentified_peers.entry(peer).or_insert(now);
         }
     }
 
     pub(super) fn holds_back(&self, writer: &Guid) -> bool {
-        !self.suspects.is_empty() && self.writers.contains(writer)
+        !self.unidentified_peers.is_empty() && self.writers.contains(writer)
     }
 }
 
 /// The peers of which a datagram describes a reader of announcements that has no type hash.
-pub(crate) fn suspects(datagram: &[u8]) -> impl Iterator<Item = ParticipantId> + '_ {
+pub(crate) fn unidentified_peers(datagram: &[u8]) -> impl Iterator<Item = ParticipantId> + '_ {
     rtps::described_readers(datagram).filter_map(|parameters| {
         let value = |wanted: u16| parameters.iter().find(|(id, _)| *id == wanted).map(|(_, value)| *value);
         let topic = value(TOPIC_NAME)?.get(4..)?.split(|byte| *byte == 0).next()?;
@@ -235,16 +236,16 @@ mod tests {
     }
 
     #[test]
-    fn only_a_reader_of_announcements_without_a_hash_is_a_suspect() {
-        let found = |topic, user_data| Vec::from_iter(suspects(&description(topic, user_data)));
+    fn only_a_reader_of_announcements_without_a_hash_is_unidentified() {
+        let found = |topic, user_data| Vec::from_iter(unidentified_peers(&description(topic, user_data)));
         assert_eq!(found(TOPIC, b""), [ParticipantId([9; 12])]);
         assert_eq!(found(TOPIC, b"....typehash=RIHS01_91;"), []);
         assert_eq!(found("rt/chatter", b""), []);
     }
 
     #[test]
-    fn a_description_that_is_cut_off_before_its_topic_has_no_suspect() {
+    fn a_description_that_is_cut_off_before_its_topic_names_no_peer() {
         let whole = description(TOPIC, b"");
-        assert!((0..whole.len() - 8).all(|length| suspects(&whole[..length]).next().is_none()));
+        assert!((0..whole.len() - 8).all(|length| unidentified_peers(&whole[..length]).next().is_none()));
     }
 }

@@ -2,31 +2,31 @@
 //!
 //! A participant sends everything through one blocking socket, under one lock. So a camera on a slow link would stall
 //! all other writers, also those whose readers are on another interface. Here no send blocks. A writer that is faster
-//! than its links asks with its [`Receipt`] whether to pause.
+//! than its links asks with its [`Transmission`] whether to pause.
 //!
 //! Start at [`SendQueues::send`]. It passes a datagram through the [`filters`], and then to the [`path`] of its host.
 
 mod filters;
 mod path;
-mod receipt;
 mod rtps;
 #[cfg(test)]
 mod tests;
+mod transmission;
 
-pub(crate) use filters::{suspects, Audience};
-pub(crate) use path::{Depth, Load, Socket, Via, PIECE, STALE};
-pub(crate) use receipt::{GoodLinks, Receipt};
+pub(crate) use filters::{unidentified_peers, Recipients};
+pub(crate) use path::{Depth, Load, Socket, Via, MAX_BURST_TIME, SHORT_DATAGRAM};
 pub(crate) use rtps::{acknowledgements, sender, Acknowledgement};
+pub(crate) use transmission::{GoodLinks, Transmission};
 
 use crate::entity::Guid;
-use filters::{Pause, Reserved, Verdict, Withheld};
+use filters::{AnnouncementFilter, BacklogFilter, HistoryFilter, Verdict};
 use path::{Backlog, Path, PathKey, Queued};
-use receipt::{Destination, Joined};
 use shoal_bridge_core::time::Time;
 use std::collections::HashMap;
 use std::net::{IpAddr, SocketAddr};
 use std::ops::RangeInclusive;
 use std::time::Duration;
+use transmission::{Coalescer, Destination};
 
 /// A writer pauses while it has more than this many bytes queued for each of its hosts.
 const MAX_BACKLOG: usize = 16 << 10;
@@ -34,7 +34,7 @@ const MAX_BACKLOG: usize = 16 << 10;
 const ALL_READERS: Guid = Guid([0; 16]);
 
 /// A path that has not been used for this long is closed.
-const IDLE_PATH: Duration = Duration::from_secs(30);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Each path to another computer has a socket. Further hosts get their datagrams directly from Fast DDS.
 const MAX_PATHS: usize = 256;
@@ -44,10 +44,10 @@ const FIRST_COUNT: u32 = 1 << 30;
 
 pub(crate) struct SendQueues<S> {
     paths: HashMap<PathKey, Path<S>>,
-    pub(crate) withheld: Withheld,
-    pub(crate) reserved: Reserved,
+    pub(crate) history_filter: HistoryFilter,
+    pub(crate) backlog_filter: BacklogFilter,
     pub(crate) heartbeats: Heartbeats,
-    pub(crate) pause: Pause,
+    pub(crate) announcement_filter: AnnouncementFilter,
     /// The user's settings limit the size of datagrams, and the peers probably cannot receive longer ones.
     pub(crate) has_size_limit: bool,
 }
@@ -56,10 +56,10 @@ impl<S> Default for SendQueues<S> {
     fn default() -> Self {
         Self {
             paths: HashMap::new(),
-            withheld: Withheld::default(),
-            reserved: Reserved::default(),
+            history_filter: HistoryFilter::default(),
+            backlog_filter: BacklogFilter::default(),
             heartbeats: Heartbeats::default(),
-            pause: Pause::default(),
+            announcement_filter: AnnouncementFilter::default(),
             has_size_limit: false,
         }
     }
@@ -74,18 +74,18 @@ pub(crate) struct Datagram<'a> {
 }
 
 impl<S: Socket> SendQueues<S> {
-    /// Sends or queues a datagram. `receipt` belongs to the message that the bridge is writing, if there is one. Returns
+    /// Sends or queues a datagram. `transmission` belongs to the message that the bridge is writing, if there is one. Returns
     /// false if there is no path, and `open` cannot make one.
     pub(crate) fn send(
         &mut self,
         datagram: Datagram<'_>,
-        receipt: Option<&mut Receipt>,
+        transmission: Option<&mut Transmission>,
         now: Time,
         open: impl FnOnce() -> Option<S>,
     ) -> bool {
         let Datagram { via, to, bytes } = datagram;
         let writer = rtps::writer(bytes);
-        if self.pause.holds_back(&writer) {
+        if self.announcement_filter.holds_back(&writer) {
             return true;
         }
         let port = to.port();
@@ -96,40 +96,40 @@ impl<S: Socket> SendQueues<S> {
         let Some(path) = self.paths.get_mut(&key) else { return false };
         let rewritten = self.heartbeats.rewrite(&writer, bytes);
         let bytes = rewritten.as_deref().unwrap_or(bytes);
-        if let Some(Verdict { gaps, is_for_excluded_reader }) = self.withheld.judge(&writer, bytes) {
+        if let Some(Verdict { gaps, is_for_excluded_reader }) = self.history_filter.check(&writer, bytes) {
             path.send(writer, port, &gaps, now);
-            if is_for_excluded_reader || receipt.is_some() {
+            if is_for_excluded_reader || transmission.is_some() {
                 return true;
             }
         }
-        let mut joined = None;
-        if let Some(Receipt { destinations, sequence, depth, good_links, .. }) = receipt {
+        let mut coalescer = None;
+        if let Some(Transmission { destinations, sequence, depth, good_links, .. }) = transmission {
             // The first datagram decides for the whole message.
             let index = destinations.iter().position(|it| it.path == key && it.port == port).unwrap_or_else(|| {
                 let other_port = destinations.iter().find(|it| it.path == key).map(|it| it.skipped.clone());
                 let skipped = other_port.or_else(|| Some(path.make_room(&writer, (*sequence)?, *depth, now)));
                 let is_lossless = key.local_port.is_some() || good_links.lossless_hosts.contains(&key.host);
-                let joined = (is_lossless && !path.is_slow(now) && !self.has_size_limit).then(Joined::default);
+                let coalescer = (is_lossless && !path.is_slow(now) && !self.has_size_limit).then(Coalescer::default);
                 destinations.push(Destination {
                     path: key,
                     port,
                     writer,
                     skipped: skipped.unwrap_or_default(),
-                    joined,
+                    coalescer,
                 });
                 destinations.len() - 1
             });
             if sequence.is_some_and(|sequence| destinations[index].skipped.contains(&sequence)) {
                 return true;
             }
-            joined = destinations[index].joined.as_mut();
+            coalescer = destinations[index].coalescer.as_mut();
         }
-        if let Some(replacements) = self.reserved.replace(&writer, bytes, now) {
+        if let Some(replacements) = self.backlog_filter.replace(&writer, bytes, now) {
             for replacement in replacements {
                 path.send(writer, port, &replacement, now);
             }
-        } else if let Some(joined) = joined {
-            joined.add(bytes, |long| path.send_uncut(writer, port, long, now));
+        } else if let Some(coalescer) = coalescer {
+            coalescer.add(bytes, |long| path.send_uncut(writer, port, long, now));
         } else {
             path.send(writer, port, bytes, now);
         }
@@ -137,7 +137,7 @@ impl<S: Socket> SendQueues<S> {
     }
 
     fn add_path(&mut self, key: PathKey, now: Time, open: impl FnOnce() -> Option<S>) {
-        self.paths.retain(|_, path| !path.is_idle() || now - path.last_used < IDLE_PATH);
+        self.paths.retain(|_, path| !path.is_idle() || now - path.last_used < IDLE_TIMEOUT);
         let remote_paths = self.paths.keys().filter(|known| known.local_port.is_none()).count();
         if key.local_port.is_some() || remote_paths < MAX_PATHS {
             self.paths.extend(open().map(|socket| (key, Path::new(socket, now))));
@@ -145,25 +145,25 @@ impl<S: Socket> SendQueues<S> {
     }
 
     /// Sends what remains of a message when Fast DDS has written it.
-    pub(crate) fn finish(&mut self, receipt: &mut Receipt, now: Time) {
-        for destination in &mut receipt.destinations {
+    pub(crate) fn finish(&mut self, transmission: &mut Transmission, now: Time) {
+        for destination in &mut transmission.destinations {
             let Destination { path: key, port, writer, .. } = *destination;
             let Some(path) = self.paths.get_mut(&key) else { continue };
-            if let Some(mut joined) = destination.joined.take() {
-                joined.flush(|long| path.send_uncut(writer, port, long, now));
+            if let Some(mut coalescer) = destination.coalescer.take() {
+                coalescer.flush(|long| path.send_uncut(writer, port, long, now));
             }
-            let Some(message) = receipt.sequence else { continue };
+            let Some(message) = transmission.sequence else { continue };
             let flow = path.flows.get_mut(&writer);
-            let first_wanted = flow.as_ref().and_then(|flow| flow.first_wanted(message, receipt.depth?));
-            let quick_readers = &receipt.good_links.quick_readers;
+            let first_wanted = flow.as_ref().and_then(|flow| flow.first_wanted(message, transmission.depth?));
+            let low_latency_readers = &transmission.good_links.low_latency_readers;
             if let (Some(first), Some(flow)) = (first_wanted, flow) {
                 // Until this heartbeat arrives, the message before can be repaired. A GAP would also end the wait for
                 // the skipped messages, but Fast DDS can hang on it if another link has brought a part of one.
                 let datagram = self.heartbeats.add(&writer, &[ALL_READERS], &(first..=message));
                 flow.push(Queued { port, datagram, since: now, message });
-                receipt.given_up = receipt.given_up.max(first - 1);
-            } else if !quick_readers.is_empty() && destination.skipped.is_empty() {
-                path.send(writer, port, &self.heartbeats.add(&writer, quick_readers, &(1..=message)), now);
+                transmission.given_up = transmission.given_up.max(first - 1);
+            } else if !low_latency_readers.is_empty() && destination.skipped.is_empty() {
+                path.send(writer, port, &self.heartbeats.add(&writer, low_latency_readers, &(1..=message)), now);
             }
         }
     }
@@ -186,17 +186,22 @@ impl<S: Socket> SendQueues<S> {
 
     /// Whether the writer of this message should pause, because each host that `can_take` another one has a backlog. One
     /// slow host does not make the other hosts wait.
-    pub(crate) fn is_congested(&self, receipt: &Receipt, can_take: impl Fn(IpAddr) -> bool, now: Time) -> bool {
+    pub(crate) fn is_congested(
+        &self,
+        transmission: &Transmission,
+        can_take: impl Fn(IpAddr) -> bool,
+        now: Time,
+    ) -> bool {
         let is_busy = |destination: &Destination| {
             let backlog = self.backlog(destination, now);
-            backlog.bytes > MAX_BACKLOG || backlog.age > STALE || !can_take(destination.path.host)
+            backlog.bytes > MAX_BACKLOG || backlog.age > MAX_BURST_TIME || !can_take(destination.path.host)
         };
-        !receipt.destinations.is_empty() && receipt.destinations.iter().all(is_busy)
+        !transmission.destinations.is_empty() && transmission.destinations.iter().all(is_busy)
     }
 
     /// Whether datagrams of the writer of this message are still queued.
-    pub(crate) fn is_queued(&self, receipt: &Receipt, now: Time) -> bool {
-        receipt.destinations.iter().any(|destination| self.backlog(destination, now).bytes > 0)
+    pub(crate) fn is_queued(&self, transmission: &Transmission, now: Time) -> bool {
+        transmission.destinations.iter().any(|destination| self.backlog(destination, now).bytes > 0)
     }
 
     fn backlog(&self, Destination { path, writer, .. }: &Destination, now: Time) -> Backlog {

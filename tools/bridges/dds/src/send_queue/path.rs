@@ -3,7 +3,7 @@
 //! The kernel sends in order, so a command cannot overtake what the socket already holds. A path therefore gives the
 //! socket only what the link carries in [`WINDOW_TIME`], and queues the rest. The writers share the link equally, by
 //! bytes, so the few bytes of a command come before the next datagram of a camera. And a long datagram is cut into
-//! [pieces](PIECE), unless the link is known to be good.
+//! [pieces](SHORT_DATAGRAM), unless the link is known to be good.
 
 use super::rtps::{self, Part};
 use crate::entity::{Guid, ParticipantId};
@@ -19,17 +19,17 @@ const MIN_WINDOW: usize = 4 << 10;
 
 /// The size into which datagrams are cut. A link of 1 Mbit/s needs 65 ms for that. A longer datagram would also
 /// be lost more often, and its IP fragments would soon fill the receiver's table, which then drops all others.
-pub(crate) const PIECE: usize = 8000;
+pub(crate) const SHORT_DATAGRAM: usize = 8000;
 
 /// The longest datagram that Fast DDS receives by default.
 pub(super) const MAX_DATAGRAM: usize = 65_500;
 
 /// A burst is sent completely, even beyond the publisher's depth, if its backlog lasts no longer than this. A longer
 /// backlog is a stream that is too fast for its link, however briefly each message has waited so far.
-pub(crate) const STALE: Duration = Duration::from_millis(500);
+pub(crate) const MAX_BURST_TIME: Duration = Duration::from_millis(500);
 
 /// If the socket has sent nothing for this long, the path lets the kernel queue or drop the datagrams.
-const STALL: Duration = Duration::from_secs(1);
+const STALL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// A link counts as slow for this long after it has carried less than the longest datagram in [`WINDOW_TIME`].
 const SLOW_TIME: Duration = Duration::from_secs(30);
@@ -92,7 +92,7 @@ pub(super) struct Path<S> {
     /// By their writers. A flow ends with its last datagram.
     pub(super) flows: BTreeMap<Guid, Flow>,
     /// The turn of the flow that has sent last.
-    turn: u64,
+    virtual_time: u64,
     /// How many bytes the link has recently carried in [`WINDOW_TIME`].
     window: usize,
     /// When the socket was last filled, and its unsent bytes after that.
@@ -109,7 +109,7 @@ impl<S: Socket> Path<S> {
         Self {
             socket,
             flows: BTreeMap::new(),
-            turn: 0,
+            virtual_time: 0,
             window: 0,
             filled: (now, 0),
             last_progress: now,
@@ -141,7 +141,7 @@ impl<S: Socket> Path<S> {
     /// Call this before the first datagram of a topic's message. Returns the messages that the host misses because its
     /// link is behind. Without a depth, that is the new message itself, and a reliable reader gets it when it asks.
     pub(super) fn make_room(&mut self, writer: &Guid, message: u64, depth: Option<Depth>, now: Time) -> Vec<u64> {
-        let is_far_behind = self.backlog(writer, now).age > 2 * STALE;
+        let is_far_behind = self.backlog(writer, now).age > 2 * MAX_BURST_TIME;
         match (self.flows.get_mut(writer), depth) {
             (Some(flow), Some(depth)) => flow.make_room(message, depth, now),
             (Some(_), None) if is_far_behind => vec![message],
@@ -151,10 +151,10 @@ impl<S: Socket> Path<S> {
 
     /// Sends a datagram, or queues it.
     pub(super) fn send(&mut self, writer: Guid, port: u16, datagram: &[u8], now: Time) {
-        if datagram.len() <= PIECE {
+        if datagram.len() <= SHORT_DATAGRAM {
             return self.send_uncut(writer, port, datagram, now);
         }
-        for piece in rtps::cut(datagram, PIECE) {
+        for piece in rtps::cut(datagram, SHORT_DATAGRAM) {
             self.send_uncut(writer, port, &piece, now);
         }
     }
@@ -170,7 +170,7 @@ impl<S: Socket> Path<S> {
             self.last_progress = now;
         }
         let message = rtps::messages(datagram).into_iter().map(|(sequence, _)| sequence).max().unwrap_or(0);
-        let flow = self.flows.entry(writer).or_insert_with(|| Flow::new(self.turn));
+        let flow = self.flows.entry(writer).or_insert_with(|| Flow::new(self.virtual_time));
         if flow.bytes < MAX_QUEUED_BYTES {
             flow.push(Queued { port, datagram: datagram.to_vec(), since: now, message });
         }
@@ -180,17 +180,18 @@ impl<S: Socket> Path<S> {
     pub(super) fn fill_socket(&mut self, now: Time) {
         let mut load = self.socket.load();
         self.measure_link(load, now);
-        let is_stalled = now - self.last_progress > STALL;
+        let is_stalled = now - self.last_progress > STALL_TIMEOUT;
         self.is_socket_full = false;
         while is_stalled || self.has_room(load) {
-            let next_turn = |flow: &Flow| flow.turn + flow.next().map_or(0, |next| next.datagram.len() as u64);
-            let Some((&writer, flow)) = self.flows.iter_mut().min_by_key(|(_, flow)| next_turn(flow)) else { break };
+            let finish_time =
+                |flow: &Flow| flow.virtual_time + flow.next().map_or(0, |next| next.datagram.len() as u64);
+            let Some((&writer, flow)) = self.flows.iter_mut().min_by_key(|(_, flow)| finish_time(flow)) else { break };
             if flow.next().is_some_and(|next| !self.socket.send(next.port, &next.datagram)) {
                 self.is_socket_full = true;
                 break;
             }
             flow.pop();
-            self.turn = flow.turn;
+            self.virtual_time = flow.virtual_time;
             if flow.next().is_none() {
                 self.flows.remove(&writer);
             }
@@ -240,12 +241,12 @@ struct Waiting {
 /// The queued datagrams of one writer for one host.
 ///
 /// A writer waits only for its fastest host. So the flow to a slower host falls behind, until messages have been waiting
-/// for [`STALE`] and one is no longer within the writer's depth. The flow is then *overloaded* until it is empty: each new
+/// for [`MAX_BURST_TIME`] and one is no longer within the writer's depth. The flow is then *overloaded* until it is empty: each new
 /// message takes the place of those that have not begun. A message that has begun is finished, and its repairs go first.
 #[derive(Default)]
 pub(super) struct Flow {
     /// How many bytes the flow has had of the link, on the scale that all flows of a path share.
-    turn: u64,
+    virtual_time: u64,
     bytes: usize,
     queue: VecDeque<Queued>,
     parts: HashSet<(u16, Part)>,
@@ -258,8 +259,8 @@ pub(super) struct Flow {
 }
 
 impl Flow {
-    fn new(turn: u64) -> Self {
-        Self { turn, ..Self::default() }
+    fn new(virtual_time: u64) -> Self {
+        Self { virtual_time, ..Self::default() }
     }
 
     fn next(&self) -> Option<&Queued> {
@@ -269,7 +270,8 @@ impl Flow {
     /// Call this before the first datagram of a new message. Returns the messages that the host now misses.
     fn make_room(&mut self, message: u64, depth: Depth, now: Time) -> Vec<u64> {
         if let Some(oldest) = self.waiting.front() {
-            self.is_overloaded |= message - oldest.message >= depth.of_writer && now - self.waiting_since > STALE;
+            self.is_overloaded |=
+                message - oldest.message >= depth.of_writer && now - self.waiting_since > MAX_BURST_TIME;
         } else {
             self.waiting_since = now;
         }
@@ -320,7 +322,7 @@ impl Flow {
     fn pop(&mut self) {
         let Some(sent) = self.queue.pop_front() else { return };
         self.forget(&sent);
-        self.turn += sent.datagram.len() as u64;
+        self.virtual_time += sent.datagram.len() as u64;
         while self.waiting.front().is_some_and(|oldest| oldest.message <= sent.message) {
             self.waiting.pop_front();
         }

@@ -65,35 +65,35 @@ impl Network {
         Self { queues: SendQueues::default(), links, now: Time::default(), depth: None }
     }
 
-    fn send(&mut self, host: usize, bytes: &[u8], receipt: Option<&mut Receipt>) {
+    fn send(&mut self, host: usize, bytes: &[u8], transmission: Option<&mut Transmission>) {
         let datagram = Datagram { via: Via::Address([0; 4].into()), to: ([10, 0, 0, host as u8], 7400).into(), bytes };
-        assert!(self.queues.send(datagram, receipt, self.now, || self
+        assert!(self.queues.send(datagram, transmission, self.now, || self
             .links
             .get(host)
             .cloned()
             .or(self.links.first().cloned())));
     }
 
-    fn write_image(&mut self, hosts: &[usize], sequence: u8, fragments: u8) -> Receipt {
-        let mut receipt = Receipt::for_topic(sequence.into(), self.depth, GoodLinks::default());
+    fn write_image(&mut self, hosts: &[usize], sequence: u8, fragments: u8) -> Transmission {
+        let mut transmission = Transmission::for_topic(sequence.into(), self.depth, GoodLinks::default());
         for number in 1..=fragments {
             for host in hosts {
-                self.send(*host, &fragment(CAMERA, sequence, number, 64_000), Some(&mut receipt));
+                self.send(*host, &fragment(CAMERA, sequence, number, 64_000), Some(&mut transmission));
             }
         }
-        self.queues.finish(&mut receipt, self.now);
-        receipt
+        self.queues.finish(&mut transmission, self.now);
+        transmission
     }
 
     /// Writes 32 fragments of 8 kB, each in its own datagram.
     fn write_fragments(&mut self, hosts: &[usize], sequence: u8, good_links: GoodLinks) {
-        let mut receipt = Receipt::for_topic(sequence.into(), None, good_links);
+        let mut transmission = Transmission::for_topic(sequence.into(), None, good_links);
         for datagram in [1, 9, 17, 25].iter().flat_map(|first| rtps::cut(&full_datagram(CAMERA, sequence, *first), 0)) {
             for host in hosts {
-                self.send(*host, &datagram, Some(&mut receipt));
+                self.send(*host, &datagram, Some(&mut transmission));
             }
         }
-        self.queues.finish(&mut receipt, self.now);
+        self.queues.finish(&mut transmission, self.now);
     }
 
     /// Runs until all is sent, and takes what a host has received.
@@ -179,10 +179,10 @@ fn a_heartbeat_stays_behind_its_data_and_a_queued_fragment_is_not_queued_again()
 #[test]
 fn a_writer_pauses_until_its_only_link_has_caught_up() {
     let mut network = Network::new(&[5]);
-    let receipt = network.write_image(&[0], 1, 10);
-    assert!(network.queues.is_congested(&receipt, |_| true, network.now));
-    network.steps_until(|network| !network.queues.is_congested(&receipt, |_| true, network.now));
-    assert!(!network.queues.is_queued(&receipt, network.now));
+    let transmission = network.write_image(&[0], 1, 10);
+    assert!(network.queues.is_congested(&transmission, |_| true, network.now));
+    network.steps_until(|network| !network.queues.is_congested(&transmission, |_| true, network.now));
+    assert!(!network.queues.is_queued(&transmission, network.now));
     assert_eq!(network.write_image(&[0], 2, 10).skipped(None), None);
 }
 
@@ -192,13 +192,13 @@ fn without_a_depth_a_slow_host_misses_whole_messages_and_a_fast_host_gets_all() 
     let [slow, fast] = [0, 1].map(|host| IpAddr::from([10, 0, 0, host]));
     let mut skipped = 0;
     for sequence in 1..=50 {
-        let receipt = network.write_image(&[0, 1], sequence, 4);
-        skipped += usize::from(receipt.skipped(Some(&[slow].into())) == Some((slow, 1)));
-        assert_eq!(receipt.skipped(Some(&[slow, fast].into())), None, "a peer with both links has the message");
+        let transmission = network.write_image(&[0, 1], sequence, 4);
+        skipped += usize::from(transmission.skipped(Some(&[slow].into())) == Some((slow, 1)));
+        assert_eq!(transmission.skipped(Some(&[slow, fast].into())), None, "a peer with both links has the message");
         for _ in 0..100 {
             network.step();
         }
-        assert!(!network.queues.is_congested(&receipt, |_| true, network.now));
+        assert!(!network.queues.is_congested(&transmission, |_| true, network.now));
     }
     network.steps_until(|network| network.queues.is_idle() && network.links[0].load().waiting == 0);
     assert!(skipped > 25);
@@ -218,8 +218,8 @@ fn an_overloaded_host_gets_whole_and_fresh_messages_and_the_last_one_and_the_oth
         let slow = IpAddr::from([10, 0, 0, 0]);
         let mut skipped = 0;
         for sequence in 1..=100 {
-            let receipt = network.write_image(&[0, 1], sequence, fragments);
-            skipped += receipt.skipped(Some(&[slow].into())).map_or(0, |(_, count)| count as usize);
+            let transmission = network.write_image(&[0, 1], sequence, fragments);
+            skipped += transmission.skipped(Some(&[slow].into())).map_or(0, |(_, count)| count as usize);
             for _ in 0..100 {
                 network.step();
             }
@@ -257,15 +257,15 @@ fn a_stream_that_is_a_little_faster_than_its_link_does_not_count_as_a_burst() {
 }
 
 #[test]
-fn a_large_message_replaces_no_small_one_within_the_depth_and_the_receipt_has_what_was_given_up() {
+fn a_large_message_replaces_no_small_one_within_the_depth_and_the_transmission_has_what_was_given_up() {
     let mut network = Network::new(&[1]);
     let mut write = |sequence, in_overload, pause| {
         network.depth = Some(Depth { of_writer: 4, in_overload });
-        let receipt = network.write_image(&[0], sequence, 10);
+        let transmission = network.write_image(&[0], sequence, 10);
         for _ in 0..pause {
             network.step();
         }
-        (receipt.skipped(None).map_or(0, |(_, count)| count), receipt.given_up)
+        (transmission.skipped(None).map_or(0, |(_, count)| count), transmission.given_up)
     };
     assert_eq!([1, 2, 3, 4, 5].map(|sequence| write(sequence, 1, 200)), [(0, 0); 5]);
     assert_eq!([write(6, 1, 0), write(7, 4, 0), write(8, 1, 0), write(9, 1, 0)], [(4, 5), (0, 3), (1, 6), (0, 6)]);
@@ -277,11 +277,11 @@ fn a_skip_on_a_multicast_path_or_for_one_local_port_is_counted() {
         let host = IpAddr::from(host);
         let destination = |(port, skipped)| {
             let path = PathKey { via: Via::Address(host), host, local_port: host.is_loopback().then_some(port) };
-            Destination { path, port, writer: Guid([1; 16]), skipped, joined: None }
+            Destination { path, port, writer: Guid([1; 16]), skipped, coalescer: None }
         };
         let destinations = [(7400, vec![]), (7402, vec![3, 4])].map(destination).into();
-        let receipt = Receipt { destinations, ..Receipt::default() };
-        assert_eq!(receipt.skipped(Some(&[peer.into()].into())), Some((host, 2)));
+        let transmission = Transmission { destinations, ..Transmission::default() };
+        assert_eq!(transmission.skipped(Some(&[peer.into()].into())), Some((host, 2)));
     }
 }
 
@@ -326,8 +326,8 @@ fn a_withheld_history_leaves_only_when_a_latched_reader_asks_for_it() {
     for (volatile, is_first, arrives) in
         [(Guid([1; 16]), true, false), (addressed, false, false), (Guid([1; 16]), false, true)]
     {
-        network.queues.withheld.add(writer, 1, vec![volatile]);
-        network.send(0, &history, is_first.then(|| Receipt::for_topic(1, None, GoodLinks::default())).as_mut());
+        network.queues.history_filter.add(writer, 1, vec![volatile]);
+        network.send(0, &history, is_first.then(|| Transmission::for_topic(1, None, GoodLinks::default())).as_mut());
         network.send(0, &live, None);
         network.steps_until(|network| network.links[0].borrow().arrived.contains(&live));
         let arrived = std::mem::take(&mut network.links[0].borrow_mut().arrived);
@@ -341,7 +341,7 @@ fn the_sockets_of_hosts_that_have_gone_are_closed() {
     let mut network = Network::new(&[100]);
     for host in 0..250 {
         network.send(host, &heartbeat(CAMERA), None);
-        network.now = network.now + IDLE_PATH / 2;
+        network.now = network.now + IDLE_TIMEOUT / 2;
         network.step();
         assert!(network.queues.paths.len() <= 3);
     }
@@ -353,9 +353,9 @@ fn a_closed_writer_sends_a_gap_to_a_new_reader_and_its_history_to_an_old_one() {
     let history = full_datagram(CAMERA, 1, 1);
     let writer = rtps::writer(&history);
     let address = rtps::messages(&history)[0].1;
-    network.queues.withheld.close(writer, vec![address.participant().guid([0, 0, 1, 4])]);
-    assert!(network.queues.withheld.judge(&writer, &history).is_none());
-    network.queues.withheld.close(writer, vec![Guid([1; 16])]);
+    network.queues.history_filter.close(writer, vec![address.participant().guid([0, 0, 1, 4])]);
+    assert!(network.queues.history_filter.check(&writer, &history).is_none());
+    network.queues.history_filter.close(writer, vec![Guid([1; 16])]);
     let for_all_readers = fragment(CAMERA, 1, 1, 100);
     network.send(0, &history, None);
     network.send(0, &for_all_readers, None);
@@ -365,13 +365,18 @@ fn a_closed_writer_sends_a_gap_to_a_new_reader_and_its_history_to_an_old_one() {
 }
 
 #[test]
-fn a_reserved_message_is_addressed_to_each_included_reader_and_the_others_get_a_gap() {
+fn a_restricted_message_is_addressed_to_each_included_reader_and_the_others_get_a_gap() {
     let mut network = Network::new(&[1]);
     let [first, second, excluded] = [1, 2, 3].map(|id| ParticipantId([id; 12]).guid([0, 0, 1, 4]));
     let [old, new] = [1, 2].map(|sequence| fragment(COMMANDS, sequence, 1, 100));
     let writer = rtps::writer(&old);
-    network.queues.reserved.add(writer, 1, Audience { included: vec![first, second], excluded: vec![] }, network.now);
-    network.queues.reserved.add_reader(&writer, excluded, false);
+    network.queues.backlog_filter.add(
+        writer,
+        1,
+        Recipients { included: vec![first, second], excluded: vec![] },
+        network.now,
+    );
+    network.queues.backlog_filter.add_reader(&writer, excluded, false);
     // The copies wait behind this image, where they must not be taken for repetitions of each other.
     network.write_image(&[0], 1, 1);
     network.send(0, &old, None);
@@ -380,7 +385,7 @@ fn a_reserved_message_is_addressed_to_each_included_reader_and_the_others_get_a_
     let arrived = &network.links[0].borrow().arrived;
     assert_eq!([rtps::messages(&arrived[1]), rtps::messages(&arrived[2])], [[(1, first)], [(1, second)]]);
     assert_eq!(arrived[3..], [rtps::gaps(&old, &writer, &[excluded], &(1..=1)), new]);
-    assert_eq!(network.queues.reserved.replace(&writer, &old, network.now + filters::RESERVATION_TIME), None);
+    assert_eq!(network.queues.backlog_filter.replace(&writer, &old, network.now + filters::RESTRICTION_TIME), None);
 }
 
 #[test]
@@ -390,17 +395,17 @@ fn only_a_lossless_host_on_a_fast_link_gets_long_datagrams_and_all_get_the_same_
     network.write_fragments(&[0, 1, 2], 1, GoodLinks::default());
     assert_eq!([0, 1, 2].map(|host| network.drain(host).len()), [32; 3]);
     network.write_fragments(&[0, 1, 2], 2, GoodLinks { lossless_hosts, ..GoodLinks::default() });
-    let [joined, lossy, slow] = [0, 1, 2].map(|host| network.drain(host));
-    assert_eq!([joined.len(), lossy.len(), slow.len()], [4, 32, 32]);
-    assert!(joined.iter().flat_map(|long| rtps::cut(long, 0)).eq(lossy));
+    let [coalesced, lossy, slow] = [0, 1, 2].map(|host| network.drain(host));
+    assert_eq!([coalesced.len(), lossy.len(), slow.len()], [4, 32, 32]);
+    assert!(coalesced.iter().flat_map(|long| rtps::cut(long, 0)).eq(lossy));
 }
 
 #[test]
-fn a_quick_reader_gets_a_heartbeat_after_the_message_and_the_counts_keep_rising() {
+fn a_low_latency_reader_gets_a_heartbeat_after_the_message_and_the_counts_keep_rising() {
     let mut network = Network::new(&[1000]);
     let (writer, reader) = (rtps::writer(&heartbeat(CAMERA)), Guid([5; 16]));
     let count = |datagram: &[u8]| u32::from_be_bytes(*datagram.last_chunk().expect("a heartbeat"));
-    network.write_fragments(&[0], 1, GoodLinks { quick_readers: vec![reader], ..GoodLinks::default() });
+    network.write_fragments(&[0], 1, GoodLinks { low_latency_readers: vec![reader], ..GoodLinks::default() });
     let arrived = network.drain(0);
     let first = count(&arrived[32]);
     assert_eq!(arrived[32..], [rtps::heartbeats(&writer, &[reader], &(1..=1), first)]);

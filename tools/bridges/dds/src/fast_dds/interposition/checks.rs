@@ -2,7 +2,7 @@
 
 use super::sockets::{self, RECEIVE_BUFFER};
 use crate::environment::fast_dds_settings;
-use crate::send_queue::PIECE;
+use crate::send_queue::SHORT_DATAGRAM;
 
 /// The libraries with which the bridge was run.
 const KNOWN_LIBRARIES: [&str; 2] = ["libfastrtps.so.2.14", "libfastdds.so.3.2"];
@@ -75,7 +75,7 @@ impl Setup {
         if self.has_writer_profile {
             caveats.push(format!(
                 "an XML profile may replace the settings of writers. {SENDING}, unless the profile sets the property \
-                 fastdds.max_message_size to {PIECE}"
+                 fastdds.max_message_size to {SHORT_DATAGRAM}"
             ));
         }
         if self.receive_buffer < RECEIVE_BUFFER {

@@ -58,7 +58,7 @@ extern "C" ssize_t recvfrom(int socket, void * bytes, size_t size, int flags, so
   }
   const ssize_t received = syscall(SYS_recvfrom, socket, bytes, size, flags, from, length);
   if (received > 0 && size > 0 && from != nullptr) {
-    shoal_dds::note_received(slice(from, *length), slice(bytes, std::min<size_t>(size, received)));
+    shoal_dds::record_received(slice(from, *length), slice(bytes, std::min<size_t>(size, received)));
   }
   return received;
 }

@@ -8,7 +8,9 @@ use super::type_support::announces_for_humble;
 use crate::acknowledgements::Acknowledgements;
 use crate::entity::{Guid, ParticipantId};
 use crate::error::{Error, Result};
-use crate::send_queue::{self, acknowledgements, sender, Audience, Datagram, Load, Receipt, SendQueues, Socket, Via};
+use crate::send_queue::{
+    self, acknowledgements, sender, Datagram, Load, Recipients, SendQueues, Socket, Transmission, Via,
+};
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::{poll, PollFd, PollFlags};
@@ -26,7 +28,7 @@ mod ffi {
     extern "Rust" {
         fn take_datagram(socket: i32, address: &[u8], bytes: &[u8]) -> bool;
         fn prepare_receiving(socket: i32);
-        fn note_received(address: &[u8], bytes: &[u8]);
+        fn record_received(address: &[u8], bytes: &[u8]);
     }
 
     unsafe extern "C++" {
@@ -37,7 +39,7 @@ mod ffi {
     }
 }
 
-/// Fast DDS repeats its announcements, so more than this many need not be kept during a [`Silence`].
+/// Fast DDS repeats its announcements, so more than this many need not be kept during a [`Mute`].
 const MAX_HELD: usize = 1024;
 
 /// On plain DDS, each process has its own sockets. Here many nodes share one, so it needs a larger buffer.
@@ -46,8 +48,8 @@ pub(super) const RECEIVE_BUFFER: usize = 4 << 20;
 #[derive(Default)]
 struct Sockets {
     queues: SendQueues<HostSocket>,
-    /// The participants whose [`Silence`] has ended.
-    revealed: HashSet<ParticipantId>,
+    /// The participants whose [`Mute`] has ended.
+    unmuted: HashSet<ParticipantId>,
     /// The datagrams of the other participants, each with its socket and its address.
     held: HashMap<ParticipantId, Vec<(i32, SocketAddr, Vec<u8>)>>,
     /// The local address of each socket of Fast DDS.
@@ -72,7 +74,7 @@ pub(crate) static ACKNOWLEDGEMENTS: LazyLock<Mutex<Acknowledgements>> = LazyLock
 
 thread_local! {
     /// Belongs to the message that this thread is writing.
-    static RECEIPT: RefCell<Option<Receipt>> = const { RefCell::new(None) };
+    static TRANSMISSION: RefCell<Option<Transmission>> = const { RefCell::new(None) };
     /// Fast DDS has a thread for each socket on which it receives.
     static IS_PREPARED: Cell<bool> = const { Cell::new(false) };
 }
@@ -130,15 +132,15 @@ fn prepare_receiving(socket: i32) {
 }
 
 /// `address` is a `sockaddr`.
-fn note_received(address: &[u8], bytes: &[u8]) {
+fn record_received(address: &[u8], bytes: &[u8]) {
     let (Some(participant), Some(from)) = (sender(bytes), parse_address(address)) else { return };
-    for peer in send_queue::suspects(bytes).filter(|_| !announces_for_humble()) {
-        SOCKETS.lock().queues.pause.add_suspect(peer, now());
+    for peer in send_queue::unidentified_peers(bytes).filter(|_| !announces_for_humble()) {
+        SOCKETS.lock().queues.announcement_filter.add_unidentified_peer(peer, now());
     }
     let mut all = ACKNOWLEDGEMENTS.lock();
-    all.note_sender(now(), participant, from.ip());
+    all.record_sender(now(), participant, from.ip());
     for received in acknowledgements(bytes) {
-        all.note_received(now(), received);
+        all.record_received(now(), received);
     }
 }
 
@@ -149,7 +151,7 @@ fn take_datagram(socket: i32, address: &[u8], bytes: &[u8]) -> bool {
         ACKNOWLEDGEMENTS.lock().record_sent(now(), sent);
     }
     let mut sockets = SOCKETS.lock();
-    if !sockets.revealed.contains(&participant) {
+    if !sockets.unmuted.contains(&participant) {
         let held = sockets.held.entry(participant).or_default();
         if held.len() < MAX_HELD {
             held.push((socket, to, bytes.to_vec()));
@@ -157,8 +159,8 @@ fn take_datagram(socket: i32, address: &[u8], bytes: &[u8]) -> bool {
         return true;
     }
     let via = sockets.via(participant, socket, to);
-    let is_taken = RECEIPT.with_borrow_mut(|receipt| {
-        sockets.queues.send(Datagram { via, to, bytes }, receipt.as_mut(), now(), || HostSocket::open(socket, to))
+    let is_taken = TRANSMISSION.with_borrow_mut(|transmission| {
+        sockets.queues.send(Datagram { via, to, bytes }, transmission.as_mut(), now(), || HostSocket::open(socket, to))
     });
     if !sockets.queues.is_idle() {
         HAS_BACKLOG.notify_one();
@@ -233,35 +235,35 @@ impl Socket for HostSocket {
 }
 
 /// Calls a function that writes one message, and records where the message has gone.
-pub(crate) fn with_receipt<R>(receipt: Receipt, write: impl FnOnce() -> R) -> (R, Receipt) {
-    RECEIPT.set(Some(receipt));
+pub(crate) fn with_transmission<R>(transmission: Transmission, write: impl FnOnce() -> R) -> (R, Transmission) {
+    TRANSMISSION.set(Some(transmission));
     let result = write();
-    let mut receipt = RECEIPT.take().unwrap_or_default();
+    let mut transmission = TRANSMISSION.take().unwrap_or_default();
     let mut sockets = SOCKETS.lock();
-    sockets.queues.finish(&mut receipt, now());
+    sockets.queues.finish(&mut transmission, now());
     if !sockets.queues.is_idle() {
         HAS_BACKLOG.notify_one();
     }
-    (result, receipt)
+    (result, transmission)
 }
 
 /// Keeps the message with this number, which the writer is about to send, from these readers.
 pub(crate) fn withhold(writer: Guid, sequence: u64, readers: Vec<Guid>) {
-    SOCKETS.lock().queues.withheld.add(writer, sequence, readers);
+    SOCKETS.lock().queues.history_filter.add(writer, sequence, readers);
 }
 
 /// Keeps all messages of the writer from all readers but these.
 pub(crate) fn withhold_from_others(writer: Guid, readers: Vec<Guid>) {
-    SOCKETS.lock().queues.withheld.close(writer, readers);
+    SOCKETS.lock().queues.history_filter.close(writer, readers);
 }
 
 /// Sends the message with this number, which the writer is about to send, only to the included readers.
-pub(crate) fn reserve(writer: Guid, sequence: u64, audience: Audience) {
-    SOCKETS.lock().queues.reserved.add(writer, sequence, audience, now());
+pub(crate) fn restrict(writer: Guid, sequence: u64, recipients: Recipients) {
+    SOCKETS.lock().queues.backlog_filter.add(writer, sequence, recipients, now());
 }
 
-pub(crate) fn add_to_reservations(writer: &Guid, reader: Guid, is_included: bool) {
-    SOCKETS.lock().queues.reserved.add_reader(writer, reader, is_included);
+pub(crate) fn add_to_restrictions(writer: &Guid, reader: Guid, is_included: bool) {
+    SOCKETS.lock().queues.backlog_filter.add_reader(writer, reader, is_included);
 }
 
 /// Makes the readers stop asking for the messages before this one.
@@ -269,55 +271,55 @@ pub(crate) fn give_up_before(writer: &Guid, message: u64) {
     SOCKETS.lock().queues.heartbeats.give_up_before(writer, message);
 }
 
-/// Makes this writer pause while there are [`suspects`].
+/// Makes this writer pause while there are [`unidentified_peers`].
 pub(crate) fn add_announcer(writer: Guid) {
-    SOCKETS.lock().queues.pause.writers.insert(writer);
+    SOCKETS.lock().queues.announcement_filter.writers.insert(writer);
 }
 
 /// The peers that may run ROS 2 Humble, each with the time since which the announcements pause for it.
-pub(crate) fn suspects() -> HashMap<ParticipantId, Time> {
-    SOCKETS.lock().queues.pause.suspects.clone()
+pub(crate) fn unidentified_peers() -> HashMap<ParticipantId, Time> {
+    SOCKETS.lock().queues.announcement_filter.unidentified_peers.clone()
 }
 
-pub(crate) fn clear_suspects<'a>(peers: impl Iterator<Item = &'a ParticipantId>) {
-    let suspects = &mut SOCKETS.lock().queues.pause.suspects;
+pub(crate) fn clear_unidentified_peers<'a>(peers: impl Iterator<Item = &'a ParticipantId>) {
+    let unidentified_peers = &mut SOCKETS.lock().queues.announcement_filter.unidentified_peers;
     for peer in peers {
-        suspects.remove(peer);
+        unidentified_peers.remove(peer);
     }
 }
 
 /// Call this after the writer was destroyed.
 pub(crate) fn forget_writer(writer: &Guid) {
     let queues = &mut SOCKETS.lock().queues;
-    queues.withheld.remove(writer);
-    queues.reserved.remove(writer);
+    queues.history_filter.remove(writer);
+    queues.backlog_filter.remove(writer);
     queues.heartbeats.remove(writer);
 }
 
 /// Whether the writer of this message should pause.
-pub(crate) fn is_congested(receipt: &Receipt, can_take: impl Fn(IpAddr) -> bool) -> bool {
-    SOCKETS.lock().queues.is_congested(receipt, can_take, now())
+pub(crate) fn is_congested(transmission: &Transmission, can_take: impl Fn(IpAddr) -> bool) -> bool {
+    SOCKETS.lock().queues.is_congested(transmission, can_take, now())
 }
 
 /// Whether datagrams of the writer of this message are still queued.
-pub(crate) fn is_queued(receipt: &Receipt) -> bool {
-    SOCKETS.lock().queues.is_queued(receipt, now())
+pub(crate) fn is_queued(transmission: &Transmission) -> bool {
+    SOCKETS.lock().queues.is_queued(transmission, now())
 }
 
 /// A participant sends no datagram from its start until this is dropped. So no peer discovers the participant, and no
 /// remote reader matches its writers. Drop this before the participant.
-pub(crate) struct Silence(ParticipantId);
+pub(crate) struct Mute(ParticipantId);
 
-impl Silence {
+impl Mute {
     pub(crate) fn of(participant: ParticipantId) -> Self {
         Self(participant)
     }
 }
 
-impl Drop for Silence {
+impl Drop for Mute {
     fn drop(&mut self) {
         let mut sockets = SOCKETS.lock();
-        sockets.revealed.insert(self.0);
+        sockets.unmuted.insert(self.0);
         let held = sockets.held.remove(&self.0);
         drop(sockets);
         for (socket, to, bytes) in held.unwrap_or_default() {

@@ -13,7 +13,7 @@ use std::collections::{HashMap, HashSet, VecDeque};
 use std::time::Duration;
 
 /// A DDS endpoint that appears later than this after the interruption is taken for a new one.
-const REDISCOVERY: Duration = Duration::from_secs(120);
+const REDISCOVERY_TIMEOUT: Duration = Duration::from_secs(120);
 
 const CALLS: &str = "calls that were open or made during an interruption of DDS may get no response";
 const MESSAGES: &str = "messages that were published during an interruption of DDS may be lost";
@@ -24,7 +24,7 @@ const HISTORY: &str =
 const MAX_ABSENT: usize = 1024;
 
 #[derive(Default)]
-pub(crate) struct Interrupted {
+pub(crate) struct Interruptions {
     /// The local endpoints that were interrupted and not reported yet, by their names: the kind of each, and when.
     locals: HashMap<String, Vec<(Kind, Time)>>,
     /// The DDS endpoints that have left while they had a counterpart, oldest first.
@@ -57,7 +57,7 @@ pub(crate) fn loss_of<'a>(remote: &Endpoint, mut locals: impl Iterator<Item = &'
         .then(|| loss_in_outage(remote))
 }
 
-impl Interrupted {
+impl Interruptions {
     /// `exports` have lost their mirrors.
     pub(crate) fn add(&mut self, now: Time, exports: &[(Gid, Export)]) {
         for (_, export) in exports {
@@ -68,7 +68,7 @@ impl Interrupted {
     }
 
     /// Records the DDS endpoints that have left. `exports` are the local endpoints.
-    pub(crate) fn note_absent(&mut self, gone: &[(Guid, &Endpoint)], exports: &[(Gid, Export)]) {
+    pub(crate) fn record_absent(&mut self, gone: &[(Guid, &Endpoint)], exports: &[(Gid, Export)]) {
         let names: HashSet<_> = gone.iter().map(|(_, remote)| &*remote.name).collect();
         let locals: Vec<_> = exports.iter().map(|(_, local)| local).filter(|it| names.contains(it.name())).collect();
         for (guid, remote) in gone {
@@ -89,7 +89,8 @@ impl Interrupted {
     pub(crate) fn take(&mut self, now: Time, remote: &Endpoint) -> Option<&'static str> {
         let (counterpart, loss) = counterpart(remote);
         let locals = self.locals.get_mut(&remote.name)?;
-        let is_concerned = locals.iter().any(|(kind, since)| *kind == counterpart && now - *since < REDISCOVERY);
+        let is_concerned =
+            locals.iter().any(|(kind, since)| *kind == counterpart && now - *since < REDISCOVERY_TIMEOUT);
         locals.retain(|(kind, _)| *kind != counterpart);
         is_concerned.then_some(loss)
     }
@@ -103,15 +104,15 @@ mod tests {
 
     #[test]
     fn a_client_that_returns_is_reported_if_it_has_a_local_service() {
-        let (client, mut interrupted) = (endpoint(Kind::Client, Qos::DEFAULT), Interrupted::default());
+        let (client, mut interruptions) = (endpoint(Kind::Client, Qos::DEFAULT), Interruptions::default());
         let service = Export::Endpoint {
             node: Gid::default(),
             name: "/t".into(),
             endpoint: endpoint(Kind::Service, Qos::DEFAULT),
         };
-        interrupted.note_absent(&[(Guid([1; 16]), &client)], &[]);
-        interrupted.note_absent(&[(Guid([2; 16]), &client)], &[(Gid([1; 16]), service)]);
-        assert_eq!([1, 2, 2].map(|id| interrupted.take_returned(Guid([id; 16]), &client)), [None, Some(CALLS), None]);
+        interruptions.record_absent(&[(Guid([1; 16]), &client)], &[]);
+        interruptions.record_absent(&[(Guid([2; 16]), &client)], &[(Gid([1; 16]), service)]);
+        assert_eq!([1, 2, 2].map(|id| interruptions.take_returned(Guid([id; 16]), &client)), [None, Some(CALLS), None]);
     }
 
     #[test]
@@ -119,10 +120,10 @@ mod tests {
         let of = |kind| endpoint(kind, Qos::DEFAULT);
         let export =
             |kind| (Gid([1; 16]), Export::Endpoint { node: Gid::default(), name: "/t".into(), endpoint: of(kind) });
-        let mut interrupted = Interrupted::default();
-        interrupted.add(at(0), &[export(Kind::Client), export(Kind::Subscription), export(Kind::Publisher)]);
+        let mut interruptions = Interruptions::default();
+        interruptions.add(at(0), &[export(Kind::Client), export(Kind::Subscription), export(Kind::Publisher)]);
         let remote = [Kind::Publisher, Kind::Client, Kind::Service, Kind::Service];
-        assert_eq!(remote.map(|kind| interrupted.take(at(1), &of(kind))), [Some(MESSAGES), None, Some(CALLS), None]);
-        assert_eq!(interrupted.take(at(0) + REDISCOVERY, &of(Kind::Subscription)), None);
+        assert_eq!(remote.map(|kind| interruptions.take(at(1), &of(kind))), [Some(MESSAGES), None, Some(CALLS), None]);
+        assert_eq!(interruptions.take(at(0) + REDISCOVERY_TIMEOUT, &of(Kind::Subscription)), None);
     }
 }

@@ -16,14 +16,14 @@ pub(crate) const INTERVAL: Duration = Duration::from_millis(100);
 
 /// What DDS has to carry although a Zenoh bridge shows it.
 #[derive(Default, PartialEq)]
-pub(crate) struct Relief {
+pub(crate) struct Failover {
     /// The robots that do not answer the Zenoh bridge.
     pub(crate) silent_sites: HashSet<Site>,
     /// The writers whose messages Zenoh does not deliver.
     pub(crate) writers: HashSet<Guid>,
 }
 
-impl Relief {
+impl Failover {
     /// `in_both` are the publishers that both bridges show. Also drops the waiting messages that Zenoh has delivered.
     pub(crate) fn find(now: Time, handover: &Handover, in_both: &HashMap<Guid, Key>, inward: &Inward) -> Self {
         let Some(silent_sites) = handover.silent_sites() else {

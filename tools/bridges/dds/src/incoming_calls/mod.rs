@@ -4,12 +4,14 @@
 //! names either the reader or the writer of its client, and DDS does not say which reader belongs to which writer. So any
 //! proxy of the same participant and service sends the request.
 
+pub(crate) mod action_calls;
+
 use crate::entity::{peer_name, Guid, ParticipantId, RequestId};
 use crate::error::Result;
 use crate::events::{Event, Inbox};
-use crate::owed::{Owed, Reply, Step};
 use crate::payload::Payload;
 use crate::writer::Responder;
+use action_calls::{ActionCalls, Reply, Step};
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::local::action::{self, presume_accepted};
 use shoal_bridge_core::local::client::{EarlyRequests, ProxyClient};
@@ -23,10 +25,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// If a request has waited for this long and its client is not in the graph, the client has left.
-const UNDISCOVERED: Duration = Duration::from_millis(500);
+const DISCOVERY_TIMEOUT: Duration = Duration::from_millis(500);
 
 /// The proxy of a client that has left stays for this long, so that a busy service still finds it in the graph.
-const TEMPORARY: Duration = Duration::from_secs(5);
+const PROXY_LINGER: Duration = Duration::from_secs(5);
 
 struct ServiceMirror {
     responder: Box<dyn Responder>,
@@ -47,7 +49,7 @@ impl Request {
     }
 }
 
-pub(crate) struct Requests {
+pub(crate) struct IncomingCalls {
     /// By the GIDs of the local services.
     mirrors: HashMap<Gid, ServiceMirror>,
     /// The mirrors of services that have left, while their last responses wait for a link.
@@ -66,10 +68,10 @@ pub(crate) struct Requests {
     waiting: EarlyRequests<Request>,
     /// The senders of these requests, and since when.
     waiting_senders: HashMap<(ParticipantId, String), Time>,
-    owed: Owed,
+    action_calls: ActionCalls,
     inbox: Inbox,
     /// The quota for one message, in bytes.
-    longest: usize,
+    max_message_bytes: usize,
     rejections: Arc<Rejections>,
 }
 
@@ -82,8 +84,13 @@ fn unlist<K: Eq + std::hash::Hash, V: PartialEq>(lists: &mut HashMap<K, Vec<V>>,
     }
 }
 
-impl Requests {
-    pub(crate) fn new(owed: Owed, inbox: Inbox, longest: usize, rejections: Arc<Rejections>) -> Self {
+impl IncomingCalls {
+    pub(crate) fn new(
+        action_calls: ActionCalls,
+        inbox: Inbox,
+        max_message_bytes: usize,
+        rejections: Arc<Rejections>,
+    ) -> Self {
         Self {
             mirrors: HashMap::new(),
             leaving: Vec::new(),
@@ -95,9 +102,9 @@ impl Requests {
             departed: Vec::new(),
             waiting: EarlyRequests::default(),
             waiting_senders: HashMap::new(),
-            owed,
+            action_calls,
             inbox,
-            longest,
+            max_message_bytes,
             rejections,
         }
     }
@@ -119,7 +126,7 @@ impl Requests {
         self.leaving.extend(self.mirrors.remove(gid).map(|mirror| mirror.responder).filter(|it| it.is_sending()));
         unlist(&mut self.by_name, &name, gid);
         if !self.by_name.contains_key(&name) {
-            self.owed.interrupt(now, |client| self.proxies.get(&client).is_some_and(|it| it.service() == name));
+            self.action_calls.interrupt(now, |client| self.proxies.get(&client).is_some_and(|it| it.service() == name));
             for proxy in self.proxies.values_mut().filter(|it| it.service() == name) {
                 proxy.give_up();
             }
@@ -137,23 +144,23 @@ impl Requests {
     }
 
     pub(crate) fn remove_client(&mut self, now: Time, guid: Guid, name: &str) {
-        self.owed.interrupt(now, |client| client == guid);
+        self.action_calls.interrupt(now, |client| client == guid);
         let sender = (guid.participant(), name.to_owned());
         unlist(&mut self.by_sender, &sender, &guid);
         let Some(removed) = self.proxies.remove(&guid).filter(ProxyClient::is_waiting) else { return };
         // The proxy may have sent the requests of another client of its participant. So it is kept for those.
-        let Some(heir) = self.by_sender.get(&sender).and_then(|others| others.first().copied()) else {
-            return self.departed.push((removed, now + TEMPORARY));
+        let Some(successor) = self.by_sender.get(&sender).and_then(|others| others.first().copied()) else {
+            return self.departed.push((removed, now + PROXY_LINGER));
         };
-        if removed.client().on_new_response(self.inbox.callback(move || Event::LocalResponses(heir))).is_ok() {
-            self.proxies.insert(heir, removed);
-            self.forward_responses(now, heir);
+        if removed.client().on_new_response(self.inbox.callback(move || Event::LocalResponses(successor))).is_ok() {
+            self.proxies.insert(successor, removed);
+            self.forward_responses(now, successor);
         }
     }
 
     /// The participants whose requests have no proxy to send them, each with the client that it needs.
     pub(crate) fn undiscovered_clients(&self, now: Time) -> Vec<(ParticipantId, Endpoint)> {
-        let overdue = self.waiting_senders.iter().filter(|(_, since)| now - **since >= UNDISCOVERED);
+        let overdue = self.waiting_senders.iter().filter(|(_, since)| now - **since >= DISCOVERY_TIMEOUT);
         let undiscovered = overdue.map(|(sender, _)| sender).filter(|sender| !self.by_sender.contains_key(sender));
         let client = |(participant, name): &(ParticipantId, String)| {
             let service = &first_mirror(&self.by_name, &self.mirrors, name)?.endpoint;
@@ -174,7 +181,7 @@ impl Requests {
         self.temporary_count = self.temporary_count.wrapping_add(1);
         let guid = participant.guid((self.temporary_count << 8).to_be_bytes());
         self.add_client(guid, node, endpoint)?;
-        self.temporary.push((guid, endpoint.name.clone(), now + TEMPORARY));
+        self.temporary.push((guid, endpoint.name.clone(), now + PROXY_LINGER));
         Ok(())
     }
 
@@ -185,12 +192,12 @@ impl Requests {
             return;
         }
         let participant = id.client.participant();
-        if body.0.len() > self.longest {
+        if body.0.len() > self.max_message_bytes {
             return self.rejections.exceed_with_message(&peer_name(participant), Excess::Message, name, body.0.len());
         }
         let cyclone_header = participant.is_cyclone().then(|| body.remove_cyclone_header()).flatten();
         let reply = Reply { id, cyclone_header };
-        self.owed.note_request(now, name, reply, &body.0);
+        self.action_calls.record_request(now, name, reply, &body.0);
         self.send(now, Request { service: name.clone(), reply, body });
     }
 
@@ -222,7 +229,7 @@ impl Requests {
 
     fn respond(&mut self, now: Time, proxy: Guid, reply: Reply, mut response: Payload) {
         let Some(service) = self.proxies.get(&proxy).map(ProxyClient::service) else { return };
-        self.owed.note_response(now, reply.id, &response.0);
+        self.action_calls.record_response(now, reply.id, &response.0);
         if let Some(header) = reply.cyclone_header {
             response.insert_cyclone_header(header);
         }
@@ -236,7 +243,7 @@ impl Requests {
     pub(crate) fn find_missed(&mut self, now: Time, passed: impl Fn(&Guid) -> Option<u64>) {
         for (client, _) in self.proxies.iter().filter(|(_, it)| action::service_of(it.service()).is_some()) {
             if let Some(last) = passed(client) {
-                self.owed.note_passed(now, *client, last as i64);
+                self.action_calls.record_passed(now, *client, last as i64);
             }
         }
     }
@@ -258,27 +265,27 @@ impl Requests {
                 losses::warn(now, &service, text);
                 self.send(now, Request { service, reply, body: Payload(action::request_for_unknown_result()) });
             }
-            _ => self.owed.give_up(reply.id),
+            _ => self.action_calls.give_up(reply.id),
         }
     }
 
-    /// `has_other_way`: whether a client of this service may get the response to a missed request in another way.
-    pub(crate) fn continue_interrupted(&mut self, now: Time, has_other_way: impl Fn(Guid, &str) -> bool) {
+    /// `may_be_answered_elsewhere`: whether a client of this service may get the response to a missed request in another way.
+    pub(crate) fn continue_interrupted(&mut self, now: Time, may_be_answered_elsewhere: impl Fn(Guid, &str) -> bool) {
         let is_reachable = |client| self.proxies.get(&client).is_some_and(|it| self.by_name.contains_key(it.service()));
-        for (reply, step) in self.owed.take_due(now, is_reachable) {
+        for (reply, step) in self.action_calls.take_due(now, is_reachable) {
             let client = reply.id.client;
             let service = self.proxies[&client].service().to_owned();
             match step {
                 Step::Request(body) => self.send(now, Request { service, reply, body: Payload(body) }),
                 Step::Accept => self.respond(now, client, reply, Payload(presume_accepted(&service))),
                 Step::Respond(response) => self.respond(now, client, reply, Payload(response)),
-                Step::Missed if self.by_name[&service].len() > 1 || has_other_way(client, &service) => {
-                    self.owed.give_up(reply.id);
+                Step::Missed if self.by_name[&service].len() > 1 || may_be_answered_elsewhere(client, &service) => {
+                    self.action_calls.give_up(reply.id);
                 }
                 // Cyclone DDS identifies a call by a header within the request.
                 Step::Missed if client.participant().is_cyclone() => {
                     losses::warn(now, &service, "a request of a Cyclone DDS client was lost, and gets no response");
-                    self.owed.give_up(reply.id);
+                    self.action_calls.give_up(reply.id);
                 }
                 Step::Missed => self.fail_missed(now, service, reply),
             }
@@ -334,10 +341,10 @@ mod tests {
     }
 
     /// Two mirrors of the same name, which both receive two requests.
-    fn with_two_requests(remote: &Arc<Node>, responses: &Responses) -> Requests {
-        let owed = Owed::open(remote.context().clone(), 0, at(0));
+    fn with_two_requests(remote: &Arc<Node>, responses: &Responses) -> IncomingCalls {
+        let action_calls = ActionCalls::open(remote.context().clone(), 0, at(0));
         let mut requests =
-            Requests::new(owed, Inbox::new(GuardCondition::new(remote.context())).0, 100, Arc::default());
+            IncomingCalls::new(action_calls, Inbox::new(GuardCondition::new(remote.context())).0, 100, Arc::default());
         for gid in [Gid([1; 16]), Gid([2; 16])] {
             requests.add_service(gid, endpoint(Kind::Service, Qos::DEFAULT), Box::new(responses.clone()));
             for number in [7, 8] {
@@ -368,7 +375,7 @@ mod tests {
         for (participant, client) in requests.undiscovered_clients(at(1000)) {
             requests.add_temporary_client(at(1000), participant, &remote, &client).expect("a proxy");
         }
-        requests.expire(at(1000) + TEMPORARY);
+        requests.expire(at(1000) + PROXY_LINGER);
         let executed: Vec<_> = std::iter::from_fn(|| request(&service)).map(|(body, _)| body).collect();
         assert_eq!(executed, [[7], [8]]);
         requests.expire(at(60_000));

@@ -8,10 +8,10 @@ pub(crate) mod callers;
 #[cfg(test)]
 mod tests;
 
-use crate::entity::{peer_name, Guid, REMATCH};
+use crate::checkpoint::{Checkpoint, SentRequests};
+use crate::entity::{peer_name, Guid, REMATCH_DELAY};
 use crate::error::Result;
 use crate::events::{Event, Inbox};
-use crate::ledger::{Ledger, SentRequests};
 use crate::payload::Payload;
 use shoal_bridge_core::endpoint::Endpoint;
 use shoal_bridge_core::files::left_behind;
@@ -27,20 +27,20 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// A request waits for the mirror of its client for at most this long.
-const LONGEST_EARLY: Duration = Duration::from_secs(10);
+const MIRROR_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// No older request is sent for the first time, except for a result or the cancel of one goal.
-const PATIENCE: Duration = Duration::from_secs(30);
+const SEND_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// A service drops its responses until it has found the mirror again, which DDS does not report. So the requests that may
 /// be repeated are sent once more, this long after the service has returned.
-const SECOND_TRY: Duration = Duration::from_secs(5);
+const RESEND_DELAY: Duration = Duration::from_secs(5);
 
 /// The mirror of a client that has left with open calls stays for this long, so that DDS can deliver the requests.
 const LINGER: Duration = Duration::from_secs(2);
 
 /// The pause before a response that has found no shared memory is tried again.
-const RETRY: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// A client on DDS. It reports each response as [`Event::DdsResponse`].
 pub(crate) trait Caller {
@@ -83,7 +83,7 @@ fn give_up(call: &Call, reason: &str) -> Attempt {
     Attempt::GivenUp
 }
 
-pub(crate) struct Calls {
+pub(crate) struct OutgoingCalls {
     /// By the GIDs of the local clients.
     mirrors: HashMap<Gid, ClientMirror>,
     /// Grouped by their names in the domain.
@@ -91,40 +91,41 @@ pub(crate) struct Calls {
     /// The services for which calls have waited, and when they returned.
     returned: HashMap<Arc<str>, Time>,
     /// The goals that were open when one of several servers left, and until when another server may still answer them.
-    doubted: HashMap<CallId, Time>,
+    pending_goals: HashMap<CallId, Time>,
     /// The responses for which there was no shared memory, and when they were last tried.
     undelivered: Vec<(CallId, Payload, Time)>,
     started: Time,
-    ledger: Ledger,
+    checkpoint: Checkpoint,
     inbox: Inbox,
     /// The quota for one message, in bytes.
-    longest: usize,
+    max_message_bytes: usize,
     rejections: Arc<Rejections>,
 }
 
-impl Calls {
+impl OutgoingCalls {
     /// Takes over the calls of the earlier bridges to this DDS domain, which have all ended.
     pub(crate) fn new(
         now: Time,
         context: &Arc<Context>,
         dds_domain: usize,
-        ledger: Ledger,
+        checkpoint: Checkpoint,
         inbox: Inbox,
-        longest: usize,
+        max_message_bytes: usize,
         rejections: Arc<Rejections>,
     ) -> Self {
-        let mut open = RecordedCalls::new(context.clone(), format!("dds-calls-{dds_domain}"), str::to_owned, PATIENCE);
+        let mut open =
+            RecordedCalls::new(context.clone(), format!("dds-calls-{dds_domain}"), str::to_owned, SEND_TIMEOUT);
         open.inherit(now, left_behind(&context.dir().names().unwrap_or_default(), &HashSet::new()));
         Self {
             mirrors: HashMap::new(),
             open,
             returned: HashMap::new(),
-            doubted: HashMap::new(),
+            pending_goals: HashMap::new(),
             undelivered: Vec::new(),
             started: now,
-            ledger,
+            checkpoint,
             inbox,
-            longest,
+            max_message_bytes,
             rejections,
         }
     }
@@ -135,7 +136,7 @@ impl Calls {
     }
 
     pub(crate) fn add_client(&mut self, gid: Gid, caller: Box<dyn Caller>) {
-        let sent = SentRequests::load(&self.ledger, gid);
+        let sent = SentRequests::load(&self.checkpoint, gid);
         self.mirrors.insert(gid, ClientMirror { caller, sent, unanswered: BTreeMap::new(), leaves_at: None });
         // The responses to an earlier mirror are lost.
         self.recover(|call| call.info.client == gid);
@@ -196,19 +197,19 @@ impl Calls {
         if self.service(name).is_none() {
             self.recover(|call| is_goal_to(name, call));
         } else {
-            self.doubt_goals(now, name);
+            self.await_other_server(now, name);
         }
     }
 
     /// Continues the calls to a service that has stayed in the graph, but had lost the bridge and dropped its responses.
     pub(crate) fn resume(&mut self, now: Time, name: &str) {
         self.returned.insert(name.into(), now);
-        self.doubt_goals(now, name);
+        self.await_other_server(now, name);
     }
 
-    fn doubt_goals(&mut self, now: Time, name: &str) {
+    fn await_other_server(&mut self, now: Time, name: &str) {
         let goals = self.open.services.open_calls().filter(|call| is_goal_to(name, call));
-        self.doubted.extend(goals.map(|call| (call.id(), now + SECOND_TRY)));
+        self.pending_goals.extend(goals.map(|call| (call.id(), now + RESEND_DELAY)));
     }
 
     /// Takes the requests that the proxies with this name have received.
@@ -246,7 +247,7 @@ impl Calls {
             let Some(mirror) = self.mirrors.get_mut(&call.info.client).filter(|_| has_service) else {
                 return Attempt::Later;
             };
-            let rematched = self.returned.get(&call.group).map_or(now, |at| *at + REMATCH);
+            let rematched = self.returned.get(&call.group).map_or(now, |at| *at + REMATCH_DELAY);
             let ready = mirror.caller.ready_at().max(rematched);
             if ready > now {
                 due = least([due, Some(ready)]);
@@ -255,7 +256,7 @@ impl Calls {
             let was_sent = call.first_sent.is_some() && mirror.sent.may_include(&call.info);
             let response = match call.recovery() {
                 Recovery::Repeat => return mirror.send(call),
-                _ if !was_sent && now - call.taken < PATIENCE => return mirror.send(call),
+                _ if !was_sent && now - call.taken < SEND_TIMEOUT => return mirror.send(call),
                 Recovery::Accept if was_sent => action::presume_accepted(&call.group),
                 Recovery::Accept => {
                     log::warn!("a goal to {:?} is rejected, because it could not be sent in time", call.group);
@@ -279,7 +280,7 @@ impl Calls {
         let Some(sequence) = self.mirrors.get_mut(&client).and_then(|it| it.unanswered.remove(&sequence)) else {
             return;
         };
-        if response.0.len() > self.longest {
+        if response.0.len() > self.max_message_bytes {
             self.refuse_response(now, (client, sequence), response.0.len());
         } else {
             self.respond(now, (client, sequence), response);
@@ -326,34 +327,34 @@ impl Calls {
     /// Delivers the responses that have waited for shared memory. Returns when to try again.
     pub(crate) fn retry_responses(&mut self, now: Time) -> Option<Time> {
         for (call, response, tried) in std::mem::take(&mut self.undelivered) {
-            if now < tried + RETRY {
+            if now < tried + RETRY_DELAY {
                 self.undelivered.push((call, response, tried));
             } else if !self.deliver(call, &response) {
                 self.undelivered.push((call, response, now));
             }
         }
-        self.undelivered.iter().map(|(_, _, tried)| *tried + RETRY).min()
+        self.undelivered.iter().map(|(_, _, tried)| *tried + RETRY_DELAY).min()
     }
 
     /// Removes the mirrors and the calls of clients that have left, and makes the second tries.
     pub(crate) fn expire(&mut self, now: Time) {
         self.mirrors.retain(|_, mirror| mirror.leaves_at.is_none_or(|end| now < end));
         self.open.services.send(now, |_, call| {
-            if self.mirrors.contains_key(&call.info.client) || now - call.taken.max(self.started) < LONGEST_EARLY {
+            if self.mirrors.contains_key(&call.info.client) || now - call.taken.max(self.started) < MIRROR_TIMEOUT {
                 return Attempt::Later;
             }
             give_up(call, "its client is not on DDS")
         });
         self.open.tidy(now, |client| self.mirrors.contains_key(client));
-        for (goal, until) in std::mem::take(&mut self.doubted) {
+        for (goal, until) in std::mem::take(&mut self.pending_goals) {
             if now < until {
-                self.doubted.insert(goal, until);
+                self.pending_goals.insert(goal, until);
             } else {
                 self.recover(|call| call.id() == goal);
             }
         }
         for (name, at) in std::mem::take(&mut self.returned) {
-            if now < at + SECOND_TRY {
+            if now < at + RESEND_DELAY {
                 self.returned.insert(name, at);
             } else {
                 self.recover(|call| call.group == name && call.may_repeat());

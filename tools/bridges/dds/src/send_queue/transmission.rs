@@ -12,11 +12,11 @@ pub(crate) struct GoodLinks {
     /// These hosts get the fragments in long datagrams.
     pub(crate) lossless_hosts: HashSet<IpAddr>,
     /// These readers get a heartbeat right after the message.
-    pub(crate) quick_readers: Vec<Guid>,
+    pub(crate) low_latency_readers: Vec<Guid>,
 }
 
 #[derive(Default)]
-pub(crate) struct Receipt {
+pub(crate) struct Transmission {
     pub(super) destinations: Vec<Destination>,
     /// The number of a topic's message. A host may miss such a message if its link is far behind.
     pub(super) sequence: Option<u64>,
@@ -34,10 +34,10 @@ pub(super) struct Destination {
     /// The messages that the host misses because of this one, or this one itself.
     pub(super) skipped: Vec<u64>,
     /// `None`: this destination gets short datagrams.
-    pub(super) joined: Option<Joined>,
+    pub(super) coalescer: Option<Coalescer>,
 }
 
-impl Receipt {
+impl Transmission {
     pub(crate) fn for_topic(sequence: u64, depth: Option<Depth>, good_links: GoodLinks) -> Self {
         Self { destinations: Vec::new(), sequence: Some(sequence), depth, good_links, given_up: 0 }
     }
@@ -64,13 +64,13 @@ impl Receipt {
 /// The fragments have to be short, because another reader of the same message may be behind a bad link. But each
 /// datagram costs system calls on both sides, and a wake-up.
 #[derive(Default)]
-pub(super) struct Joined {
+pub(super) struct Coalescer {
     datagram: Vec<u8>,
     /// The length of the [preamble](rtps::split_preamble) that all its fragments share.
     preamble: usize,
 }
 
-impl Joined {
+impl Coalescer {
     /// Adds the next datagram of a writer, and calls `send` with each datagram that is complete.
     pub(super) fn add(&mut self, datagram: &[u8], mut send: impl FnMut(&[u8])) {
         let Some((preamble, fragments)) = rtps::split_preamble(datagram) else {

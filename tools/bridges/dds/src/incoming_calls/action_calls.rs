@@ -7,7 +7,7 @@
 //! DDS does not repeat a request to the next bridge, or after a lease. But a client numbers its requests, so the bridge
 //! finds out which ones it has *missed*, and owes these a response too.
 
-use crate::entity::{Guid, RequestId, REMATCH};
+use crate::entity::{Guid, RequestId, REMATCH_DELAY};
 use crate::payload::CycloneHeader;
 use serde::{Deserialize, Serialize};
 use shoal_bridge_core::files;
@@ -20,10 +20,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// A response has arrived if its client is still there after this time, which is longer than the usual leases.
-const UNCONFIRMED: Duration = Duration::from_secs(30);
+const RESPONSE_RETENTION: Duration = Duration::from_secs(30);
 
 /// How long the calls of a client that is out of reach are kept.
-const LONGEST_ABSENCE: Duration = Duration::from_secs(600);
+const ABSENCE_TIMEOUT: Duration = Duration::from_secs(600);
 
 /// The default depth of a client. So many responses are kept for it, and half as many calls are continued at once.
 const CLIENT_DEPTH: usize = 10;
@@ -71,7 +71,7 @@ struct Call {
 /// For the writer of each client: its last request that was received or missed, and when it was last reachable.
 type Clients = HashMap<Guid, (i64, Time)>;
 
-pub(crate) struct Owed {
+pub(crate) struct ActionCalls {
     context: Arc<Context>,
     file: String,
     clients: Clients,
@@ -88,7 +88,7 @@ fn read(context: &Context, file: &str) -> Option<(Vec<Call>, Clients)> {
     Some((calls, postcard::from_bytes(rest).unwrap_or_default()))
 }
 
-impl Owed {
+impl ActionCalls {
     /// Takes over the calls of the previous bridge to this DDS domain.
     pub(crate) fn open(context: Arc<Context>, dds_domain: usize, now: Time) -> Self {
         let file = format!("dds-requests.{dds_domain}");
@@ -96,9 +96,9 @@ impl Owed {
         for (_, reachable) in clients.values_mut() {
             *reachable = now;
         }
-        let mut owed = Self { context, file, clients, calls, is_saved: true, has_warned: false };
-        owed.interrupt(now, |_| true);
-        owed
+        let mut action_calls = Self { context, file, clients, calls, is_saved: true, has_warned: false };
+        action_calls.interrupt(now, |_| true);
+        action_calls
     }
 
     /// Leaves a call without a response.
@@ -109,12 +109,12 @@ impl Owed {
 
     fn remove(&mut self, id: RequestId) -> Option<Call> {
         let id = id.with_writer();
-        let place = self.calls.iter().rposition(|call| call.reply.id == id)?;
-        Some(self.calls.remove(place))
+        let index = self.calls.iter().rposition(|call| call.reply.id == id)?;
+        Some(self.calls.remove(index))
     }
 
     /// Records a request before the service gets it. So no goal runs of which the next bridge knows nothing.
-    pub(crate) fn note_request(&mut self, now: Time, service: &str, reply: Reply, request: &[u8]) {
+    pub(crate) fn record_request(&mut self, now: Time, service: &str, reply: Reply, request: &[u8]) {
         if action::service_of(service).is_none() {
             return;
         }
@@ -127,7 +127,7 @@ impl Owed {
         // missed one while it was on its way to the main loop.
         let id = reply.id.with_writer();
         self.calls.retain(|call| call.reply.id.client != id.client || call.reply.id.sequence < id.sequence);
-        self.note_passed(now, id.client, id.sequence.saturating_sub(1));
+        self.record_passed(now, id.client, id.sequence.saturating_sub(1));
         if let Some(step) = step {
             self.push(Call { reply: Reply { id, ..reply }, step, state: State::Open });
         }
@@ -137,7 +137,7 @@ impl Owed {
 
     /// Records that no more requests up to the number `last` will come from a client's writer. Without an earlier record
     /// of the client nothing counts as missed, because another bridge may have executed those requests.
-    pub(crate) fn note_passed(&mut self, now: Time, client: Guid, last: i64) {
+    pub(crate) fn record_passed(&mut self, now: Time, client: Guid, last: i64) {
         let before = self.clients.get(&client).map(|(before, _)| *before);
         if before >= Some(last) {
             return;
@@ -157,7 +157,7 @@ impl Owed {
         self.calls.push(call);
     }
 
-    pub(crate) fn note_response(&mut self, now: Time, id: RequestId, response: &[u8]) {
+    pub(crate) fn record_response(&mut self, now: Time, id: RequestId, response: &[u8]) {
         let Some(mut call) = self.remove(id) else { return };
         if response.len() <= MAX_MESSAGE_BYTES {
             call.step = Step::Respond(response.to_vec());
@@ -190,12 +190,12 @@ impl Owed {
             if is_reachable(*client) {
                 *reachable = now;
             }
-            now - *reachable < LONGEST_ABSENCE
+            now - *reachable < ABSENCE_TIMEOUT
         });
         let before = self.calls.len();
         self.calls.retain(|call| match call.state {
-            State::Answered(at) => now - at < UNCONFIRMED,
-            State::Interrupted(at) => now - at < LONGEST_ABSENCE,
+            State::Answered(at) => now - at < RESPONSE_RETENTION,
+            State::Interrupted(at) => now - at < ABSENCE_TIMEOUT,
             State::Open | State::Returned(_) => true,
         });
         if !self.is_saved || self.calls.len() < before {
@@ -207,7 +207,7 @@ impl Owed {
             let count = counts.entry(call.reply.id.client).or_default();
             match call.state {
                 State::Interrupted(_) => call.state = State::Returned(now),
-                State::Returned(at) if now - at >= REMATCH && *count < CLIENT_DEPTH / 2 => {
+                State::Returned(at) if now - at >= REMATCH_DELAY && *count < CLIENT_DEPTH / 2 => {
                     *count += 1;
                     call.state = State::Open;
                     due.push((call.reply, call.step.clone()));
@@ -238,27 +238,27 @@ mod tests {
         Reply { id: RequestId { client: Guid([client; 16]), sequence }, cyclone_header: None }
     }
 
-    fn first() -> Owed {
-        Owed::open(context(domain()), 0, at(0))
+    fn first() -> ActionCalls {
+        ActionCalls::open(context(domain()), 0, at(0))
     }
 
-    fn successor(killed: Owed) -> Owed {
-        Owed::open(killed.context, 0, at(0))
+    fn successor(killed: ActionCalls) -> ActionCalls {
+        ActionCalls::open(killed.context, 0, at(0))
     }
 
-    fn steps(owed: &mut Owed, now: Time) -> Vec<Step> {
-        assert!(owed.take_due(now, |_| true).is_empty());
-        owed.take_due(now + REMATCH, |_| true).into_iter().map(|(_, step)| step).collect()
+    fn steps(action_calls: &mut ActionCalls, now: Time) -> Vec<Step> {
+        assert!(action_calls.take_due(now, |_| true).is_empty());
+        action_calls.take_due(now + REMATCH_DELAY, |_| true).into_iter().map(|(_, step)| step).collect()
     }
 
     #[test]
     fn the_next_bridge_continues_the_calls_of_actions_once() {
         let mut killed = first();
-        killed.note_request(at(0), "/a/_action/send_goal", reply(1, 1), &[1]);
-        killed.note_response(at(0), reply(1, 1).id, &[2]);
-        killed.note_request(at(0), "/a/_action/send_goal", reply(1, 2), &[3]);
-        killed.note_request(at(0), "/stop", reply(2, 1), &[4]);
-        killed.note_request(at(0), "/a/_action/get_result", reply(3, 1), &[5]);
+        killed.record_request(at(0), "/a/_action/send_goal", reply(1, 1), &[1]);
+        killed.record_response(at(0), reply(1, 1).id, &[2]);
+        killed.record_request(at(0), "/a/_action/send_goal", reply(1, 2), &[3]);
+        killed.record_request(at(0), "/stop", reply(2, 1), &[4]);
+        killed.record_request(at(0), "/a/_action/get_result", reply(3, 1), &[5]);
         let mut next = successor(killed);
         assert_eq!(steps(&mut next, at(0)), [Step::Request(vec![5]), Step::Accept, Step::Respond(vec![2])]);
         assert_eq!(steps(&mut next, at(9000)), []);
@@ -268,26 +268,26 @@ mod tests {
     fn only_the_requests_that_no_bridge_has_received_are_missed() {
         let client = reply(1, 0).id.client;
         let mut killed = first();
-        killed.note_passed(at(0), client, 3);
-        killed.note_request(at(0), "/a/_action/send_goal", reply(1, 4), &[0]);
+        killed.record_passed(at(0), client, 3);
+        killed.record_request(at(0), "/a/_action/send_goal", reply(1, 4), &[0]);
         let mut next = successor(killed);
-        next.note_passed(at(0), client, 6);
-        next.note_request(at(0), "/a/_action/send_goal", reply(1, 6), &[0]);
-        next.note_request(at(0), "/a/_action/send_goal", reply(1, 8), &[0]);
-        next.note_passed(at(0), client, 9);
+        next.record_passed(at(0), client, 6);
+        next.record_request(at(0), "/a/_action/send_goal", reply(1, 6), &[0]);
+        next.record_request(at(0), "/a/_action/send_goal", reply(1, 8), &[0]);
+        next.record_passed(at(0), client, 9);
         let missed = next.calls.iter().filter(|call| call.step == Step::Missed);
         assert_eq!(Vec::from_iter(missed.map(|call| call.reply.id.sequence)), [5, 7, 9]);
     }
 
     #[test]
     fn only_the_responses_that_an_outage_may_have_cost_are_sent_again() {
-        let mut owed = first();
-        for (number, answered) in [(1, at(0)), (2, at(0) + UNCONFIRMED)] {
-            owed.note_request(at(0), "/a/_action/get_result", reply(1, number.into()), &[0]);
-            owed.note_response(answered, reply(1, number.into()).id, &[number]);
-            assert_eq!(steps(&mut owed, answered), []);
+        let mut action_calls = first();
+        for (number, answered) in [(1, at(0)), (2, at(0) + RESPONSE_RETENTION)] {
+            action_calls.record_request(at(0), "/a/_action/get_result", reply(1, number.into()), &[0]);
+            action_calls.record_response(answered, reply(1, number.into()).id, &[number]);
+            assert_eq!(steps(&mut action_calls, answered), []);
         }
-        owed.interrupt(at(50_000), |_| true);
-        assert_eq!(steps(&mut owed, at(100_000)), [Step::Respond(vec![2])]);
+        action_calls.interrupt(at(50_000), |_| true);
+        assert_eq!(steps(&mut action_calls, at(100_000)), [Step::Respond(vec![2])]);
     }
 }

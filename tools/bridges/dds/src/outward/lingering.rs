@@ -1,7 +1,7 @@
 //! The writers of publishers that have left. Such a writer stays until it has delivered its last messages.
 
-use super::mirror::{Mirror, Shared};
-use super::watchers::is_latched;
+use super::mirror::{Mirror, TopicState};
+use super::relays::is_latched;
 use crate::entity::{Guid, ANNOUNCEMENT_DELAY};
 use crate::writer::Route;
 use shoal_bridge_core::losses::{self, Losses};
@@ -14,7 +14,7 @@ use std::time::Duration;
 pub(super) const LINGER: Duration = Duration::from_secs(30);
 
 /// A best-effort reader acknowledges nothing, and drops a message that it handles after the news of its writer's end.
-const SHORTEST_LINGER: Duration = Duration::from_millis(200);
+const MIN_LINGER: Duration = Duration::from_millis(200);
 
 /// Fast DDS counts a message as acknowledged when the lease of its reader ends. A writer that has waited this long may
 /// have waited for that, also if the bridge sees no acknowledgements.
@@ -58,7 +58,7 @@ struct Entry {
 
 impl Entry {
     /// Reads the acknowledgements, and returns whether DDS has all that it waits for.
-    fn review(&mut self, now: Time, shared: &Shared) -> bool {
+    fn review(&mut self, now: Time, state: &TopicState) -> bool {
         let mut writer = self.mirror.writer.lock();
         let is_acknowledged = writer.is_acknowledged();
         if !is_acknowledged {
@@ -67,7 +67,7 @@ impl Entry {
         if writer.is_sending() {
             self.last_sending = now;
         }
-        shared.review_deliveries(now, &mut **writer, &self.awaited, &mut self.losses);
+        state.review_deliveries(now, &mut **writer, &self.awaited, &mut self.losses);
         self.awaited.retain(|reader| writer.unacknowledged(reader) != Some(0));
         is_acknowledged
     }
@@ -89,7 +89,7 @@ impl Entry {
 }
 
 #[derive(Default)]
-pub(super) struct Departed {
+pub(super) struct LingeringWriters {
     entries: Vec<Entry>,
     /// When a reader has last matched or left a writer whose history should have ended.
     last_match: Option<Time>,
@@ -97,7 +97,7 @@ pub(super) struct Departed {
     pub(super) has_new_reader: bool,
 }
 
-impl Departed {
+impl LingeringWriters {
     /// `readers` are the DDS readers of the publisher that has left.
     pub(super) fn add(&mut self, now: Time, mirror: Arc<Mirror>, readers: &[Guid], position: Option<JournalPosition>) {
         let closes_at = (position.is_none() && is_latched(&mirror.endpoint)).then(|| now + ANNOUNCEMENT_DELAY);
@@ -159,10 +159,10 @@ impl Departed {
     }
 
     /// Drops all writers, because the topic's last reader has left.
-    pub(super) fn give_up(&mut self, now: Time, shared: &Shared) {
-        let topic = &shared.topic;
+    pub(super) fn give_up(&mut self, now: Time, state: &TopicState) {
+        let topic = &state.topic;
         let may_have_lost = |mut entry: Entry| {
-            entry.review(now, shared);
+            entry.review(now, state);
             entry.may_have_lost(true)
         };
         if self.entries.drain(..).any(may_have_lost) {
@@ -171,22 +171,22 @@ impl Departed {
     }
 
     /// Drops the writers that are done.
-    pub(super) fn expire(&mut self, now: Time, shared: &Shared) {
-        let topic = &shared.topic;
+    pub(super) fn expire(&mut self, now: Time, state: &TopicState) {
+        let topic = &state.topic;
         self.report_late_reader(now, topic);
         let mut surplus = self.entries.len().saturating_sub(MAX_WRITERS);
         let mut has_given_up = false;
         self.entries.retain_mut(|entry| {
-            let is_acknowledged = entry.review(now, shared);
+            let is_acknowledged = entry.review(now, state);
             let idle = now - entry.last_sending;
-            let is_overdue = idle >= LINGER || (surplus > 0 && now - entry.mirror.created >= 10 * SHORTEST_LINGER);
+            let is_overdue = idle >= LINGER || (surplus > 0 && now - entry.mirror.created >= 10 * MIN_LINGER);
             surplus = surplus.saturating_sub(1);
             if is_overdue {
                 has_given_up |= !is_acknowledged || entry.may_have_lost(entry.has_reader_left());
                 return false;
             }
-            let may_lose_reader = entry.lacks_acknowledgement() && now - entry.last_waiting < SHORTEST_LINGER;
-            if idle < SHORTEST_LINGER || entry.position.is_some() || !is_acknowledged || may_lose_reader {
+            let may_lose_reader = entry.lacks_acknowledgement() && now - entry.last_waiting < MIN_LINGER;
+            if idle < MIN_LINGER || entry.position.is_some() || !is_acknowledged || may_lose_reader {
                 return true;
             }
             has_given_up |= entry.may_have_lost(entry.has_reader_left());

@@ -4,14 +4,14 @@
 //! that it has taken, but not a loss that it has counted. And a proxy has only one [`Affected::JoinedAfter`] time for
 //! all its lost history. So a new message counts for all subscriptions wherever that is correct.
 
-use super::carriers::AcceptedCopy;
+use super::primary_readers::AcceptedCopy;
 use shoal_bridge_core::local::publisher::Affected;
 use shoal_bridge_core::time::{now, Time};
 
 /// Beyond this many losses before its first message, a volatile subscription may count one twice.
 const MAX_AHEAD: usize = 4096;
 
-pub(super) struct Counted {
+pub(super) struct LossAttribution {
     /// The last message of the earlier proxies, and a time whose subscriptions have got or counted all up to it.
     earlier: Option<(u64, Time)>,
     /// When the newest latched subscription got its reader, and when the one before it did.
@@ -21,13 +21,13 @@ pub(super) struct Counted {
     ahead: Vec<u64>,
 }
 
-impl Counted {
+impl LossAttribution {
     pub(super) fn new(earlier: Option<(u64, Time)>) -> Self {
         Self { earlier, newest_join: now(), previous_join: Time::default(), ahead: Vec::new() }
     }
 
     /// `is_alone`: no earlier joiner still waits for its history. Otherwise the losses count for that joiner too.
-    pub(super) fn note_join(&mut self, is_alone: bool) {
+    pub(super) fn record_join(&mut self, is_alone: bool) {
         if is_alone {
             self.previous_join = self.newest_join;
         }
@@ -63,7 +63,7 @@ impl Counted {
         (count.saturating_sub(sequence.saturating_sub(last).saturating_sub(1)), Affected::JoinedAfter(time))
     }
 
-    pub(super) fn note_ahead(&mut self, sequence: u64) {
+    pub(super) fn record_ahead(&mut self, sequence: u64) {
         if self.ahead.len() < MAX_AHEAD {
             self.ahead.push(sequence);
         }

@@ -17,19 +17,19 @@ pub(super) const RELAY_DEPTH: u32 = 100;
 
 /// Identifies a relay.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub(super) enum ReaderId {
+pub(super) enum RelayId {
     /// The proxy of a DDS reader.
     Dds(Guid),
-    /// A hidden relay: see [`Watchers`].
-    Watcher(u64),
+    /// A hidden relay: see [`PrefetchRelays`].
+    Prefetch(u64),
 }
 
-impl ReaderId {
+impl RelayId {
     /// `None`: the relay stands for no DDS reader.
     pub(super) fn guid(&self) -> Option<&Guid> {
         match self {
             Self::Dds(guid) => Some(guid),
-            Self::Watcher(_) => None,
+            Self::Prefetch(_) => None,
         }
     }
 }
@@ -70,7 +70,7 @@ pub(super) fn qos_for(publisher: &Endpoint) -> Qos {
 
 /// The endpoints here have their names in the domain.
 #[derive(Default)]
-pub(super) struct Watchers {
+pub(super) struct PrefetchRelays {
     /// The number of each watcher, and the publishers that need it.
     all: HashMap<Key, (u64, HashSet<Gid>)>,
     last_number: u64,
@@ -78,9 +78,9 @@ pub(super) struct Watchers {
     temporary: HashMap<Gid, (Endpoint, Time)>,
 }
 
-impl Watchers {
+impl PrefetchRelays {
     /// Returns the number of the watcher if the caller has to create it.
-    pub(super) fn watch(&mut self, gid: Gid, publisher: &Endpoint, until: Option<Time>) -> Option<u64> {
+    pub(super) fn start_prefetch(&mut self, gid: Gid, publisher: &Endpoint, until: Option<Time>) -> Option<u64> {
         if let Some(until) = until {
             self.temporary.insert(gid, (publisher.clone(), until));
         }
@@ -94,7 +94,7 @@ impl Watchers {
     }
 
     /// Returns the number of the watcher if the caller has to remove it.
-    pub(super) fn unwatch(&mut self, gid: &Gid, publisher: &Endpoint) -> Option<u64> {
+    pub(super) fn stop_prefetch(&mut self, gid: &Gid, publisher: &Endpoint) -> Option<u64> {
         self.temporary.remove(gid);
         let key = Key::of(publisher);
         let (_, publishers) = self.all.get_mut(&key)?;

@@ -21,15 +21,15 @@ pub(crate) enum Section {
 }
 
 #[derive(Clone)]
-pub(crate) struct Ledger(Arc<File>);
+pub(crate) struct Checkpoint(Arc<File>);
 
-impl Ledger {
+impl Checkpoint {
     pub(crate) fn new(file: File) -> Self {
         Self(Arc::new(file))
     }
 
     /// Records that a bridge runs.
-    pub(crate) fn note_running(&self, now: Time) {
+    pub(crate) fn record_running(&self, now: Time) {
         self.entry(Section::Bridge, &[0; 16]).store([now.0, 0, 0, 0, 0, 0, 0]);
     }
 
@@ -55,8 +55,8 @@ pub(crate) struct SentRequests {
 }
 
 impl SentRequests {
-    pub(crate) fn load(ledger: &Ledger, client: Gid) -> Self {
-        let entry = ledger.entry(Section::LocalClients, &client.0);
+    pub(crate) fn load(checkpoint: &Checkpoint, client: Gid) -> Self {
+        let entry = checkpoint.entry(Section::LocalClients, &client.0);
         let [since, highest, ..] = entry.load().map(|value| value as i64);
         let mut sent = Self { entry, since: if since == 0 { timestamp() } else { since }, highest };
         sent.record(highest);

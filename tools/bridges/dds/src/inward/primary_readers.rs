@@ -27,7 +27,7 @@ pub(super) struct AcceptedCopy {
 }
 
 #[derive(Default)]
-pub(super) struct Carriers {
+pub(super) struct PrimaryReaders {
     volatile: Option<Gid>,
     /// The volatile carrier before this one, if it may go on for a while.
     former: Option<Gid>,
@@ -51,7 +51,7 @@ pub(super) struct Carriers {
     is_following: bool,
 }
 
-impl Carriers {
+impl PrimaryReaders {
     pub(super) fn new(keeps_history: bool) -> Self {
         Self { keeps_history, ..Self::default() }
     }
@@ -182,21 +182,21 @@ mod tests {
 
     /// The messages that are published, each with whether it is live. A copy is a reader's index and a message's number.
     fn published(readers: &[Qos], copies: &[(u8, u64)]) -> Vec<(u64, bool)> {
-        let mut carriers = Carriers::default();
-        carriers.choose(&Vec::from_iter((0..).map(|index| Gid([index; 16])).zip(readers.iter().copied())));
+        let mut primary_readers = PrimaryReaders::default();
+        primary_readers.choose(&Vec::from_iter((0..).map(|index| Gid([index; 16])).zip(readers.iter().copied())));
         let publish =
-            |&(reader, sequence): &_| Some((sequence, carriers.receive(Gid([reader; 16]), sequence)?.is_live));
+            |&(reader, sequence): &_| Some((sequence, primary_readers.receive(Gid([reader; 16]), sequence)?.is_live));
         copies.iter().filter_map(publish).collect()
     }
 
     #[test]
-    fn a_message_is_published_once_while_the_volatile_carrier_changes() {
+    fn a_message_is_published_once_while_the_volatile_primary_reader_changes() {
         let readers = [(Gid([0; 16]), BEST_EFFORT), (Gid([1; 16]), LATCHED), (Gid([2; 16]), Qos::DEFAULT)];
-        let mut carriers = Carriers::default();
-        carriers.choose(&readers[..2]);
-        carriers.receive(readers[0].0, 1);
-        carriers.choose(&readers);
-        let copies = [1, 0, 2].map(|index| carriers.receive(readers[index].0, 2).map(|copy| copy.is_live));
+        let mut primary_readers = PrimaryReaders::default();
+        primary_readers.choose(&readers[..2]);
+        primary_readers.receive(readers[0].0, 1);
+        primary_readers.choose(&readers);
+        let copies = [1, 0, 2].map(|index| primary_readers.receive(readers[index].0, 2).map(|copy| copy.is_live));
         assert_eq!(copies, [Some(true), None, None]);
     }
 

@@ -9,7 +9,7 @@ use std::collections::HashMap;
 pub(crate) const LOG_TOPIC: &str = "/rosout";
 
 #[derive(Clone, Copy, PartialEq, Eq, Hash)]
-pub(crate) enum Deviation {
+pub(crate) enum Warning {
     LongerLocalLifespan,
     HistoryInQueue,
     UnnoticedRestart,
@@ -20,7 +20,7 @@ pub(crate) enum Deviation {
     WithheldFromNewReader,
 }
 
-impl Deviation {
+impl Warning {
     fn text(self) -> &'static str {
         match self {
             Self::LongerLocalLifespan => {
@@ -60,18 +60,18 @@ impl Deviation {
 
 /// When each deviation of one publisher was last reported.
 #[derive(Default)]
-pub(crate) struct Deviations(HashMap<Deviation, Time>);
+pub(crate) struct Warnings(HashMap<Warning, Time>);
 
-impl Deviations {
+impl Warnings {
     /// Reports a deviation in the log and for `shoal why`, unless the last report is still recent.
-    pub(crate) fn report(&mut self, now: Time, topic: &str, deviation: Deviation) {
-        if !self.is_recent(now, deviation) {
-            self.0.insert(deviation, now);
-            losses::warn(now, topic, deviation.text());
+    pub(crate) fn report(&mut self, now: Time, topic: &str, warning: Warning) {
+        if !self.is_recent(now, warning) {
+            self.0.insert(warning, now);
+            losses::warn(now, topic, warning.text());
         }
     }
 
-    pub(crate) fn is_recent(&self, now: Time, deviation: Deviation) -> bool {
-        self.0.get(&deviation).is_some_and(|reported| now - *reported < RECENT)
+    pub(crate) fn is_recent(&self, now: Time, warning: Warning) -> bool {
+        self.0.get(&warning).is_some_and(|reported| now - *reported < RECENT)
     }
 }

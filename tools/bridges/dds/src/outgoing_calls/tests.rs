@@ -1,7 +1,7 @@
 //! The calls of local clients, with a real domain but without DDS.
 
 use super::*;
-use crate::testing::{at, endpoint, ledger, nodes, payload};
+use crate::testing::{at, checkpoint, endpoint, nodes, payload};
 use shoal_rmw::{GuardCondition, Kind, Qos};
 use shoal_test_fixtures::services::response;
 use shoal_test_fixtures::{client, Bytes};
@@ -26,18 +26,18 @@ impl Caller for FakeCaller {
     }
 }
 
-fn start(remote: &Node, ledger: Ledger) -> Calls {
+fn start(remote: &Node, checkpoint: Checkpoint) -> OutgoingCalls {
     let (inbox, _) = Inbox::new(GuardCondition::new(remote.context()));
-    Calls::new(at(0), remote.context(), 0, ledger, inbox, QUOTA, Arc::default())
+    OutgoingCalls::new(at(0), remote.context(), 0, checkpoint, inbox, QUOTA, Arc::default())
 }
 
-fn offer(calls: &mut Calls, now: Time, remote: &Arc<Node>, name: &str) {
+fn offer(calls: &mut OutgoingCalls, now: Time, remote: &Arc<Node>, name: &str) {
     let service = Endpoint { name: name.into(), ..endpoint(Kind::Service, Qos::DEFAULT) };
     calls.add_service(now, Guid([0; 16]), remote, &service).expect("a proxy");
 }
 
-fn calls_with_services(remote: &Arc<Node>, count: u8) -> Calls {
-    let mut calls = start(remote, ledger(remote));
+fn calls_with_services(remote: &Arc<Node>, count: u8) -> OutgoingCalls {
+    let mut calls = start(remote, checkpoint(remote));
     for number in 0..count {
         calls.add_service(at(0), Guid([number; 16]), remote, &endpoint(Kind::Service, Qos::DEFAULT)).expect("a proxy");
     }
@@ -102,9 +102,9 @@ fn the_request_of_a_client_that_has_left_is_sent_and_its_mirror_goes_later() {
 /// the first byte of a response that the bridge has made.
 fn across_an_interruption(name: &str, is_restart: bool) -> (Vec<u8>, Option<u8>) {
     let (local, remote) = nodes();
-    let (ledger, client, sent) = (ledger(&remote), client(&local, name), Sent::default());
+    let (checkpoint, client, sent) = (checkpoint(&remote), client(&local, name), Sent::default());
     let start = || {
-        let mut calls = start(&remote, ledger.clone());
+        let mut calls = start(&remote, checkpoint.clone());
         calls.add_client(client.gid(), Box::new(FakeCaller(sent.clone(), at(0))));
         calls
     };
@@ -123,7 +123,7 @@ fn across_an_interruption(name: &str, is_restart: bool) -> (Vec<u8>, Option<u8>)
     assert!(!calls.has_unsent());
     offer(&mut calls, at(100), &remote, name);
     calls.take_requests(at(100), name);
-    calls.send_requests(at(100) + REMATCH);
+    calls.send_requests(at(100) + REMATCH_DELAY);
     (sent.take().concat(), response(&client).map(|(body, _)| body[0]))
 }
 
@@ -145,7 +145,7 @@ fn the_calls_of_an_action_continue_when_its_server_returns() {
 fn a_remaining_server_has_time_to_reject_a_goal_when_another_one_leaves() {
     const NAME: &str = "/a/_action/send_goal";
     let (local, remote) = nodes();
-    let (mut calls, client) = (start(&remote, ledger(&remote)), client(&local, NAME));
+    let (mut calls, client) = (start(&remote, checkpoint(&remote)), client(&local, NAME));
     let service = Endpoint { name: NAME.into(), ..endpoint(Kind::Service, Qos::DEFAULT) };
     for number in 0..2 {
         calls.add_service(at(0), Guid([number; 16]), &remote, &service).expect("a proxy");
@@ -158,7 +158,7 @@ fn a_remaining_server_has_time_to_reject_a_goal_when_another_one_leaves() {
     calls.send_requests(at(0));
     calls.forward_response(at(100), client.gid(), 101, payload(0));
     assert_eq!([response(&client), response(&client)], [Some((vec![0], rejected)), None]);
-    calls.expire(at(0) + SECOND_TRY);
-    calls.send_requests(at(0) + SECOND_TRY);
+    calls.expire(at(0) + RESEND_DELAY);
+    calls.send_requests(at(0) + RESEND_DELAY);
     assert_eq!(response(&client).map(|(body, sequence)| (body[0], sequence)), Some((1, unanswered)));
 }
