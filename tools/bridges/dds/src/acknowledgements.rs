@@ -10,7 +10,7 @@ use std::net::IpAddr;
 use std::time::Duration;
 
 /// The entity ID of the writer through which a participant announces its other writers.
-const ANNOUNCER: [u8; 4] = [0, 0, 3, 0xc2];
+const PUBLICATIONS_WRITER: [u8; 4] = [0, 0, 3, 0xc2];
 
 /// The network may reorder the acknowledgements of a discovery for this long.
 const REORDERING_TIME: Duration = Duration::from_secs(2);
@@ -35,7 +35,7 @@ pub(crate) struct Report {
 #[derive(Default)]
 pub(crate) struct Acknowledgements {
     /// For each remote writer: the last message that a reader of the bridge has got or will never get, and since when.
-    passed: HashMap<Guid, (u64, Time)>,
+    acknowledged: HashMap<Guid, (u64, Time)>,
     /// For each peer and each participant of the bridge: the times of the first and the last acknowledgement with which
     /// the peer has confirmed that it knows writers of that participant.
     known: HashMap<(ParticipantId, ParticipantId), (Time, Time)>,
@@ -48,8 +48,8 @@ pub(crate) struct Acknowledgements {
 
 impl Acknowledgements {
     pub(crate) fn record_sent(&mut self, now: Time, sent: Acknowledgement) {
-        if sent.expected > 0 && self.passed.len() < MAX_ENTRIES {
-            self.passed.insert(sent.writer, (sent.expected - 1, now));
+        if sent.expected > 0 && self.acknowledged.len() < MAX_ENTRIES {
+            self.acknowledged.insert(sent.writer, (sent.expected - 1, now));
         }
     }
 
@@ -57,7 +57,9 @@ impl Acknowledgements {
         if self.addresses.len() < MAX_ENTRIES {
             let (addresses, last_seen) = self.addresses.entry(sender).or_default();
             *last_seen = now;
-            addresses.extend((addresses.len() < MAX_ADDRESSES).then_some(from));
+            if addresses.len() < MAX_ADDRESSES {
+                addresses.insert(from);
+            }
         }
     }
 
@@ -65,7 +67,7 @@ impl Acknowledgements {
         if self.known.len().max(self.reports.len()) >= MAX_ENTRIES {
             return;
         }
-        if received.writer.0.ends_with(&ANNOUNCER) {
+        if received.writer.0.ends_with(&PUBLICATIONS_WRITER) {
             self.record_discovery(
                 now,
                 (received.reader.participant(), received.writer.participant()),
@@ -103,9 +105,10 @@ impl Acknowledgements {
         self.addresses.get(&peer).map(|(addresses, _)| addresses)
     }
 
-    /// The last message of a writer that the bridge has got or will never get. `None`: there is no news.
-    pub(crate) fn take_passed(&mut self, writer: &Guid) -> Option<u64> {
-        self.passed.remove(writer).map(|(last, _)| last)
+    /// The last message of a writer that the bridge has got or will never get. `None`: nothing was acknowledged since
+    /// the last call.
+    pub(crate) fn take_acknowledged(&mut self, writer: &Guid) -> Option<u64> {
+        self.acknowledged.remove(writer).map(|(last, _)| last)
     }
 
     /// Each peer that has begun to discover a participant of the bridge again, and that participant. Its lease had ended
@@ -116,7 +119,7 @@ impl Acknowledgements {
 
     /// `peers` are the participants in the graph.
     pub(crate) fn expire(&mut self, now: Time, peers: &HashSet<ParticipantId>) {
-        self.passed.retain(|_, (_, since)| now - *since < ENTRY_TIMEOUT);
+        self.acknowledged.retain(|_, (_, since)| now - *since < ENTRY_TIMEOUT);
         self.reports.retain(|_, report| now - report.arrived < ENTRY_TIMEOUT);
         self.addresses.retain(|peer, (_, since)| peers.contains(peer) || now - *since < ENTRY_TIMEOUT);
         let is_present = |peer: &ParticipantId| peers.contains(peer) || peer.is_discovery_server();
@@ -133,7 +136,7 @@ mod tests {
     fn a_peer_that_asks_for_the_first_announcement_again_is_reported_once() {
         let mut acknowledgements = Acknowledgements::default();
         let mut is_reported = |millis, own, expected| {
-            let writer = ParticipantId([own; 12]).guid(ANNOUNCER);
+            let writer = ParticipantId([own; 12]).guid(PUBLICATIONS_WRITER);
             let received = Acknowledgement { reader: Guid([9; 16]), writer, expected, requested: Vec::new() };
             acknowledgements.record_received(at(millis), received);
             !acknowledgements.take_rediscovering().is_empty()

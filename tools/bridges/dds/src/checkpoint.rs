@@ -1,4 +1,4 @@
-//! What a bridge records about each publisher and client for its successor, in a file of the domain.
+//! A file of the domain with the progress of each publisher and client, from which a restarted bridge continues.
 
 use shoal_bridge_core::files::Record;
 use shoal_bridge_core::time::{timestamp, Time};

@@ -1,16 +1,16 @@
-//! Follows how far the reliable readers of one writer have acknowledged its messages.
+//! Tracks how far the reliable readers of one writer have acknowledged its messages.
 //!
-//! A reader also acknowledges a message that the writer no longer has. So a message is *in doubt* if it was replaced
-//! before its acknowledgement came, and the number of those is an upper bound of the reader's losses. With a small depth,
-//! that is nearly every message even on a good link. So the bound is reported only once the reader has asked for a
-//! replaced message, or has been silent.
+//! A reader also acknowledges a message that the writer no longer has. So a message stays unconfirmed if it was replaced
+//! before its acknowledgement came, and the number of unconfirmed messages is an upper bound of the reader's losses. With
+//! a small depth, that is nearly every message even on a good link. So the bound is reported only once the reader has
+//! asked for a replaced message, or has been silent.
 //!
-//! The acknowledgements also show how good a reader's link is. A reader is *quick* if no queue delays a large message,
-//! and *lossless* if it is quick and has not asked for a retransmission lately. On a *fast* link such a request does
-//! not count, because the reader's socket is the bottleneck there.
+//! The acknowledgements also show how good a reader's link is. The link has low latency if no queue delays a large
+//! message. It counts as lossless if, in addition, the reader has not asked for a retransmission lately. On a fast link
+//! such a request does not count, because the reader's socket is the bottleneck there.
 //!
 //! DDS has no congestion control. Behind a router that is too slow, each large message loses fragments, and their
-//! retransmissions displace each other. So a reader that loses every message is *throttled* for a while: its host counts as
+//! retransmissions displace each other. So a reader that loses every message is throttled for a while: its host counts as
 //! busy until the reader has acknowledged the last message.
 
 use crate::acknowledgements::Report;
@@ -27,7 +27,8 @@ const READER_TIMEOUT: Duration = Duration::from_millis(400);
 const THROTTLE_THRESHOLD: u64 = 5;
 const THROTTLE_TIME: Duration = Duration::from_secs(5);
 
-/// A quick reader reports on a large message within this time, which includes the wait for a periodic heartbeat.
+/// On a link with low latency, a reader reports on a large message within this time, which includes the wait for a
+/// periodic heartbeat.
 const LOW_LATENCY: Duration = Duration::from_millis(100);
 
 /// Linux keeps the packets of an incomplete datagram for this long. While they fill its table, it drops all datagrams
@@ -53,11 +54,11 @@ impl ThroughputSample {
     }
 }
 
-/// What a reader has shown of its link.
+/// What the acknowledgements of a reader show about its link.
 #[derive(Default)]
 struct Link {
     /// A large message on which the reader has not reported, and when the bridge has finished sending it.
-    timed: Option<(u64, Time)>,
+    latency_probe: Option<(u64, Time)>,
     had_low_latency: bool,
     lossy_until: Time,
     throughput_sample: Option<ThroughputSample>,
@@ -75,7 +76,7 @@ impl Link {
             self.fast_until = report.arrived + FAST_TIME;
         }
         let is_reported = |number: u64| number < report.newest.expected || report.newest.requested.contains(&number);
-        if let Some((_, sent)) = self.timed.take_if(|(number, _)| is_reported(*number)) {
+        if let Some((_, sent)) = self.latency_probe.take_if(|(number, _)| is_reported(*number)) {
             self.had_low_latency = report.arrived - sent < LOW_LATENCY;
         }
     }
@@ -85,7 +86,7 @@ impl Link {
     }
 
     fn has_low_latency(&self, now: Time) -> bool {
-        self.had_low_latency && self.timed.is_none_or(|(_, sent)| now - sent < LOW_LATENCY)
+        self.had_low_latency && self.latency_probe.is_none_or(|(_, sent)| now - sent < LOW_LATENCY)
     }
 }
 
@@ -94,9 +95,9 @@ struct Reader {
     link: Link,
     /// The last message before the reader has joined.
     joined_after: u64,
-    /// The last message that is known to be acknowledged in time or in doubt.
+    /// The last message that is known to be acknowledged in time, or is counted as unconfirmed.
     checked_until: u64,
-    /// How many messages are in doubt, and how many of those the bridge has skipped and counted as lost.
+    /// How many messages are unconfirmed, and how many of them the bridge has skipped and counted as lost.
     unconfirmed: u64,
     skipped: u64,
     has_shown_loss: bool,
@@ -104,15 +105,15 @@ struct Reader {
     /// The last messages in a row that were replaced while the reader asked for them.
     last_losses: Range<u64>,
     /// The last message up to which the reader expects none. `None`: it has not reported that yet.
-    passed: Option<u64>,
+    acknowledged: Option<u64>,
     requested: Vec<u64>,
     /// When the reader has last answered, or has had nothing to acknowledge.
     last_seen: Time,
 }
 
 impl Reader {
-    fn passed(&self) -> u64 {
-        self.passed.unwrap_or(self.joined_after)
+    fn acknowledged(&self) -> u64 {
+        self.acknowledged.unwrap_or(self.joined_after)
     }
 
     fn is_silent(&self, now: Time) -> bool {
@@ -124,17 +125,17 @@ impl Reader {
         // Cyclone DDS asks for a first heartbeat in this way.
         let is_preemptive = expected == 1 && report.newest.requested.is_empty();
         // A slow second path delivers old acknowledgements.
-        if !is_preemptive && self.passed <= Some(expected - 1) {
+        if !is_preemptive && self.acknowledged <= Some(expected - 1) {
             self.link.on_report(&report);
-            self.passed = Some(expected - 1);
+            self.acknowledged = Some(expected - 1);
             self.requested = report.newest.requested;
             self.last_seen = now;
         }
     }
 
-    /// Returns whether more messages are in doubt.
+    /// Returns whether more messages are unconfirmed.
     fn count_unconfirmed(&mut self, replaced: u64) -> bool {
-        let more = replaced.saturating_sub(self.checked_until.max(self.passed()));
+        let more = replaced.saturating_sub(self.checked_until.max(self.acknowledged()));
         self.checked_until = self.checked_until.max(replaced);
         self.unconfirmed += more;
         more > 0
@@ -181,7 +182,7 @@ pub(crate) struct Deliveries {
     pub(crate) depth: u64,
     /// How many messages were written, which is the number that the last one has on DDS.
     pub(crate) written: u64,
-    /// The last message that a reader may have been told to do without, although the writer still has it.
+    /// The last message that a reader may have stopped waiting for, although the writer still has it.
     pub(crate) given_up: u64,
     readers: HashMap<Guid, Reader>,
     highest_bound: u64,
@@ -192,7 +193,7 @@ impl Deliveries {
         Self { depth, written: 0, given_up: 0, readers: HashMap::new(), highest_bound: 0 }
     }
 
-    /// Follows these readers from now on, each with its report. `is_sending`: the heartbeats wait behind a message in the
+    /// Tracks these readers from now on, each with its report. `is_sending`: the heartbeats wait behind a message in the
     /// send queues.
     pub(crate) fn review(&mut self, now: Time, reports: Vec<(Guid, Option<Report>)>, is_sending: bool) -> Review {
         self.readers.retain(|known, _| reports.iter().any(|(guid, _)| guid == known));
@@ -205,14 +206,14 @@ impl Deliveries {
             let reader = self.readers.entry(guid).or_insert(new);
             // The report may be newer than the replacement.
             let has_new_unconfirmed = reader.count_unconfirmed(replaced);
-            if is_sending || reader.passed() >= self.written {
+            if is_sending || reader.acknowledged() >= self.written {
                 reader.last_seen = now;
             }
             if let Some(report) = report {
                 reader.on_report(now, report);
             }
             if let Some((_, sent)) =
-                reader.link.timed.as_mut().filter(|(number, _)| is_sending && *number == self.written)
+                reader.link.latency_probe.as_mut().filter(|(number, _)| is_sending && *number == self.written)
             {
                 *sent = now;
             }
@@ -240,7 +241,7 @@ impl Deliveries {
     /// Call this after a large message was written.
     pub(crate) fn time_last_message(&mut self, begun: Time, now: Time, length: usize) {
         for reader in self.readers.values_mut() {
-            reader.link.timed.get_or_insert((self.written, now));
+            reader.link.latency_probe.get_or_insert((self.written, now));
             // A reader also acknowledges a message that was replaced.
             reader
                 .link
@@ -250,7 +251,8 @@ impl Deliveries {
         }
     }
 
-    /// A throttled reader does not count as quick, because more heartbeats would only cause more retransmissions.
+    /// A throttled reader does not count as having low latency, because more heartbeats would only cause more
+    /// retransmissions.
     pub(crate) fn has_low_latency(&self, now: Time, reader: &Guid) -> bool {
         self.readers.get(reader).is_some_and(|reader| reader.link.has_low_latency(now) && now >= reader.throttled_until)
     }
@@ -261,13 +263,14 @@ impl Deliveries {
 
     /// The throttled readers that answer, but have not acknowledged the last message.
     pub(crate) fn busy_readers(&self, now: Time) -> impl Iterator<Item = &Guid> {
-        let is_busy = move |it: &Reader| now < it.throttled_until && it.passed() < self.written && !it.is_silent(now);
+        let is_busy =
+            move |it: &Reader| now < it.throttled_until && it.acknowledged() < self.written && !it.is_silent(now);
         self.readers.iter().filter(move |(_, reader)| is_busy(reader)).map(|(guid, _)| guid)
     }
 
-    /// How many of the last messages a reader has not acknowledged. `None`: the reader is not followed.
+    /// How many of the last messages a reader has not acknowledged. `None`: the reader is not tracked.
     pub(crate) fn unacknowledged(&self, reader: &Guid) -> Option<u64> {
-        Some(self.written.saturating_sub(self.readers.get(reader)?.passed()))
+        Some(self.written.saturating_sub(self.readers.get(reader)?.acknowledged()))
     }
 }
 
@@ -279,7 +282,7 @@ mod tests {
 
     const READER: Guid = Guid([3; 16]);
 
-    /// Writes one message to a writer of depth 2, and then hears an acknowledgement.
+    /// Writes one message to a writer of depth 2, and then processes an acknowledgement.
     fn write_and_review(deliveries: &mut Deliveries, millis: u64, report: Option<(u64, &[u64])>) -> Review {
         deliveries.review(at(millis), vec![(READER, None)], false);
         deliveries.written += 1;
@@ -291,7 +294,7 @@ mod tests {
         Report { newest, arrived: at(millis), has_requested: !requested.is_empty() }
     }
 
-    /// Works like [`write_and_review`], and returns the reader's bound if there is a doubt to report.
+    /// Works like [`write_and_review`], and returns the reader's bound if there is a suspected loss to report.
     fn step(deliveries: &mut Deliveries, millis: u64, report: Option<(u64, &[u64])>) -> Option<u64> {
         let suspected = write_and_review(deliveries, millis, report).suspected_losses.pop()?;
         Some(deliveries.readers[&suspected.reader].max_losses())

@@ -67,7 +67,8 @@ impl Discovery {
                 received.lock().insert(now(), info.writer, announcement);
             }
         })?;
-        let (watcher, (stop, stopped)) = (GraphWatcher::new(node)?, channel());
+        let watcher = GraphWatcher::new(node)?;
+        let (stop, stopped) = channel();
         let reading = GraphReader { node: node.clone(), announcements, _reader: reader };
         let thread = std::thread::Builder::new().name("discovery".into());
         Ok(Self { stop, thread: Some(thread.spawn(move || reading.run(watcher, &stopped, on_graph))?) })
@@ -154,8 +155,9 @@ fn remote(mut found: Vec<Discovered>) -> Vec<Discovered> {
     found
 }
 
-/// Fast DDS 2 ignores the message with which Cyclone DDS deletes an endpoint. But a ROS process lists its endpoints in its
-/// announcement. That does not help for subscriptions, which Jazzy's `rmw_cyclonedds_cpp` lists until their node ends.
+/// Fast DDS 2 ignores the message with which Cyclone DDS deletes an endpoint. But a ROS process lists its endpoints in
+/// its announcement. That does not help for subscriptions, which Jazzy's `rmw_cyclonedds_cpp` lists until their node
+/// ends.
 fn is_deleted(endpoint: &Guid, announcements: &HashMap<ParticipantId, Option<Announcement>>) -> bool {
     let participant = endpoint.participant();
     let latest = announcements.get(&participant).and_then(Option::as_ref).filter(|_| participant.is_cyclone());

@@ -129,7 +129,8 @@ impl Environment {
     }
 }
 
-/// Whether the user's XML profiles restrict Fast DDS to some interfaces. It resolves that list only for a new participant.
+/// Whether the user's XML profiles restrict Fast DDS to some interfaces. It resolves that list only for a new
+/// participant.
 pub(crate) fn has_interface_list() -> bool {
     let settings = fast_dds_settings();
     settings.contains("<interfaceWhiteList") || settings.contains("<allowlist")

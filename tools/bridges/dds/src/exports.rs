@@ -77,7 +77,9 @@ impl Exports {
         for (entry, node) in view.outwards(candidates, &mut exports.refused) {
             let Detail { kind, name, type_name, type_hash, mut qos, gid, .. } = entry.clone();
             if kind == Kind::Node {
-                exports.forwarded_nodes.extend(bridges.contains(&entry.ctx_id).then(|| entry.full_name()));
+                if bridges.contains(&entry.ctx_id) {
+                    exports.forwarded_nodes.insert(entry.full_name());
+                }
                 exports
                     .wanted
                     .push((gid, Export::Node { namespace: view.namespace.to_network(entry.namespace()), name }));

@@ -62,7 +62,7 @@ pub(crate) struct Imports {
     pub(crate) ignored: HashMap<String, HashMap<Guid, Ignored>>,
     /// The participants that are DDS bridges, with their sites.
     pub(crate) bridges: HashMap<ParticipantId, Site>,
-    /// Those that pass source timestamps on. Only then can both bridges carry a topic without duplicates.
+    /// The bridges that pass source timestamps on. Only then can both bridges carry a topic without duplicates.
     pub(crate) timestamping_bridges: HashSet<ParticipantId>,
     /// The endpoints that only a Zenoh bridge shows.
     pub(crate) left_to_zenoh: HashMap<Guid, Key>,
@@ -219,7 +219,9 @@ impl Imports {
         let may_fail_over = may_share && endpoint.kind == Kind::Publisher && !exports.lossless.contains(&key);
         let is_needed = may_fail_over && failover.writers.contains(&guid);
         if is_needed || may_share && before.endpoints.contains_key(&guid) && self.waits_for_zenoh(guid, inputs) {
-            self.in_both.extend(may_fail_over.then_some((guid, key)));
+            if may_fail_over {
+                self.in_both.insert(guid, key);
+            }
             return None;
         }
         let is_silent = self.bridges.get(&guid.participant()).is_some_and(|site| failover.silent_sites.contains(site));
@@ -238,8 +240,13 @@ impl Imports {
                 options.view.admit_endpoint(remote.kind, &remote.name, &full_name(&node.namespace, &node.name))?;
             Ok(name.map(|name| (node, name)))
         });
-        let Ok(Some((node, name))) = admitted.map_err(|refusal| self.refused.push(refusal)) else {
-            return Some(Ignored::Refused);
+        let (node, name) = match admitted {
+            Ok(Some(admitted)) => admitted,
+            Ok(None) => return Some(Ignored::Refused),
+            Err(refusal) => {
+                self.refused.push(refusal);
+                return Some(Ignored::Refused);
+            }
         };
         if node.namespace.len() + node.name.len() + name.len() + remote.type_name.len() > options.link.quotas.name {
             self.excesses.insert((node.participant, Excess::Name));
@@ -265,8 +272,11 @@ impl Imports {
         }
         let is_forwarded = node.is_forwarded || exports.has_forwarder && remote.kind == Kind::Publisher;
         let crosses = self.add_node(node.clone(), inputs) && self.count(node.participant, inputs);
-        self.endpoints.extend(crosses.then_some((guid, Import { node, endpoint, is_forwarded, key })));
-        (!crosses).then_some(Ignored::Refused)
+        if !crosses {
+            return Some(Ignored::Refused);
+        }
+        self.endpoints.insert(guid, Import { node, endpoint, is_forwarded, key });
+        None
     }
 
     fn add_node(&mut self, node: NodeKey, inputs: &Inputs<'_>) -> bool {
@@ -275,10 +285,14 @@ impl Imports {
 
     /// Counts one more entity of a participant. Returns false if that would exceed a quota.
     fn count(&mut self, participant: ParticipantId, inputs: &Inputs<'_>) -> bool {
-        let (total, count) = (self.nodes.len() + self.endpoints.len(), self.counts.entry(participant).or_default());
+        let total = self.nodes.len() + self.endpoints.len();
+        let count = self.counts.entry(participant).or_default();
         let fits = *count < inputs.options.link.quotas.entities && total < inputs.exports.slots;
-        *count += usize::from(fits);
-        self.excesses.extend((!fits).then_some((participant, Excess::Entities)));
+        if fits {
+            *count += 1;
+        } else {
+            self.excesses.insert((participant, Excess::Entities));
+        }
         fits
     }
 

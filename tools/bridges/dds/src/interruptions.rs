@@ -1,4 +1,4 @@
-//! Tells the user which calls and messages an interruption may have cost: a restart of the bridge, the replacement of
+//! Reports which calls and messages an interruption may have cost: a restart of the bridge, the replacement of
 //! a participant, or an outage that was longer than a lease.
 //!
 //! The requests and responses that were on their way have ended with the previous participant. The bridge can
@@ -20,7 +20,7 @@ const MESSAGES: &str = "messages that were published during an interruption of D
 const HISTORY: &str =
     "messages that were published during an interruption of DDS may be lost, and latched DDS readers get the history again";
 
-/// So many DDS endpoints that have left are recognized if they return.
+/// At most this many DDS endpoints that have left are recognized if they return.
 const MAX_ABSENT: usize = 1024;
 
 #[derive(Default)]

@@ -15,10 +15,10 @@ type Name = (String, String);
 pub(crate) struct Nodes {
     /// Each mirror with its name, and the time at which it was added.
     mirrors: HashMap<Gid, (Name, Arc<DdsNode>, Time)>,
-    /// The place of each node's participant. It outlasts a mirror whose participant is replaced.
+    /// The index of each node's participant. It outlasts a mirror whose participant is replaced.
     participants: HashMap<Gid, usize>,
-    /// The mirrors of nodes that have left, with their places. A writer may keep such a mirror on DDS for a while, so a
-    /// restarted node takes it over.
+    /// The mirrors of nodes that have left, with the indices of their participants. A writer may keep such a mirror on
+    /// DDS for a while, so a restarted node takes it over.
     departed: HashMap<Name, (usize, Weak<DdsNode>)>,
 }
 

@@ -1,11 +1,11 @@
 //! The bridge's DDS participants.
 //!
 //! The local nodes are spread over several participants, which ignore each other. All endpoints of a node are in one
-//! participant, because ROS finds an endpoint's node through its participant. A participant has a *place* in the list,
+//! participant, because ROS finds an endpoint's node through its participant. A participant has an index,
 //! which its replacement takes over together with its nodes.
 //!
 //! After a discovery server was killed and restarted, Fast DDS takes the server's first messages for repetitions. So old
-//! participants may miss new ones, on both sides. Such a *forgotten* participant therefore keeps its nodes and their
+//! participants may miss new ones, on both sides. Such a forgotten participant therefore keeps its nodes and their
 //! peers, as an old process would, and new nodes get a new participant.
 
 use crate::announcement;
@@ -13,7 +13,7 @@ use crate::discovery::{own_participant, Discovery, Graph};
 use crate::entity::ParticipantId;
 use crate::error::{Error, Result};
 use crate::events::{Event, Inbox};
-use crate::fast_dds::{add_announcer, add_own, DdsNode, DdsWriter, Mute, Participant, ParticipantFactory};
+use crate::fast_dds::{add_announcement_writer, add_own, DdsNode, DdsWriter, Mute, Participant, ParticipantFactory};
 use crate::imports::DDS_NODE;
 use crate::views::Views;
 use crate::writer::WriterFactory;
@@ -59,7 +59,7 @@ pub(crate) struct Participants {
 }
 
 impl Participants {
-    /// Opens the participants for so many nodes. They are silent until they are [revealed](Self::unmute).
+    /// Opens the participants for so many nodes. They send nothing until they are [unmuted](Self::unmute).
     pub(crate) fn open(factory: ParticipantFactory, site: Site, inbox: Inbox, nodes: usize) -> Result<Self> {
         let mut participants = Self {
             entries: Vec::new(),
@@ -87,7 +87,7 @@ impl Participants {
             return Err(Error::Setting("an XML profile gives each participant the same GUID".into()));
         }
         for writer in own_node.writers(announcement::TOPIC)?.iter().filter(|it| it.guid.participant() == id) {
-            add_announcer(writer.guid);
+            add_announcement_writer(writer.guid);
         }
         // Otherwise each participant would store and compare the endpoints of all the others.
         for earlier in add_own(id) {
@@ -127,14 +127,14 @@ impl Participants {
         }
     }
 
-    /// Puts a new, silent participant in a place. The old one ends with its last endpoint.
+    /// Replaces a participant with a new, muted one. The old one ends with its last endpoint.
     pub(crate) fn replace(&mut self, index: usize) -> Result<()> {
         self.entries[index] = self.open_participant(index)?;
         self.has_new_view = true;
         Ok(())
     }
 
-    /// Lets the peers discover the silent participants.
+    /// Lets the peers discover the muted participants.
     pub(crate) fn unmute(&mut self) {
         for entry in &mut self.entries {
             entry.mute = None;
@@ -146,14 +146,14 @@ impl Participants {
         self.entries.iter().try_for_each(|entry| own_participant(&entry.own_node).map(drop))
     }
 
-    /// Notes that a discovery server has forgotten a participant. Returns its place if that is news.
+    /// Records that a discovery server has forgotten a participant. Returns its index, unless that was known.
     pub(crate) fn record_forgotten(&mut self, id: ParticipantId) -> Option<usize> {
         let index = self.entries.iter().position(|entry| entry.id == id && !entry.is_forgotten)?;
         self.entries[index].is_forgotten = true;
         Some(index)
     }
 
-    /// The places of the forgotten participants.
+    /// The indices of the forgotten participants.
     pub(crate) fn forgotten(&self) -> Vec<usize> {
         (0..self.entries.len()).filter(|index| self.entries[*index].is_forgotten).collect()
     }
@@ -175,8 +175,8 @@ impl Participants {
         self.entries.len()
     }
 
-    /// The places for new nodes. A node expects that its first message reaches the subscriptions that it sees, so its
-    /// participant has to know them.
+    /// The indices of the participants that take new nodes. A node expects that its first message reaches the
+    /// subscriptions that it sees, so its participant has to know them.
     pub(crate) fn open_for_nodes(&mut self, now: Time) -> Vec<usize> {
         for entry in &mut self.entries {
             entry.warm_at.take_if(|warm_at| *warm_at <= now && self.views.is_complete(&entry.view));
@@ -229,7 +229,7 @@ impl Participants {
         self.views.due()
     }
 
-    /// The place of a participant that keeps missing a peer which the others see, and that peer.
+    /// The index of a participant that keeps missing a peer which the others see, and that peer.
     pub(crate) fn take_partitioned_view(&mut self, now: Time) -> Option<(usize, ParticipantId)> {
         self.views.take_partitioned_view(now)
     }

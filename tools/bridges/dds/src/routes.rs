@@ -86,7 +86,7 @@ impl Routes {
         inward.expire(now());
         incoming_calls.expire(now());
         outgoing_calls.expire(now());
-        incoming_calls.find_missed(now(), |client| ACKNOWLEDGEMENTS.lock().take_passed(client));
+        incoming_calls.find_missed(now(), |client| ACKNOWLEDGEMENTS.lock().take_acknowledged(client));
         // Another bridge repeats its requests itself, and a server on DDS may have got the request.
         incoming_calls.continue_interrupted(now(), |client, service| {
             imports.bridges.contains_key(&client.participant()) || outgoing_calls.service(service).is_some()

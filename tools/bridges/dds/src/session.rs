@@ -145,12 +145,14 @@ impl Session {
         (has_new_graph, least([due, startup_due, is_beside_zenoh.then_some(self.failover_due)]))
     }
 
-    /// Returns whether the relief has changed.
+    /// Returns whether the failover has changed.
     fn review_failover(&mut self) -> bool {
         self.failover_due = now() + failover::INTERVAL;
         let failover =
             Failover::find(now(), &self.proxies.handover, &self.proxies.imports.in_both, &self.routes.inward);
-        std::mem::replace(&mut self.failover, failover) != self.failover
+        let has_changed = failover != self.failover;
+        self.failover = failover;
+        has_changed
     }
 
     pub(crate) fn has_unsent_requests(&self) -> bool {
@@ -163,7 +165,7 @@ impl Session {
         self.routes.send_requests(self.mirrors.newest_reader)
     }
 
-    /// Retries what has failed, and drops what has outlived its time. Call this each second.
+    /// Retries what has failed, and drops what has expired. Call this each second.
     pub(crate) fn tick(&mut self) {
         self.checkpoint.record_running(now());
         self.proxies.retry(&mut self.routes);

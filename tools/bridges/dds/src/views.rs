@@ -1,7 +1,8 @@
 //! Merges the graphs that the bridge's participants see.
 //!
-//! A local node takes a proxy for the promise that messages get through. So a new endpoint enters the merged graph
-//! when all participants know it, and leaves when none does. A participant that keeps missing a peer is *blind*.
+//! A local node that sees a proxy expects its messages to get through. So a new endpoint enters the merged graph when
+//! all participants know it, and leaves when none does. A participant that keeps missing a peer counts as partitioned
+//! from that peer.
 
 use crate::discovery::Graph;
 use crate::entity::{Guid, ParticipantId};
@@ -12,8 +13,8 @@ use std::time::Duration;
 /// An endpoint that only some participants know enters the graph after this time.
 const HOLD_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// A participant is blind if it has missed a peer for this long. That is more than two leases of Fast DDS, and 15 of its
-/// announcements.
+/// A participant is partitioned if it has missed a peer for this long. That is more than two leases of Fast DDS, and 15
+/// of its announcements.
 const PARTITION_TIMEOUT: Duration = Duration::from_secs(45);
 
 #[derive(Default)]
@@ -24,7 +25,7 @@ pub(crate) struct Views {
     held: HashMap<Guid, Time>,
     /// By the index of the view and the peer that it lacks: since when.
     missed: HashMap<(usize, ParticipantId), Time>,
-    /// The peers for which a participant was reported as blind. Such a peer may accept only some participants.
+    /// The peers for which a participant was reported as partitioned. Such a peer may accept only some participants.
     reported: HashSet<ParticipantId>,
 }
 
@@ -56,7 +57,7 @@ impl Views {
             enters
         });
         if !self.held.is_empty() {
-            // The graph must not be taken for the proof that a writer has left.
+            // An incomplete graph does not prove that a writer has left.
             graph.read_at = Time::default();
         }
         self.merged = graph.endpoints.iter().map(|(guid, _)| *guid).collect();
@@ -86,7 +87,7 @@ impl Views {
         view.endpoints.iter().filter(|(guid, _)| self.merged.contains(guid)).count() == self.merged.len()
     }
 
-    /// The index of a blind view, and the peer that it misses. Each peer is reported once.
+    /// The index of a partitioned view, and the peer that it misses. Each peer is reported once.
     pub(crate) fn take_partitioned_view(&mut self, now: Time) -> Option<(usize, ParticipantId)> {
         let overdue = self.missed.iter().filter(|(_, since)| now - **since >= PARTITION_TIMEOUT);
         let (index, peer) = overdue.map(|(key, _)| *key).find(|(_, peer)| !self.reported.contains(peer))?;

@@ -1,4 +1,4 @@
-//! Tells the user when a publisher behaves differently across the bridge than on plain DDS.
+//! Warns when a publisher behaves differently across the bridge than on plain DDS.
 
 use shoal_bridge_core::local::outbound::BACKLOG_WARNING;
 use shoal_bridge_core::losses::{self, RECENT};
@@ -58,12 +58,12 @@ impl Warning {
     }
 }
 
-/// When each deviation of one publisher was last reported.
+/// When each warning of one publisher was last reported.
 #[derive(Default)]
 pub(crate) struct Warnings(HashMap<Warning, Time>);
 
 impl Warnings {
-    /// Reports a deviation in the log and for `shoal why`, unless the last report is still recent.
+    /// Reports a warning in the log and for `shoal why`, unless the last report is still recent.
     pub(crate) fn report(&mut self, now: Time, topic: &str, warning: Warning) {
         if !self.is_recent(now, warning) {
             self.0.insert(warning, now);

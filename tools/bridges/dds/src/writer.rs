@@ -50,7 +50,7 @@ pub(crate) trait Writer: Send {
     fn withhold_from_others(&self, readers: Vec<Guid>);
     /// Sends the next message only to the included readers.
     fn restrict_next(&mut self, recipients: Recipients);
-    /// Decides whether a reader that was in no audience gets the reserved messages.
+    /// Decides whether a reader that was not among the [`Recipients`] gets the restricted messages.
     fn add_to_restrictions(&self, reader: Guid, is_included: bool);
     /// When a reader has last matched or left, after the writer was created.
     fn last_match(&self) -> Option<Time>;

@@ -21,7 +21,7 @@ mod sys {
 }
 
 pub(crate) use interposition::sockets::{
-    add_announcer, clear_unidentified_peers, unidentified_peers, Mute, ACKNOWLEDGEMENTS,
+    add_announcement_writer, clear_unidentified_peers, unidentified_peers, Mute, ACKNOWLEDGEMENTS,
 };
 pub(crate) use interposition::type_support::{announce_for_humble, announces_for_humble, supports_keys};
 pub(crate) use native::{interfaces, set_writer_defaults, Interfaces};

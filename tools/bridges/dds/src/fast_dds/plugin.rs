@@ -121,7 +121,10 @@ impl Plugin {
     }
 
     pub(super) fn check(&self, code: sys::rmw_ret_t) -> Result<()> {
-        (code == 0).then_some(()).ok_or_else(|| self.last_error())
+        if code != 0 {
+            return Err(self.last_error());
+        }
+        Ok(())
     }
 
     pub(super) fn created<T>(&self, handle: *mut T) -> Result<Handle<T>> {

@@ -5,7 +5,7 @@
 //! arrived, so the last responses before an interruption are sent again. A client ignores a second response.
 //!
 //! DDS does not repeat a request to the next bridge, or after a lease. But a client numbers its requests, so the bridge
-//! finds out which ones it has *missed*, and owes these a response too.
+//! finds out which ones it has missed, and answers these too.
 
 use crate::entity::{Guid, RequestId, REMATCH_DELAY};
 use crate::payload::CycloneHeader;
@@ -25,10 +25,10 @@ const RESPONSE_RETENTION: Duration = Duration::from_secs(30);
 /// How long the calls of a client that is out of reach are kept.
 const ABSENCE_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// The default depth of a client. So many responses are kept for it, and half as many calls are continued at once.
+/// The default depth of a client. This many responses are kept for it, and half as many calls are continued at once.
 const CLIENT_DEPTH: usize = 10;
 
-/// Only so many of the requests that were missed in a row are answered.
+/// At most this many of the requests that were missed in a row are answered.
 const MAX_MISSED: i64 = 256;
 
 /// A longer result is not kept, but requested again.
@@ -127,7 +127,7 @@ impl ActionCalls {
         // missed one while it was on its way to the main loop.
         let id = reply.id.with_writer();
         self.calls.retain(|call| call.reply.id.client != id.client || call.reply.id.sequence < id.sequence);
-        self.record_passed(now, id.client, id.sequence.saturating_sub(1));
+        self.record_acknowledged(now, id.client, id.sequence.saturating_sub(1));
         if let Some(step) = step {
             self.push(Call { reply: Reply { id, ..reply }, step, state: State::Open });
         }
@@ -137,7 +137,7 @@ impl ActionCalls {
 
     /// Records that no more requests up to the number `last` will come from a client's writer. Without an earlier record
     /// of the client nothing counts as missed, because another bridge may have executed those requests.
-    pub(crate) fn record_passed(&mut self, now: Time, client: Guid, last: i64) {
+    pub(crate) fn record_acknowledged(&mut self, now: Time, client: Guid, last: i64) {
         let before = self.clients.get(&client).map(|(before, _)| *before);
         if before >= Some(last) {
             return;
@@ -174,7 +174,7 @@ impl ActionCalls {
         self.is_saved = false;
     }
 
-    /// Records that the clients with these writers have lost their way to the service.
+    /// Records that the clients with these writers can no longer reach the service.
     pub(crate) fn interrupt(&mut self, now: Time, is_concerned: impl Fn(Guid) -> bool) {
         for call in self.calls.iter_mut().filter(|call| is_concerned(call.reply.id.client)) {
             if !matches!(call.state, State::Interrupted(_)) {
@@ -184,7 +184,7 @@ impl ActionCalls {
         }
     }
 
-    /// Returns the calls to continue now, and drops those that have outlived their time. Call this each second.
+    /// Returns the calls to continue now, and drops those that have expired. Call this each second.
     pub(crate) fn take_due(&mut self, now: Time, is_reachable: impl Fn(Guid) -> bool) -> Vec<(Reply, Step)> {
         self.clients.retain(|client, (_, reachable)| {
             if is_reachable(*client) {
@@ -268,13 +268,13 @@ mod tests {
     fn only_the_requests_that_no_bridge_has_received_are_missed() {
         let client = reply(1, 0).id.client;
         let mut killed = first();
-        killed.record_passed(at(0), client, 3);
+        killed.record_acknowledged(at(0), client, 3);
         killed.record_request(at(0), "/a/_action/send_goal", reply(1, 4), &[0]);
         let mut next = successor(killed);
-        next.record_passed(at(0), client, 6);
+        next.record_acknowledged(at(0), client, 6);
         next.record_request(at(0), "/a/_action/send_goal", reply(1, 6), &[0]);
         next.record_request(at(0), "/a/_action/send_goal", reply(1, 8), &[0]);
-        next.record_passed(at(0), client, 9);
+        next.record_acknowledged(at(0), client, 9);
         let missed = next.calls.iter().filter(|call| call.step == Step::Missed);
         assert_eq!(Vec::from_iter(missed.map(|call| call.reply.id.sequence)), [5, 7, 9]);
     }

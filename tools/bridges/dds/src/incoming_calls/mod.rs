@@ -1,8 +1,10 @@
 //! Forwards the requests of DDS clients to local services.
 //!
 //! Each local service has a DDS service as its mirror, and each DDS client has a proxy client in the domain. A request
-//! names either the reader or the writer of its client, and DDS does not say which reader belongs to which writer. So any
-//! proxy of the same participant and service sends the request.
+//! names either the reader or the writer of its client, and DDS does not report which reader belongs to which writer.
+//! So any proxy of the same participant and service sends the request.
+//!
+//! Start at [`IncomingCalls::forward_request`]. [`action_calls`] lets the calls of actions survive an interruption.
 
 pub(crate) mod action_calls;
 
@@ -76,7 +78,7 @@ pub(crate) struct IncomingCalls {
 }
 
 /// Removes `value` from the list under `key`, and the list if it is empty then.
-fn unlist<K: Eq + std::hash::Hash, V: PartialEq>(lists: &mut HashMap<K, Vec<V>>, key: &K, value: &V) {
+fn remove_from_list<K: Eq + std::hash::Hash, V: PartialEq>(lists: &mut HashMap<K, Vec<V>>, key: &K, value: &V) {
     let Some(list) = lists.get_mut(key) else { return };
     list.retain(|other| other != value);
     if list.is_empty() {
@@ -124,7 +126,7 @@ impl IncomingCalls {
             self.forward_responses(now, *guid);
         }
         self.leaving.extend(self.mirrors.remove(gid).map(|mirror| mirror.responder).filter(|it| it.is_sending()));
-        unlist(&mut self.by_name, &name, gid);
+        remove_from_list(&mut self.by_name, &name, gid);
         if !self.by_name.contains_key(&name) {
             self.action_calls.interrupt(now, |client| self.proxies.get(&client).is_some_and(|it| it.service() == name));
             for proxy in self.proxies.values_mut().filter(|it| it.service() == name) {
@@ -146,7 +148,7 @@ impl IncomingCalls {
     pub(crate) fn remove_client(&mut self, now: Time, guid: Guid, name: &str) {
         self.action_calls.interrupt(now, |client| client == guid);
         let sender = (guid.participant(), name.to_owned());
-        unlist(&mut self.by_sender, &sender, &guid);
+        remove_from_list(&mut self.by_sender, &sender, &guid);
         let Some(removed) = self.proxies.remove(&guid).filter(ProxyClient::is_waiting) else { return };
         // The proxy may have sent the requests of another client of its participant. So it is kept for those.
         let Some(successor) = self.by_sender.get(&sender).and_then(|others| others.first().copied()) else {
@@ -207,7 +209,8 @@ impl IncomingCalls {
         let guid = self.by_sender.get(&sender).and_then(|all| all.first());
         let proxy = guid.and_then(|guid| self.proxies.get_mut(guid));
         let proxy = proxy.filter(|_| !self.waiting_senders.contains_key(&sender));
-        if proxy.is_none_or(|proxy| proxy.send(&request.body.outgoing(None), request.reply).is_err()) {
+        let is_sent = proxy.is_some_and(|proxy| proxy.send(&request.body.outgoing(None), request.reply).is_ok());
+        if !is_sent {
             self.waiting_senders.entry(sender).or_insert(arrived);
             self.waiting.push(arrived, request);
         }
@@ -239,16 +242,16 @@ impl IncomingCalls {
         }
     }
 
-    /// `passed` returns the last request of a client that has arrived or will never arrive.
-    pub(crate) fn find_missed(&mut self, now: Time, passed: impl Fn(&Guid) -> Option<u64>) {
+    /// `acknowledged` returns the last request of a client that has arrived or will never arrive.
+    pub(crate) fn find_missed(&mut self, now: Time, acknowledged: impl Fn(&Guid) -> Option<u64>) {
         for (client, _) in self.proxies.iter().filter(|(_, it)| action::service_of(it.service()).is_some()) {
-            if let Some(last) = passed(client) {
-                self.action_calls.record_passed(now, *client, last as i64);
+            if let Some(last) = acknowledged(client) {
+                self.action_calls.record_acknowledged(now, *client, last as i64);
             }
         }
     }
 
-    /// Tells an action client that its request has failed. It would otherwise wait forever.
+    /// Answers a missed request of an action client with a failure. The client would otherwise wait forever.
     fn fail_missed(&mut self, now: Time, service: String, reply: Reply) {
         let client = reply.id.client;
         match action::service_of(&service) {
@@ -269,7 +272,8 @@ impl IncomingCalls {
         }
     }
 
-    /// `may_be_answered_elsewhere`: whether a client of this service may get the response to a missed request in another way.
+    /// `may_be_answered_elsewhere`: whether a client of this service may get the response to a missed request in
+    /// another way.
     pub(crate) fn continue_interrupted(&mut self, now: Time, may_be_answered_elsewhere: impl Fn(Guid, &str) -> bool) {
         let is_reachable = |client| self.proxies.get(&client).is_some_and(|it| self.by_name.contains_key(it.service()));
         for (reply, step) in self.action_calls.take_due(now, is_reachable) {
@@ -292,7 +296,7 @@ impl IncomingCalls {
         }
     }
 
-    /// Tries the waiting requests again, and drops what has outlived its time.
+    /// Tries the waiting requests again, and drops what has expired.
     pub(crate) fn expire(&mut self, now: Time) {
         self.waiting.expire(now);
         self.send_waiting();

@@ -4,8 +4,8 @@
 //! and keeps a history itself. It also has to know then whether a message is for volatile subscriptions. Only a volatile
 //! DDS reader shows that, by receiving the message too.
 //!
-//! A history can only grow at its end. So a volatile subscription gets a *companion*, a latched DDS reader that fetches
-//! the history before the first new message is published.
+//! A history can only grow at its end. So a volatile subscription gets a history reader: an additional latched DDS
+//! reader that fetches the history before the first new message is published.
 
 use crate::payload::Payload;
 use shoal_bridge_core::time::Time;

@@ -1,9 +1,9 @@
-//! Tells apart the runs of a device whose writers have the same GUIDs after each restart.
+//! Distinguishes the runs of a device whose writers have the same GUIDs after each restart.
 //!
-//! A subscription skips a message of an *origin* unless its number is above the last one that it has taken. A restarted
-//! device numbers its messages from 1 again, so each *incarnation* of a writer needs another origin. But a latched writer
-//! that only sends its history again, after an outage or to a restarted bridge, has to keep its origin. The source
-//! timestamps show which of the two has happened.
+//! A subscription skips a message of an origin unless its number is above the last one that it has taken. A restarted
+//! device numbers its messages from 1 again, so each incarnation (run) of a writer needs another origin. But a latched
+//! writer that only sends its history again, after an outage or to a restarted bridge, has to keep its origin. The
+//! source timestamps show which of the two has happened.
 
 use crate::checkpoint::{Checkpoint, Section};
 use crate::entity::{Guid, SampleInfo};
@@ -72,8 +72,8 @@ impl Incarnation {
         Some(self.record.last_live).filter(|last| *last > 0 && self.record.is_wanted)
     }
 
-    /// The last message so far, and a time whose latched subscriptions have got or counted all up to it. `None`: no
-    /// subscription has wanted more.
+    /// The last message so far, and a time: the latched subscriptions that existed then have got or counted all
+    /// messages up to that one. `None`: no subscription has wanted more.
     pub(super) fn counted(&self) -> Option<(u64, Time)> {
         self.record.is_wanted.then_some((self.record.last, self.record.counted_at))
     }

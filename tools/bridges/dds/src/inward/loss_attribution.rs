@@ -12,12 +12,13 @@ use shoal_bridge_core::time::{now, Time};
 const MAX_AHEAD: usize = 4096;
 
 pub(super) struct LossAttribution {
-    /// The last message of the earlier proxies, and a time whose subscriptions have got or counted all up to it.
+    /// The last message of the earlier proxies, and a time: the subscriptions that existed then have got or counted all
+    /// messages up to that one.
     earlier: Option<(u64, Time)>,
     /// When the newest latched subscription got its reader, and when the one before it did.
     pub(super) newest_join: Time,
     previous_join: Time,
-    /// The losses that all subscriptions have counted before the volatile carrier has come to them.
+    /// The losses that all subscriptions have counted before the volatile primary reader has reached those messages.
     ahead: Vec<u64>,
 }
 
@@ -57,7 +58,8 @@ impl LossAttribution {
         }
     }
 
-    /// How many of the `count` messages directly before `sequence` an earlier proxy has had, and who lacks them.
+    /// How many of the `count` messages directly before `sequence` an earlier proxy has had, and which subscriptions
+    /// lack them.
     pub(super) fn repeated_before(&self, sequence: u64, count: u64) -> (u64, Affected) {
         let (last, time) = self.earlier.unwrap_or_default();
         (count.saturating_sub(sequence.saturating_sub(last).saturating_sub(1)), Affected::JoinedAfter(time))

@@ -5,7 +5,8 @@
 //! loop never calls into DDS while it has locked a topic.
 //!
 //! DDS sends a latched history to each latched reader. So that a large history crosses only once, a subscription that
-//! joins later is a *follower*: its mirror asks for no history, and it gets its messages through an earlier mirror.
+//! joins later gets a [`PassiveMirror`], which asks for no history. That subscription gets its messages through an
+//! earlier mirror.
 //!
 //! [`Inward`] is the main loop's side. To follow a message, start at [`Topic::receive`], which passes it to the
 //! [`Proxy`] of its writer. The other modules are parts of a proxy.
@@ -140,7 +141,7 @@ impl Inward {
         Ok(())
     }
 
-    /// Gives the topic its [companion](forwarded) if it has none. `subscription` has the name on DDS.
+    /// Gives the topic its [history reader](forwarded) if it has none. `subscription` has the name on DDS.
     fn add_history_reader(&mut self, topic: &str, node: &Arc<DdsNode>, subscription: &Endpoint, writer: &Qos) {
         if self.mirrors.contains_key(&history_reader_id(topic)) {
             return;
@@ -154,7 +155,7 @@ impl Inward {
         }
     }
 
-    /// Gives the companion to a volatile subscription of the topic, if there is one.
+    /// Gives the history reader to a volatile subscription of the topic, if there is one.
     fn add_history_reader_if_needed(&mut self, topic: &str, writer: &Qos) {
         let is_volatile =
             |mirror: &&SubscriptionMirror| mirror.endpoint.name == topic && !is_latched(&mirror.endpoint.qos);
@@ -165,7 +166,7 @@ impl Inward {
         self.add_history_reader(topic, &node, &subscription, writer);
     }
 
-    /// Removes the companion unless a forwarded writer and a volatile subscription of its own node need it.
+    /// Removes the history reader unless a forwarded writer and a volatile subscription of its own node need it.
     fn review_history_reader(&mut self, topic: &str) {
         let Some(history_reader) = self.mirrors.get(&history_reader_id(topic)) else { return };
         let writer = self.topics.get(topic).and_then(|shared| shared.lock().forwarded_qos());
@@ -312,13 +313,14 @@ impl Inward {
     }
 }
 
-/// Takes the place of a subscription's GID.
+/// The ID of a topic's history reader, which has no subscription and so no GID.
 fn history_reader_id(topic: &str) -> Gid {
     Gid(xxhash_rust::xxh3::xxh3_128(topic.as_bytes()).to_le_bytes())
 }
 
-/// The QoS of a subscription's mirror. The bridge takes each message at once, so the history holds only the messages that
-/// wait for a retransmission of an earlier one. The mirror keeps them all, because it may carry for deeper subscriptions.
+/// The QoS of a subscription's mirror. The bridge takes each message at once, so the history holds only the messages
+/// that wait for a retransmission of an earlier one. The mirror keeps them all, because it may be the primary reader
+/// for deeper subscriptions.
 fn reader_qos(subscription: Qos) -> Qos {
     match subscription.reliability {
         Reliability::Reliable => Qos { history: History::KeepAll, depth: 0, ..subscription },

@@ -2,7 +2,7 @@
 //!
 //! Each local subscription has its own DDS reader, so a message arrives once for each subscription. A subscription skips
 //! each message whose number is not above the last one that it has taken. So a new message is published only from a
-//! *carrier*: a reader that skips no message which another reader will still get.
+//! primary reader: one that skips no message which another reader will still get.
 
 use shoal_rmw::{Durability, Gid, Qos, Reliability};
 use std::collections::HashMap;
@@ -29,16 +29,17 @@ pub(super) struct AcceptedCopy {
 #[derive(Default)]
 pub(super) struct PrimaryReaders {
     volatile: Option<Gid>,
-    /// The volatile carrier before this one, if it may go on for a while.
+    /// The volatile primary reader before this one, if it may go on for a while.
     former: Option<Gid>,
     latched: Vec<Gid>,
-    /// The latched carriers are reliable, and will get what the volatile carrier skips.
+    /// The latched primary readers are reliable, and will get what the volatile primary reader skips.
     is_volatile_lossy: bool,
-    /// The first message that the volatile carrier has left to the latched carriers, because it came after a gap.
+    /// The first message that the volatile primary reader has left to the latched primary readers, because it came
+    /// after a gap.
     live_from: Option<u64>,
-    /// The first message that the volatile carrier has received.
+    /// The first message that the volatile primary reader has received.
     pub(super) first_volatile: Option<u64>,
-    /// The proxy keeps a history, so the volatile carrier must not overtake the reliable latched ones.
+    /// The proxy keeps a history, so the volatile primary reader must not overtake the reliable latched ones.
     keeps_history: bool,
     /// The last message that was published, and the last one that volatile subscriptions could take.
     pub(super) last: u64,
@@ -47,7 +48,7 @@ pub(super) struct PrimaryReaders {
     late_joiners: HashMap<Gid, u64>,
     /// The last message that each reader has received.
     received: HashMap<Gid, u64>,
-    /// A carrier has existed ever since the last message, so a gap after that message is a loss.
+    /// A primary reader has existed ever since the last message, so a gap after that message is a loss.
     is_following: bool,
 }
 
@@ -58,9 +59,9 @@ impl PrimaryReaders {
 
     /// Chooses among the readers that match the writer, which are sorted by age. Reliable readers are preferred.
     ///
-    /// Only the oldest volatile reader carries: a newer one starts at the writer's latest message, and would skip those
-    /// that are still on their way. All latched readers carry: DDS sends a history only to new readers, so an old one
-    /// may have nothing for a new proxy.
+    /// Only the oldest volatile reader is primary: a newer one starts at the writer's latest message, and would skip
+    /// those that are still on their way. All latched readers are primary: DDS sends a history only to new readers, so
+    /// an old one may have nothing for a new proxy.
     pub(super) fn choose(&mut self, readers: &[(Gid, Qos)]) {
         let [(volatile, is_volatile_reliable), (latched, is_latched_reliable)] = [false, true].map(|latched| {
             let of_kind = readers.iter().filter(|(_, qos)| is_latched(qos) == latched);
@@ -86,8 +87,8 @@ impl PrimaryReaders {
         self.received.get(&reader).is_some_and(|last| sequence <= *last)
     }
 
-    /// Whether a reader carries this message for the volatile subscriptions. The writer may not have discovered a new
-    /// carrier yet. So the former one goes on until the new one receives a message, unless it would leave a gap.
+    /// Whether the volatile subscriptions get this message from this reader. The writer may not have discovered a new
+    /// primary reader yet. So the former one goes on until the new one receives a message, unless it would leave a gap.
     pub(super) fn is_volatile(&self, reader: Gid, sequence: u64) -> bool {
         let is_handover = self.former == Some(reader) && self.first_volatile.is_none();
         self.volatile == Some(reader) || is_handover && sequence == self.last_live.saturating_add(1)
@@ -106,7 +107,7 @@ impl PrimaryReaders {
         self.late_joiners.get(&reader).is_some_and(|before| sequence <= *before && *before < self.last)
     }
 
-    /// Whether a carrier that joined late has not received its whole history yet.
+    /// Whether a primary reader that joined late has not received its whole history yet.
     pub(super) fn has_waiting_joiner(&self) -> bool {
         let is_waiting = |reader| self.late_joiners.get(reader) > self.received.get(reader).or(Some(&0));
         self.latched.iter().any(is_waiting)
@@ -127,7 +128,7 @@ impl PrimaryReaders {
         self.volatile.is_none() && self.latched.is_empty()
     }
 
-    /// Call this before the carriers are chosen again.
+    /// Call this before the primary readers are chosen again.
     pub(super) fn add_reader(&mut self, reader: Gid, qos: &Qos) {
         if is_latched(qos) {
             self.late_joiners.insert(reader, self.last);
@@ -157,8 +158,8 @@ impl PrimaryReaders {
         if !is_new && !is_repeated {
             return None;
         }
-        // The volatile carrier would receive this message next. A second copy would take a place in each subscription's
-        // depth, and replace an unread message.
+        // The volatile primary reader would receive this message next. A second copy would count towards each
+        // subscription's depth, and replace an unread message.
         let has_begun = self.first_volatile.is_some() || self.former.is_some_and(|it| self.received.contains_key(&it));
         let is_next_live = has_begun && sequence == self.last_live.saturating_add(1);
         let is_after_gap = self.live_from.is_some_and(|first| sequence >= first);

@@ -36,7 +36,7 @@ const INTERRUPTED: &str = "they were published while no bridge ran, or during a 
 /// A writer that sends its history again reaches its newest message within this time.
 const MAX_REPETITION_TIME: Duration = Duration::from_secs(10);
 
-/// The user is told if a best-effort subscription waits longer than this for a reliable reader.
+/// The bridge warns if a best-effort subscription waits longer than this for a reliable reader.
 const NOTABLE_DELAY: Duration = Duration::from_millis(150);
 
 /// The settings and counters for the messages of one writer.
@@ -83,7 +83,7 @@ pub(super) struct Proxy {
     deepest: u32,
     copies: Copies,
     best_effort_subscriptions: Vec<Gid>,
-    /// A message that a best-effort reader has received before the carriers, and when.
+    /// A message that a best-effort reader has received before the primary readers, and when.
     awaited: Option<(u64, Time)>,
     /// The last message that was published only for best-effort subscriptions.
     last_ahead: u64,
@@ -139,7 +139,7 @@ impl Proxy {
         qos_compatible(self.qos(), reader).is_ok()
     }
 
-    /// Call this before the carriers are chosen again.
+    /// Call this before the primary readers are chosen again.
     pub(super) fn add_reader(&mut self, reader: Gid, qos: &Qos) {
         if is_latched(qos) {
             self.attribution.record_join(!self.primary_readers.has_waiting_joiner());
@@ -308,8 +308,8 @@ impl Proxy {
         }
     }
 
-    /// Call this after the carriers have seen a copy. A reliable carrier holds back the messages after a lost one, so the
-    /// best-effort subscriptions get their own copies of these, where that is possible.
+    /// Call this after the primary readers have seen a copy. A reliable primary reader holds back the messages after a
+    /// lost one, so the best-effort subscriptions get their own copies of these, where that is possible.
     fn serve_best_effort(&mut self, now: Time, reader: Gid, info: SampleInfo, message: &Payload) {
         let SampleInfo { sequence, source_timestamp, .. } = info;
         let last = self.primary_readers.last;
@@ -334,7 +334,7 @@ impl Proxy {
             let origin = self.incarnation.origin();
             let relayed = Relayed { origin, sequence: sequence as u32, is_history: false, source_timestamp };
             self.make_room(now, Some(message.0.len()));
-            // After a failure, these subscriptions get the reliable carrier's copy.
+            // After a failure, these subscriptions get the reliable primary reader's copy.
             let _ = self.local.publish(now, &message.outgoing(Some(relayed.ahead())));
         }
     }
@@ -381,7 +381,8 @@ impl Proxy {
         self.show_volatile_losses();
     }
 
-    /// The lost event reaches all subscriptions. So these losses wait while there are latched ones, which have the messages.
+    /// The lost event reaches all subscriptions. So these losses wait while there are latched ones, which have the
+    /// messages.
     fn show_volatile_losses(&mut self) {
         if !self.primary_readers.has_latched() {
             self.local.count_lost(std::mem::take(&mut self.volatile_losses));
@@ -462,7 +463,7 @@ impl Proxy {
 const MAX_COPIES: usize = 4096;
 const MAX_COPY_BYTES: usize = 64 << 20;
 
-/// Counts the *copies* among a proxy's newest messages: those that some subscriptions skip, such as the history for a late
+/// Counts the copies among a proxy's newest messages: those that some subscriptions skip, such as the history for a late
 /// joiner. A subscription's depth does not include them, so the ring has to keep that many more messages.
 #[derive(Default)]
 struct Copies {

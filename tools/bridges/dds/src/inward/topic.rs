@@ -40,7 +40,7 @@ pub(super) struct Topic {
     ignored: HashMap<Guid, Ignored>,
     /// For each reader, the newest message of each writer that is left to Zenoh without a key. Zenoh may fail before it
     /// delivers that. The messages of the other such writers stay in `early` until Zenoh has delivered them.
-    spare: HashMap<(Guid, Gid), EarlyMessage>,
+    newest_for_zenoh: HashMap<(Guid, Gid), EarlyMessage>,
     early: VecDeque<EarlyMessage>,
     early_bytes: usize,
     /// How many messages of each writer had no room in `early`, counted for each reader.
@@ -56,7 +56,7 @@ impl Topic {
             proxies: HashMap::new(),
             readers: Vec::new(),
             ignored: HashMap::new(),
-            spare: HashMap::new(),
+            newest_for_zenoh: HashMap::new(),
             early: VecDeque::new(),
             early_bytes: 0,
             overflow: HashMap::new(),
@@ -104,9 +104,9 @@ impl Topic {
         proxy.count_lost(now, overflows.map(|(_, count)| *count).max().unwrap_or(0), TOO_EARLY);
         self.overflow.retain(|(other, _), _| *other != writer);
         for (reader, qos) in &self.readers {
-            let spare = self.spare.remove(&(writer, *reader));
-            if let Some(spare) = spare.filter(|spare| is_latched(qos) || now - spare.arrived < OVERLAP / 2) {
-                proxy.receive(now, *reader, spare.info, spare.message);
+            let newest = self.newest_for_zenoh.remove(&(writer, *reader));
+            if let Some(newest) = newest.filter(|newest| is_latched(qos) || now - newest.arrived < OVERLAP / 2) {
+                proxy.receive(now, *reader, newest.info, newest.message);
             }
         }
         for EarlyMessage { reader, info, message, .. } in self.take_early(|early| early.info.writer == writer) {
@@ -131,7 +131,8 @@ impl Topic {
         match self.ignored.get(&info.writer) {
             Some(Ignored::Refused) => return,
             Some(Ignored::LeftToZenoh(None)) => {
-                self.spare.insert((info.writer, reader), EarlyMessage { arrived: now, reader, info, message });
+                self.newest_for_zenoh
+                    .insert((info.writer, reader), EarlyMessage { arrived: now, reader, info, message });
                 return;
             }
             Some(Ignored::LeftToZenoh(Some(_))) | None => {}
@@ -202,7 +203,7 @@ impl Topic {
             proxy.retry(now);
         }
         let has_reader = |reader: &Gid| self.readers.iter().any(|(gid, _)| gid == reader);
-        self.spare.retain(|(writer, reader), _| self.ignored.contains_key(writer) && has_reader(reader));
+        self.newest_for_zenoh.retain(|(writer, reader), _| self.ignored.contains_key(writer) && has_reader(reader));
         let mut lost = self.take_early(|early| now - early.arrived > MAX_EARLY_AGE).len() as u64;
         if self.early.is_empty() {
             lost += self.overflow.drain().map(|(_, count)| count).sum::<u64>();

@@ -3,6 +3,8 @@
 //! Each local client has a mirror on DDS, and each DDS service has a proxy service in the domain. A request is written
 //! once, and DDS repeats it until the service has it. So it is executed at most once. When the lease of the
 //! service or the bridge itself has ended meanwhile, the call continues according to its [`Recovery`].
+//!
+//! Start at [`OutgoingCalls::send_requests`]. The mirrors themselves are in [`callers`].
 
 pub(crate) mod callers;
 #[cfg(test)]
@@ -336,7 +338,7 @@ impl OutgoingCalls {
         self.undelivered.iter().map(|(_, _, tried)| *tried + RETRY_DELAY).min()
     }
 
-    /// Removes the mirrors and the calls of clients that have left, and makes the second tries.
+    /// Removes the mirrors and the calls of clients that have left, and repeats the calls whose [`RESEND_DELAY`] is over.
     pub(crate) fn expire(&mut self, now: Time) {
         self.mirrors.retain(|_, mirror| mirror.leaves_at.is_none_or(|end| now < end));
         self.open.services.send(now, |_, call| {

@@ -12,7 +12,7 @@ use shoal_rmw::tools::{Peeked, Relay};
 use shoal_rmw::Durability;
 use std::collections::VecDeque;
 
-/// So many of the times at which readers have matched are kept.
+/// At most this many of the times at which readers have matched are kept.
 const MAX_MATCHES: usize = 64;
 
 fn is_latched(relay: &Relay) -> bool {
@@ -21,10 +21,10 @@ fn is_latched(relay: &Relay) -> bool {
 
 #[derive(Default)]
 pub(super) struct Backlog {
-    /// When the last message was reserved, and for whom.
+    /// When the last message was restricted, and to which readers.
     last: Option<(Time, Recipients)>,
     matches: VecDeque<Time>,
-    /// When a message was last reserved whose publisher may have had a matched reader without a proxy.
+    /// When a message was last restricted although a matched reader may not have had its proxy at the time of publishing.
     last_uncertain: Option<Time>,
 }
 
@@ -38,7 +38,8 @@ impl Backlog {
         self.matches.push_back(matched);
     }
 
-    /// Call this before a message is written. Reserves it if a reader has matched while it waited.
+    /// Call this before a message is written. If a reader has matched while the message waited, restricts the message
+    /// to the readers that plain DDS would serve.
     pub(super) fn restrict(
         &mut self,
         now: Time,
@@ -78,7 +79,7 @@ impl Backlog {
             && self.last.as_ref().is_some_and(|(_, recipients)| !recipients.excluded.is_empty())
     }
 
-    /// Whether a reserved message may just have reached an excluded reader.
+    /// Whether a restricted message may just have reached an excluded reader.
     pub(super) fn has_leaked(&self, now: Time, writer: &dyn Writer) -> bool {
         let Some((restricted, recipients)) = &self.last else { return false };
         now - *restricted < 2 * ANNOUNCEMENT_DELAY

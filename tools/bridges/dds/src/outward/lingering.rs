@@ -13,7 +13,8 @@ use std::time::Duration;
 /// Fast DDS reader, so a writer outlasts each outage after which DDS would still deliver.
 pub(super) const LINGER: Duration = Duration::from_secs(30);
 
-/// A best-effort reader acknowledges nothing, and drops a message that it handles after the news of its writer's end.
+/// A best-effort reader acknowledges nothing, and drops a message that it handles after it has learnt that the writer
+/// has ended.
 const MIN_LINGER: Duration = Duration::from_millis(200);
 
 /// Fast DDS counts a message as acknowledged when the lease of its reader ends. A writer that has waited this long may

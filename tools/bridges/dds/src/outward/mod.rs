@@ -119,12 +119,12 @@ impl Outward {
     pub(crate) fn expect_reader(&mut self, now: Time, gid: Gid, topic: &str) {
         let Lookup::Mirrored(mirror) = self.mirrors.find(&gid) else { return };
         if !is_latched(&mirror.endpoint) {
-            // Without a watcher, the messages cross as soon as the reader has its proxy.
+            // Without a prefetch relay, the messages cross as soon as the reader has its proxy.
             let _ = self.start_prefetch(gid, &in_domain(&mirror.endpoint, topic), Some(now + 2 * ANNOUNCEMENT_DELAY));
         }
     }
 
-    /// Stops watching the publishers whose readers have had enough time to get their proxies.
+    /// Stops prefetching from the publishers whose readers have had enough time to get their proxies.
     pub(crate) fn expire(&mut self, now: Time) {
         for (gid, publisher) in self.prefetch_relays.expired(now) {
             self.stop_prefetch(&gid, &publisher);

@@ -31,8 +31,8 @@ use std::time::Duration;
 /// At most this many messages of one publisher are sent before the other publishers of the topic get their turn.
 const BATCH: usize = 64;
 
-/// Like [`MAX_BURST_TIME`] for a new writer, whose first messages have waited for it. Otherwise they would arrive late and all at
-/// once.
+/// Like [`MAX_BURST_TIME`] for a new writer, whose first messages have waited for it. Otherwise they would arrive late
+/// and all at once.
 const MAX_FIRST_BURST_TIME: Duration = Duration::from_millis(50);
 
 /// The pause after a lossless writer has refused a message because its history is full.
@@ -59,7 +59,7 @@ pub(super) struct Publication {
     heartbeat: Option<Heartbeat>,
     /// When the first message began to wait for the readers, and the last message of the burst that it belongs to.
     first_burst: Option<(Time, u64)>,
-    /// What the ledger has: see [`record_progress`](Self::record_progress). `None`: the ledger was not read yet.
+    /// What the checkpoint has: see [`record_progress`](Self::record_progress). `None`: the checkpoint was not read yet.
     recorded: Option<u64>,
     /// The time from which on the messages before the first relay cross: see [`go_back`](Self::go_back).
     since: Option<Time>,
@@ -197,7 +197,7 @@ impl Publication {
         state.review_deliveries(now, writer, &readers, &mut self.losses);
     }
 
-    /// Tells the publisher that each reader has taken what it has acknowledged. Returns when to do so again.
+    /// Reports to the publisher that each reader has taken what it has acknowledged. Returns when to do so again.
     pub(super) fn confirm(&self, now: Time, relays: &Relays<RelayId>) -> Option<Time> {
         let writer = self.mirror.as_ref().map(|mirror| mirror.writer.lock());
         let sent = self.cursor.sequence;
@@ -223,7 +223,8 @@ impl Publication {
         self.publisher.progress.has_left && self.cursor.sequence >= self.publisher.progress.head
     }
 
-    /// Skips the messages from before the first relay, which an earlier writer may have sent. Returns whether any are left.
+    /// Skips the messages from before the first relay, which an earlier writer may have sent. Returns whether any are
+    /// left.
     pub(super) fn skip_history(&mut self) -> bool {
         let progress = self.publisher.progress;
         self.cursor.sequence = self.cursor.sequence.max(progress.bound);

@@ -1,9 +1,12 @@
-//! Decides which topics need a *watcher*: a hidden relay, which publishers do not count as a subscription.
+//! The IDs of relays, and which topics need a prefetch relay.
 //!
-//! - A latched publisher is always watched, so that its writer has the history before a reader matches. DDS then gives
-//!   that history only to the readers that ask for it. Written later, it would reach all readers as new messages.
-//! - A publisher is watched for a while when its writer has matched a reader. That reader already expects messages, but
-//!   gets its proxy only after its node was announced.
+//! A prefetch relay fills a DDS writer before any DDS reader has a proxy. It is hidden, so publishers do not count it as
+//! a subscription.
+//!
+//! - A latched publisher always has one, so that its writer has the history before a reader matches. DDS then gives that
+//!   history only to the readers that ask for it. Written later, it would reach all readers as new messages.
+//! - Another publisher has one for a while when its writer has matched a reader. That reader already expects messages,
+//!   but gets its proxy only after its node was announced.
 
 use crate::entity::Guid;
 use shoal_bridge_core::endpoint::Endpoint;
@@ -34,7 +37,7 @@ impl RelayId {
     }
 }
 
-/// One watcher reads all publishers with these properties.
+/// One prefetch relay reads all publishers with these properties.
 #[derive(Clone, PartialEq, Eq, Hash)]
 struct Key {
     topic: String,
@@ -58,7 +61,7 @@ pub(super) fn is_latched(publisher: &Endpoint) -> bool {
     publisher.qos.durability == Durability::TransientLocal
 }
 
-/// The QoS of the watcher for a publisher. It matches every publisher of that durability, and makes none wait.
+/// The QoS of the prefetch relay for a publisher. It matches every publisher of that durability, and makes none wait.
 pub(super) fn qos_for(publisher: &Endpoint) -> Qos {
     Qos {
         reliability: Reliability::BestEffort,
@@ -71,15 +74,15 @@ pub(super) fn qos_for(publisher: &Endpoint) -> Qos {
 /// The endpoints here have their names in the domain.
 #[derive(Default)]
 pub(super) struct PrefetchRelays {
-    /// The number of each watcher, and the publishers that need it.
+    /// The number of each prefetch relay, and the publishers that need it.
     all: HashMap<Key, (u64, HashSet<Gid>)>,
     last_number: u64,
-    /// The publishers that are watched only until a time.
+    /// The publishers that need a prefetch relay only until a time.
     temporary: HashMap<Gid, (Endpoint, Time)>,
 }
 
 impl PrefetchRelays {
-    /// Returns the number of the watcher if the caller has to create it.
+    /// Returns the number of the prefetch relay if the caller has to create it.
     pub(super) fn start_prefetch(&mut self, gid: Gid, publisher: &Endpoint, until: Option<Time>) -> Option<u64> {
         if let Some(until) = until {
             self.temporary.insert(gid, (publisher.clone(), until));
@@ -93,7 +96,7 @@ impl PrefetchRelays {
         is_new.then_some(*number)
     }
 
-    /// Returns the number of the watcher if the caller has to remove it.
+    /// Returns the number of the prefetch relay if the caller has to remove it.
     pub(super) fn stop_prefetch(&mut self, gid: &Gid, publisher: &Endpoint) -> Option<u64> {
         self.temporary.remove(gid);
         let key = Key::of(publisher);

@@ -32,7 +32,7 @@ struct Network {
     withheld: Vec<(usize, Vec<Guid>)>,
     /// The only readers that still get messages.
     last_readers: Option<Vec<Guid>>,
-    /// For each reserved message: how many were written before it, and its readers.
+    /// For each restricted message: how many were written before it, and its readers.
     restricted: Vec<(usize, Recipients)>,
     last_match: Option<Time>,
     route: Route,

@@ -1,7 +1,7 @@
 //! The threads that send topics to DDS.
 //!
 //! A large message takes milliseconds to write, and a lossless writer blocks while a reader is stalled. So each topic
-//! that carries messages has its own thread. One more thread waits for all the *quiet* topics.
+//! that carries messages has its own thread. One more thread waits for all the idle topics.
 
 use super::topic::Topic;
 use crate::error::{Error, Result};

@@ -79,7 +79,7 @@ impl HistoryFilter {
     }
 }
 
-/// A reservation ends, because a reader that never gets a proxy would ask forever. The other readers have their GAPs
+/// A restriction ends, because a reader that never gets a proxy would ask forever. The other readers have their GAPs
 /// by then, or have lost their leases.
 pub(super) const RESTRICTION_TIME: Duration = Duration::from_secs(40);
 
@@ -113,7 +113,7 @@ struct Restriction {
 
 /// Keeps the messages that have waited in the bridge from the volatile readers that have matched meanwhile.
 ///
-/// Fast DDS addresses a message to all matched readers. So each datagram with a *reserved* message is replaced by a copy
+/// Fast DDS addresses a message to all matched readers. So each datagram with a restricted message is replaced by a copy
 /// for each reader that may get the message, and a GAP for the others. A reader that the bridge does not know yet gets
 /// neither, and asks again if it is reliable.
 #[derive(Default)]
@@ -135,7 +135,7 @@ impl BacklogFilter {
         }
     }
 
-    /// Decides for a reader that was not known when the writer's messages were reserved.
+    /// Decides for a reader that was not known when the writer's messages were restricted.
     pub(crate) fn add_reader(&mut self, writer: &Guid, reader: Guid, is_included: bool) {
         for restriction in self.0.get_mut(writer).into_iter().flatten() {
             restriction.recipients.add(reader, is_included);
@@ -146,7 +146,7 @@ impl BacklogFilter {
         self.0.remove(writer);
     }
 
-    /// The datagrams to send in place of this one. `None`: it carries no reserved message.
+    /// The datagrams to send in place of this one. `None`: it carries no restricted message.
     pub(super) fn replace(&self, writer: &Guid, datagram: &[u8], now: Time) -> Option<Vec<Vec<u8>>> {
         let restrictions = self.0.get(writer)?;
         let find = |(sequence, address): (u64, Guid)| {

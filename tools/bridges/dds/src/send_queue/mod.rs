@@ -2,7 +2,7 @@
 //!
 //! A participant sends everything through one blocking socket, under one lock. So a camera on a slow link would stall
 //! all other writers, also those whose readers are on another interface. Here no send blocks. A writer that is faster
-//! than its links asks with its [`Transmission`] whether to pause.
+//! than its links finds out with [`SendQueues::is_congested`] that it should pause.
 //!
 //! Start at [`SendQueues::send`]. It passes a datagram through the [`filters`], and then to the [`path`] of its host.
 
@@ -74,8 +74,8 @@ pub(crate) struct Datagram<'a> {
 }
 
 impl<S: Socket> SendQueues<S> {
-    /// Sends or queues a datagram. `transmission` belongs to the message that the bridge is writing, if there is one. Returns
-    /// false if there is no path, and `open` cannot make one.
+    /// Sends or queues a datagram. `transmission` belongs to the message that the bridge is writing, if there is one.
+    /// Returns false if there is no path, and `open` cannot make one.
     pub(crate) fn send(
         &mut self,
         datagram: Datagram<'_>,
@@ -217,8 +217,8 @@ struct Writer {
 
 /// Adds heartbeats to those of Fast DDS, which sends them either periodically, or with nearly every fragment.
 ///
-/// A reader ignores a heartbeat unless its count is higher than the last one. So once a heartbeat was added, all heartbeats
-/// of that writer get their counts here.
+/// A reader ignores a heartbeat unless its count is higher than the last one. So once a heartbeat was added, all
+/// heartbeats of that writer get their counts here.
 #[derive(Default)]
 pub(crate) struct Heartbeats(HashMap<Guid, Writer>);
 

@@ -1,9 +1,9 @@
 //! The datagrams on their way to one host.
 //!
 //! The kernel sends in order, so a command cannot overtake what the socket already holds. A path therefore gives the
-//! socket only what the link carries in [`WINDOW_TIME`], and queues the rest. The writers share the link equally, by
-//! bytes, so the few bytes of a command come before the next datagram of a camera. And a long datagram is cut into
-//! [pieces](SHORT_DATAGRAM), unless the link is known to be good.
+//! socket only what the link carries in [`WINDOW_TIME`], and queues the rest. The writers share the link equally by
+//! bytes (fair queuing), so the few bytes of a command come before the next datagram of a camera. And a long datagram
+//! is cut into [short ones](SHORT_DATAGRAM), unless the link is known to be good.
 
 use super::rtps::{self, Part};
 use crate::entity::{Guid, ParticipantId};
@@ -79,7 +79,7 @@ pub(crate) struct Depth {
     pub(crate) in_overload: u64,
 }
 
-/// What waits for one writer.
+/// The queued datagrams of one writer.
 #[derive(Clone, Copy, Default)]
 pub(super) struct Backlog {
     pub(super) bytes: usize,
@@ -91,7 +91,7 @@ pub(super) struct Path<S> {
     pub(super) socket: S,
     /// By their writers. A flow ends with its last datagram.
     pub(super) flows: BTreeMap<Guid, Flow>,
-    /// The turn of the flow that has sent last.
+    /// The virtual time of the flow that has sent last.
     virtual_time: u64,
     /// How many bytes the link has recently carried in [`WINDOW_TIME`].
     window: usize,
@@ -240,12 +240,14 @@ struct Waiting {
 
 /// The queued datagrams of one writer for one host.
 ///
-/// A writer waits only for its fastest host. So the flow to a slower host falls behind, until messages have been waiting
-/// for [`MAX_BURST_TIME`] and one is no longer within the writer's depth. The flow is then *overloaded* until it is empty: each new
-/// message takes the place of those that have not begun. A message that has begun is finished, and its repairs go first.
+/// A writer waits only for its fastest host. So the flow to a slower host falls behind, until messages have been
+/// waiting for [`MAX_BURST_TIME`] and one is no longer within the writer's depth. The flow is then overloaded until it
+/// is empty: each new message replaces those that have not begun. A message that has begun is finished, and its repairs
+/// go first.
 #[derive(Default)]
 pub(super) struct Flow {
-    /// How many bytes the flow has had of the link, on the scale that all flows of a path share.
+    /// The virtual time of fair queuing: it advances by each byte that the flow sends. All flows of a path share the
+    /// scale.
     virtual_time: u64,
     bytes: usize,
     queue: VecDeque<Queued>,

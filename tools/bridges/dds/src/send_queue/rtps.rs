@@ -87,7 +87,7 @@ pub(super) fn cut(datagram: &[u8], size: usize) -> Vec<Vec<u8>> {
     pieces
 }
 
-/// Splits a datagram before its first fragment. The *preamble* has the header, the destination and the timestamp. `None`:
+/// Splits a datagram before its first fragment. The preamble has the header, the destination and the timestamp. `None`:
 /// the datagram has no fragment, or something after it that another datagram could not follow.
 pub(super) fn split_preamble(datagram: &[u8]) -> Option<(&[u8], &[u8])> {
     let is_context = |submessage: &&[u8]| matches!(submessage[0], INFO_DST | INFO_TS);
@@ -156,7 +156,7 @@ fn word_at(submessage: &[u8], offset: usize) -> Option<u32> {
 pub(crate) struct Acknowledgement {
     pub(crate) reader: Guid,
     pub(crate) writer: Guid,
-    /// The first message that the reader still expects. Zero: it has not heard from the writer.
+    /// The first message that the reader still expects. Zero: it has received nothing from the writer.
     pub(crate) expected: u64,
     /// The messages that the reader lacks, wholly or in part.
     pub(crate) requested: Vec<u64>,
@@ -189,9 +189,10 @@ pub(crate) fn acknowledgements(datagram: &[u8]) -> impl Iterator<Item = Acknowle
 
 /// The parameters of each reader that a peer describes in a datagram, which may have any content.
 pub(super) fn described_readers(datagram: &[u8]) -> impl Iterator<Item = Vec<(u16, &[u8])>> {
-    const DESCRIBER: [u8; 4] = [0, 0, 4, 0xc2];
+    const SUBSCRIPTIONS_WRITER: [u8; 4] = [0, 0, 4, 0xc2];
     const HAS_INLINE_QOS: u8 = 2;
-    let descriptions = whole_submessages(datagram).filter(|it| it[0] == DATA && it.get(12..16) == Some(&DESCRIBER));
+    let descriptions =
+        whole_submessages(datagram).filter(|it| it[0] == DATA && it.get(12..16) == Some(&SUBSCRIPTIONS_WRITER));
     descriptions.filter_map(|submessage| {
         let mut rest = submessage.get(SUBMESSAGE_HEADER + 20..)?;
         if submessage[1] & HAS_INLINE_QOS != 0 {

@@ -23,7 +23,7 @@ pub(crate) struct Transmission {
     /// `None`: no message replaces another, or the send queues cannot tell which one.
     pub(super) depth: Option<Depth>,
     pub(super) good_links: GoodLinks,
-    /// The last message that a host was told to do without.
+    /// The last message that a host was asked to stop waiting for.
     pub(crate) given_up: u64,
 }
 
@@ -42,8 +42,8 @@ impl Transmission {
         Self { destinations: Vec::new(), sequence: Some(sequence), depth, good_links, given_up: 0 }
     }
 
-    /// One of the addresses of a peer, and how many messages this one has taken from all of them. A peer that gets its
-    /// datagrams by multicast or on this computer may be behind any such path.
+    /// One of the addresses of a peer, and how many messages were skipped on all its addresses because of this message.
+    /// A peer that gets its datagrams by multicast or on this computer may be behind any such path.
     pub(crate) fn skipped(&self, addresses: Option<&HashSet<IpAddr>>) -> Option<(IpAddr, u64)> {
         let is_of_peer = |it: &&Destination| addresses.is_none_or(|addresses| addresses.contains(&it.path.host));
         let mut paths: Vec<_> = self.destinations.iter().filter(is_of_peer).collect();

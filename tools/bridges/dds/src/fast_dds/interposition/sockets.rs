@@ -272,7 +272,7 @@ pub(crate) fn give_up_before(writer: &Guid, message: u64) {
 }
 
 /// Makes this writer pause while there are [`unidentified_peers`].
-pub(crate) fn add_announcer(writer: Guid) {
+pub(crate) fn add_announcement_writer(writer: Guid) {
     SOCKETS.lock().queues.announcement_filter.writers.insert(writer);
 }
 
