@@ -1,5 +1,4 @@
-//! Failover from Zenoh to DDS: decides what DDS carries although a Zenoh bridge shows it, because the Zenoh link is
-//! silent.
+//! Decides what DDS carries although a Zenoh bridge shows it, because the Zenoh link is silent.
 //!
 //! The two robots need no protocol for that. The sending robot writes to DDS while its Zenoh bridge gets no answer. The
 //! receiving robot publishes what DDS delivers and Zenoh does not.

@@ -1,8 +1,8 @@
 //! The bridge's DDS participants.
 //!
 //! The local nodes are spread over several participants, which ignore each other. All endpoints of a node are in one
-//! participant, because ROS finds an endpoint's node through its participant. A participant has an index,
-//! which its replacement takes over together with its nodes.
+//! participant, because ROS finds an endpoint's node through its participant. A replacement takes over the index and
+//! the nodes of a participant.
 //!
 //! After a discovery server was killed and restarted, Fast DDS takes the server's first messages for repetitions. So old
 //! participants may miss new ones, on both sides. Such a forgotten participant therefore keeps its nodes and their

@@ -133,7 +133,7 @@ impl Reconnection {
         (0..mirrors.participants.count()).try_for_each(|index| self.replace_participant(index, mirrors, routes))
     }
 
-    /// Replaces a participant that misses a peer. Returns whether it has, and the mirrors need an update.
+    /// Replaces a participant that misses a peer. Returns whether the mirrors need an update.
     pub(crate) fn replace_partitioned_participant(
         &mut self,
         mirrors: &mut Mirrors,

@@ -1,6 +1,6 @@
 //! DDS writers and readers. An endpoint whose name does not begin with `/` uses that name on DDS as it is.
 
-use super::interposition::sockets::{self, ACKNOWLEDGEMENTS};
+use super::interposition::sockets::{self, with_queues, ACKNOWLEDGEMENTS};
 use super::interposition::type_support;
 use super::listener::Listener;
 use super::native::use_short_fragments;
@@ -228,19 +228,19 @@ impl Writer for DdsWriter {
     }
 
     fn withhold_next(&mut self, readers: Vec<Guid>) {
-        sockets::withhold(self.guid, self.deliveries.written + 1, readers);
+        with_queues(|queues| queues.history_filter.add(self.guid, self.deliveries.written + 1, readers));
     }
 
     fn withhold_from_others(&self, readers: Vec<Guid>) {
-        sockets::withhold_from_others(self.guid, readers);
+        with_queues(|queues| queues.history_filter.close(self.guid, readers));
     }
 
     fn restrict_next(&mut self, recipients: Recipients) {
-        sockets::restrict(self.guid, self.deliveries.written + 1, recipients);
+        with_queues(|queues| queues.backlog_filter.add(self.guid, self.deliveries.written + 1, recipients, now()));
     }
 
     fn add_to_restrictions(&self, reader: Guid, is_included: bool) {
-        sockets::add_to_restrictions(&self.guid, reader, is_included);
+        with_queues(|queues| queues.backlog_filter.add_reader(&self.guid, reader, is_included));
     }
 
     fn last_match(&self) -> Option<Time> {
@@ -258,7 +258,7 @@ impl Writer for DdsWriter {
             return None;
         }
         self.deliveries.given_up = self.deliveries.written - 1;
-        sockets::give_up_before(&self.guid, self.deliveries.written);
+        with_queues(|queues| queues.heartbeats.give_up_before(&self.guid, self.deliveries.written));
         Some(Congestion::Throttle)
     }
 

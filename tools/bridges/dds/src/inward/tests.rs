@@ -31,6 +31,12 @@ fn new_inward(checkpoint: &Checkpoint, qos: Qos) -> Inward {
     inward
 }
 
+/// Passes a reader the message whose sequence number, timestamp and body are all `number`.
+fn receive_numbered(topic: &Mutex<Topic>, now: Time, reader: Gid, number: u8) {
+    let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
+    topic.lock().receive(now, reader, info, payload(number));
+}
+
 impl Bridge {
     fn new(qos: Qos) -> Self {
         let (local, remote) = nodes();
@@ -178,8 +184,7 @@ fn a_forwarded_history_is_kept_for_late_joiners_and_reaches_no_volatile_subscrip
     for (reader, number) in
         [(LATCHED_READER, 1), (LATCHED_READER, 2), (LATCHED_READER, 3), (READER, 3), (LATCHED_READER, 4), (READER, 4)]
     {
-        let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
-        inward.topic("/t").lock().receive(at(0), reader, info, payload(number));
+        receive_numbered(&inward.topic("/t"), at(0), reader, number);
     }
     assert_eq!(take_all(&volatile).concat(), [3, 4]);
     assert_eq!(take_all(&subscription(&local, "/t", latched(10))).concat(), [1, 2, 3, 4]);
@@ -209,8 +214,7 @@ fn a_history_that_a_new_message_overtakes_is_counted() {
     bridge.inward.topic("/t").lock().add_reader(joiner, latched(10));
     assert_eq!(bridge.receive(&[(3, 3)]), [3]);
     for number in 1..=3 {
-        let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
-        bridge.inward.topic("/t").lock().receive(at(1), joiner, info, payload(number));
+        receive_numbered(&bridge.inward.topic("/t"), at(1), joiner, number);
     }
     assert_eq!(bridge.lost(), [0, 2]);
 }
@@ -251,8 +255,7 @@ fn a_volatile_subscription_counts_what_only_a_latched_one_has_got_after_a_restar
     bridge.inward.add_writer(at(1), WRITER, &bridge.remote, &writer, false, None).expect("a proxy");
     bridge.inward.topic("/t").lock().add_reader(visitor, latched(2));
     for number in [4, 5] {
-        let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
-        bridge.inward.topic("/t").lock().receive(at(1), visitor, info, payload(number));
+        receive_numbered(&bridge.inward.topic("/t"), at(1), visitor, number);
     }
     assert_eq!(bridge.receive(&[(6, 6)]), [6]);
     assert_eq!(bridge.lost(), [2, 4]);
@@ -269,8 +272,7 @@ fn a_late_joiner_gets_a_history_of_which_the_memory_quota_holds_one_message() {
     let late = subscription(&bridge.local, "/t", latched(10));
     bridge.inward.topic("/t").lock().add_reader(joiner, latched(10));
     for number in 1..=3_u8 {
-        let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
-        bridge.inward.topic("/t").lock().receive(at(1), joiner, info, payload(number));
+        receive_numbered(&bridge.inward.topic("/t"), at(1), joiner, number);
     }
     assert_eq!(take_all(&late).concat(), [1, 2, 3]);
 }
@@ -304,8 +306,7 @@ fn the_history_for_a_late_joiner_replaces_no_unread_message_of_another_subscript
         for joiner in [Gid([2; 16]), Gid([3; 16])] {
             topic.lock().add_reader(joiner, latched(2));
             for number in 3..=4 {
-                let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
-                topic.lock().receive(at(1), joiner, info, payload(number));
+                receive_numbered(&topic, at(1), joiner, number);
             }
         }
         assert_eq!(bridge.receive(&[]), expected, "{qos:?}");
@@ -324,8 +325,7 @@ fn early_copies_replace_no_unread_message_of_a_reliable_or_a_best_effort_subscri
     assert_eq!((bridge.receive(&[(1, 1)]), take_all(&viewer).concat()), (vec![1], vec![1]));
     bridge.receive_one(2, 2, payload(2));
     for number in 4..=6 {
-        let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
-        topic.lock().receive(at(1), viewer.gid(), info, payload(number));
+        receive_numbered(&topic, at(1), viewer.gid(), number);
     }
     assert_eq!(bridge.receive(&[(3, 3), (4, 4), (5, 5), (6, 6)]), [2, 3, 4, 5, 6]);
     assert_eq!(take_all(&viewer).concat(), [2, 4, 5, 6]);
@@ -348,8 +348,7 @@ fn a_best_effort_subscription_counts_each_loss_once_whenever_it_takes_and_asks()
             _ => drop(lost(&viewer)),
         };
         for number in [3, 6] {
-            let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
-            topic.lock().receive(at(1), viewer.gid(), info, payload(number));
+            receive_numbered(&topic, at(1), viewer.gid(), number);
             act(1);
             bridge.receive(&[(number.into(), number)]);
             act(2);
@@ -544,8 +543,7 @@ fn a_best_effort_subscription_keeps_its_messages_while_the_writer_discovers_a_re
     assert_eq!(bridge.receive(&[(1, 1), (2, 2), (4, 4)]), [1, 2, 4]);
     assert_eq!(take_all(&logger).concat(), [1, 2], "the reliable reader may still get 3");
     for number in 2..=4 {
-        let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
-        topic.lock().receive(at(5000), RELIABLE, info, payload(number));
+        receive_numbered(&topic, at(5000), RELIABLE, number);
     }
     assert_eq!((bridge.receive(&[]), lost(&bridge.subscription)), (vec![], 1));
     assert_eq!((take_all(&logger).concat(), lost(&logger)), (vec![3, 4], 0));
@@ -553,8 +551,7 @@ fn a_best_effort_subscription_keeps_its_messages_while_the_writer_discovers_a_re
     // After a dropout, the writer no longer has 5 and 6.
     assert_eq!(bridge.receive(&[(8, 8)]), [8]);
     for number in 7..=8 {
-        let info = SampleInfo { writer: WRITER, sequence: number.into(), source_timestamp: number.into() };
-        topic.lock().receive(at(6000), RELIABLE, info, payload(number));
+        receive_numbered(&topic, at(6000), RELIABLE, number);
     }
     assert_eq!((bridge.receive(&[]), lost(&bridge.subscription)), (vec![], 4));
     assert_eq!((take_all(&logger).concat(), lost(&logger)), (vec![7, 8], 2));

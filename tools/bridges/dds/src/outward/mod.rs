@@ -35,7 +35,7 @@ use shoal_rmw::{Gid, Node, Qos};
 use std::collections::{HashMap, HashSet};
 use std::sync::{Arc, Weak};
 use threads::Threads;
-use topic::{Fallback, Topic, TopicHandle};
+use topic::{Change, Fallback, Topic, TopicHandle};
 
 /// The fields are dropped in this order: the topics end before their threads are awaited.
 pub(crate) struct Outward {
@@ -104,14 +104,14 @@ impl Outward {
     /// Makes the topic drop a writer that was [removed](Self::remove_writer), because its publisher will get another.
     pub(crate) fn withdraw_writer(&mut self, gid: Gid, topic: &str) {
         if let Some(handle) = self.topics.get(topic) {
-            handle.withdraw(gid);
+            handle.send(Change::Withdraw(gid));
         }
     }
 
     /// Lets no publisher continue a journal with an earlier writer, which may belong to a replaced participant.
     pub(crate) fn forget_journals(&self) {
         for topic in self.topics.values() {
-            topic.forget_journals();
+            topic.send(Change::ForgetJournals);
         }
     }
 
@@ -135,7 +135,7 @@ impl Outward {
     pub(crate) fn catch_up(&self) -> Weak<()> {
         let token = Arc::new(());
         for topic in self.topics.values() {
-            topic.catch_up(token.clone());
+            topic.send(Change::CatchUp(token.clone()));
         }
         Arc::downgrade(&token)
     }

@@ -37,7 +37,8 @@ pub(super) struct Fallback {
     pub(super) reader: Endpoint,
 }
 
-enum Change {
+/// What the main loop asks of a topic.
+pub(super) enum Change {
     /// The fallback is `None` if a rule might deny the node of such a publisher. With a time, the publishers that only
     /// this relay matches begin with their messages since then.
     Add(RelayId, Relay, Option<Box<Fallback>>, Option<Time>),
@@ -71,24 +72,11 @@ impl TopicHandle {
         !self.readers.is_empty()
     }
 
-    /// The topic drops the token when its writers have all messages so far.
-    pub(super) fn catch_up(&self, token: Arc<()>) {
-        self.send(Change::CatchUp(token));
-    }
-
-    pub(super) fn withdraw(&self, publisher: Gid) {
-        self.send(Change::Withdraw(publisher));
-    }
-
-    pub(super) fn forget_journals(&self) {
-        self.send(Change::ForgetJournals);
-    }
-
     pub(super) fn wake(&self) {
         self.wake_up.trigger();
     }
 
-    fn send(&self, change: Change) {
+    pub(super) fn send(&self, change: Change) {
         if let Some(changes) = &self.changes {
             // This fails only if the topic's thread has panicked, which ends the process.
             let _ = changes.send(change);

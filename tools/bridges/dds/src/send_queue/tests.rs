@@ -110,6 +110,12 @@ impl Network {
         self.queues.fill_sockets(self.now);
     }
 
+    fn run(&mut self, steps: usize) {
+        for _ in 0..steps {
+            self.step();
+        }
+    }
+
     fn steps_until(&mut self, is_done: impl Fn(&Self) -> bool) -> usize {
         for steps in 0..100_000 {
             if is_done(self) {
@@ -195,9 +201,7 @@ fn without_a_depth_a_slow_host_misses_whole_messages_and_a_fast_host_gets_all() 
         let transmission = network.write_image(&[0, 1], sequence, 4);
         skipped += usize::from(transmission.skipped(Some(&[slow].into())) == Some((slow, 1)));
         assert_eq!(transmission.skipped(Some(&[slow, fast].into())), None, "a peer with both links has the message");
-        for _ in 0..100 {
-            network.step();
-        }
+        network.run(100);
         assert!(!network.queues.is_congested(&transmission, |_| true, network.now));
     }
     network.steps_until(|network| network.queues.is_idle() && network.links[0].load().waiting == 0);
@@ -220,9 +224,7 @@ fn an_overloaded_host_gets_whole_and_fresh_messages_and_the_last_one_and_the_oth
         for sequence in 1..=100 {
             let transmission = network.write_image(&[0, 1], sequence, fragments);
             skipped += transmission.skipped(Some(&[slow].into())).map_or(0, |(_, count)| count as usize);
-            for _ in 0..100 {
-                network.step();
-            }
+            network.run(100);
         }
         let steps_per_image = usize::from(fragments) * 512 / megabits;
         let last = fragment(CAMERA, 100, fragments, 64_000);
@@ -262,9 +264,7 @@ fn a_large_message_replaces_no_small_one_within_the_depth_and_the_transmission_h
     let mut write = |sequence, in_overload, pause| {
         network.depth = Some(Depth { of_writer: 4, in_overload });
         let transmission = network.write_image(&[0], sequence, 10);
-        for _ in 0..pause {
-            network.step();
-        }
+        network.run(pause);
         (transmission.skipped(None).map_or(0, |(_, count)| count), transmission.given_up)
     };
     assert_eq!([1, 2, 3, 4, 5].map(|sequence| write(sequence, 1, 200)), [(0, 0); 5]);
@@ -292,9 +292,7 @@ fn a_burst_beyond_the_depth_and_a_backlog_within_it_arrive_completely() {
         network.depth = Some(Depth { of_writer, in_overload: 1 });
         for sequence in 1..=20 {
             network.write_image(&[0], sequence, 1);
-            for _ in 0..pause {
-                network.step();
-            }
+            network.run(pause);
         }
         assert_eq!(numbers(&network.drain(0)), Vec::from_iter(1..=20));
     }
@@ -418,9 +416,7 @@ fn a_receiver_on_this_computer_loses_nothing_in_a_pause_and_keeps_no_queue_when_
     let mut network = Network::new(&[0]);
     network.links[0].borrow_mut().capacity = Some(SOCKET_BUFFER);
     network.write_image(&[0], 1, 20);
-    for _ in 0..100 {
-        network.step();
-    }
+    network.run(100);
     network.links[0].borrow_mut().bytes_per_step = 1 << 20;
     assert_eq!(network.drain(0).len(), 20);
     network.links[0].borrow_mut().bytes_per_step = 0;

@@ -8,9 +8,7 @@ use super::type_support::announces_for_humble;
 use crate::acknowledgements::Acknowledgements;
 use crate::entity::{Guid, ParticipantId};
 use crate::error::{Error, Result};
-use crate::send_queue::{
-    self, acknowledgements, sender, Datagram, Load, Recipients, SendQueues, Socket, Transmission, Via,
-};
+use crate::send_queue::{self, acknowledgements, sender, Datagram, Load, SendQueues, Socket, Transmission, Via};
 use nix::errno::Errno;
 use nix::libc;
 use nix::poll::{poll, PollFd, PollFlags};
@@ -192,7 +190,7 @@ fn send_directly(socket: i32, to: SocketAddr, bytes: &[u8]) -> nix::Result<()> {
     Errno::result(sent).map(drop)
 }
 
-struct HostSocket {
+pub(crate) struct HostSocket {
     socket: Arc<UdpSocket>,
     host: SocketAddr,
 }
@@ -247,28 +245,9 @@ pub(crate) fn with_transmission<R>(transmission: Transmission, write: impl FnOnc
     (result, transmission)
 }
 
-/// Keeps the message with this number, which the writer is about to send, from these readers.
-pub(crate) fn withhold(writer: Guid, sequence: u64, readers: Vec<Guid>) {
-    SOCKETS.lock().queues.history_filter.add(writer, sequence, readers);
-}
-
-/// Keeps all messages of the writer from all readers but these.
-pub(crate) fn withhold_from_others(writer: Guid, readers: Vec<Guid>) {
-    SOCKETS.lock().queues.history_filter.close(writer, readers);
-}
-
-/// Sends the message with this number, which the writer is about to send, only to the included readers.
-pub(crate) fn restrict(writer: Guid, sequence: u64, recipients: Recipients) {
-    SOCKETS.lock().queues.backlog_filter.add(writer, sequence, recipients, now());
-}
-
-pub(crate) fn add_to_restrictions(writer: &Guid, reader: Guid, is_included: bool) {
-    SOCKETS.lock().queues.backlog_filter.add_reader(writer, reader, is_included);
-}
-
-/// Makes the readers stop asking for the messages before this one.
-pub(crate) fn give_up_before(writer: &Guid, message: u64) {
-    SOCKETS.lock().queues.heartbeats.give_up_before(writer, message);
+/// Calls `access` while the send queues are locked, so `access` must not call into DDS.
+pub(crate) fn with_queues<R>(access: impl FnOnce(&mut SendQueues<HostSocket>) -> R) -> R {
+    access(&mut SOCKETS.lock().queues)
 }
 
 /// Makes this writer pause while there are [`unidentified_peers`].
