@@ -17,7 +17,6 @@
 mod delivery;
 pub mod ends;
 pub mod frame;
-mod held;
 pub mod path;
 pub mod receiver;
 pub mod sender;

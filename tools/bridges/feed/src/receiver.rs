@@ -1,15 +1,16 @@
 //! The receiving end of a feed. [`crate::frame`] describes the protocol.
 
 use crate::delivery::{Arrival, Delivery, Purpose};
-use crate::ends::{Lane, LocalSubscription, Sink, Tally, Transmit};
+use crate::ends::{Lane, LocalSubscription, Sink, Tally, Transmit, SHORT};
 use crate::frame::{Accept, Entry, Extension, FrameBody, Id, Item, Offer, Receipt, Terms, Timing, READERS};
-use crate::held::Held;
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::time::{least, span, Time};
 use shoal_bridge_core::traffic::Traffic;
 use shoal_bridge_core::transit::Transit;
 use shoal_rmw::tools::{is_lossless, Demand};
 use shoal_rmw::{qos_compatible, Qos, Reliability};
+use std::collections::BTreeMap;
+use std::ops::Range;
 use std::time::Duration;
 
 /// A receipt is delayed by this time, so that it can cover more entries. A lossless stream gets its receipt sooner,
@@ -34,6 +35,10 @@ const LONGEST_RETRY: Duration = Duration::from_secs(1);
 
 /// Entries of so many earlier rounds are ignored. They have waited in TCP while datagrams have overtaken them.
 const OVERTAKEN_ROUNDS: u32 = 1000;
+
+/// No more messages are held while there are so many, or while they have so many bytes.
+const MAX_HELD_MESSAGES: usize = 32;
+const MAX_HELD_BYTES: usize = 32 << 20;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum State {
@@ -405,5 +410,51 @@ impl<S: Sink> FeedReceiver<S> {
         self.confirmed = Some(receipt.clone());
         self.unconfirmed = 0;
         is_new.then(|| self.transmit(now, FrameBody::Receipt(receipt)))
+    }
+}
+
+/// The long messages that the receiver could not publish, because they were late or found no room.
+///
+/// The receiver names them when it accepts the next round. If the sender still wants such a message delivered, it sends
+/// the entry without the bytes. So a long message crosses a link only once, however slow the link is.
+///
+/// Each message is a part of a frame's payload. The key is the publisher's sequence number.
+struct Held<S: Sink>(BTreeMap<u64, (S::Payload, Range<usize>)>);
+
+impl<S: Sink> Held<S> {
+    fn new() -> Self {
+        Self(BTreeMap::new())
+    }
+
+    /// Keeps the long messages of a frame.
+    fn keep(&mut self, entries: &[Entry], payload: &S::Payload) {
+        let mut end = 0usize;
+        for entry in entries {
+            let Item::Message { length, .. } = entry.item else { continue };
+            let start = end;
+            end = start.saturating_add(length);
+            if length > SHORT && end <= S::length(payload) && self.has_room() {
+                self.0.insert(entry.position.sequence, (payload.clone(), start..end));
+            }
+        }
+    }
+
+    fn has_room(&self) -> bool {
+        self.0.len() < MAX_HELD_MESSAGES
+            && self.0.values().map(|(payload, _)| S::length(payload)).sum::<usize>() < MAX_HELD_BYTES
+    }
+
+    /// The payload that has a message, and the position of the message in it.
+    fn get(&self, sequence: u64) -> Option<(S::Payload, Range<usize>)> {
+        self.0.get(&sequence).cloned()
+    }
+
+    fn sequences(&self) -> Vec<u64> {
+        self.0.keys().copied().collect()
+    }
+
+    /// Drops the messages up to this one, which were published or left out.
+    fn drop_to(&mut self, sequence: u64) {
+        self.0.retain(|held, _| *held > sequence);
     }
 }

@@ -4,12 +4,14 @@
 //! gets a message first *names* it with its own origin and number. The other one publishes its copy under that name, so
 //! each subscription takes only one of them.
 
-use super::carrier::{Carrier, PATIENCE};
 use crate::time::Time;
 use serde::{Deserialize, Serialize};
 use shoal_rmw::tools::Relayed;
 use std::collections::VecDeque;
 use std::time::Duration;
+
+/// Zenoh may deliver a message this much later than DDS. Otherwise DDS carries the topic.
+pub const PATIENCE: Duration = Duration::from_millis(300);
 
 /// How many messages a log remembers.
 pub(super) const LENGTH: usize = 160;
@@ -20,6 +22,32 @@ const ACTIVE: Duration = Duration::from_secs(5);
 
 /// The numbers of outdated copies lie in a range of this size before the number of the next named message.
 const OUTDATED_NUMBERS: u32 = 1 << 30;
+
+/// A kind of bridge.
+#[derive(Clone, Copy, PartialEq, Serialize, Deserialize)]
+pub enum Carrier {
+    /// `shoal bridge`.
+    Zenoh = 0,
+    /// `shoal bridge --dds`.
+    Dds = 1,
+}
+
+impl Carrier {
+    pub(super) fn other(self) -> Self {
+        match self {
+            Self::Zenoh => Self::Dds,
+            Self::Dds => Self::Zenoh,
+        }
+    }
+
+    /// The name of the note in which the bridge [announces](super::Handover::announce).
+    pub(super) fn note(self) -> &'static str {
+        match self {
+            Self::Zenoh => "silent",
+            Self::Dds => "reachable",
+        }
+    }
+}
 
 #[derive(Clone, Copy, Serialize, Deserialize)]
 struct Named {

@@ -109,8 +109,7 @@ impl Logs {
 
 #[cfg(test)]
 mod tests {
-    use super::super::carrier::Carrier;
-    use super::super::log::LENGTH;
+    use super::super::log::{Carrier, LENGTH};
     use super::*;
     use shoal_rmw::tools::Relayed;
     use shoal_test_fixtures::{context, domain};

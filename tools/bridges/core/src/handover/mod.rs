@@ -9,11 +9,10 @@
 //! - `log`: gives both copies of a message one name, and counts each loss once
 //! - `logs`: the file of these logs
 
-mod carrier;
 mod log;
 mod logs;
 
-pub use carrier::{Carrier, PATIENCE};
+pub use self::log::{Carrier, PATIENCE};
 
 use self::log::{Verdict, LENGTH};
 use crate::files;

@@ -17,7 +17,6 @@ pub mod action;
 mod checkpoint;
 pub mod client;
 pub mod cursor;
-mod gaps;
 pub mod graph;
 pub mod leases;
 pub mod outbound;

@@ -1,6 +1,5 @@
 //! The proxy of a remote publisher, which publishes its messages in the domain.
 
-use super::gaps::Gaps;
 use crate::endpoint::{Endpoint, Serialized, HEADER};
 use crate::memory::{history, Account, Room};
 use crate::rejections::Excess;
@@ -11,6 +10,7 @@ use shoal_rmw::{
     Durability, Error, Gid, Liveliness, Node, Outgoing, Publisher, Qos, Reliability, Result, KEEP_ALL_DEPTH,
 };
 use std::collections::VecDeque;
+use std::ops::Range;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -368,4 +368,47 @@ impl Drop for ProxyPublisher {
 /// The bytes of a message with its header.
 fn length_of(message: &dyn Outgoing) -> usize {
     message.size().unwrap_or(0).saturating_add(HEADER)
+}
+
+/// Tracks which lost messages are still part of the history, so that a late joiner misses them. Messages are numbered
+/// in the order in which they were published or lost.
+struct Gaps {
+    /// How many messages the publisher keeps for late joiners.
+    depth: u64,
+    next: u64,
+    /// Oldest first.
+    in_history: VecDeque<Range<u64>>,
+    before_history: u64,
+}
+
+impl Gaps {
+    fn new(depth: u64) -> Self {
+        Self { depth, next: 0, in_history: VecDeque::new(), before_history: 0 }
+    }
+
+    /// Records a published message. Returns the number of losses that are older than the history, if it has changed.
+    fn note_published(&mut self) -> Option<u64> {
+        self.advance(1)
+    }
+
+    /// Works like [`note_published`](Self::note_published) for lost messages.
+    fn record_lost(&mut self, count: u64) -> Option<u64> {
+        self.in_history.push_back(self.next..self.next.saturating_add(count));
+        self.advance(count)
+    }
+
+    fn advance(&mut self, count: u64) -> Option<u64> {
+        self.next = self.next.saturating_add(count);
+        let oldest = self.next.saturating_sub(self.depth);
+        let before = self.before_history;
+        while let Some(gap) = self.in_history.front_mut().filter(|gap| gap.start < oldest || gap.is_empty()) {
+            let start = oldest.clamp(gap.start, gap.end);
+            self.before_history += start - gap.start;
+            gap.start = start;
+            if gap.is_empty() {
+                self.in_history.pop_front();
+            }
+        }
+        (self.before_history != before).then_some(self.before_history)
+    }
 }

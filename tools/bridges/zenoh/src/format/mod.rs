@@ -9,7 +9,6 @@
 //! - `frame`: the protocol between two bridges
 
 pub mod attachment;
-pub mod call;
 pub mod history;
 pub mod names;
 pub mod profile;

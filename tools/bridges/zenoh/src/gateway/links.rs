@@ -1,8 +1,8 @@
 //! What the rest of the bridge knows of its *links* (connections to peers). A link's *backlog* is the bytes in its send
 //! queue.
 
-use super::meter::Reading;
 use super::queue::Queue;
+use super::tcp::Reading;
 use crate::format::frame::Site;
 use parking_lot::Mutex;
 use shoal_bridge_core::rejections::Rejections;

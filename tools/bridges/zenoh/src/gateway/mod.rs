@@ -22,7 +22,6 @@ mod handshake;
 mod keys;
 pub(crate) mod links;
 mod local;
-mod meter;
 mod pacer;
 mod peer;
 mod pieces;

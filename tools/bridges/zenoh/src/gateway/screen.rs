@@ -4,7 +4,7 @@
 use super::batch::{assemble, error_reply, unanswerable, without_payload, Batch, Head, Part};
 use super::keys::Keys;
 use super::queue::{Loss, Packet};
-use crate::format::call::TOO_LONG;
+use crate::format::attachment::TOO_LONG;
 use crate::format::frame::{is_address, Frame};
 use shoal_bridge_core::options::Quotas;
 use shoal_bridge_core::rejections::Excess;

@@ -6,7 +6,7 @@
 //!
 //! One more file marks since when these files are complete. It is removed when a number cannot be written.
 
-use crate::format::call::{CallHeader, LONGEST_CALL};
+use crate::format::attachment::{CallHeader, LONGEST_CALL};
 use shoal_bridge_core::files;
 use shoal_bridge_core::time::Time;
 use shoal_rmw::{Context, Gid};

@@ -4,8 +4,7 @@
 use super::executed::{Answer, Executed, Verdict};
 use crate::domain::message::Arrived;
 use crate::error::Result;
-use crate::format::attachment::Attachment;
-use crate::format::call::{asks_for_result, CallHeader, ALREADY_ANSWERED};
+use crate::format::attachment::{asks_for_result, Attachment, CallHeader, ALREADY_ANSWERED};
 use crate::format::token::EndpointToken;
 use crate::routes::inbox::{Event, Inbox};
 use shoal_bridge_core::endpoint::Serialized;

@@ -10,7 +10,6 @@ use crate::domain::proxy::Proxy;
 use crate::format::attachment::Attachment;
 use crate::format::history;
 use crate::format::names::buffer_key;
-use crate::link::ask::ask;
 use crate::link::clocks::warn_of_skew;
 use crate::routes::inbox::{Event, Inbox};
 use parking_lot::{Mutex, MutexGuard};
@@ -27,6 +26,7 @@ use std::sync::{Arc, Once};
 use std::time::{Duration, Instant};
 use zenoh::bytes::ZBytes;
 use zenoh::pubsub::Subscriber;
+use zenoh::query::{ConsolidationMode, QueryTarget, Reply, ReplyKeyExpr};
 use zenoh::sample::{Locality, Sample, SampleKind};
 use zenoh::{Session, Wait};
 
@@ -40,6 +40,9 @@ const MISSED: usize = 4096;
 
 /// If the timestamp of a live message is off by more than this many seconds, the bridge warns that the clocks differ.
 const SKEW: f64 = 10.0;
+
+/// The time limit for the replies to a history query. It has to cover a large map on a slow link.
+const REPLY_TIMEOUT: Duration = Duration::from_secs(600);
 
 struct Message {
     source_timestamp: i64,
@@ -382,4 +385,41 @@ impl Shared {
             }
         }
     }
+}
+
+/// Collects the replies to a query. Zenoh drops this value when the query ends for any reason.
+struct Answers<F: FnOnce(Vec<Sample>)> {
+    found: Mutex<Vec<Sample>>,
+    done: Option<F>,
+}
+
+impl<F: FnOnce(Vec<Sample>)> Answers<F> {
+    fn add(&self, reply: Reply) {
+        if let Ok(sample) = reply.into_result() {
+            self.found.lock().push(sample);
+        }
+    }
+}
+
+impl<F: FnOnce(Vec<Sample>)> Drop for Answers<F> {
+    fn drop(&mut self) {
+        let found = std::mem::take(self.found.get_mut());
+        if let Some(done) = self.done.take() {
+            done(found);
+        }
+    }
+}
+
+/// Queries all remote queryables under `selector`. `done` gets all replies, and there may be none.
+fn ask(session: &Session, selector: &str, done: impl FnOnce(Vec<Sample>) + Send + Sync + 'static) -> zenoh::Result<()> {
+    let answers = Answers { found: Mutex::default(), done: Some(done) };
+    session
+        .get(selector)
+        .target(QueryTarget::All)
+        .consolidation(ConsolidationMode::None)
+        .accept_replies(ReplyKeyExpr::Any)
+        .allowed_destination(Locality::Remote)
+        .timeout(REPLY_TIMEOUT)
+        .callback(move |reply| answers.add(reply))
+        .wait()
 }

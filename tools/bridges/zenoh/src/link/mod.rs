@@ -6,7 +6,6 @@
 //! - `clocks`: round-trip times, and clocks that differ
 //! - `latched`: the messages that a late joiner gets from here
 
-pub(crate) mod ask;
 pub(crate) mod callers;
 pub(crate) mod clocks;
 pub(crate) mod latched;

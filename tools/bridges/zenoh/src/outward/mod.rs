@@ -9,7 +9,6 @@
 
 mod attempts;
 pub(crate) mod calls;
-mod ledger;
 mod publication;
 mod query;
 mod route;

@@ -2,7 +2,7 @@
 
 use super::attempts::QueryNumber;
 use crate::domain::message::Arrived;
-use crate::format::call::{asks_for_result, CallHeader, ALREADY_ANSWERED, LONGEST_CALL, TOO_LONG};
+use crate::format::attachment::{asks_for_result, CallHeader, ALREADY_ANSWERED, LONGEST_CALL, TOO_LONG};
 use crate::format::names::parse_data_key;
 use crate::link::callers::Callers;
 use crate::routes::inbox::{Event, Inbox};

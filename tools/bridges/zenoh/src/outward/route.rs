@@ -1,9 +1,8 @@
 //! Sends one topic to one site. Each remote subscription has a relay, but each message crosses the network only once.
 
-use super::ledger::Page;
 use super::publication::{Destination, Publication};
 use super::sample_sender::Turn;
-use crate::format::frame::{Frame, Id, Site};
+use crate::format::frame::{Frame, Id, Position, Site};
 use crate::gateway::links::Links;
 use crate::link::outbox::Outbox;
 use crate::routes::exports::Exports;
@@ -30,6 +29,15 @@ const ENDED_DURING_RESTART: &str =
 
 /// The measured clock offset and round-trip latency for each site.
 pub(super) type Paths = HashMap<Option<Site>, Path>;
+
+/// The progress of a route, as the ledger records it for the next bridge.
+#[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
+pub(super) struct Page {
+    /// The subscriptions of the site.
+    pub(super) readers: Vec<Id>,
+    /// How far each local publisher's feed has arrived, keyed by the publisher's GID.
+    pub(super) arrived: HashMap<Gid, Position>,
+}
 
 pub(super) struct Route {
     pub(super) destination: Destination,

@@ -1,14 +1,14 @@
 //! All topics that have a subscription on the network. A *route* sends one topic to one site.
 
-use super::ledger::{self, Ledger};
 use super::publication::Destination;
-use super::route::{Paths, Route};
+use super::route::{Page, Paths, Route};
 use super::silence::Wait;
 use crate::format::frame::{Frame, FrameBody, Id, Site};
 use crate::link::outbox::Outbox;
 use crate::routes::entity::Entity;
 use crate::routes::exports::Exports;
 use crate::routes::sites::Sites;
+use shoal_bridge_core::files;
 use shoal_bridge_core::policy::{Policy, TopicSetting};
 use shoal_bridge_core::time::{least, Time};
 use shoal_bridge_core::traffic::Counters;
@@ -17,7 +17,17 @@ use shoal_rmw::tools::Relay;
 use shoal_rmw::{Context, Result, Waitable};
 use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
-use std::time::Instant;
+use std::time::{Duration, Instant};
+
+/// An older ledger is ignored, because publishers do not keep their undelivered messages for longer.
+const OLDEST: Duration = Duration::from_secs(60);
+
+/// The progress of the feeds to one site, by Zenoh key. The bridge saves it in the domain's folder for the next bridge.
+///
+/// The next bridge needs the ledger only if the receiving bridge has restarted too, and so cannot report what has
+/// arrived. The ledger may be a second out of date, because subscriptions skip messages that they already have. The
+/// file is replaced atomically, and is removed with the domain.
+type Ledger = HashMap<String, Page>;
 
 pub(crate) struct Senders {
     /// The routes, by site and Zenoh key.
@@ -64,7 +74,7 @@ impl Senders {
     pub(crate) fn add(&mut self, subscription: &Entity, name: &str, relay: Relay, sites: &Sites, resumes: bool) {
         let route = self.routes.entry(place(subscription)).or_insert_with(|| {
             let (site, key) = place(subscription);
-            let read = |site: &Site| (ledger::read(&self.context, *site).unwrap_or_default(), Instant::now());
+            let read = |site: &Site| (read_ledger(&self.context, *site).unwrap_or_default(), Instant::now());
             let page = site.and_then(|site| self.inherited.entry(site).or_insert_with_key(read).0.remove(&key));
             let token = subscription.original.clone();
             let context = self.context.clone();
@@ -159,11 +169,11 @@ impl Senders {
     /// Records the progress of the feeds in the ledgers, for a successor of this bridge.
     pub(crate) fn write_ledgers(&mut self) {
         self.inherited.retain(|site, (untaken, since)| {
-            untaken.retain(|_, _| since.elapsed() < ledger::OLDEST);
+            untaken.retain(|_, _| since.elapsed() < OLDEST);
             let routes = self.routes.iter().filter(|((of, _), _)| *of == Some(*site));
             let ledger: Ledger =
                 routes.map(|((_, key), route)| (key.clone(), route.page())).chain(untaken.clone()).collect();
-            ledger::write(&self.context, *site, &ledger);
+            write_ledger(&self.context, *site, &ledger);
             !ledger.is_empty()
         });
     }
@@ -173,4 +183,28 @@ impl Senders {
     pub(crate) fn waitables(&self) -> impl Iterator<Item = Waitable<'_>> {
         self.routes.values().flat_map(Route::relays).map(Waitable::Relay)
     }
+}
+
+fn ledger_name(site: Site) -> String {
+    format!("ledger.{site:x}")
+}
+
+/// Reads the ledger that an earlier bridge has written, and logs the interruption.
+fn read_ledger(context: &Context, site: Site) -> Option<Ledger> {
+    let (bytes, age) = files::read(context, &ledger_name(site))?;
+    log::warn!(
+        "this bridge continues the topics that another one has sent until about {} s ago. If a publisher has ended \
+         meanwhile, its unsent messages are lost, and are not counted",
+        age.as_secs() + 1
+    );
+    postcard::from_bytes(&bytes).ok().filter(|_| age < OLDEST)
+}
+
+/// Writes the ledger. Removes the file instead if the ledger is empty, or if there is no space for it.
+fn write_ledger(context: &Context, site: Site, ledger: &Ledger) {
+    let _ = if ledger.is_empty() {
+        context.dir().unlink(&ledger_name(site))
+    } else {
+        files::save(context, &ledger_name(site), ledger)
+    };
 }
