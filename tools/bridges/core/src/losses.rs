@@ -51,15 +51,15 @@ impl Losses {
             return;
         }
         self.total = self.total.saturating_add(count);
-        self.show(readers, now, topic, format!("lost messages (at least {} so far): {reason}", self.total));
+        self.record(readers, now, topic, format!("lost messages (at least {} so far): {reason}", self.total));
     }
 
     /// Reports messages that may have arrived at a reader. Only the status has their bound.
     pub fn report_doubt(&mut self, reader: Reader, now: Time, topic: &str, reason: impl Display) {
-        self.show(vec![reader], now, topic, format!("possibly lost messages: {reason}"));
+        self.record(vec![reader], now, topic, format!("possibly lost messages: {reason}"));
     }
 
-    fn show(&mut self, readers: Vec<Reader>, now: Time, topic: &str, text: String) {
+    fn record(&mut self, readers: Vec<Reader>, now: Time, topic: &str, text: String) {
         if self.logged.is_none_or(|logged| now - logged >= LOG_PERIOD) {
             self.logged = Some(now);
             log::warn!("{topic:?}: {text}");

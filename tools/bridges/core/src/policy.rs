@@ -111,8 +111,8 @@ impl FromStr for TopicSetting {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, Self::Err> {
-        let says_nothing = || format!("'{text}' sets nothing: write, for example, /camera/**,rate=5");
-        let (name, values) = text.split_once(',').ok_or_else(says_nothing)?;
+        let sets_nothing = || format!("'{text}' sets nothing: write, for example, /camera/**,rate=5");
+        let (name, values) = text.split_once(',').ok_or_else(sets_nothing)?;
         let topics = name.trim().parse::<Rule>().map_err(|wrong| wrong.to_string())?;
         if !topics.is_of_topics() {
             return Err(format!("'{name}' is no topic: only topics have limits and priorities"));
@@ -122,7 +122,7 @@ impl FromStr for TopicSetting {
             let (key, value) = part.split_once('=').unwrap_or((part, ""));
             setting.set(key.trim(), value.trim()).map_err(|advice| format!("'{part}' cannot be used: {advice}"))?;
         }
-        (setting.policy != Policy::default()).then_some(setting).ok_or_else(says_nothing)
+        (setting.policy != Policy::default()).then_some(setting).ok_or_else(sets_nothing)
     }
 }
 
@@ -222,8 +222,8 @@ mod tests {
             "max-age=0",
             "max-age=2m",
         ] {
-            let said = format!("/t,{part}").parse::<TopicSetting>().expect_err(part);
-            assert!(said.contains(&format!("'{part}'")), "{said}");
+            let message = format!("/t,{part}").parse::<TopicSetting>().expect_err(part);
+            assert!(message.contains(&format!("'{part}'")), "{message}");
         }
         for text in ["/t", "/t,to=a", "t,rate=1", "service:/t,rate=1"] {
             assert!(text.parse::<TopicSetting>().is_err(), "{text}");

@@ -12,7 +12,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 /// The exit status of a worker that cannot go on, although a new one can.
-const START_AGAIN: u8 = 75;
+const RESTART_STATUS: u8 = 75;
 
 /// Any error that ends a bridge.
 pub type Failure = Box<dyn std::error::Error>;
@@ -113,7 +113,7 @@ fn run<P: Program>(cli: Cli) -> Result<u8, Failure> {
         std::env::set_var("SHOAL_DIR", dir);
     }
     if cli.status {
-        return show(cli.domain, cli.json).map(|()| 0);
+        return print_status(cli.domain, cli.json).map(|()| 0);
     }
     let Some(supervisor) = supervisor::join()? else {
         cli.config.as_deref().map(Settings::keep_for_workers).transpose()?;
@@ -122,7 +122,7 @@ fn run<P: Program>(cli: Cli) -> Result<u8, Failure> {
     // A panic in any thread ends the worker. Otherwise Zenoh's routes, for example, would stay locked forever.
     std::panic::set_hook(Box::new(|panic| {
         log::warn!("{}", panic.to_string().escape_debug());
-        std::process::exit(START_AGAIN.into());
+        std::process::exit(RESTART_STATUS.into());
     }));
     let file = cli.config.as_deref().map(Settings::read).transpose()?;
     let mut options = P::options(cli.settings.over(file.unwrap_or_default()), cli.domain)?;
@@ -141,11 +141,11 @@ fn run<P: Program>(cli: Cli) -> Result<u8, Failure> {
     supervisor::on_signals(move |_| stop.stop())?;
     let Exit::Restart(reason) = bridge.run(supervisor::beat)? else { return Ok(0) };
     log::warn!("{reason}");
-    Ok(START_AGAIN)
+    Ok(RESTART_STATUS)
 }
 
 /// Prints the status of each bridge in the domain.
-fn show(domain_id: usize, as_json: bool) -> Result<(), Failure> {
+fn print_status(domain_id: usize, as_json: bool) -> Result<(), Failure> {
     let (enclave, discovery) = ("/".into(), Discovery::SystemDefault);
     let options = ContextOptions { domain_id, enclave, discovery, security_enforced: false };
     let (bridges, mut out) = (status(&*Context::new(options)?)?, std::io::stdout().lock());

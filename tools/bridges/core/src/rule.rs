@@ -218,8 +218,8 @@ mod tests {
         let unenforceable =
             ["/a,/b", "/a,direction=up", "/a,peer=", "/a,peer=b,peer=c", "action:/a/_action/status", "node:/a,peer=b"];
         for text in ["", "scan", "/", "/a//b", "/a b", "topic:scan", "/a**", "node:"].into_iter().chain(unenforceable) {
-            let said = text.parse::<Rule>().expect_err(text).to_string();
-            assert!(said.contains(&format!("'{text}'")), "{said}");
+            let message = text.parse::<Rule>().expect_err(text).to_string();
+            assert!(message.contains(&format!("'{text}'")), "{message}");
         }
         let text = "topic:/a/**,direction=out,peer=viewer-*";
         assert_eq!(text.parse::<Rule>().expect("a rule").to_string(), text);

@@ -70,7 +70,7 @@ impl<'a> Crossing<'a> {
         let is_this_way = rule.direction.is_none_or(|own| own == direction);
         let is_inward = rule.direction != Some(Direction::Out);
         let (owner, last) = name.rsplit_once('/').unwrap_or_default();
-        let is_side_door = match (class, name.strip_suffix(SERVICE_EVENT)) {
+        let is_indirect = match (class, name.strip_suffix(SERVICE_EVENT)) {
             (Class::Topic, Some(service)) => {
                 let service = Self { class: Class::Service, name: service, ..*self };
                 [direction, direction.reversed()]
@@ -93,7 +93,7 @@ impl<'a> Crossing<'a> {
             }
             _ => false,
         };
-        is_side_door || is_this_way && rule.covers(class, name)
+        is_indirect || is_this_way && rule.covers(class, name)
     }
 }
 
@@ -232,10 +232,10 @@ mod tests {
     #[test]
     fn nodes_have_rules_of_their_own() {
         let rules = rules(&["node:/arm/*"], &["node:/arm/secret"]);
-        let said = |name| rules.permit_node(name, Out).map_err(|refusal| refusal.to_string());
-        assert_eq!(said("/arm/driver"), Ok(()));
-        assert_eq!(said("/arm/secret"), Err("node:/arm/secret does not cross: --deny node:/arm/secret".into()));
-        assert_eq!(said("/talker"), Err("node:/talker does not cross: no --allow names it".into()));
+        let message = |name| rules.permit_node(name, Out).map_err(|refusal| refusal.to_string());
+        assert_eq!(message("/arm/driver"), Ok(()));
+        assert_eq!(message("/arm/secret"), Err("node:/arm/secret does not cross: --deny node:/arm/secret".into()));
+        assert_eq!(message("/talker"), Err("node:/talker does not cross: no --allow names it".into()));
         assert_eq!(topics(&rules).len(), 4);
     }
 
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn a_denied_service_has_no_side_door() {
+    fn a_denied_service_cannot_be_reached_indirectly() {
         let setting = rules(&[], &["service:/arm/set_parameters", "/reset"]);
         assert!(!passes(&setting, Kind::Publisher, "/reset/_service_event", Out));
         assert!(!passes(&setting, Kind::Client, "/arm/set_parameters_atomically", In));

@@ -20,14 +20,14 @@ use values::{Quota, Seconds, Text};
 /// The default address. Only programs on this computer can connect to it.
 const LOOPBACK: &str = "tcp/127.0.0.1:7447";
 
-const PATIENCE: Duration = Duration::from_secs(30);
+const DEFAULT_RECONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 const LINK_TIMEOUTS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3600);
 
 /// DDS derives its UDP ports from the domain ID. From this ID on, they do not fit into 16 bits.
 const FIRST_INVALID_DDS_DOMAIN: usize = 233;
 
 /// The size limit for configuration files and certificates, in bytes.
-const LONGEST_FILE: u64 = 1 << 20;
+const MAX_FILE_BYTES: u64 = 1 << 20;
 
 /// The environment variable in which the supervisor passes on the text of a file that can be read only once.
 const KEPT_TEXT: &str = "SHOAL_BRIDGE_KEPT_CONFIG";
@@ -144,10 +144,10 @@ pub enum SettingsError {
 
 fn read_text(path: &Path) -> Result<String, SettingsError> {
     let mut bytes = Vec::new();
-    let read = std::fs::File::open(path).and_then(|file| file.take(LONGEST_FILE + 1).read_to_end(&mut bytes));
+    let read = std::fs::File::open(path).and_then(|file| file.take(MAX_FILE_BYTES + 1).read_to_end(&mut bytes));
     let text = match read.map_err(|reason| SettingsError::Read { path: path.to_owned(), reason })? as u64 {
-        0..=LONGEST_FILE => toml_text(&bytes).map(str::to_owned),
-        _ => Err(format!("it has more than {LONGEST_FILE} bytes; name another file")),
+        0..=MAX_FILE_BYTES => toml_text(&bytes).map(str::to_owned),
+        _ => Err(format!("it has more than {MAX_FILE_BYTES} bytes; name another file")),
     };
     text.map_err(|reason| SettingsError::Content { path: path.to_owned(), reason })
 }
@@ -304,7 +304,7 @@ impl Settings {
         };
         check_rules(&view, &link).map_err(SettingsError::Useless)?;
         let name = self.name.map(|Text(name)| name).unwrap_or_default();
-        let patience = self.patience.map_or(PATIENCE, |Seconds(patience)| patience);
+        let patience = self.patience.map_or(DEFAULT_RECONNECT_TIMEOUT, |Seconds(patience)| patience);
         Ok(Options { domain_id, name, view, topics: plain(self.topic), patience, link, dds, supervisor: None })
     }
 
@@ -390,13 +390,13 @@ mod tests {
 
     #[test]
     fn a_setting_that_would_be_ignored_is_refused() {
-        let said = |file| {
+        let message = |file| {
             toml::from_str::<Settings>(file).expect("each value is right").options(0).expect_err(file).to_string()
         };
-        assert!(said("deny = ['/a,peer=viewer']").contains("peers at tcp/127.0.0.1:7447 show none"));
-        assert!(said("no-namespace = ['/tf']").contains("give --namespace"));
-        assert!(said("namespace = '/r'\nno-namespace = ['node:/a']").contains("node:/a cannot be used"));
-        assert!(said("link-timeout = 0.1").contains("0.1 cannot be used"));
+        assert!(message("deny = ['/a,peer=viewer']").contains("peers at tcp/127.0.0.1:7447 show none"));
+        assert!(message("no-namespace = ['/tf']").contains("give --namespace"));
+        assert!(message("namespace = '/r'\nno-namespace = ['node:/a']").contains("node:/a cannot be used"));
+        assert!(message("link-timeout = 0.1").contains("0.1 cannot be used"));
         for text in ["entities=0", "entities=1K", "name=10", "message=3G", "memory", "slots=5"] {
             assert!(text.parse::<Quota>().expect_err(text).contains(&format!("'{text}'")));
         }
@@ -414,11 +414,11 @@ mod tests {
         assert_eq!(options.view.namespace.to_network("/a"), "/robot1/a");
 
         let wrong = |text| toml::from_str::<Settings>(text).expect_err("wrong").to_string();
-        let said = wrong("connect = ['laptop:7447']\nallow = ['scan']\n");
-        assert!(said.contains("line 2") && said.contains("'scan' names nothing"), "{said}");
+        let message = wrong("connect = ['laptop:7447']\nallow = ['scan']\n");
+        assert!(message.contains("line 2") && message.contains("'scan' names nothing"), "{message}");
         assert!(wrong("deny = [\n'/a',\n'b',\n]").contains("line 3") && wrong("allow = []").contains("empty"));
-        let said = wrong("conect = []\n");
-        assert!(said.contains("line 1") && said.contains("conect"), "{said}");
+        let message = wrong("conect = []\n");
+        assert!(message.contains("line 1") && message.contains("conect"), "{message}");
     }
 
     #[test]

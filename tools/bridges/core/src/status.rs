@@ -15,10 +15,10 @@ const STATUS: &str = "bridge";
 const REFUSED: &str = "refused";
 
 /// A status that is older than this many seconds is reported as outdated.
-const SILENCE: f64 = 5.0;
+const OUTDATED_AFTER_SECONDS: f64 = 5.0;
 
 /// At most this many refusals are logged.
-const LOGGED: usize = 20;
+const MAX_LOGGED_REFUSALS: usize = 20;
 
 /// The traffic of one topic in one direction.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -211,7 +211,7 @@ impl Status {
 
     /// For how many seconds the status has not been renewed, if that is too long.
     pub fn silence(&self) -> Option<f64> {
-        Some(wall() - self.time).filter(|silence| *silence >= SILENCE)
+        Some(wall() - self.time).filter(|silence| *silence >= OUTDATED_AFTER_SECONDS)
     }
 
     /// A phrase for each connection, or one that says how the bridge waits for peers.
@@ -260,9 +260,9 @@ pub struct StatusWriter {
 }
 
 fn write(context: &Context, name: &str, value: &impl serde::Serialize) {
-    static SAID: std::sync::Once = std::sync::Once::new();
+    static WARNED: std::sync::Once = std::sync::Once::new();
     if let Err(reason) = context.write_note(name, &serde_json::to_vec(value).unwrap_or_default()) {
-        SAID.call_once(|| log::warn!("cannot write the status to {}: {reason}", context.dir().path().display()));
+        WARNED.call_once(|| log::warn!("cannot write the status to {}: {reason}", context.dir().path().display()));
     }
 }
 
@@ -296,8 +296,12 @@ impl StatusWriter {
         write(context, REFUSED, &self.refused);
         // `Rejections` logs the refusals for single peers.
         for refusal in topics_first(&self.refused).filter(|refusal| refusal.peer.is_none()) {
-            if self.logged.len() < LOGGED && self.logged.insert(refusal.clone()) {
-                let more = if self.logged.len() == LOGGED { "; `shoal bridge --status` lists the others" } else { "" };
+            if self.logged.len() < MAX_LOGGED_REFUSALS && self.logged.insert(refusal.clone()) {
+                let more = if self.logged.len() == MAX_LOGGED_REFUSALS {
+                    "; `shoal bridge --status` lists the others"
+                } else {
+                    ""
+                };
                 log::info!("{refusal}{more}");
             }
         }

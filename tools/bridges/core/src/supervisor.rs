@@ -15,17 +15,17 @@ use std::sync::mpsc::{channel, Receiver, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};
 
 /// The environment variable that passes the supervisor's process ID to the worker.
-const VARIABLE: &str = "SHOAL_BRIDGE_SUPERVISOR";
+const SUPERVISOR_VARIABLE: &str = "SHOAL_BRIDGE_SUPERVISOR";
 
 /// The variable that limits the number of glibc's heaps.
-const HEAPS: &str = "MALLOC_ARENA_MAX";
+const HEAPS_VARIABLE: &str = "MALLOC_ARENA_MAX";
 
 /// The supervisor counts waits of this length instead of reading a clock, so that a suspend does not make it replace
 /// the worker.
 const POLL: Duration = Duration::from_secs(1);
 
 /// A worker is replaced after so many waits without progress in which it used almost no CPU time, and wanted none.
-const IDLE: u32 = 6;
+const MAX_IDLE_WAITS: u32 = 6;
 
 /// The length of a wait in ticks of 10 ms.
 const POLL_TICKS: u64 = 100;
@@ -38,7 +38,7 @@ const BUSY_TICKS: u64 = 45 * POLL_TICKS;
 const IDLE_TICKS: u64 = 3;
 
 /// A worker that is asked to end is killed after so many waits.
-const ENDING: u32 = 6;
+const MAX_SHUTDOWN_WAITS: u32 = 6;
 
 /// The shortest pause before a new worker starts.
 const MIN_RESTART_PAUSE: Duration = Duration::from_millis(100);
@@ -52,10 +52,14 @@ const MAX_RESTART_PAUSE: Duration = Duration::from_secs(5);
 /// # Errors
 /// The supervisor has ended.
 pub fn join() -> io::Result<Option<u32>> {
-    let Some(supervisor) = std::env::var(VARIABLE).ok().and_then(|pid| pid.parse().ok()) else { return Ok(None) };
+    let Some(supervisor) = std::env::var(SUPERVISOR_VARIABLE).ok().and_then(|pid| pid.parse().ok()) else {
+        return Ok(None);
+    };
     nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
     let has_it = u32::try_from(getppid().as_raw()) == Ok(supervisor);
-    has_it.then_some(Some(supervisor)).ok_or_else(|| io::Error::other(format!("{VARIABLE} names no parent; unset it")))
+    has_it
+        .then_some(Some(supervisor))
+        .ok_or_else(|| io::Error::other(format!("{SUPERVISOR_VARIABLE} names no parent; unset it")))
 }
 
 /// A worker reports that it makes progress.
@@ -65,15 +69,15 @@ pub fn beat() {
     let _ = out.write_all(b".").and_then(|()| out.flush());
 }
 
-/// Calls `obey` in a thread of its own for each signal that ends a bridge.
+/// Calls `handler` in a thread of its own for each signal that ends a bridge.
 ///
 /// # Errors
 /// The signal handlers or the thread cannot be set up.
-pub fn on_signals(mut obey: impl FnMut(Signal) + Send + 'static) -> io::Result<()> {
+pub fn on_signals(mut handler: impl FnMut(Signal) + Send + 'static) -> io::Result<()> {
     let mut signals = Signals::new(ending_signals())?;
     std::thread::Builder::new().name("signals".into()).spawn(move || {
         for signal in signals.forever().filter_map(|number| Signal::try_from(number).ok()) {
-            obey(signal);
+            handler(signal);
         }
     })?;
     Ok(())
@@ -100,8 +104,8 @@ struct End {
 /// # Errors
 /// A worker cannot be started.
 pub fn supervise() -> io::Result<u8> {
-    let (program, (tell, events)) = (std::env::current_exe()?, channel());
-    let signals = tell.clone();
+    let (program, (sender, events)) = (std::env::current_exe()?, channel());
+    let signals = sender.clone();
     on_signals(move |signal| {
         if signal == Signal::SIGHUP {
             log::warn!("the bridge ends on SIGHUP, as when its terminal is closed. To keep it, start it with nohup");
@@ -113,7 +117,7 @@ pub fn supervise() -> io::Result<u8> {
     let (mut has_worked, mut pause) = (false, MIN_RESTART_PAUSE);
     loop {
         let begun = Instant::now();
-        let end = watch(start(&program, tell.clone())?, &events)?;
+        let end = watch(start(&program, sender.clone())?, &events)?;
         has_worked |= end.has_worked;
         match end {
             End { was_asked: true, .. } => return Ok(0),
@@ -136,36 +140,39 @@ pub fn supervise() -> io::Result<u8> {
     }
 }
 
-fn start(program: &Path, tell: Sender<Event>) -> io::Result<Child> {
+fn start(program: &Path, sender: Sender<Event>) -> io::Result<Child> {
     let mut command = Command::new(program);
-    command.args(std::env::args_os().skip(1)).env(VARIABLE, std::process::id().to_string()).stdout(Stdio::piped());
+    command
+        .args(std::env::args_os().skip(1))
+        .env(SUPERVISOR_VARIABLE, std::process::id().to_string())
+        .stdout(Stdio::piped());
     // glibc gives busy threads heaps of their own, and each heap keeps the memory of its largest burst. With one heap, the
     // burst after an outage reuses the memory of the previous burst, whichever thread handles it.
-    if std::env::var_os(HEAPS).is_none() {
-        command.env(HEAPS, "1");
+    if std::env::var_os(HEAPS_VARIABLE).is_none() {
+        command.env(HEAPS_VARIABLE, "1");
     }
     let cannot = |reason| io::Error::other(format!("cannot start {}: {reason}", program.display()));
     let mut worker = command.spawn().map_err(cannot)?;
     let mut beats = worker.stdout.take().ok_or(io::ErrorKind::BrokenPipe)?;
     std::thread::Builder::new().name("beats".into()).spawn(move || {
         while beats.read_exact(&mut [0]).is_ok() {
-            let _ = tell.send(Event::Beat);
+            let _ = sender.send(Event::Beat);
         }
-        tell.send(Event::Ended)
+        sender.send(Event::Ended)
     })?;
     Ok(worker)
 }
 
 /// What a worker has done since it last reported progress.
 #[derive(Default)]
-struct Silence {
+struct Stall {
     waits: u32,
     idle_waits: u32,
     /// The time in which the worker was not waiting for a CPU.
     ticks: u64,
 }
 
-impl Silence {
+impl Stall {
     fn add_wait(&mut self, used_ticks: u64, wants_cpu: bool) {
         self.waits += 1;
         self.idle_waits += u32::from(used_ticks <= IDLE_TICKS && !wants_cpu);
@@ -174,19 +181,19 @@ impl Silence {
 
     /// A worker that has not reported progress yet may be idle, because it waits for the network.
     fn is_too_long(&self, has_worked: bool) -> bool {
-        self.ticks >= BUSY_TICKS || has_worked && self.idle_waits >= IDLE
+        self.ticks >= BUSY_TICKS || has_worked && self.idle_waits >= MAX_IDLE_WAITS
     }
 }
 
 fn watch(mut worker: Child, events: &Receiver<Event>) -> io::Result<End> {
     let (mut has_worked, mut hung_for, mut ending) = (false, None, None);
-    let mut silence = Silence::default();
+    let mut stall = Stall::default();
     let mut ticks = 0;
     loop {
         match events.recv_timeout(POLL) {
             Ok(Event::Beat) => {
                 has_worked = true;
-                silence = Silence::default();
+                stall = Stall::default();
             }
             Ok(Event::Signal) => {
                 ending.get_or_insert(0);
@@ -195,13 +202,13 @@ fn watch(mut worker: Child, events: &Receiver<Event>) -> io::Result<End> {
             Ok(Event::Ended) | Err(RecvTimeoutError::Disconnected) => break,
             Err(RecvTimeoutError::Timeout) => {
                 let before = std::mem::replace(&mut ticks, cpu_ticks(worker.id()).unwrap_or(0));
-                silence.add_wait(ticks.saturating_sub(before), wants_cpu(worker.id()));
+                stall.add_wait(ticks.saturating_sub(before), wants_cpu(worker.id()));
                 ending = ending.map(|waits| waits + 1);
-                if ending == Some(ENDING) {
+                if ending == Some(MAX_SHUTDOWN_WAITS) {
                     log::warn!("the bridge does not end, and is killed");
                 }
-                if silence.is_too_long(has_worked) || ending >= Some(ENDING) {
-                    hung_for.get_or_insert(silence.waits);
+                if stall.is_too_long(has_worked) || ending >= Some(MAX_SHUTDOWN_WAITS) {
+                    hung_for.get_or_insert(stall.waits);
                     worker.kill()?;
                 }
             }
@@ -229,11 +236,11 @@ mod tests {
     #[test]
     fn a_worker_gets_45_seconds_of_cpu_time_also_on_an_overloaded_computer() {
         let seconds_until_replaced = |used_ticks, wants_cpu, has_worked| {
-            let mut silence = Silence::default();
-            while !silence.is_too_long(has_worked) {
-                silence.add_wait(used_ticks, wants_cpu);
+            let mut stall = Stall::default();
+            while !stall.is_too_long(has_worked) {
+                stall.add_wait(used_ticks, wants_cpu);
             }
-            silence.waits
+            stall.waits
         };
         assert_eq!(seconds_until_replaced(10, true, true), 450, "with a tenth of a core");
         assert_eq!(seconds_until_replaced(200, true, true), 45, "with two cores");

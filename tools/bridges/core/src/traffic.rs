@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 /// When there are more counters than this, the counters of topics that no longer cross are removed.
-const TOPICS: usize = 4096;
+const MAX_TOPICS: usize = 4096;
 
 /// How many messages of a topic have crossed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
@@ -93,7 +93,7 @@ impl Counters {
 
     /// The totals of the topics with messages that have crossed or were dropped.
     pub fn totals(&mut self) -> impl Iterator<Item = (&str, Traffic)> {
-        let has_room = self.0.len() <= TOPICS;
+        let has_room = self.0.len() <= MAX_TOPICS;
         self.0.retain(|_, counter| {
             Arc::strong_count(&counter.0) > 1 || (has_room && counter.total() != Traffic::default())
         });

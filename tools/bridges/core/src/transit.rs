@@ -18,7 +18,7 @@ const CLOCK_WAS_SET: Duration = Duration::from_secs(10);
 const CLOCK_IS_BEHIND: u32 = 5;
 
 /// At least this many equally late messages are needed to conclude that the sender's clock was set back.
-const WITNESSES: u32 = 3;
+const MIN_LATE_MESSAGES: u32 = 3;
 
 /// Tracks the transit times of one publisher's messages.
 #[derive(Default)]
@@ -73,7 +73,7 @@ impl Transit {
         let alike = self.late.filter(|(_, first, _)| transit.abs_diff(*first) <= max_age.as_nanos());
         let (since, first, count) = alike.unwrap_or((now, transit, 0));
         self.late = Some((since, first, count.saturating_add(1)));
-        now - since > enough && count >= WITNESSES
+        now - since > enough && count >= MIN_LATE_MESSAGES
     }
 }
 

@@ -1,7 +1,7 @@
 //! Publishes the entries of a feed in the domain, and finds out how far the subscriptions have taken them.
 
-use crate::ends::{LocalSubscription, Sink, Tally};
 use crate::frame::{Entry, Id, Item, Position, Receipt, UpstreamLosses};
+use crate::interface::{LocalSubscription, Sink, Watermark};
 use shoal_bridge_core::local::publisher::Unpublished;
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::time::Time;
@@ -12,11 +12,11 @@ use std::ops::Range;
 use std::time::Duration;
 
 /// At most this many gaps in the sequence numbers are remembered, to translate the progress of slow subscriptions.
-const JUMPS: usize = 4096;
+const MAX_OFFSETS: usize = 4096;
 
 /// The stream that a proxy publishes. A different stream needs a new proxy.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
-pub(crate) struct Purpose {
+pub(crate) struct StreamInfo {
     /// Identifies the original stream, so that subscriptions recognize duplicates. See [`Relayed::origin`].
     pub(crate) origin: u32,
     /// How long a consumer's claim of an item lasts, if the stream is a work queue.
@@ -44,10 +44,10 @@ pub(crate) struct Arrival<'a, P> {
 /// What one proxy has published.
 #[derive(Default)]
 pub(crate) struct Delivery {
-    pub(crate) purpose: Purpose,
+    pub(crate) stream_info: StreamInfo,
     /// The position of the last entry. `None`: no entry has arrived yet.
     pub(crate) position: Option<Position>,
-    pub(crate) earlier: Tally,
+    pub(crate) earlier: Watermark,
     /// The last message that was dropped before an entry, and is counted. The entry itself may have found no room.
     last_dropped: u64,
     /// The counts of [losses that no entry shows](crate::upstream) up to which the subscriptions know of them.
@@ -58,16 +58,16 @@ pub(crate) struct Delivery {
     unreported: u64,
     /// Translates sequence numbers. Each pair has a number of the proxy, and the offset to the remote publisher's
     /// numbers from there on.
-    jumps: VecDeque<(u64, u64)>,
+    offsets: VecDeque<(u64, u64)>,
     /// The items of a work queue that are not acknowledged: the proxy's number, and the publisher's.
     open: Vec<(u64, u64)>,
     /// A lossless subscription has lost a message, so the stream has to end as broken.
-    has_hole: bool,
+    has_gap: bool,
 }
 
 impl Delivery {
-    pub(crate) fn new(purpose: Purpose) -> Self {
-        Self { purpose, ..Self::default() }
+    pub(crate) fn new(stream_info: StreamInfo) -> Self {
+        Self { stream_info, ..Self::default() }
     }
 
     /// Publishes an entry. `None`: a reliable message found no room, or a work queue item could not be published. The
@@ -80,7 +80,7 @@ impl Delivery {
             // These losses are counted first, so that the proxy knows which ones are part of the history.
             let next =
                 if let Item::Message { source_timestamp, .. } = entry.item { source_timestamp } else { i64::MAX };
-            let uncounted = sink.missing_everywhere(self.after(self.last_dropped, dropped, before), next);
+            let uncounted = sink.missing_on_both_bridges(self.after(self.last_dropped, dropped, before), next);
             self.unreported = self.unreported.saturating_add(self.count_lost(sink, uncounted, before, false));
             self.last_dropped = before;
         }
@@ -94,13 +94,13 @@ impl Delivery {
                 let relayed = Relayed { origin, sequence: number, is_history, source_timestamp };
                 traffic = match at.map(|at| sink.publish(payload, at, relayed, age)) {
                     Some(Ok(own)) => {
-                        self.note_numbers(own, entry.position.sequence);
+                        self.record_offset(own, entry.position.sequence);
                         Traffic::message(length)
                     }
                     Some(Err(Unpublished::NoRoom)) if must_arrive => return None,
-                    Some(Err(_)) if self.purpose.lease.is_some() => return None,
+                    Some(Err(_)) if self.stream_info.lease.is_some() => return None,
                     Some(Err(_)) => Traffic::dropped(1),
-                    None => Traffic::dropped(sink.missing_everywhere(1, source_timestamp.saturating_add(1))),
+                    None => Traffic::dropped(sink.missing_on_both_bridges(1, source_timestamp.saturating_add(1))),
                 };
             }
             _ => {}
@@ -108,11 +108,11 @@ impl Delivery {
         let is_history = matches!(entry.item, Item::Message { is_history: true, .. });
         traffic.dropped = self.count_lost(sink, traffic.dropped, sequence, is_history);
         traffic += Traffic::dropped(std::mem::take(&mut self.unreported));
-        self.has_hole |= traffic.dropped > 0 && is_lossless && !expires;
+        self.has_gap |= traffic.dropped > 0 && is_lossless && !expires;
         // The sender repeats the end of a stream when it starts the feed again. Ending a stream twice has no effect.
         match entry.item {
             Item::EndOfDay => sink.end_day(),
-            Item::Finished if !self.has_hole => sink.finish(),
+            Item::Finished if !self.has_gap => sink.finish(),
             Item::Finished | Item::Broken => sink.mark_broken(),
             Item::Nothing | Item::Message { .. } | Item::Left => {}
         }
@@ -129,7 +129,7 @@ impl Delivery {
         lost: &UpstreamLosses,
     ) -> Traffic {
         let counted_at = lost.history.counted_ago.map(|ago| now - ago);
-        let end_of_earlier_feed = Some(self.earlier.at).filter(|_| self.earlier != Tally::default());
+        let end_of_earlier_feed = Some(self.earlier.at).filter(|_| self.earlier != Watermark::default());
         let missing = take_new(&mut self.missing_at_start, &lost.history.missing_at_start);
         sink.count_lost_history(missing, counted_at.max(end_of_earlier_feed));
         let of_history = take_new(&mut self.lost_history, &lost.history.lost);
@@ -157,7 +157,7 @@ impl Delivery {
 
     /// How many of `count` messages, of which none is later than `last`, may come after the message `known`.
     fn after(&self, known: u64, count: u64, last: u64) -> u64 {
-        if self.purpose.lease.is_some() {
+        if self.stream_info.lease.is_some() {
             // The items of a work queue come in any order.
             return count;
         }
@@ -167,7 +167,7 @@ impl Delivery {
     /// Counts lost messages, of which none is later than `last`. Returns how many of them no earlier proxy has
     /// published or counted.
     fn count_lost(&self, sink: &mut impl Sink, count: u64, last: u64, is_history: bool) -> u64 {
-        let Tally { sequence, at } = self.earlier;
+        let Watermark { sequence, at } = self.earlier;
         let new = self.after(sequence, count, last);
         sink.count_lost_history(count - new, Some(at));
         if is_history {
@@ -181,24 +181,24 @@ impl Delivery {
     /// The origin and number by which subscriptions recognize a duplicate. Items of a work queue get fresh numbers,
     /// because they arrive in any order and must never be skipped.
     fn identity(&self, sink: &impl Sink, position: Position) -> (u32, u32) {
-        match self.purpose.lease {
+        match self.stream_info.lease {
             Some(_) => (sink.identity(), position.number as u32),
-            None => (self.purpose.origin, position.sequence as u32),
+            None => (self.stream_info.origin, position.sequence as u32),
         }
     }
 
-    fn note_numbers(&mut self, own: u64, original: u64) {
-        let larger = original.wrapping_sub(own);
+    fn record_offset(&mut self, own: u64, original: u64) {
+        let offset = original.wrapping_sub(own);
         if own == 1 {
             // The proxy may have replaced its publisher, whose numbers start at 1 again, so the old offsets are
             // invalid.
-            self.jumps.clear();
+            self.offsets.clear();
         }
-        if self.purpose.lease.is_some() {
+        if self.stream_info.lease.is_some() {
             self.open.push((own, original));
-        } else if self.jumps.back().is_none_or(|(_, before)| *before != larger) {
-            self.jumps.drain(..(self.jumps.len() + 1).saturating_sub(JUMPS));
-            self.jumps.push_back((own, larger));
+        } else if self.offsets.back().is_none_or(|(_, before)| *before != offset) {
+            self.offsets.drain(..(self.offsets.len() + 1).saturating_sub(MAX_OFFSETS));
+            self.offsets.push_back((own, offset));
         }
     }
 
@@ -207,13 +207,13 @@ impl Delivery {
     pub(crate) fn receipt(&mut self, sink: Option<&impl Sink>, readers: &[LocalSubscription]) -> Option<Receipt> {
         let position = self.position?;
         self.open.retain(|(own, _)| sink.is_some_and(|sink| !sink.is_acknowledged(*own)));
-        let behind = sink.filter(|_| !self.jumps.is_empty()).map(Sink::behind);
+        let behind = sink.filter(|_| !self.offsets.is_empty()).map(Sink::behind);
         let behind = behind.into_iter().flatten().filter_map(|(gid, own)| -> Option<(Id, u64)> {
-            let reader = readers.iter().find(|reader| reader.gid == gid && reader.wish != Some(Demand::Work))?;
+            let reader = readers.iter().find(|reader| reader.gid == gid && reader.demand != Some(Demand::Work))?;
             // Use the offset of the next message (`own + 1`). So messages that the remote publisher sent in between,
             // and that never arrived, count as taken.
-            let jump = self.jumps.partition_point(|(from, _)| *from <= own + 1).saturating_sub(1);
-            Some((reader.id, own.wrapping_add(self.jumps[jump].1)))
+            let index = self.offsets.partition_point(|(from, _)| *from <= own + 1).saturating_sub(1);
+            Some((reader.id, own.wrapping_add(self.offsets[index].1)))
         });
         Some(Receipt { position, behind: behind.collect(), open: self.open.iter().map(|(_, item)| *item).collect() })
     }

@@ -26,16 +26,16 @@ use std::time::Duration;
 pub const VERSION: &str = "shoal1";
 
 /// An [`Accept`] names at most so many readers.
-pub const READERS: usize = 16;
+pub const MAX_READERS: usize = 16;
 
 /// Identifies an endpoint on the network.
 pub type Id = u64;
 
 /// To learn whether a site answers, a bridge sends an [`Ask`](FrameBody::Ask) for one of these feeds, which do not exist.
 /// The answer is [`Closed`](FrameBody::Closed). With this ID, both frames go over TCP.
-pub const BY_STREAM: Id = 0;
+pub const TCP_PROBE: Id = 0;
 /// With this ID, both frames go as datagrams.
-pub const BY_DATAGRAM: Id = 1;
+pub const UDP_PROBE: Id = 1;
 
 /// The ID of an endpoint: the first half of its GID on the network, which is a hash.
 pub fn id(gid: &Gid) -> Id {
@@ -78,7 +78,7 @@ pub struct Frame {
     /// The latest round that the sending bridge knows.
     pub round: u32,
     /// The content of the frame.
-    pub says: FrameBody,
+    pub body: FrameBody,
     /// `None`: the sending bridge is too old to send extensions, or has nothing to add.
     #[serde(skip)]
     pub extension: Option<Extension>,
@@ -92,7 +92,7 @@ pub enum Extension {
     /// After entries, if the sender knows the receiver's clock.
     Entries(Timing),
     /// After each frame of a receiver.
-    Receiver(Terms),
+    Receiver(ReceiverReport),
 }
 
 /// The ages of the entries in a frame, and the limits for these ages.
@@ -154,7 +154,7 @@ impl UpstreamLosses {
 
 /// The clock and the limits of a receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub struct Terms {
+pub struct ReceiverReport {
     /// The receiver's clock.
     pub now: Time,
     /// The receiver refuses messages with more bytes.
@@ -202,10 +202,10 @@ pub struct Offer {
 pub struct Accept {
     /// `None`: the receiver has nothing, and expects entry 1.
     pub receipt: Option<Receipt>,
-    /// The subscriptions that match, but at most [`READERS`] of them.
+    /// The subscriptions that match, but at most [`MAX_READERS`] of them.
     pub readers: Vec<Id>,
     /// The subscriptions that do not want every message.
-    pub wishes: Vec<(Id, Demand)>,
+    pub demands: Vec<(Id, Demand)>,
     /// The sequence numbers of the messages whose bytes the receiver has already. They follow the frame's extension.
     #[serde(skip)]
     pub held: Vec<u64>,
@@ -277,7 +277,7 @@ impl Frame {
         let mut bytes = postcard::to_extend(self, Vec::new()).unwrap_or_default();
         let Some(extension) = &self.extension else { return bytes };
         bytes = postcard::to_extend(extension, bytes).unwrap_or_default();
-        match (&self.says, extension) {
+        match (&self.body, extension) {
             (FrameBody::Accept(Accept { held, .. }), _) if !held.is_empty() => {
                 postcard::to_extend(held, bytes).unwrap_or_default()
             }
@@ -290,7 +290,7 @@ impl Frame {
     pub fn parse(bytes: &[u8]) -> Option<Self> {
         let (mut frame, rest): (Self, _) = postcard::take_from_bytes(bytes).ok()?;
         if let Ok((extension, rest)) = postcard::take_from_bytes(rest) {
-            match (&mut frame.says, frame.extension.insert(extension)) {
+            match (&mut frame.body, frame.extension.insert(extension)) {
                 (FrameBody::Accept(accept), _) => accept.held = postcard::from_bytes(rest).unwrap_or_default(),
                 (_, Extension::Entries(timing)) => timing.lost_upstream = UpstreamLosses::parse(rest),
                 _ => {}
@@ -309,17 +309,17 @@ mod tests {
     fn a_frame_has_these_bytes() {
         let item = Item::Message { length: 300, source_timestamp: 4, is_history: true };
         let entry = Entry { position: Position { number: 4, sequence: 5, days: 6 }, dropped: 7, item };
-        let frame = Frame { from: 1, feed: 2, round: 3, says: FrameBody::Entries(vec![entry]), extension: None };
+        let frame = Frame { from: 1, feed: 2, round: 3, body: FrameBody::Entries(vec![entry]), extension: None };
         let bytes = frame.to_bytes();
         assert_eq!(bytes, [1, 2, 3, 1, 1, 4, 5, 6, 7, 1, 0xac, 2, 8, 1]);
         assert!((0..bytes.len()).all(|length| Frame::parse(&bytes[..length]).is_none()));
         assert_eq!(Frame::parse(&bytes), Some(frame.clone()));
 
-        let terms = Terms { now: Time(8), longest: 9, max_age: None, was_late: true };
-        let extended = Frame { extension: Some(Extension::Receiver(terms)), ..frame.clone() };
+        let report = ReceiverReport { now: Time(8), longest: 9, max_age: None, was_late: true };
+        let extended = Frame { extension: Some(Extension::Receiver(report)), ..frame.clone() };
         assert_eq!(extended.to_bytes(), [&bytes[..], &[2, 8, 9, 0, 1]].concat());
-        let accept = Accept { receipt: None, readers: Vec::new(), wishes: Vec::new(), held: vec![7] };
-        let holding = Frame { says: FrameBody::Accept(accept), ..extended.clone() };
+        let accept = Accept { receipt: None, readers: Vec::new(), demands: Vec::new(), held: vec![7] };
+        let holding = Frame { body: FrameBody::Accept(accept), ..extended.clone() };
         assert_eq!(holding.to_bytes(), [1, 2, 3, 4, 0, 0, 0, 2, 8, 9, 0, 1, 1, 7]);
         assert_eq!(Frame::parse(&holding.to_bytes()), Some(holding));
         assert_eq!(Frame::parse(&extended.to_bytes()), Some(extended));

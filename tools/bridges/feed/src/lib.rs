@@ -15,12 +15,12 @@
 #![forbid(unsafe_code)]
 
 mod delivery;
-pub mod ends;
+mod filter;
 pub mod frame;
+pub mod interface;
 pub mod path;
 pub mod receiver;
 pub mod sender;
-mod sieve;
 #[cfg(test)]
 mod tests;
 mod upstream;

@@ -20,10 +20,10 @@ const PERIOD: Duration = Duration::from_secs(30);
 const LONGEST_ROUND_TRIP: Duration = Duration::from_secs(1);
 
 /// The estimate of the remote clock is at most this far ahead of its lower bound.
-const LONGEST_WAY_BACK: Duration = Duration::from_millis(50);
+const MAX_RETURN_DELAY: Duration = Duration::from_millis(50);
 
 /// After this time without a report of the remote clock, the drift may have become significant.
-const FRESH: Duration = Duration::from_secs(10);
+const CLOCK_REFRESH_PERIOD: Duration = Duration::from_secs(10);
 
 /// The current state of a link.
 #[derive(Clone, Copy, Default)]
@@ -40,7 +40,7 @@ pub struct Path {
     /// A local time, and a lower bound for the remote clock at that time.
     bound: Option<(Time, Time)>,
     /// When the receiver last reported its clock.
-    heard: Time,
+    reported_at: Time,
     /// The least round trip of this period and of the one before, and when this period began.
     round_trips: [Option<Duration>; 2],
     period: Time,
@@ -50,21 +50,21 @@ pub struct Path {
 
 impl Path {
     fn at_least(&self, now: Time) -> Option<Time> {
-        self.bound.map(|(here, there)| there + (now - here) - (now - here) / DRIFT)
+        self.bound.map(|(local, remote)| remote + (now - local) - (now - local) / DRIFT)
     }
 
-    /// Records a frame that the receiver sent at the remote time `there`. If it answers a frame of this bridge, `asked`
+    /// Records a frame that the receiver sent at the remote time `remote`. If it answers a frame of this bridge, `asked`
     /// is the local time at which that frame was sent.
-    pub(crate) fn note_clock(&mut self, now: Time, there: Time, asked: Option<Time>) {
-        let at_most = asked.map_or(Time(u64::MAX), |asked| there + (now - asked));
-        if self.at_least(now).is_none_or(|known| known < there || known > at_most) {
-            self.bound = Some((now, there));
+    pub(crate) fn record_clock(&mut self, now: Time, remote: Time, asked: Option<Time>) {
+        let at_most = asked.map_or(Time(u64::MAX), |asked| remote + (now - asked));
+        if self.at_least(now).is_none_or(|known| known < remote || known > at_most) {
+            self.bound = Some((now, remote));
         }
-        self.heard = now;
+        self.reported_at = now;
     }
 
     /// Records the round trip of a short frame that was not queued after other frames of the same publisher.
-    pub(crate) fn note_round_trip(&mut self, now: Time, round_trip: Duration) {
+    pub(crate) fn record_round_trip(&mut self, now: Time, round_trip: Duration) {
         if now - self.period > PERIOD {
             self.round_trips = [None, self.round_trips[0]];
             self.period = now;
@@ -79,11 +79,11 @@ impl Path {
 
     /// The estimate of the receiver's clock. `None`: the receiver has not reported its clock.
     pub(crate) fn clock(&self, now: Time) -> Option<Time> {
-        self.at_least(now).map(|there| there + (self.round_trip() / 2).min(LONGEST_WAY_BACK))
+        self.at_least(now).map(|remote| remote + (self.round_trip() / 2).min(MAX_RETURN_DELAY))
     }
 
     /// When the receiver should report its clock again.
     pub(crate) fn stale_at(&self) -> Option<Time> {
-        self.bound.map(|_| self.heard + FRESH)
+        self.bound.map(|_| self.reported_at + CLOCK_REFRESH_PERIOD)
     }
 }

@@ -1,8 +1,10 @@
 //! The receiving end of a feed. [`crate::frame`] describes the protocol.
 
-use crate::delivery::{Arrival, Delivery, Purpose};
-use crate::ends::{Lane, LocalSubscription, Sink, Tally, Transmit, SHORT};
-use crate::frame::{Accept, Entry, Extension, FrameBody, Id, Item, Offer, Receipt, Terms, Timing, READERS};
+use crate::delivery::{Arrival, Delivery, StreamInfo};
+use crate::frame::{
+    Accept, Entry, Extension, FrameBody, Id, Item, Offer, Receipt, ReceiverReport, Timing, MAX_READERS,
+};
+use crate::interface::{Lane, LocalSubscription, Sink, Transmit, Watermark, MAX_SHORT_BYTES};
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::time::{least, span, Time};
 use shoal_bridge_core::traffic::Traffic;
@@ -15,23 +17,23 @@ use std::time::Duration;
 
 /// A receipt is delayed by this time, so that it can cover more entries. A lossless stream gets its receipt sooner,
 /// because its publisher may be blocked.
-const GATHER: Duration = Duration::from_millis(20);
-const GATHER_LOSSLESS: Duration = Duration::from_micros(250);
+const RECEIPT_DELAY: Duration = Duration::from_millis(20);
+const LOSSLESS_RECEIPT_DELAY: Duration = Duration::from_micros(250);
 
 /// After this many unconfirmed bytes the receipt is sent at once, because the sender may have reached its limit of
 /// bytes in flight.
-const UNCONFIRMED: u64 = 8 << 10;
+const MAX_UNCONFIRMED_BYTES: u64 = 8 << 10;
 
 /// Subscriptions do not wake the bridge, so the bridge polls a slow subscription. The interval grows up to this limit.
-const LONGEST_PAUSE: Duration = Duration::from_millis(500);
+const MAX_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The interval at which the receiver repeats its request for an offer, and the interval while entries keep arriving.
-const ASK: Duration = Duration::from_secs(1);
-const ASK_SOON: Duration = Duration::from_millis(100);
+const ASK_INTERVAL: Duration = Duration::from_secs(1);
+const FAST_ASK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A message that has found no room is asked for again after this time, which doubles up to the second one.
-const FIRST_RETRY: Duration = Duration::from_millis(50);
-const LONGEST_RETRY: Duration = Duration::from_secs(1);
+const MIN_RETRY_INTERVAL: Duration = Duration::from_millis(50);
+const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Entries of so many earlier rounds are ignored. They have waited in TCP while datagrams have overtaken them.
 const OVERTAKEN_ROUNDS: u32 = 1000;
@@ -85,8 +87,8 @@ pub struct FeedReceiver<S: Sink> {
     pause: Duration,
 }
 
-fn wishes(readers: &[LocalSubscription]) -> impl Iterator<Item = (Id, &Demand)> {
-    readers.iter().filter_map(|reader| Some((reader.id, reader.wish.as_ref()?)))
+fn demands(readers: &[LocalSubscription]) -> impl Iterator<Item = (Id, &Demand)> {
+    readers.iter().filter_map(|reader| Some((reader.id, reader.demand.as_ref()?)))
 }
 
 impl<S: Sink> FeedReceiver<S> {
@@ -102,7 +104,7 @@ impl<S: Sink> FeedReceiver<S> {
             state: State::Idle,
             delivery: Delivery::default(),
             held: Held::new(),
-            retry: FIRST_RETRY,
+            retry: MIN_RETRY_INTERVAL,
             asked: None,
             transit: Transit::default(),
             gets_heartbeats: false,
@@ -110,7 +112,7 @@ impl<S: Sink> FeedReceiver<S> {
             answer_lane: Lane::Urgent,
             confirmed: None,
             unconfirmed: 0,
-            pause: GATHER,
+            pause: RECEIPT_DELAY,
         }
     }
 
@@ -120,7 +122,7 @@ impl<S: Sink> FeedReceiver<S> {
     }
 
     /// Updates the list of the topic's local subscriptions. Returns whether it has changed.
-    pub fn follow(&mut self, all: &[LocalSubscription]) -> bool {
+    pub fn set_subscriptions(&mut self, all: &[LocalSubscription]) -> bool {
         let matching = all.iter().filter(|reader| qos_compatible(&self.qos, &reader.qos).is_ok());
         if self.sink.is_none() || matching.clone().eq(&self.readers) {
             return false;
@@ -131,17 +133,17 @@ impl<S: Sink> FeedReceiver<S> {
         if !goes_on {
             // None of the earlier subscriptions is left. Drop the proxy's latched messages, which become outdated:
             // the bridge gets no newer ones while the topic has no local subscription.
-            self.renew(Purpose::default());
+            self.renew(StreamInfo::default());
             self.answer_lane = Lane::Urgent;
         }
         let is_newcomer =
             |reader: &LocalSubscription| history(&reader.qos) == 0 && before.iter().all(|known| known.id != reader.id);
         // The items of a work queue are for new consumers, too.
-        let has_newcomer = goes_on && self.delivery.purpose.lease.is_none() && self.readers.iter().any(is_newcomer);
+        let has_newcomer = goes_on && self.delivery.stream_info.lease.is_none() && self.readers.iter().any(is_newcomer);
         if let Some(sink) = self.sink.as_mut().filter(|_| has_newcomer) {
-            sink.note_newcomer();
+            sink.on_new_subscription();
         }
-        if !goes_on || wishes(&before).ne(wishes(&self.readers)) {
+        if !goes_on || demands(&before).ne(demands(&self.readers)) {
             self.ask();
         }
         true
@@ -149,7 +151,7 @@ impl<S: Sink> FeedReceiver<S> {
 
     /// Tells a receiver that has accepted an offer, and has no entry yet, how far earlier proxies of the offered
     /// stream have come. It then counts no loss that they have counted, and none of a message that they have published.
-    pub fn resume(&mut self, earlier: Tally) {
+    pub fn resume(&mut self, earlier: Watermark) {
         self.delivery.earlier = earlier;
     }
 
@@ -158,15 +160,15 @@ impl<S: Sink> FeedReceiver<S> {
         self.delivery.sequence()
     }
 
-    fn renew(&mut self, purpose: Purpose) {
-        let before = std::mem::replace(&mut self.delivery, Delivery::new(purpose));
+    fn renew(&mut self, stream_info: StreamInfo) {
+        let before = std::mem::replace(&mut self.delivery, Delivery::new(stream_info));
         self.held = Held::new();
         let Some(sink) = &mut self.sink else { return };
-        if before.position.is_some() || before.purpose.lease.is_some() {
+        if before.position.is_some() || before.stream_info.lease.is_some() {
             sink.renew();
         }
-        if !sink.prepare(purpose.lease) {
-            self.delivery.purpose.lease = None;
+        if !sink.prepare(stream_info.lease) {
+            self.delivery.stream_info.lease = None;
         }
     }
 
@@ -193,12 +195,12 @@ impl<S: Sink> FeedReceiver<S> {
             // The sender may have got an earlier answer, which is outdated, so ask for a new round.
             return Some(self.transmit(now, FrameBody::Ask));
         }
-        let lease = offer.lease.filter(|_| wishes(&self.readers).any(|(_, wish)| *wish == Demand::Work));
-        let purpose = Purpose { origin: offer.origin, lease };
-        if purpose != self.delivery.purpose {
-            self.renew(purpose);
+        let lease = offer.lease.filter(|_| demands(&self.readers).any(|(_, demand)| *demand == Demand::Work));
+        let stream_info = StreamInfo { origin: offer.origin, lease };
+        if stream_info != self.delivery.stream_info {
+            self.renew(stream_info);
         }
-        if purpose != self.delivery.purpose {
+        if stream_info != self.delivery.stream_info {
             return None;
         }
         self.state = State::Open;
@@ -206,9 +208,9 @@ impl<S: Sink> FeedReceiver<S> {
         self.confirmed = self.receipt();
         self.gets_heartbeats = is_extended;
         self.confirm_soon(now);
-        let readers = self.readers.iter().map(|reader| reader.id).take(READERS).collect();
-        let wishes = wishes(&self.readers).map(|(reader, wish)| (reader, wish.clone())).collect();
-        let accept = Accept { receipt: self.confirmed.clone(), readers, wishes, held: self.held.sequences() };
+        let readers = self.readers.iter().map(|reader| reader.id).take(MAX_READERS).collect();
+        let demands = demands(&self.readers).map(|(reader, demand)| (reader, demand.clone())).collect();
+        let accept = Accept { receipt: self.confirmed.clone(), readers, demands, held: self.held.sequences() };
         Some(self.transmit(now, FrameBody::Accept(accept)))
     }
 
@@ -250,7 +252,7 @@ impl<S: Sink> FeedReceiver<S> {
             self.was_late |= is_current;
             self.ask();
             // The last request may have been a datagram that was lost.
-            self.due = least([self.due, self.asked.map(|asked| asked + ASK_SOON)]);
+            self.due = least([self.due, self.asked.map(|asked| asked + FAST_ASK_INTERVAL)]);
             return traffic;
         }
         if let (Some(timing), Some(sink)) = (timing, &mut self.sink) {
@@ -299,7 +301,8 @@ impl<S: Sink> FeedReceiver<S> {
         // Only the items of a work queue come in any order. In any other stream, a step back shows that this entry or
         // the last one has wrong numbers. The last one may then have taken the place of a message, and the sender can
         // notice that only while this receiver still reports the wrong position.
-        let goes_back = self.delivery.purpose.lease.is_none() && last.is_some_and(|last| next.sequence < last.sequence);
+        let goes_back =
+            self.delivery.stream_info.lease.is_none() && last.is_some_and(|last| next.sequence < last.sequence);
         if next.number == last.map_or(0, |last| last.number).wrapping_add(1) && !goes_back {
             return Some(entry.dropped);
         }
@@ -322,17 +325,17 @@ impl<S: Sink> FeedReceiver<S> {
         if traffic.is_none() {
             self.state = State::Asking;
             self.due = Some(now + self.retry);
-            self.retry = LONGEST_RETRY.min(2 * self.retry);
+            self.retry = MAX_RETRY_INTERVAL.min(2 * self.retry);
         } else if matches!(item, Item::Message { .. }) {
-            self.retry = FIRST_RETRY;
+            self.retry = MIN_RETRY_INTERVAL;
         }
         self.sink.take_if(|_| item == Item::Left);
         traffic
     }
 
     fn confirm_soon(&mut self, now: Time) {
-        self.pause = if is_lossless(&self.qos) { GATHER_LOSSLESS } else { GATHER };
-        let pause = if self.unconfirmed >= UNCONFIRMED { GATHER_LOSSLESS } else { self.pause };
+        self.pause = if is_lossless(&self.qos) { LOSSLESS_RECEIPT_DELAY } else { RECEIPT_DELAY };
+        let pause = if self.unconfirmed >= MAX_UNCONFIRMED_BYTES { LOSSLESS_RECEIPT_DELAY } else { self.pause };
         self.due = least([self.due, Some(now + pause)]);
     }
 
@@ -345,7 +348,7 @@ impl<S: Sink> FeedReceiver<S> {
 
     /// Records that the publisher's Zenoh liveliness token is present. That renews its liveliness, unless the sender
     /// sends heartbeats.
-    pub fn is_present(&mut self) {
+    pub fn on_token_present(&mut self) {
         if self.gets_heartbeats {
             return;
         }
@@ -387,10 +390,10 @@ impl<S: Sink> FeedReceiver<S> {
         self.delivery.receipt(self.sink.as_ref(), &self.readers)
     }
 
-    fn transmit(&self, now: Time, says: FrameBody) -> Transmit {
+    fn transmit(&self, now: Time, body: FrameBody) -> Transmit {
         let ReceiveLimits { longest, max_age } = self.limits;
-        let extension = Some(Extension::Receiver(Terms { now, longest, max_age, was_late: self.was_late }));
-        Transmit { extension, lane: self.answer_lane, ..Transmit::urgent(self.round, says) }
+        let extension = Some(Extension::Receiver(ReceiverReport { now, longest, max_age, was_late: self.was_late }));
+        Transmit { extension, lane: self.answer_lane, ..Transmit::urgent(self.round, body) }
     }
 
     /// Returns the frame that has to be sent now, if there is one.
@@ -398,13 +401,13 @@ impl<S: Sink> FeedReceiver<S> {
         self.due.take_if(|due| *due <= now)?;
         if self.state == State::Asking {
             self.asked = Some(now);
-            self.due = Some(now + ASK);
+            self.due = Some(now + ASK_INTERVAL);
             return Some(self.transmit(now, FrameBody::Ask));
         }
         let receipt = self.receipt().filter(|_| self.state == State::Open)?;
         let is_new = self.confirmed.as_ref() != Some(&receipt);
         if !receipt.behind.is_empty() || !receipt.open.is_empty() {
-            self.pause = if is_new { self.pause } else { LONGEST_PAUSE.min(self.pause * 5 / 4) };
+            self.pause = if is_new { self.pause } else { MAX_POLL_INTERVAL.min(self.pause * 5 / 4) };
             self.due = Some(now + self.pause);
         }
         self.confirmed = Some(receipt.clone());
@@ -433,7 +436,7 @@ impl<S: Sink> Held<S> {
             let Item::Message { length, .. } = entry.item else { continue };
             let start = end;
             end = start.saturating_add(length);
-            if length > SHORT && end <= S::length(payload) && self.has_room() {
+            if length > MAX_SHORT_BYTES && end <= S::length(payload) && self.has_room() {
                 self.0.insert(entry.position.sequence, (payload.clone(), start..end));
             }
         }

@@ -1,9 +1,11 @@
 //! The sending end of a feed. [`crate::frame`] describes the protocol.
 
-use crate::ends::{Lane, Transmit, SHORT};
-use crate::frame::{Accept, Entry, Extension, FrameBody, Id, Item, Offer, Position, Receipt, Terms, Timing, READERS};
+use crate::filter::{FilterQueues, KeyOf};
+use crate::frame::{
+    Accept, Entry, Extension, FrameBody, Id, Item, Offer, Position, Receipt, ReceiverReport, Timing, MAX_READERS,
+};
+use crate::interface::{Lane, Transmit, MAX_SHORT_BYTES};
 use crate::path::Path;
-use crate::sieve::{KeyOf, Sieve};
 use crate::upstream::Upstream;
 use crate::window::{Sent, Window, BATCH};
 use crate::work::{Work, POLL};
@@ -20,19 +22,19 @@ use shoal_rmw::{Qos, Result};
 use std::collections::HashMap;
 use std::time::Duration;
 
-/// How long the sender waits for an answer before it asks again. That doubles each time, up to [`LONGEST_PAUSE`].
-const PAUSE: Duration = Duration::from_millis(250);
-const LONGEST_PAUSE: Duration = Duration::from_secs(4);
+/// How long the sender waits for an answer before it asks again. That doubles each time, up to [`MAX_RETRY_INTERVAL`].
+const MIN_RETRY_INTERVAL: Duration = Duration::from_millis(250);
+const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(4);
 
 /// During a detour, no message is added to a frame with so many bytes. A frame is lost with any of its datagrams.
-const DETOUR_BATCH: usize = 400;
+const FALLBACK_BATCH_BYTES: usize = 400;
 
 /// A feed with a longer message takes no detour, because its datagrams would overflow the buffers of the sockets.
-const LONGEST_ON_DETOUR: usize = 192 << 10;
+const MAX_FALLBACK_MESSAGE_BYTES: usize = 192 << 10;
 
 /// Which feeds send all their frames as datagrams, because those arrive while TCP's do not.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Detour {
+pub enum UdpFallback {
     /// No feed does.
     None,
     /// The feeds that have only short messages.
@@ -45,10 +47,10 @@ pub enum Detour {
 const ENTRY_BYTES: usize = 32;
 
 /// A replaced message of this age is outdated, and not merely part of a burst.
-const STALE: Duration = Duration::from_millis(500);
+const STALE_AGE: Duration = Duration::from_millis(500);
 
 /// A long best-effort message counts as replaced, whatever the depth, by one that is this much newer.
-const NEWER: Duration = Duration::from_millis(100);
+const REPLACED_AFTER: Duration = Duration::from_millis(100);
 
 /// At most this many messages of one publisher are read before the other publishers get their turn.
 const MAX_MESSAGES_PER_TURN: usize = 256;
@@ -76,7 +78,7 @@ pub struct TooLong {
 }
 
 /// If the answer to the first offer takes longer, the link is not just long, but down.
-const LONGEST_START: Duration = Duration::from_secs(1);
+const START_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Entries that go in one frame.
 #[derive(Default)]
@@ -86,7 +88,7 @@ struct Batch {
     ages: Vec<Duration>,
     traffic: Traffic,
     /// The batch must not be lost, because it contains the first entry, the end of a day or stream, or history.
-    is_firm: bool,
+    must_arrive: bool,
 }
 
 /// The messages that have waited for the answer to the first offer.
@@ -109,13 +111,13 @@ pub struct FeedSender {
     start: Option<Start>,
     dropped_at_start: u64,
     /// The receiver's last answer to an offer had an impossible position. See `is_possible`.
-    has_doubt: bool,
+    had_impossible_position: bool,
     /// The number of the last entry.
     number: u64,
     window: Window,
     /// The bytes of the longest message so far.
     longest: usize,
-    has_detour: bool,
+    uses_fallback: bool,
     /// The publisher's last message, and when the sender first saw it.
     head: (u64, Time),
     /// The position that the receiver has confirmed. `None` before the first round.
@@ -123,9 +125,9 @@ pub struct FeedSender {
     /// The last message that each lagging subscription has taken. See [`Receipt::behind`].
     behind: HashMap<Id, u64>,
     upstream: Upstream,
-    sieve: Sieve,
+    filter: FilterQueues,
     /// The receiver's limits and clock. `None`: the receiver runs a release that does not report them.
-    terms: Option<Terms>,
+    report: Option<ReceiverReport>,
     /// The messages whose bytes the receiver has from an earlier round.
     held: Vec<u64>,
     too_long: Vec<TooLong>,
@@ -136,8 +138,8 @@ pub struct FeedSender {
     /// The publisher has sent nothing yet, so it may still become a work queue.
     is_unused: bool,
     /// When to repeat the offer, or to send an empty entry that makes the receiver send a receipt.
-    reminder: Option<Time>,
-    pause: Duration,
+    retry_at: Option<Time>,
+    retry_interval: Duration,
 }
 
 impl FeedSender {
@@ -153,17 +155,17 @@ impl FeedSender {
             offered: None,
             start: None,
             dropped_at_start: 0,
-            has_doubt: false,
+            had_impossible_position: false,
             number: 0,
             window: Window::new(),
             longest: 0,
-            has_detour: false,
+            uses_fallback: false,
             head: Default::default(),
             arrived: None,
             behind: HashMap::new(),
             upstream: Upstream::default(),
-            sieve: Sieve::new(history(&qos) > 0),
-            terms: None,
+            filter: FilterQueues::new(history(&qos) > 0),
+            report: None,
             held: Vec::new(),
             too_long: Vec::new(),
             has_lost_receiver: false,
@@ -171,8 +173,8 @@ impl FeedSender {
             heartbeat: Heartbeat::new(&qos),
             work: None,
             is_unused: true,
-            reminder: Some(Time::default()),
-            pause: PAUSE,
+            retry_at: Some(Time::default()),
+            retry_interval: MIN_RETRY_INTERVAL,
         }
     }
 
@@ -181,8 +183,8 @@ impl FeedSender {
         self.round = self.round.wrapping_add(1);
         self.is_open = false;
         self.offered = None;
-        self.reminder = Some(Time::default());
-        self.pause = PAUSE;
+        self.retry_at = Some(Time::default());
+        self.retry_interval = MIN_RETRY_INTERVAL;
     }
 
     /// What the receiver has confirmed. `None` before the first round.
@@ -234,12 +236,12 @@ impl FeedSender {
 
     /// Whether the receiver has reported a content filter of this subscription.
     pub fn has_filter(&self, reader: Id) -> bool {
-        self.sieve.filters.contains_key(&reader)
+        self.filter.filters.contains_key(&reader)
     }
 
     /// Tells the sender how to find the key of a message, so that the depth after a filter counts for each key.
     pub fn set_keys(&mut self, key_of: KeyOf) {
-        self.sieve.key_of = Some(key_of);
+        self.filter.key_of = Some(key_of);
     }
 
     /// The last message up to which none has to cross any more, if only the `newest` ones do. Call this after each new
@@ -247,18 +249,18 @@ impl FeedSender {
     pub fn replaced(&mut self, stream: &impl Stream, join_points: &JoinPoints<Id>, newest: Option<u64>) -> u64 {
         let by_depth = newest.map_or(0, |newest| stream.head().saturating_sub(newest));
         // After an error the unread messages stay, and `poll` reports it.
-        let _ = self.sieve.read(stream, join_points, newest.filter(|_| self.work.is_none()));
-        if !self.sieve.is_used() {
+        let _ = self.filter.read(stream, join_points, newest.filter(|_| self.work.is_none()));
+        if !self.filter.is_used() {
             return by_depth;
         }
-        by_depth.min(self.sieve.unwanted_after(0))
+        by_depth.min(self.filter.unwanted_after(0))
     }
 
     /// For how long the first offer has been unanswered, unless that is over a second. The messages of that
     /// time count as one [burst](Limits::burst), so the publisher has to keep them.
     pub fn starting_for(&self, now: Time) -> Option<Duration> {
         let wait = now - self.offered?;
-        (self.arrived.is_none() && wait < LONGEST_START).then_some(wait)
+        (self.arrived.is_none() && wait < START_TIMEOUT).then_some(wait)
     }
 
     /// Since when the sender waits for an answer to its offer, or for the receipt of a frame.
@@ -271,30 +273,30 @@ impl FeedSender {
     }
 
     /// Records that the site answers again after a silence, and by which way. The feed then ends its pause.
-    pub fn hurry(&mut self, detour: Detour) {
-        let had_detour = self.has_detour;
-        self.has_detour = match detour {
-            Detour::None => false,
-            Detour::Short => self.longest <= SHORT,
-            Detour::Long => self.longest <= LONGEST_ON_DETOUR,
+    pub fn on_reachable(&mut self, fallback: UdpFallback) {
+        let used_fallback = self.uses_fallback;
+        self.uses_fallback = match fallback {
+            UdpFallback::None => false,
+            UdpFallback::Short => self.longest <= MAX_SHORT_BYTES,
+            UdpFallback::Long => self.longest <= MAX_FALLBACK_MESSAGE_BYTES,
         };
-        if self.has_detour && !had_detour {
-            self.window.start_slowly();
+        if self.uses_fallback && !used_fallback {
+            self.window.slow_start();
             if self.is_open && (!self.window.may_skip() || self.window.has_long_frames()) {
                 self.offer_again();
             }
         }
-        if self.has_detour || detour == Detour::None {
-            self.reminder = self.reminder.and(Some(Time::default()));
-            self.pause = PAUSE;
+        if self.uses_fallback || fallback == UdpFallback::None {
+            self.retry_at = self.retry_at.and(Some(Time::default()));
+            self.retry_interval = MIN_RETRY_INTERVAL;
         }
     }
 
     /// After one long message the feed keeps the priority for long messages, so no frame overtakes an earlier one.
     fn lane(&self) -> Lane {
-        if self.has_detour {
+        if self.uses_fallback {
             Lane::Datagram
-        } else if self.longest > SHORT {
+        } else if self.longest > MAX_SHORT_BYTES {
             Lane::Long
         } else {
             Lane::Short
@@ -313,26 +315,34 @@ impl FeedSender {
     }
 
     /// Handles a frame from the receiver. Returns the counts of the messages and bytes that the frame confirms.
-    pub fn hear(&mut self, step: Step<'_, impl Stream>, round: u32, says: FrameBody, terms: Option<Terms>) -> Traffic {
-        match (says, self.is_open, round == self.round) {
+    pub fn on_frame(
+        &mut self,
+        step: Step<'_, impl Stream>,
+        round: u32,
+        body: FrameBody,
+        report: Option<ReceiverReport>,
+    ) -> Traffic {
+        match (body, self.is_open, round == self.round) {
             (FrameBody::Ask, true, _) | (FrameBody::Ask, false, true) => self.offer_again(),
             // The offer is on its way, or was lost: repeat it soon.
-            (FrameBody::Ask, false, false) => self.reminder = least([self.reminder, Some(step.now + PAUSE)]),
+            (FrameBody::Ask, false, false) => {
+                self.retry_at = least([self.retry_at, Some(step.now + MIN_RETRY_INTERVAL)])
+            }
             (FrameBody::Accept(accept), false, true) => {
-                self.terms = terms;
+                self.report = report;
                 if let Some(offered) = self.offered {
-                    step.path.note_round_trip(step.now, step.now - offered);
+                    step.path.record_round_trip(step.now, step.now - offered);
                 }
-                if let Some(terms) = terms {
-                    step.path.note_clock(step.now, terms.now, self.offered);
+                if let Some(report) = report {
+                    step.path.record_clock(step.now, report.now, self.offered);
                 }
                 return self.open(step, accept);
             }
             (FrameBody::Receipt(receipt), true, true) => {
                 let Position { number, sequence, .. } = receipt.position;
-                self.terms = terms.or(self.terms);
-                if let Some(terms) = terms {
-                    step.path.note_clock(step.now, terms.now, self.window.sent_at(number));
+                self.report = report.or(self.report);
+                if let Some(report) = report {
+                    step.path.record_clock(step.now, report.now, self.window.sent_at(number));
                 }
                 if number > self.number || sequence > step.stream.head() {
                     self.offer_again();
@@ -345,7 +355,7 @@ impl FeedSender {
         Traffic::default()
     }
 
-    fn open(&mut self, step: Step<'_, impl Stream>, Accept { receipt, readers, wishes, held }: Accept) -> Traffic {
+    fn open(&mut self, step: Step<'_, impl Stream>, Accept { receipt, readers, demands, held }: Accept) -> Traffic {
         let mut traffic = Traffic::default();
         if let Some(receipt) = receipt {
             let Position { number, sequence, days } = receipt.position;
@@ -365,7 +375,7 @@ impl FeedSender {
         } else {
             // Messages that were kept for a subscription which has left since must not go to a newer subscription.
             let present =
-                step.join_points.iter().filter(|(reader, _)| readers.len() >= READERS || readers.contains(reader));
+                step.join_points.iter().filter(|(reader, _)| readers.len() >= MAX_READERS || readers.contains(reader));
             let Some(bound) = present.map(|(_, bound)| *bound).min() else { return traffic };
             let is_behind = |reader| self.progress(reader).is_some_and(|(taken, arrived)| taken < arrived);
             self.has_lost_receiver |=
@@ -375,16 +385,16 @@ impl FeedSender {
             self.behind = step.join_points.keys().map(|reader| (*reader, self.cursor.sequence)).collect();
         }
         self.upstream.begin_round(step.stream);
-        self.window.begin_round(step.now, self.terms.is_some_and(|terms| terms.was_late));
+        self.window.begin_round(step.now, self.report.is_some_and(|report| report.was_late));
         if let Some(heartbeat) = &mut self.heartbeat {
             heartbeat.restart();
         }
         self.is_open = true;
-        self.has_doubt = false;
-        self.reminder = Some(step.now);
-        self.pause = PAUSE;
+        self.had_impossible_position = false;
+        self.retry_at = Some(step.now);
+        self.retry_interval = MIN_RETRY_INTERVAL;
         self.held = held;
-        self.follow(wishes);
+        self.set_demands(demands);
         traffic
     }
 
@@ -396,8 +406,8 @@ impl FeedSender {
         if position.sequence <= stream.head() && has_day && position.number < u64::MAX / 2 {
             return true;
         }
-        self.offer.origin = self.offer.origin.wrapping_add(self.has_doubt.into());
-        self.has_doubt = !self.has_doubt;
+        self.offer.origin = self.offer.origin.wrapping_add(self.had_impossible_position.into());
+        self.had_impossible_position = !self.had_impossible_position;
         self.offer_again();
         false
     }
@@ -414,16 +424,16 @@ impl FeedSender {
         self.cursor.add_history(stream.head(), history(&self.qos), stream.has_key_history());
     }
 
-    fn follow(&mut self, wishes: Vec<(Id, Demand)>) {
+    fn set_demands(&mut self, demands: Vec<(Id, Demand)>) {
         if let Some(work) = &mut self.work {
             work.go_back(self.number);
-            work.consumers = wishes.iter().filter(|(_, wish)| *wish == Demand::Work).count();
+            work.consumers = demands.iter().filter(|(_, demand)| *demand == Demand::Work).count();
         }
-        let filters = wishes.into_iter().filter_map(|(reader, wish)| match wish {
+        let filters = demands.into_iter().filter_map(|(reader, demand)| match demand {
             Demand::Filter(filter) => Some((reader, filter.compile()?)),
             Demand::Work => None,
         });
-        self.sieve.restart(self.cursor.sequence, filters.collect());
+        self.filter.restart(self.cursor.sequence, filters.collect());
     }
 
     fn confirm(&mut self, now: Time, receipt: Receipt, path: &mut Path) -> Traffic {
@@ -432,11 +442,11 @@ impl FeedSender {
             work.confirm(&receipt);
         }
         if self.arrived.is_none_or(|before| before.sequence != receipt.position.sequence) {
-            self.reminder = None;
-            self.pause = PAUSE;
+            self.retry_at = None;
+            self.retry_interval = MIN_RETRY_INTERVAL;
         }
         self.upstream.confirm(receipt.position.number);
-        self.sieve.forget_to(receipt.position.sequence);
+        self.filter.forget_to(receipt.position.sequence);
         self.arrived = Some(receipt.position);
         self.behind = receipt.behind.into_iter().collect();
         traffic
@@ -451,20 +461,23 @@ impl FeedSender {
         out: &mut Vec<Transmit>,
     ) -> Result<Option<Time>> {
         self.check_for_a_queue(step.stream)?;
-        if self.is_open && self.window.is_overdue(step.now, LONGEST_PAUSE) {
+        if self.is_open && self.window.is_overdue(step.now, MAX_RETRY_INTERVAL) {
             // No receipt has come for long, so offer again. A bridge on the way that enforces access rules drops the
             // entries of a feed whose offer it has not seen.
             self.offer_again();
         }
-        let reminds = self.reminder.take_if(|at| *at <= step.now).is_some();
-        if reminds {
-            self.pause = LONGEST_PAUSE.min(2 * self.pause);
+        let is_retry_due = self.retry_at.take_if(|at| *at <= step.now).is_some();
+        if is_retry_due {
+            self.retry_interval = MAX_RETRY_INTERVAL.min(2 * self.retry_interval);
         }
         if !self.is_open {
-            out.extend(reminds.then(|| self.offer(step.now)));
-            return Ok(least([self.beat(&step, out), Some(*self.reminder.get_or_insert(step.now + self.pause))]));
+            out.extend(is_retry_due.then(|| self.offer(step.now)));
+            return Ok(least([
+                self.send_heartbeat(&step, out),
+                Some(*self.retry_at.get_or_insert(step.now + self.retry_interval)),
+            ]));
         }
-        step.limits.max_age = least([step.limits.max_age, self.terms.and_then(|terms| terms.max_age)]);
+        step.limits.max_age = least([step.limits.max_age, self.report.and_then(|report| report.max_age)]);
         if self.work.is_some() {
             // Every item of a work queue has to cross.
             step.limits.newest = None;
@@ -473,24 +486,25 @@ impl FeedSender {
         if let (Some(start), Some(burst)) = (&self.start, &mut step.limits.burst) {
             *burst += start.wait;
         }
-        self.sieve.read(step.stream, step.join_points, step.limits.newest)?;
+        self.filter.read(step.stream, step.join_points, step.limits.newest)?;
         self.prefer_fresh(&mut step);
-        self.window.age(step.now);
+        self.window.reset_if_idle(step.now);
         let mut batch = Batch::default();
         let filled = self.fill(&mut batch, &step, budget);
         // Age limits and heartbeats need the receiver's clock, which each receipt reports.
         let has_age_limit = step.limits.max_age.or(span(self.qos.lifespan)).is_some() || step.limits.needs_ages;
         let expires = has_age_limit || self.heartbeat.is_some();
-        let clock_due = step.path.stale_at().filter(|_| expires && self.terms.is_some() && self.window.is_empty());
+        let clock_due = step.path.stale_at().filter(|_| expires && self.report.is_some() && self.window.is_empty());
         let has_losses = self.upstream.has_unsent(step.stream);
-        let asks = has_losses || reminds && self.awaits_a_receipt() || clock_due.is_some_and(|due| due <= step.now);
-        if batch.entries.is_empty() && asks {
+        let needs_receipt =
+            has_losses || is_retry_due && self.awaits_a_receipt() || clock_due.is_some_and(|due| due <= step.now);
+        if batch.entries.is_empty() && needs_receipt {
             self.add(&mut batch, self.cursor.sequence, Item::Nothing);
         }
         out.extend((!batch.entries.is_empty()).then(|| self.transmit(batch, &step)));
-        let beat = self.beat(&step, out);
-        self.reminder = self.awaits_a_receipt().then(|| self.reminder.unwrap_or(step.now + self.pause));
-        Ok(least([filled?, self.reminder, beat, clock_due.filter(|_| self.window.is_empty())]))
+        let send_heartbeat = self.send_heartbeat(&step, out);
+        self.retry_at = self.awaits_a_receipt().then(|| self.retry_at.unwrap_or(step.now + self.retry_interval));
+        Ok(least([filled?, self.retry_at, send_heartbeat, clock_due.filter(|_| self.window.is_empty())]))
     }
 
     /// A backlog of long messages would keep a best-effort subscription behind. So only the last burst crosses.
@@ -498,20 +512,20 @@ impl FeedSender {
         if self.head.0 != step.stream.head() {
             self.head = (step.stream.head(), step.now);
         }
-        if self.is_lossy(&step.limits) && self.longest > SHORT && step.limits.newest > Some(1) {
+        if self.is_lossy(&step.limits) && self.longest > MAX_SHORT_BYTES && step.limits.newest > Some(1) {
             step.limits.newest = Some(1);
-            step.limits.burst = Some(step.now - self.head.1 + NEWER);
+            step.limits.burst = Some(step.now - self.head.1 + REPLACED_AFTER);
         }
     }
 
     /// Frames may be lost only if the feed is neither filtered nor latched. A remote late joiner gets the history from
     /// its own bridge, so the newest latched message has to arrive there.
     fn is_lossy(&self, limits: &Limits) -> bool {
-        limits.is_best_effort && limits.newest.is_some() && !self.sieve.is_used() && history(&self.qos) == 0
+        limits.is_best_effort && limits.newest.is_some() && !self.filter.is_used() && history(&self.qos) == 0
     }
 
-    fn beat(&mut self, step: &Step<'_, impl Stream>, out: &mut Vec<Transmit>) -> Option<Time> {
-        let (heartbeat, clock) = (self.heartbeat.as_mut()?, self.terms.and(step.path.clock(step.now))?);
+    fn send_heartbeat(&mut self, step: &Step<'_, impl Stream>, out: &mut Vec<Transmit>) -> Option<Time> {
+        let (heartbeat, clock) = (self.heartbeat.as_mut()?, self.report.and(step.path.clock(step.now))?);
         let alive =
             |age| Transmit { lane: Lane::Datagram, ..Transmit::urgent(self.round, FrameBody::Alive(clock - age)) };
         out.extend(heartbeat.poll(step.now, step.stream).map(alive));
@@ -548,10 +562,10 @@ impl FeedSender {
         if let Some(work) = self.work.as_mut().filter(|work| work.consumers > 0) {
             self.cursor.sequence = work.queue.floor(stream.head());
         }
-        let enough = if self.has_detour { DETOUR_BATCH } else { BATCH / 2 };
+        let enough = if self.uses_fallback { FALLBACK_BATCH_BYTES } else { BATCH / 2 };
         for _ in 0..MAX_MESSAGES_PER_TURN {
             if let Some(end) = self.cursor.end(stream) {
-                batch.is_firm = true;
+                batch.must_arrive = true;
                 self.add(batch, self.cursor.sequence, item_of(end));
                 continue;
             }
@@ -568,8 +582,8 @@ impl FeedSender {
                     None => return Ok(Some(now + POLL)),
                     item => item,
                 },
-                None if self.sieve.is_used() => {
-                    self.sieve.message(&mut self.cursor, stream, &step.limits, &mut batch.payload)?
+                None if self.filter.is_used() => {
+                    self.filter.message(&mut self.cursor, stream, &step.limits, &mut batch.payload)?
                 }
                 None => self.cursor.message(stream, &step.limits, &mut batch.payload)?,
             };
@@ -578,7 +592,7 @@ impl FeedSender {
             let Some(message) = message else { continue };
             let newer = stream.head().saturating_sub(message.sequence);
             let is_replaced = step.limits.shallowest.is_some_and(|depth| newer >= depth);
-            self.has_sent_stale |= is_replaced && message.age > STALE && message.sequence > self.cursor.bound;
+            self.has_sent_stale |= is_replaced && message.age > STALE_AGE && message.sequence > self.cursor.bound;
             let length = batch.payload.len() - before;
             if !self.add_message(batch, message, length) {
                 // Only the last message of a frame can go without its bytes.
@@ -597,15 +611,15 @@ impl FeedSender {
         let Peeked { sequence, source_timestamp, age, .. } = message;
         let is_history = (message.is_history || sequence <= self.cursor.bound) && !self.shares_work();
         batch.ages.push(age);
-        batch.is_firm |= is_history;
+        batch.must_arrive |= is_history;
         self.add(batch, sequence, Item::Message { length, source_timestamp, is_history });
-        if let Some(Terms { longest, .. }) = self.terms.filter(|terms| length as u64 > terms.longest) {
+        if let Some(ReceiverReport { longest, .. }) = self.report.filter(|report| length as u64 > report.longest) {
             self.too_long.push(TooLong { length, longest });
             batch.traffic += Traffic::dropped(1);
             return false;
         }
         self.longest = self.longest.max(length);
-        self.has_detour &= length <= LONGEST_ON_DETOUR;
+        self.uses_fallback &= length <= MAX_FALLBACK_MESSAGE_BYTES;
         batch.traffic += Traffic::message(length);
         self.work.is_some() || !self.held.contains(&sequence)
     }
@@ -618,16 +632,17 @@ impl FeedSender {
         }
         let position = Position { number: self.number, sequence, days: self.cursor.days };
         batch.traffic += Traffic::dropped(dropped);
-        batch.is_firm |= self.number == 1;
+        batch.must_arrive |= self.number == 1;
         batch.entries.push(Entry { position, dropped, item });
     }
 
     fn transmit(&mut self, batch: Batch, step: &Step<'_, impl Stream>) -> Transmit {
-        let Batch { entries, payload, ages, traffic, is_firm } = batch;
-        let (clock, limits) = (self.terms.and(step.path.clock(step.now)), step.limits);
+        let Batch { entries, payload, ages, traffic, must_arrive } = batch;
+        let (clock, limits) = (self.report.and(step.path.clock(step.now)), step.limits);
         let is_lossy = clock.is_some() && self.is_lossy(&limits);
-        let (may_skip, may_be_lost) = (is_lossy && self.window.may_skip(), is_lossy && !is_firm);
-        let is_long = self.longest > SHORT || payload.len() + (entries.len() - 1) * ENTRY_BYTES > SHORT;
+        let (may_skip, may_be_lost) = (is_lossy && self.window.may_skip(), is_lossy && !must_arrive);
+        let is_long =
+            self.longest > MAX_SHORT_BYTES || payload.len() + (entries.len() - 1) * ENTRY_BYTES > MAX_SHORT_BYTES;
         let is_datagram = may_skip && may_be_lost && !is_long && !self.window.has_long_frames();
         let longest_delay =
             limits.newest.filter(|_| !ages.is_empty()).map(|_| self.window.longest_delay(payload.len()));
@@ -635,8 +650,8 @@ impl FeedSender {
         let max_age = limits.max_age;
         let timing = clock.map(|sent| Timing { sent, longest_delay, max_age, ages, may_skip, lost_upstream });
         self.window.add(step.now, Sent { number: self.number, traffic, bytes: payload.len(), may_be_lost, is_long });
-        let (says, lane) = (FrameBody::Entries(entries), if is_datagram { Lane::Datagram } else { self.lane() });
-        Transmit { round: self.round, says, extension: timing.map(Extension::Entries), payload, lane }
+        let (body, lane) = (FrameBody::Entries(entries), if is_datagram { Lane::Datagram } else { self.lane() });
+        Transmit { round: self.round, body, extension: timing.map(Extension::Entries), payload, lane }
     }
 }
 

@@ -31,12 +31,12 @@ const MAX_QUEUEING: Duration = Duration::from_millis(300);
 /// A frame counts as delayed by an outage if it takes longer than this time, plus two recent round trips, plus the time
 /// to transfer all bytes in flight at `BYTES_PER_SECOND`. A slower link works too: the receiver holds the long messages
 /// of such a frame, and publishes them when the sender confirms that they are not replaced.
-const OUTAGE: Duration = Duration::from_millis(500);
+const BASE_DELAY: Duration = Duration::from_millis(500);
 const BYTES_PER_SECOND: f64 = 50_000.0;
-const LONGEST_USUAL: Duration = Duration::from_secs(1);
+const MAX_USUAL_ROUND_TRIP: Duration = Duration::from_secs(1);
 
 /// After so long without a frame, the link may no longer be as slow as it was.
-const QUIET: Duration = Duration::from_secs(10);
+const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A frame that has not arrived.
 pub(crate) struct Sent {
@@ -66,12 +66,12 @@ pub(crate) struct Window {
     /// When the window last shrank. Frames that were sent earlier are no evidence for the new size.
     shrunk: Option<Time>,
     /// How many of the frames must not be lost, and how many are long.
-    firm: usize,
+    required: usize,
     long: usize,
     /// The last round trips.
     round_trips: [Duration; 3],
     /// Multiplies the time that a frame may take. It doubles when the receiver finds a frame late.
-    leniency: u32,
+    backoff: u32,
     /// When the last frame arrived, or the sender last started the feed again.
     active: Time,
 }
@@ -99,10 +99,10 @@ impl Window {
             bytes: 0,
             size: INITIAL_WINDOW,
             shrunk: None,
-            firm: 0,
+            required: 0,
             long: 0,
             round_trips: Default::default(),
-            leniency: 1,
+            backoff: 1,
             active: Time::default(),
         }
     }
@@ -116,7 +116,7 @@ impl Window {
     }
 
     /// Makes the window small, and lets it grow quickly. Datagrams have no other limit on their bursts.
-    pub(crate) fn start_slowly(&mut self) {
+    pub(crate) fn slow_start(&mut self) {
         self.size = MIN_WINDOW;
         self.shrunk = None;
     }
@@ -139,7 +139,7 @@ impl Window {
 
     /// Whether the receiver may accept the next frame even if all frames in flight are lost.
     pub(crate) fn may_skip(&self) -> bool {
-        self.firm == 0
+        self.required == 0
     }
 
     /// Whether long frames are in flight. A datagram would overtake them, and the receiver would then discard them.
@@ -149,14 +149,15 @@ impl Window {
 
     /// How long a frame of so many bytes may take on a link that works.
     pub(crate) fn longest_delay(&self, bytes: usize) -> Duration {
-        let usual = self.round_trips.into_iter().fold(LONGEST_USUAL, Duration::min);
-        (OUTAGE + 2 * usual + Duration::from_secs_f64((self.bytes + bytes) as f64 / BYTES_PER_SECOND)) * self.leniency
+        let usual = self.round_trips.into_iter().fold(MAX_USUAL_ROUND_TRIP, Duration::min);
+        (BASE_DELAY + 2 * usual + Duration::from_secs_f64((self.bytes + bytes) as f64 / BYTES_PER_SECOND))
+            * self.backoff
     }
 
     /// Discards the measurements of a slow link after a long pause.
-    pub(crate) fn age(&mut self, now: Time) {
-        if self.frames.is_empty() && now - self.active > QUIET {
-            self.leniency = 1;
+    pub(crate) fn reset_if_idle(&mut self, now: Time) {
+        if self.frames.is_empty() && now - self.active > IDLE_TIMEOUT {
+            self.backoff = 1;
             self.round_trips = Default::default();
         }
     }
@@ -164,7 +165,7 @@ impl Window {
     pub(crate) fn add(&mut self, now: Time, sent: Sent) {
         let overdue_at = now + self.longest_delay(sent.cost());
         self.bytes += sent.cost();
-        self.firm += usize::from(!sent.may_be_lost);
+        self.required += usize::from(!sent.may_be_lost);
         self.long += usize::from(sent.is_long);
         self.frames.push_back(InFlight { sent, at: now, overdue_at, ahead: self.bytes });
     }
@@ -181,7 +182,7 @@ impl Window {
         let arrived = self.frames.partition_point(|frame| frame.sent.number <= number);
         for frame in self.frames.drain(..arrived) {
             self.bytes -= frame.sent.cost();
-            self.firm -= usize::from(!frame.sent.may_be_lost);
+            self.required -= usize::from(!frame.sent.may_be_lost);
             self.long -= usize::from(frame.sent.is_long);
             traffic += frame.sent.traffic;
             last = Some(frame);
@@ -190,11 +191,11 @@ impl Window {
         let round_trip = now - last.at;
         self.active = now;
         if last.ahead == last.sent.cost() && last.ahead < BATCH {
-            path.note_round_trip(now, round_trip);
+            path.record_round_trip(now, round_trip);
         }
         self.round_trips = [round_trip, self.round_trips[0], self.round_trips[1]];
         if traffic.messages > 0 && 2 * round_trip < last.overdue_at - last.at {
-            self.leniency = self.leniency.div_ceil(2);
+            self.backoff = self.backoff.div_ceil(2);
         }
         self.resize(now, &last, before - self.bytes, path);
         traffic
@@ -215,10 +216,10 @@ impl Window {
     /// more time, so that a retry succeeds on a link that is merely slow.
     pub(crate) fn begin_round(&mut self, now: Time, was_late: bool) {
         self.active = now;
-        self.leniency = (self.leniency << u32::from(was_late)).min(1 << 10);
+        self.backoff = (self.backoff << u32::from(was_late)).min(1 << 10);
         self.frames.clear();
         self.bytes = 0;
-        self.firm = 0;
+        self.required = 0;
         self.long = 0;
     }
 }

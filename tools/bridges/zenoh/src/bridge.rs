@@ -7,16 +7,16 @@ use crate::error::{link, Error, Result};
 use crate::format::{frame, token};
 use crate::gateway::links::Links;
 use crate::gateway::sockets::Gateway;
+use crate::inward::calls::IncomingCalls;
 use crate::inward::feed_receivers::FeedReceivers;
-use crate::inward::requests::Requests;
 use crate::inward::sample_receivers::SampleReceivers;
 use crate::link::callers::Callers;
 use crate::link::clocks::Clocks;
 use crate::link::outbox::Outbox;
 use crate::link::session::Router;
-use crate::outward::calls::Calls;
+use crate::outward::calls::OutgoingCalls;
 use crate::outward::senders::Senders;
-use crate::outward::silence::Silence;
+use crate::outward::silence::SilenceDetector;
 use crate::routes::entity::Entity;
 use crate::routes::exports::Exports;
 use crate::routes::inbox::{Event, Inbox};
@@ -46,7 +46,7 @@ use zenoh::{Session, Wait};
 
 /// While a large system starts, the graph changes constantly. Reading the graph may take at most one part in this many
 /// of the bridge's time, but is never postponed for longer than [`TICK`].
-const SHARE: u32 = 10;
+const SYNC_SHARE: u32 = 10;
 
 /// How often the bridge writes its status, and removes the proxies of entities that have left the network.
 const TICK: Duration = Duration::from_secs(1);
@@ -71,7 +71,7 @@ struct Network {
     /// The tokens of the absent entities whose bridges were asked whether the link works.
     probed: HashMap<frame::Id, String>,
     /// The entities that could not be shown because shared memory or the registry was full.
-    unshown: HashSet<String>,
+    pending: HashSet<String>,
     /// The endpoints that a DDS bridge of the domain reaches too.
     on_dds: HashSet<Key>,
     /// How many slots of the registry the other bridges of the domain leave to this one.
@@ -100,16 +100,16 @@ pub struct Bridge {
     /// The local entities that the rules hide from the network.
     hidden: Vec<Refusal>,
     senders: Senders,
-    calls: Calls,
+    outgoing_calls: OutgoingCalls,
     samples: SampleReceivers,
     feeds: FeedReceivers,
     /// The traffic that `samples` and `feeds` have received.
     arrived: Counters,
-    requests: Requests,
+    incoming_calls: IncomingCalls,
     events: Receiver<Event>,
     inbox: Inbox,
     handover: Handover,
-    silence: Silence,
+    silence: SilenceDetector,
     member: Member,
     outbox: Outbox,
     callers: Callers,
@@ -120,7 +120,7 @@ pub struct Bridge {
     clocks: Clocks,
     status: StatusWriter,
     /// The graph of the domain has changed since the bridge last read it.
-    is_due: bool,
+    needs_sync: bool,
     /// The earliest time at which the bridge reads the graph again.
     next_sync: Instant,
     /// The same, if a request or response waits for that.
@@ -155,11 +155,11 @@ impl Bridge {
             exports: Exports::new(site, &options.view),
             hidden: Vec::new(),
             senders: Senders::new(member.context.clone(), options.topics.clone()),
-            calls: Calls::new(member.context.clone(), options.patience),
+            outgoing_calls: OutgoingCalls::new(member.context.clone(), options.patience),
             samples: SampleReceivers::default(),
             feeds,
             arrived: Counters::default(),
-            requests: Requests::new(
+            incoming_calls: IncomingCalls::new(
                 member.context.clone(),
                 now(),
                 options.patience.saturating_add(options.link.timeout),
@@ -167,7 +167,7 @@ impl Bridge {
             events,
             inbox,
             handover: Handover::new(&member.context, Carrier::Zenoh),
-            silence: Silence::default(),
+            silence: SilenceDetector::default(),
             member,
             memory: MemoryQuotas::new(space, quotas.memory, quotas.message, links.rejections.clone()),
             outbox: Outbox { session: session.clone(), links, domain, site },
@@ -175,7 +175,7 @@ impl Bridge {
             leases: Leases::default(),
             clocks: Clocks::new(&session)?,
             status: StatusWriter::default(),
-            is_due: true,
+            needs_sync: true,
             next_sync: Instant::now(),
             next_urgent_sync: Instant::now(),
             next_tick: Instant::now(),
@@ -199,7 +199,7 @@ impl Bridge {
             self.callers.close();
             self.router.close();
         });
-        self.calls.save();
+        self.outgoing_calls.save();
         self.cut_off_publishers();
         // This fails only in a forked child.
         let _ = self.member.context.shutdown_and_hide();
@@ -216,12 +216,12 @@ impl Bridge {
     /// The registry of the domain is damaged, or [`Error::Outlived`].
     pub fn run(&mut self, mut is_alive: impl FnMut()) -> Result<()> {
         while !self.member.stop.is_requested() {
-            if self.is_due && self.next_sync <= Instant::now() {
+            if self.needs_sync && self.next_sync <= Instant::now() {
                 self.sync_graph()?;
             }
             let routes = self.handle_events();
             if self.network.deferred.take_if(|at| *at <= Instant::now()).is_some() {
-                self.settle();
+                self.reconcile_proxies();
             }
             let sending = self.senders.forward(&self.outbox, &self.exports)?;
             if self.next_tick <= Instant::now() {
@@ -230,10 +230,10 @@ impl Bridge {
             }
             let calling = self.forward_calls()?;
             let receiving = self.feeds.poll(&self.outbox, &self.network.sites);
-            let watching = self.watch_sites();
+            let watching = self.probe_sites();
             let timers = least([sending, calling, receiving, watching, self.renew_leases(), self.samples.retry(now())]);
             let timers = timers.map(|due| Instant::now() + TICK.min(due - now()));
-            let moments = [routes, timers, self.network.deferred, self.is_due.then_some(self.next_sync)];
+            let moments = [routes, timers, self.network.deferred, self.needs_sync.then_some(self.next_sync)];
             self.sleep(moments.into_iter().flatten().fold(self.next_tick, Instant::min))?;
         }
         Ok(())
@@ -245,35 +245,41 @@ impl Bridge {
     /// service gets the message that the service publishes: the remote bridge has the subscription before the request.
     fn forward_calls(&mut self) -> Result<Option<Time>> {
         let taken = now();
-        let has_requests = self.calls.take(taken);
-        if self.requests.take_responses(taken) || has_requests {
-            self.notice_graph()?;
-            if self.is_due {
-                self.calls.save_if_due(taken);
+        let has_requests = self.outgoing_calls.take(taken);
+        if self.incoming_calls.take_responses(taken) || has_requests {
+            self.check_graph()?;
+            if self.needs_sync {
+                self.outgoing_calls.save_if_due(taken);
             }
-            if self.is_due && self.next_urgent_sync > Instant::now() {
+            if self.needs_sync && self.next_urgent_sync > Instant::now() {
                 let pause = self.next_urgent_sync.saturating_duration_since(Instant::now());
                 return Ok(Some(now() + pause));
-            } else if self.is_due {
+            } else if self.needs_sync {
                 self.sync_graph()?;
             }
-            self.requests.send_responses();
+            self.incoming_calls.send_responses();
         }
         if has_requests {
-            self.show_departed_clients(taken);
-            self.calls.send(taken, self.outbox.has_room_for_calls(), &mut self.callers, &self.exports, &self.inbox);
+            self.announce_departed_clients(taken);
+            self.outgoing_calls.send(
+                taken,
+                self.outbox.has_room_for_calls(),
+                &mut self.callers,
+                &self.exports,
+                &self.inbox,
+            );
         }
-        self.calls.save_if_due(taken);
-        Ok(self.calls.due())
+        self.outgoing_calls.save_if_due(taken);
+        Ok(self.outgoing_calls.due())
     }
 
     /// Asks the sites that do not answer, and names them to a DDS bridge of the domain. Returns when to check again.
-    fn watch_sites(&mut self) -> Option<Time> {
+    fn probe_sites(&mut self) -> Option<Time> {
         if now() < self.silence.next {
             return Some(self.silence.next);
         }
         let ask = |site, feed, round| self.outbox.answer(site, feed, round, frame::FrameBody::Ask);
-        let silent = self.silence.review(now(), &self.senders.awaited_sites(), ask);
+        let silent = self.silence.poll(now(), &self.senders.awaited_sites(), ask);
         if self.handover.has_others() {
             self.handover.announce(silent);
         }
@@ -281,7 +287,7 @@ impl Bridge {
     }
 
     /// Checks without waiting whether the graph of the domain has changed.
-    fn notice_graph(&mut self) -> Result<()> {
+    fn check_graph(&mut self) -> Result<()> {
         let mut ready = [false];
         wait(
             &self.member.context,
@@ -289,7 +295,7 @@ impl Bridge {
             &mut ready,
             Some(Duration::ZERO),
         )?;
-        self.is_due |= ready[0];
+        self.needs_sync |= ready[0];
         Ok(())
     }
 
@@ -302,17 +308,17 @@ impl Bridge {
             return Err(Error::Outlived("Zenoh no longer tries to connect"));
         }
         self.expire();
-        self.show_again();
-        self.senders.write_ledgers();
+        self.retry_pending_proxies();
+        self.senders.write_checkpoints();
         self.senders.tidy();
-        self.senders.note_links(&self.outbox);
+        self.senders.update_links(&self.outbox);
         if let Some(lost) = self.outbox.links.lost() {
-            self.calls.note_lost_link(now(), now() - lost.elapsed());
+            self.outgoing_calls.on_link_lost(now(), now() - lost.elapsed());
         }
         self.exports.tidy(now());
-        self.calls.tidy(now(), &self.exports);
+        self.outgoing_calls.tidy(now(), &self.exports);
         self.feeds.tidy(now(), self.samples.streams());
-        self.requests.tidy(now());
+        self.incoming_calls.tidy(now());
         self.write_status();
         Ok(())
     }
@@ -320,34 +326,34 @@ impl Bridge {
     /// Waits until there is something to do.
     fn sleep(&mut self, until: Instant) -> Result<()> {
         let guards = [Waitable::Guard(self.member.node.graph_guard()), Waitable::Guard(&self.member.wake_up)];
-        let items = guards.into_iter().chain(self.senders.waitables()).chain(self.requests.waitables());
+        let items = guards.into_iter().chain(self.senders.waitables()).chain(self.incoming_calls.waitables());
         let items: Vec<_> = items.collect();
         let mut ready = vec![false; items.len()];
         wait(&self.member.context, &items, &mut ready, Some(until.saturating_duration_since(Instant::now())))?;
-        self.is_due |= ready[0];
+        self.needs_sync |= ready[0];
         Ok(())
     }
 
     /// Reads the graph of the domain, and updates the tokens and the proxies.
     fn sync_graph(&mut self) -> Result<()> {
         let begun = Instant::now();
-        self.is_due = false;
+        self.needs_sync = false;
         let (entries, session) = (self.member.entries()?, &self.outbox.session);
         self.network.slots = slots_for_proxies(&entries, self.member.context.id());
         self.hidden.clear();
         let own = tokens::outwards(&self.options.view, self.member.site, &entries, &mut self.hidden);
-        self.exports.survey(&self.options.view, &entries, &own, &self.member.context.demands());
+        self.exports.update(&self.options.view, &entries, &own, &self.member.context.demands());
         let living = entries.iter().map(|entry| entry.ctx_id).collect();
         let files = self.member.context.dir().names().unwrap_or_default();
         // The first message that arrives needs its tally.
         self.feeds.inherit(now(), left_behind(&files, &living));
         // Listen before the tokens are declared: a remote client or publisher may send as soon as it sees a token.
-        self.requests.follow(now(), session, &self.exports.served, &self.inbox);
-        let fed = self.feeds.follow(&self.exports);
-        self.samples.follow(session, &self.exports, &fed, &self.inbox);
-        self.exports.show(session, &own);
+        self.incoming_calls.set_services(now(), session, &self.exports.served, &self.inbox);
+        let fed = self.feeds.set_subscriptions(&self.exports);
+        self.samples.set_subscriptions(session, &self.exports, &fed, &self.inbox);
+        self.exports.announce(session, &own);
         self.network.nodes.refresh(self.member.context.id(), &entries);
-        self.calls.inherit(now(), left_behind(&files, &living));
+        self.outgoing_calls.inherit(now(), left_behind(&files, &living));
         self.handover.follow(&entries);
         if self.handover.has_others() {
             self.expire();
@@ -355,9 +361,9 @@ impl Bridge {
                 self.outbox.links.warn_once(NODE_RULES.into());
             }
         }
-        self.settle();
+        self.reconcile_proxies();
         self.next_urgent_sync = Instant::now() + TICK.min(begun.elapsed());
-        self.next_sync = Instant::now() + TICK.min(begun.elapsed() * SHARE);
+        self.next_sync = Instant::now() + TICK.min(begun.elapsed() * SYNC_SHARE);
         Ok(())
     }
 
@@ -386,7 +392,8 @@ impl Bridge {
 /// Sends the loop an event for each token under `key` that exists, appears or disappears.
 fn watch(session: &Session, key: String, inbox: &Inbox, event: fn(String, bool) -> Event) -> Result<()> {
     let inbox = inbox.clone();
-    let tell = move |token: Sample| inbox.send(event(token.key_expr().to_string(), token.kind() == SampleKind::Put));
-    let tokens = session.liveliness().declare_subscriber(key).history(true).callback(tell);
+    let callback =
+        move |token: Sample| inbox.send(event(token.key_expr().to_string(), token.kind() == SampleKind::Put));
+    let tokens = session.liveliness().declare_subscriber(key).history(true).callback(callback);
     tokens.background().wait().map_err(link("cannot listen for nodes on the network"))
 }

@@ -14,11 +14,11 @@ use std::time::Duration;
 pub const PATIENCE: Duration = Duration::from_millis(300);
 
 /// How many messages a log remembers.
-pub(super) const LENGTH: usize = 160;
+pub(super) const CAPACITY: usize = 160;
 
 /// A bridge counts as active for this long after it has named a message. An older log may be that of a publisher whose
 /// clock was ahead of its successor's.
-const ACTIVE: Duration = Duration::from_secs(5);
+const ACTIVE_PERIOD: Duration = Duration::from_secs(5);
 
 /// The numbers of outdated copies lie in a range of this size before the number of the next named message.
 const OUTDATED_NUMBERS: u32 = 1 << 30;
@@ -54,7 +54,7 @@ struct Named {
     timestamp: i64,
     origin: u32,
     sequence: u32,
-    carrier: Carrier,
+    bridge: Carrier,
     is_history: bool,
 }
 
@@ -90,35 +90,35 @@ impl Log {
         let Relayed { origin, sequence, is_history, source_timestamp: timestamp } = message;
         self.progress[own as usize].silent_since = None;
         // With a coarse clock, two live messages of one bridge may have the same timestamp.
-        let is_it = |named: &&Named| {
+        let is_same_message = |named: &&Named| {
             let has_same_name = named.origin == origin && named.sequence == sequence;
-            let is_copy = named.carrier != own || is_history && named.origin != origin;
+            let is_copy = named.bridge != own || is_history && named.origin != origin;
             named.timestamp == timestamp && (has_same_name || is_copy)
         };
-        if let Some(named) = self.messages.iter().rev().find(is_it).copied() {
+        if let Some(named) = self.messages.iter().rev().find(is_same_message).copied() {
             let behind = &mut self.progress[own as usize].behind;
-            *behind = behind.saturating_sub((named.carrier != own).into());
+            *behind = behind.saturating_sub((named.bridge != own).into());
             // A volatile subscription has got the other bridge's message, or has started after it.
-            let is_history = is_history || named.carrier != own && !named.is_history;
+            let is_history = is_history || named.bridge != own && !named.is_history;
             return Verdict::Publish(Relayed { origin: named.origin, sequence: named.sequence, is_history, ..message });
         }
-        if let Some(next) = self.overtaker(now, own, message, age) {
-            if !is_history && self.excuse(own, 1, timestamp) == 0 {
+        if let Some(next) = self.overtaken_by(now, own, message, age) {
+            if !is_history && self.discount_losses(own, 1, timestamp) == 0 {
                 return Verdict::Lost;
             }
             // Only a late joiner takes this copy.
             let sequence = next.sequence.wrapping_sub(OUTDATED_NUMBERS).wrapping_add(sequence % OUTDATED_NUMBERS);
             return Verdict::Publish(Relayed { origin: next.origin, sequence, is_history: true, ..message });
         }
-        if self.messages.len() >= LENGTH {
+        if self.messages.len() >= CAPACITY {
             let oldest = self.messages[0];
             if is_history && timestamp < oldest.timestamp {
-                let is_known_copy = oldest.carrier == own && oldest.origin == origin;
+                let is_known_copy = oldest.bridge == own && oldest.origin == origin;
                 return if is_known_copy { Verdict::Publish(message) } else { Verdict::PublishAgain(message) };
             }
             self.messages.pop_front();
         }
-        self.messages.push_back(Named { timestamp, origin, sequence, carrier: own, is_history });
+        self.messages.push_back(Named { timestamp, origin, sequence, bridge: own, is_history });
         self.progress[own as usize] = Progress { behind: 0, silent_since: None, named_at: Some(now) };
         let other = &mut self.progress[own.other() as usize];
         other.behind = other.behind.saturating_add(1);
@@ -127,7 +127,7 @@ impl Log {
     }
 
     /// The oldest later message of the other bridge, if that bridge was still active when this message was sent.
-    fn overtaker(&self, now: Time, own: Carrier, message: Relayed, age: Duration) -> Option<Named> {
+    fn overtaken_by(&self, now: Time, own: Carrier, message: Relayed, age: Duration) -> Option<Named> {
         let timestamp = message.source_timestamp;
         let is_stale = !message.is_history && age > PATIENCE;
         let is_behind = is_stale || self.last_timestamp(own.other()) > Some(timestamp);
@@ -137,45 +137,45 @@ impl Log {
 
     /// The bridge `own` has missed `count` messages before this timestamp. Returns how many of them the other bridge has
     /// published or counted as lost. The caller counts the rest.
-    pub(super) fn excuse(&mut self, own: Carrier, count: u64, before: i64) -> u64 {
+    pub(super) fn discount_losses(&mut self, own: Carrier, count: u64, before: i64) -> u64 {
         let later = self.named_by(own.other()).filter(|named| named.timestamp >= before).count() as u64;
         let behind = &mut self.progress[own as usize].behind;
-        let excused = count.min(behind.saturating_sub(later));
-        *behind -= excused;
+        let discounted = count.min(behind.saturating_sub(later));
+        *behind -= discounted;
         let other = &mut self.progress[own.other() as usize];
-        other.behind = other.behind.saturating_add(count - excused);
-        excused
+        other.behind = other.behind.saturating_add(count - discounted);
+        discounted
     }
 
     /// Whether a bridge has got this message or a later one.
-    pub(super) fn has_passed(&self, carrier: Carrier, timestamp: i64) -> bool {
-        self.last_timestamp(carrier) >= Some(timestamp) || self.messages.iter().any(|it| it.timestamp == timestamp)
+    pub(super) fn has_passed(&self, bridge: Carrier, timestamp: i64) -> bool {
+        self.last_timestamp(bridge) >= Some(timestamp) || self.messages.iter().any(|it| it.timestamp == timestamp)
     }
 
     /// Whether only the other bridge gets messages.
-    pub(super) fn is_silent(&self, now: Time, carrier: Carrier) -> bool {
-        let since = self.progress[carrier as usize].silent_since;
-        since.is_some_and(|since| now - since > PATIENCE) && self.is_active(now, carrier.other())
+    pub(super) fn is_silent(&self, now: Time, bridge: Carrier) -> bool {
+        let since = self.progress[bridge as usize].silent_since;
+        since.is_some_and(|since| now - since > PATIENCE) && self.is_active(now, bridge.other())
     }
 
-    fn is_active(&self, now: Time, carrier: Carrier) -> bool {
-        self.progress[carrier as usize].named_at.is_some_and(|at| now - at < ACTIVE)
+    fn is_active(&self, now: Time, bridge: Carrier) -> bool {
+        self.progress[bridge as usize].named_at.is_some_and(|at| now - at < ACTIVE_PERIOD)
     }
 
     /// `None` also if the node has several publishers of the topic, whose messages have no common order. Their origins
     /// alternate. One publisher has a new origin each time that DDS begins to carry it.
-    fn last_timestamp(&self, carrier: Carrier) -> Option<i64> {
-        let mut origins: Vec<u32> = self.named_by(carrier).map(|named| named.origin).collect();
+    fn last_timestamp(&self, bridge: Carrier) -> Option<i64> {
+        let mut origins: Vec<u32> = self.named_by(bridge).map(|named| named.origin).collect();
         origins.dedup();
         origins.sort_unstable();
         if origins.windows(2).any(|pair| pair[0] == pair[1]) {
             return None;
         }
-        Some(self.named_by(carrier).next_back()?.timestamp)
+        Some(self.named_by(bridge).next_back()?.timestamp)
     }
 
-    fn named_by(&self, carrier: Carrier) -> impl DoubleEndedIterator<Item = Named> + '_ {
-        self.messages.iter().copied().filter(move |named| named.carrier == carrier)
+    fn named_by(&self, bridge: Carrier) -> impl DoubleEndedIterator<Item = Named> + '_ {
+        self.messages.iter().copied().filter(move |named| named.bridge == bridge)
     }
 }
 
@@ -200,12 +200,12 @@ mod tests {
 
     impl Robot {
         /// A message's timestamp is its number on Zenoh. On DDS, the number is 1,000 higher.
-        fn receive(&mut self, carrier: Carrier, timestamps: impl IntoIterator<Item = i64>, is_history: bool) {
+        fn receive(&mut self, bridge: Carrier, timestamps: impl IntoIterator<Item = i64>, is_history: bool) {
             for timestamp in timestamps {
-                let origin = carrier as u32;
+                let origin = bridge as u32;
                 let sequence = timestamp as u32 + 1000 * origin;
                 let message = Relayed { origin, sequence, is_history, source_timestamp: timestamp };
-                match self.log.name(self.now, carrier, message, FRESH) {
+                match self.log.name(self.now, bridge, message, FRESH) {
                     Verdict::Publish(copy) => self.take(copy),
                     Verdict::PublishAgain(_) => self.repeated += 1,
                     Verdict::Lost => self.lost += 1,
@@ -221,8 +221,8 @@ mod tests {
             }
         }
 
-        fn miss(&mut self, carrier: Carrier, count: u64, before: i64) {
-            self.lost += count - self.log.excuse(carrier, count, before);
+        fn miss(&mut self, bridge: Carrier, count: u64, before: i64) {
+            self.lost += count - self.log.discount_losses(bridge, count, before);
         }
     }
 
@@ -263,7 +263,9 @@ mod tests {
         let message = |origin, source_timestamp| Relayed { origin, sequence: 1, is_history: false, source_timestamp };
         let mut now = Time::default();
         // In the last outage, the origins alternate as those of two publishers do.
-        for (outage, origin, length) in [(1, 1, 2 * ACTIVE), (2, 2, PATIENCE), (3, 3, 2 * ACTIVE), (4, 2, ACTIVE)] {
+        for (outage, origin, length) in
+            [(1, 1, 2 * ACTIVE_PERIOD), (2, 2, PATIENCE), (3, 3, 2 * ACTIVE_PERIOD), (4, 2, ACTIVE_PERIOD)]
+        {
             log.name(now, Dds, message(origin, 10 * outage + 1), FRESH);
             now = now + length;
             assert_eq!(log.name(now, Zenoh, message(0, 10 * outage), length), Verdict::Lost, "outage {outage}");
@@ -283,17 +285,17 @@ mod tests {
     fn a_history_arrives_once_and_the_part_beyond_the_log_is_reported() {
         let mut robot = Robot::default();
         robot.receive(Dds, 1..=200, true);
-        robot.now = robot.now + 100 * ACTIVE;
+        robot.now = robot.now + 100 * ACTIVE_PERIOD;
         robot.receive(Dds, 1..=200, true);
         robot.receive(Zenoh, 1..=201, true);
-        assert_eq!((robot.taken, robot.repeated), (Vec::from_iter(1..=201), 200 - LENGTH as u64));
+        assert_eq!((robot.taken, robot.repeated), (Vec::from_iter(1..=201), 200 - CAPACITY as u64));
     }
 
     #[test]
     fn a_publisher_whose_clock_is_behind_that_of_an_earlier_one_gets_through() {
         let mut robot = Robot::default();
         robot.receive(Dds, [900], false);
-        robot.now = robot.now + ACTIVE;
+        robot.now = robot.now + ACTIVE_PERIOD;
         robot.receive(Zenoh, 1..=2, false);
         assert_eq!(robot.taken, [900, 1, 2]);
     }
@@ -323,7 +325,7 @@ mod tests {
         let mut robot = Robot::default();
         robot.receive(Dds, [1], false);
         let is_silent = |robot: &Robot, later| robot.log.is_silent(Time::default() + later, Zenoh);
-        assert_eq!([PATIENCE, 2 * PATIENCE, ACTIVE].map(|later| is_silent(&robot, later)), [false, true, false]);
+        assert_eq!([PATIENCE, 2 * PATIENCE, ACTIVE_PERIOD].map(|later| is_silent(&robot, later)), [false, true, false]);
         robot.receive(Zenoh, [1], false);
         assert!(!is_silent(&robot, 2 * PATIENCE));
     }

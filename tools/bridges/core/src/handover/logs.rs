@@ -23,8 +23,8 @@ const HEADER: usize = 16;
 const PROBES: u64 = 16;
 
 /// A bridge waits this long for the other one, which may be stopped. Without the lock, a message may arrive twice.
-const LONGEST_WAIT: Duration = Duration::from_millis(20);
-const PAUSE: Duration = Duration::from_micros(50);
+const LOCK_TIMEOUT: Duration = Duration::from_millis(20);
+const LOCK_RETRY_INTERVAL: Duration = Duration::from_micros(50);
 
 pub(super) struct Logs {
     file: File,
@@ -76,12 +76,12 @@ impl Logs {
                 }
                 Err((unlocked, _)) => file = unlocked,
             }
-            if *is_stuck || start.elapsed() > LONGEST_WAIT {
+            if *is_stuck || start.elapsed() > LOCK_TIMEOUT {
                 *is_stuck = true;
                 self.warn_once("the other bridge is stopped or overloaded");
                 return None;
             }
-            std::thread::sleep(PAUSE);
+            std::thread::sleep(LOCK_RETRY_INTERVAL);
         }
     }
 
@@ -109,7 +109,7 @@ impl Logs {
 
 #[cfg(test)]
 mod tests {
-    use super::super::log::{Carrier, LENGTH};
+    use super::super::log::{Carrier, CAPACITY};
     use super::*;
     use shoal_rmw::tools::Relayed;
     use shoal_test_fixtures::{context, domain};
@@ -127,7 +127,7 @@ mod tests {
     #[test]
     fn a_full_log_with_the_longest_numbers_fits_into_its_page() {
         let [one, other] = two_bridges();
-        for timestamp in i64::MAX - 2 * LENGTH as i64..=i64::MAX {
+        for timestamp in i64::MAX - 2 * CAPACITY as i64..=i64::MAX {
             name(&one, u64::MAX, 7, timestamp);
         }
         assert!(other.read(7).has_passed(Carrier::Zenoh, i64::MAX));

@@ -5,7 +5,7 @@
 //!
 //! For a while both bridges may carry a publisher: during a handover, and while the Zenoh link is silent.
 //!
-//! - `carrier`: the two kinds of bridges
+//! - `bridge`: the two kinds of bridges
 //! - `log`: gives both copies of a message one name, and counts each loss once
 //! - `logs`: the file of these logs
 
@@ -14,7 +14,7 @@ mod logs;
 
 pub use self::log::{Carrier, PATIENCE};
 
-use self::log::{Verdict, LENGTH};
+use self::log::{Verdict, CAPACITY};
 use crate::files;
 use crate::local::graph::is_bridge_node;
 use crate::member::{Site, ZENOH_NODE};
@@ -36,7 +36,7 @@ pub const OVERLAP: Duration = Duration::from_secs(1);
 
 /// After a bridge has ended, the other one may repeat its last messages for this long. The other robot may notice the end
 /// only when the link times out.
-const AFTERMATH: Duration = Duration::from_secs(60);
+const SHARED_AFTER_END: Duration = Duration::from_secs(60);
 
 const FILE: &str = "message-names";
 
@@ -102,7 +102,7 @@ impl Handover {
         if self.has_others() {
             self.shared_until.store(u64::MAX, Ordering::Relaxed);
         } else {
-            self.shared_until.fetch_min((now() + AFTERMATH).0, Ordering::Relaxed);
+            self.shared_until.fetch_min((now() + SHARED_AFTER_END).0, Ordering::Relaxed);
         }
     }
 
@@ -187,7 +187,7 @@ impl MessageNames {
             Verdict::Publish(named) => Some(named),
             Verdict::PublishAgain(named) => {
                 if self.is_shared() && !std::mem::replace(&mut self.has_warned, true) {
-                    let text = format!("the history before its newest {LENGTH} messages may arrive a second time");
+                    let text = format!("the history before its newest {CAPACITY} messages may arrive a second time");
                     crate::losses::warn(now, topic, &format!("it has moved between Zenoh and DDS, and {text}"));
                 }
                 Some(named)
@@ -202,7 +202,7 @@ impl MessageNames {
         if count == 0 || !self.is_shared() {
             return count;
         }
-        count - self.logs.change(now, self.publisher, |log| log.excuse(self.own, count, before))
+        count - self.logs.change(now, self.publisher, |log| log.discount_losses(self.own, count, before))
     }
 }
 

@@ -41,14 +41,14 @@ struct SavedCall {
 }
 
 /// Where a bridge that has ended has left off with a group of services.
-pub(super) struct Handover<'a> {
+pub(super) struct ResumePoint<'a> {
     /// Since when clients could call the group, as a [`timestamp`].
     pub(super) since: i64,
     /// The number of the last request that was taken of each client.
     taken: &'a HashMap<Gid, i64>,
 }
 
-impl Handover<'_> {
+impl ResumePoint<'_> {
     /// Keeps those of the requests that the clients still have which that bridge has not recorded. Logs the ones that
     /// are missing before them.
     pub(super) fn keep_unknown(&self, calls: &mut Vec<Call>, service: &str) {
@@ -165,7 +165,7 @@ impl Checkpoints {
     }
 
     /// Takes a group of services over. `None`: no earlier bridge has offered the group.
-    pub(super) fn take_group(&mut self, key: &str) -> Option<Handover<'_>> {
+    pub(super) fn take_group(&mut self, key: &str) -> Option<ResumePoint<'_>> {
         let group = group_id(key);
         let offering = self.0.values_mut().filter_map(|checkpoint| {
             let since = checkpoint.progress.offered.remove(&group).or(checkpoint.progress.adding_since)?;
@@ -173,7 +173,7 @@ impl Checkpoints {
         });
         let offering: Vec<_> = offering.collect();
         let (_, newest) = offering.iter().max_by_key(|(_, checkpoint)| checkpoint.written)?;
-        Some(Handover { since: offering.iter().map(|(since, _)| *since).min()?, taken: &newest.progress.taken })
+        Some(ResumePoint { since: offering.iter().map(|(since, _)| *since).min()?, taken: &newest.progress.taken })
     }
 
     /// Removes the checkpoints of which everything was taken over. The caller has written that into its own file.
@@ -214,7 +214,7 @@ mod tests {
             .expect("room");
         let mut checkpoints = Checkpoints::default();
         checkpoints.find(&context, Time(0), files::left_behind(&[name], &HashSet::new()));
-        let since = ["old", "new", "old", "new"].map(|key| checkpoints.take_group(key).map(|handover| handover.since));
+        let since = ["old", "new", "old", "new"].map(|key| checkpoints.take_group(key).map(|point| point.since));
         assert_eq!(since, [Some(3), Some(5), None, None]);
     }
 }

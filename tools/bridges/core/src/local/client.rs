@@ -12,7 +12,7 @@ pub const MAX_UNANSWERED: usize = 4096;
 
 /// At most this many requests wait for the proxy of their client, and for at most this long.
 const MAX_EARLY_REQUESTS: usize = 1024;
-const LONGEST_EARLY: Duration = Duration::from_secs(10);
+const EARLY_REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The response of a local service.
 pub struct Response<Reply> {
@@ -135,7 +135,7 @@ impl<Request> EarlyRequests<Request> {
     pub fn expire(&mut self, now: Time) {
         let before = self.0.len();
         self.0.drain(..before.saturating_sub(MAX_EARLY_REQUESTS));
-        self.0.retain(|(arrived, _)| now - *arrived < LONGEST_EARLY);
+        self.0.retain(|(arrived, _)| now - *arrived < EARLY_REQUEST_TIMEOUT);
         if self.0.len() < before {
             log::warn!(
                 "dropped {} requests of remote clients, because the bridge has not discovered these or shared memory was full",

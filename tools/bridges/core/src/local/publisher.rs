@@ -16,8 +16,8 @@ use std::time::Duration;
 
 /// After a publish has timed out, the proxy refuses messages without waiting until a subscription takes one, but at
 /// most for this time. The shorter time holds if no subscription reports its progress.
-const STALL: Duration = Duration::from_secs(30);
-const UNEXPLAINED_STALL: Duration = Duration::from_secs(1);
+const STALL_TIMEOUT: Duration = Duration::from_secs(30);
+const UNEXPLAINED_STALL_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// The messages that wait for room may have this many bytes, not counting the newest one.
 const MAX_WAITING_BYTES: usize = 64 << 20;
@@ -198,8 +198,8 @@ impl ProxyPublisher {
         let reason = match self.publisher.publish(message) {
             Ok(sequence) => {
                 self.account.add(length, room);
-                let older = self.gaps.note_published();
-                self.show_older_losses(older);
+                let older = self.gaps.record_published();
+                self.report_older_losses(older);
                 self.has_warned = false;
                 return Ok(sequence);
             }
@@ -300,7 +300,7 @@ impl ProxyPublisher {
             // This fails only after the bridge has left the domain.
             let _ = self.publisher.as_proxy().count_lost(count);
             let older = self.gaps.record_lost(count);
-            self.show_older_losses(older);
+            self.report_older_losses(older);
         }
         Traffic::dropped(count)
     }
@@ -312,7 +312,7 @@ impl ProxyPublisher {
             // This fails only after the bridge has left the domain.
             let _ = self.publisher.as_proxy().count_lost_history(count, counted_ago);
             let older = self.gaps.record_lost(count);
-            self.show_older_losses(older);
+            self.report_older_losses(older);
         }
         Traffic::dropped(count)
     }
@@ -327,7 +327,7 @@ impl ProxyPublisher {
         }
     }
 
-    fn show_older_losses(&self, count: Option<u64>) {
+    fn report_older_losses(&self, count: Option<u64>) {
         if let Some(count) = count {
             self.publisher.as_proxy().set_lost_before_history(count);
         }
@@ -351,7 +351,7 @@ impl ProxyPublisher {
     /// because the waiting thread also receives other topics.
     fn is_stalled(&self, now: Time) -> bool {
         self.stall.as_ref().is_some_and(|Stall { since, behind }| {
-            let longest = if behind.is_empty() { UNEXPLAINED_STALL } else { STALL };
+            let longest = if behind.is_empty() { UNEXPLAINED_STALL_TIMEOUT } else { STALL_TIMEOUT };
             now - *since < longest && *behind == self.behind()
         })
     }
@@ -387,11 +387,11 @@ impl Gaps {
     }
 
     /// Records a published message. Returns the number of losses that are older than the history, if it has changed.
-    fn note_published(&mut self) -> Option<u64> {
+    fn record_published(&mut self) -> Option<u64> {
         self.advance(1)
     }
 
-    /// Works like [`note_published`](Self::note_published) for lost messages.
+    /// Works like [`record_published`](Self::record_published) for lost messages.
     fn record_lost(&mut self, count: u64) -> Option<u64> {
         self.in_history.push_back(self.next..self.next.saturating_add(count));
         self.advance(count)

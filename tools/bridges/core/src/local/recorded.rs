@@ -106,17 +106,17 @@ impl<Id: PartialEq> RecordedCalls<Id> {
             self.write();
         }
         self.note_change(now);
-        let handover = self.inherited.take_group(group);
+        let point = self.inherited.take_group(group);
         let may_be_awaited = matches!(action::service_of(group), Some(GET_RESULT | CANCEL_GOAL));
-        if self.services.forwarder(group).is_some() || handover.is_none() && !may_be_awaited {
+        if self.services.forwarder(group).is_some() || point.is_none() && !may_be_awaited {
             self.services.add(group, id, node, endpoint, on_request)?;
             self.progress.offered.entry(group_id(group)).or_insert(created);
             return Ok(());
         }
         let mut calls = self.services.resume(now, group, id, node, endpoint, on_request)?;
         let taken: Vec<_> = calls.iter().map(Call::id).collect();
-        match &handover {
-            Some(handover) => handover.keep_unknown(&mut calls, &(self.name_of)(group)),
+        match &point {
+            Some(point) => point.keep_unknown(&mut calls, &(self.name_of)(group)),
             // A client that has a goal cancels it, or asks for its result, also while the server is out of reach.
             None => calls.retain(|call| {
                 let since = if call.may_repeat() { self.started } else { created };
@@ -125,7 +125,7 @@ impl<Id: PartialEq> RecordedCalls<Id> {
             }),
         }
         self.progress.taken.extend(taken);
-        self.progress.offered.insert(group_id(group), handover.map_or(created, |handover| handover.since));
+        self.progress.offered.insert(group_id(group), point.map_or(created, |point| point.since));
         let calls =
             calls.into_iter().map(|call| if call.info.source_timestamp < created { inherit(now, call) } else { call });
         for call in self.inherited.take_calls(|call| *call.group == *group).into_iter().chain(calls) {
@@ -165,7 +165,7 @@ impl<Id: PartialEq> RecordedCalls<Id> {
     }
 
     /// Records that the checkpoint lacks a call which the next bridge could continue.
-    pub fn note_urgent_change(&mut self) {
+    pub fn record_urgent_change(&mut self) {
         self.save_at = least([self.save_at, Some(self.earliest_save)]);
     }
 

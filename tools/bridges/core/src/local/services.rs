@@ -145,9 +145,9 @@ impl<Id: PartialEq> ProxyServices<Id> {
         proxies.retain(|(other, _)| other != id);
         let open = self.sent.values().chain(self.unsent.values()).filter(|call| *call.group == *group);
         let open: Vec<_> = open.map(Call::id).collect();
-        if let Some((_, heir)) = proxies.first() {
+        if let Some((_, successor)) = proxies.first() {
             for client in open.iter().map(|(client, _)| *client).collect::<HashSet<_>>() {
-                heir.take_over(client);
+                successor.take_over(client);
             }
             return Vec::new();
         }
@@ -169,8 +169,8 @@ impl<Id: PartialEq> ProxyServices<Id> {
     pub fn take_requests(&mut self, now: Time, group: &str) -> Vec<CallId> {
         let Some((group, proxies)) = self.groups.get_key_value(group) else { return Vec::new() };
         let mut calls = Vec::new();
-        for (place, (_, service)) in proxies.iter().enumerate() {
-            calls.extend(std::iter::from_fn(|| take(now, group, service)).filter(|_| place == 0));
+        for (index, (_, service)) in proxies.iter().enumerate() {
+            calls.extend(std::iter::from_fn(|| take(now, group, service)).filter(|_| index == 0));
         }
         let ids = calls.iter().map(Call::id).collect();
         for call in calls {

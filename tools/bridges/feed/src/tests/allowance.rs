@@ -5,8 +5,8 @@
 //! each 50 kB in flight. Each frame that the receiver has rejected as late doubles that, and each receipt that comes
 //! quickly halves it again. This file derives all that from the frames alone, and not from the sender's own accounts.
 
-use crate::ends::Transmit;
 use crate::frame::{Extension, FrameBody, Item};
+use crate::interface::Transmit;
 use shoal_bridge_core::time::Time;
 use std::collections::HashMap;
 use std::time::Duration;
@@ -40,7 +40,7 @@ impl Allowance {
             self.round = frame.round;
             self.in_flight.clear();
         }
-        let FrameBody::Entries(entries) = &frame.says else { return };
+        let FrameBody::Entries(entries) = &frame.body else { return };
         let bytes = frame.payload.len();
         self.in_flight.extend(entries.last().map(|last| InFlight { number: last.position.number, bytes, sent: now }));
         let bytes: usize = self.in_flight.iter().map(|frame| frame.bytes).sum();
@@ -52,9 +52,9 @@ impl Allowance {
     }
 
     /// Records a frame that the sender gets, when the publisher's last message is `head`.
-    pub(super) fn note_heard(&mut self, now: Time, head: u64, frame: &Transmit) {
-        let was_late = matches!(frame.extension, Some(Extension::Receiver(terms)) if terms.was_late);
-        match &frame.says {
+    pub(super) fn record_received(&mut self, now: Time, head: u64, frame: &Transmit) {
+        let was_late = matches!(frame.extension, Some(Extension::Receiver(report)) if report.was_late);
+        match &frame.body {
             FrameBody::Accept(_) if was_late && frame.round == self.round => {
                 self.doublings = 10.min(self.doublings + 1)
             }
@@ -73,7 +73,7 @@ impl Allowance {
     }
 
     /// Records that the sender has restarted, and so has forgotten all rejections.
-    pub(super) fn note_restart(&mut self) {
+    pub(super) fn record_restart(&mut self) {
         self.doublings = 0;
     }
 

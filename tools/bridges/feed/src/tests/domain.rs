@@ -1,6 +1,6 @@
 //! A simulated publisher and subscription, with only what a feed uses of them.
 
-use crate::ends::Sink;
+use crate::interface::Sink;
 use shoal_bridge_core::endpoint::HEADER;
 use shoal_bridge_core::local::publisher::Unpublished;
 use shoal_bridge_core::local::stream::{Queue, Stream};

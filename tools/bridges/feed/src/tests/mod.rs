@@ -85,7 +85,7 @@ fn stormy_run(seed: u64) {
     });
     if seed % 3 == 1 {
         let start = begun + Duration::from_millis(seed * 7919 % 15_000);
-        sites = sites.map(|site| site.with_detour(start..start + Duration::from_secs(4)));
+        sites = sites.map(|site| site.with_fallback(start..start + Duration::from_secs(4)));
     }
     let (pause, longest) = (rng.u64(100..1000), [100, 100, 3000, 20_000][rng.usize(..4)]);
     simulate(&mut publisher, &mut sites, calm + RECOVERY, |publisher| {

@@ -1,7 +1,7 @@
 //! One direction of a simulated link between two bridges. A *frame* is one message of their protocol.
 
 use super::millis;
-use crate::ends::{Lane, Transmit};
+use crate::interface::{Lane, Transmit};
 use shoal_bridge_core::time::Time;
 use shoal_test_support::Rng;
 use std::collections::BTreeMap;

@@ -4,11 +4,11 @@ use super::allowance::Allowance;
 use super::domain::{Proxy, Publisher, Subscription};
 use super::millis;
 use super::network::{LinkFaults, Wire};
-use crate::ends::{Lane, LocalSubscription, Tally, Transmit};
 use crate::frame::{Accept, Entry, Extension, FrameBody, Item, Offer, Position, Receipt};
+use crate::interface::{Lane, LocalSubscription, Transmit, Watermark};
 use crate::path::Path;
 use crate::receiver::{FeedReceiver, ReceiveLimits};
-use crate::sender::{Detour, FeedSender, Step};
+use crate::sender::{FeedSender, Step, UdpFallback};
 use shoal_bridge_core::endpoint::HEADER;
 use shoal_bridge_core::local::cursor::Limits;
 use shoal_bridge_core::local::outbound::JoinPoints;
@@ -43,7 +43,7 @@ enum Fault {
     ReceiverRestarts,
     /// Either end gets a frame of the current round (attempt to run the feed) with numbers that cannot be right.
     WrongNumbers,
-    Hurry(Detour),
+    Reachable(UdpFallback),
     MemoryFills,
     MemoryIsFreed,
     FilterChanges(&'static str),
@@ -61,7 +61,7 @@ pub(super) struct Site {
     receiver: FeedReceiver<Proxy>,
     readers: Vec<LocalSubscription>,
     /// What a real bridge keeps in a file for its successor.
-    tally: Tally,
+    watermark: Watermark,
     /// The tally at the receiver's last restart, and how many messages up to it have arrived only afterwards. They were
     /// counted as lost, and the sender has repeated them.
     restarted_at: u64,
@@ -85,7 +85,7 @@ fn sender(qos: Qos, days: u64, rng: &mut Rng) -> FeedSender {
 fn receiver(qos: Qos, readers: &[LocalSubscription], subscription: &Rc<RefCell<Subscription>>) -> FeedReceiver<Proxy> {
     let proxy = Proxy { subscription: subscription.clone(), published: 0, last: 0 };
     let mut receiver = FeedReceiver::new(proxy, qos, ReceiveLimits { longest: 1 << 20, max_age: None });
-    receiver.follow(readers);
+    receiver.set_subscriptions(readers);
     receiver
 }
 
@@ -93,7 +93,7 @@ impl Site {
     pub(super) fn new(qos: Qos, link_faults: LinkFaults, mut rng: Rng) -> Self {
         let subscription = Rc::<RefCell<Subscription>>::default();
         subscription.borrow_mut().wants_history = qos.durability == Durability::TransientLocal;
-        let readers = vec![LocalSubscription { gid: Gid::default(), id: READER, qos, wish: None }];
+        let readers = vec![LocalSubscription { gid: Gid::default(), id: READER, qos, demand: None }];
         Self {
             qos,
             burst: None,
@@ -103,7 +103,7 @@ impl Site {
             path: Path::default(),
             receiver: receiver(qos, &readers, &subscription),
             readers,
-            tally: Tally::default(),
+            watermark: Watermark::default(),
             restarted_at: 0,
             recovered: 0,
             subscription,
@@ -136,8 +136,11 @@ impl Site {
     }
 
     /// During this time the feed takes the detour.
-    pub(super) fn with_detour(mut self, time: Range<Time>) -> Self {
-        self.faults.extend([(time.start, Fault::Hurry(Detour::Long)), (time.end, Fault::Hurry(Detour::None))]);
+    pub(super) fn with_fallback(mut self, time: Range<Time>) -> Self {
+        self.faults.extend([
+            (time.start, Fault::Reachable(UdpFallback::Long)),
+            (time.end, Fault::Reachable(UdpFallback::None)),
+        ]);
         self.faults.sort_by_key(|(at, _)| std::cmp::Reverse(*at));
         self
     }
@@ -157,11 +160,11 @@ impl Site {
         let subscription = |(id, expression): (u64, &&str)| {
             let types = vec![vec![Member { name: "low".into(), element: Element::Unsigned(1), count: 1 }]];
             let filter = Portable { expression: expression.to_string(), parameters: Vec::new(), types };
-            let wish = (!expression.is_empty()).then_some(Demand::Filter(filter));
-            LocalSubscription { gid: Gid::default(), id, qos: self.qos, wish }
+            let demand = (!expression.is_empty()).then_some(Demand::Filter(filter));
+            LocalSubscription { gid: Gid::default(), id, qos: self.qos, demand }
         };
         self.readers = (READER..).zip(expressions).map(subscription).collect();
-        self.receiver.follow(&self.readers);
+        self.receiver.set_subscriptions(&self.readers);
         for reader in &self.readers {
             self.join_points.entry(reader.id).or_default();
         }
@@ -227,12 +230,12 @@ impl Site {
     fn suffer(&mut self, now: Time, fault: Fault) {
         self.happened.push(fault);
         match fault {
-            Fault::Hurry(detour) => self.sender.hurry(detour),
+            Fault::Reachable(fallback) => self.sender.on_reachable(fallback),
             Fault::MemoryFills => self.subscription.borrow_mut().is_memory_full = true,
             Fault::MemoryIsFreed => self.subscription.borrow_mut().is_memory_full = false,
             Fault::FilterChanges(filter) => self.set_filters(&[filter]),
             Fault::SenderRestarts => {
-                self.allowance.note_restart();
+                self.allowance.record_restart();
                 // Start from the position that a real bridge would have saved in its ledger file.
                 let arrived = self
                     .sender
@@ -244,7 +247,7 @@ impl Site {
             }
             Fault::ReceiverRestarts => {
                 self.receiver = receiver(self.qos, &self.readers, &self.subscription);
-                self.restarted_at = self.tally.sequence;
+                self.restarted_at = self.watermark.sequence;
             }
             Fault::WrongNumbers => {
                 let next = self.sender.arrived().map_or(1, |arrived| arrived.number + 1);
@@ -255,7 +258,7 @@ impl Site {
                 let accept = Accept {
                     receipt: Some(receipt.clone()),
                     readers: vec![READER],
-                    wishes: Vec::new(),
+                    demands: Vec::new(),
                     held: Vec::new(),
                 };
                 self.there.send(now, Transmit::urgent(self.round, FrameBody::Entries(vec![entry])));
@@ -273,15 +276,15 @@ impl Site {
     /// Returns when the receiver has more to do, by its own clock.
     fn receive(&mut self, now: Time) -> Option<Time> {
         let clock = now + self.ahead;
-        while let Some(Transmit { round, says, extension, payload, lane }) = self.there.receive(now) {
+        while let Some(Transmit { round, body, extension, payload, lane }) = self.there.receive(now) {
             self.receiver.answer_lane = if lane == Lane::Datagram { lane } else { Lane::Urgent };
-            match (says, extension) {
+            match (body, extension) {
                 (FrameBody::Offer(offer), _) => {
                     if let Some(it) = self.receiver.accept(clock, round, &offer, true) {
                         self.back.send(now, it);
                     }
                     if self.receiver.sequence().is_none() {
-                        self.receiver.resume(self.tally);
+                        self.receiver.resume(self.watermark);
                     }
                 }
                 (FrameBody::Entries(entries), Some(Extension::Entries(timing))) => {
@@ -290,7 +293,7 @@ impl Site {
                 (FrameBody::Entries(entries), _) => _ = self.receiver.take(clock, round, (&entries, None), &payload),
                 (other, _) => panic!("a sender has sent {other:?}"),
             }
-            self.tally.sequence = self.tally.sequence.max(self.receiver.sequence().unwrap_or(0));
+            self.watermark.sequence = self.watermark.sequence.max(self.receiver.sequence().unwrap_or(0));
         }
         if let Some(frame) = self.receiver.poll(clock) {
             self.back.send(now, frame);
@@ -303,17 +306,17 @@ impl Site {
         let is_best_effort = self.qos.reliability == Reliability::BestEffort;
         let limits = Limits { newest, is_best_effort, burst: self.burst, ..Limits::default() };
         while let Some(frame) = self.back.receive(now) {
-            self.allowance.note_heard(now, stream.sent(), &frame);
-            let Transmit { round, says, extension, .. } = frame;
-            let terms = extension.map(|extension| match extension {
-                Extension::Receiver(terms) => terms,
+            self.allowance.record_received(now, stream.sent(), &frame);
+            let Transmit { round, body, extension, .. } = frame;
+            let report = extension.map(|extension| match extension {
+                Extension::Receiver(report) => report,
                 other => panic!("a receiver has sent {other:?}"),
             });
-            self.sender.hear(
+            self.sender.on_frame(
                 Step { now, stream, join_points: &mut self.join_points, path: &mut self.path, limits },
                 round,
-                says,
-                terms,
+                body,
+                report,
             );
         }
         let (step, mut frames) =
@@ -381,7 +384,7 @@ impl Site {
 fn a_request_for_an_offer_is_repeated_soon_while_the_sender_shows_that_it_has_not_got_it() {
     let mut receiver = Site::new(Qos::DEFAULT, LinkFaults::default(), Rng::with_seed(1)).receiver;
     let at = |millis| Time(0) + Duration::from_millis(millis);
-    assert!(receiver.poll(at(0)).is_some_and(|frame| matches!(frame.says, FrameBody::Ask)));
+    assert!(receiver.poll(at(0)).is_some_and(|frame| matches!(frame.body, FrameBody::Ask)));
     assert_eq!(receiver.due(), Some(at(1000)));
     receiver.take(at(30), 5, (&[], None), &Vec::new());
     assert_eq!(receiver.due(), Some(at(100)));

@@ -25,10 +25,10 @@ const LINGER: Duration = Duration::from_secs(1);
 
 /// After a remote bridge has appeared, the next of its tokens may take this long to arrive, or as long as the link
 /// timeout if that is longer.
-const RETURN: Duration = Duration::from_secs(6);
+const REDECLARATION_TIMEOUT: Duration = Duration::from_secs(6);
 
 /// If the domain has another bridge with a lower context ID, this bridge waits this long for it to show a new node.
-const DEFER: Duration = Duration::from_secs(3);
+const OTHER_BRIDGE_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Bridge {
     /// Handles a token that has appeared. Tokens of this domain's own entities are ignored.
@@ -36,11 +36,11 @@ impl Bridge {
         if let Some(entity) = self.network.entities.get(key) {
             self.network.absent.remove(key);
             self.network.probed.remove(&entity.id());
-            self.calls.note_return(now(), entity);
+            self.outgoing_calls.on_token_returned(now(), entity);
             if let Some(site) = entity.site() {
-                self.network.sites.note_declaration(site, Instant::now());
+                self.network.sites.record_declaration(site, Instant::now());
             }
-            return self.senders.note(entity, false);
+            return self.senders.set_absent(entity, false);
         }
         let is_foreign = |token: &Token| token.node.site != Some(self.member.site);
         let (Some(original), view) = (Token::parse(key).filter(is_foreign), &self.options.view) else { return };
@@ -56,27 +56,27 @@ impl Bridge {
             return self.outbox.links.rejections.refuse_entity(MAX_PROXIES);
         }
         let topic = original.endpoint.as_ref().map(|endpoint| tokens::key(view, endpoint)).unwrap_or_default();
-        let entity = Entity { gid: token::gid(key), topic, original, token, node: None, came: Instant::now() };
+        let entity = Entity { gid: token::gid(key), topic, original, token, node: None, arrived_at: Instant::now() };
         self.exports.meets_humble |= entity.has_no_hash();
-        self.is_due = true;
+        self.needs_sync = true;
         if let Some(site) = entity.site() {
-            self.network.sites.note_declaration(site, entity.came);
+            self.network.sites.record_declaration(site, entity.arrived_at);
             *self.network.of_site.entry(site).or_default() += 1;
         }
         self.network.entities.insert(key.to_owned(), entity);
-        self.show(key);
+        self.add_proxy(key);
     }
 
     pub(super) fn on_token_removed(&mut self, key: &str) {
         self.network.refused.remove(key);
-        self.network.unshown.remove(key);
+        self.network.pending.remove(key);
         match self.network.entities.get(key).filter(|entity| entity.lingers()) {
             Some(entity) => {
                 self.network.absent.insert(key.to_owned(), Instant::now());
-                self.senders.note(entity, true);
-                self.is_due |= self.network.is_on_dds(entity);
+                self.senders.set_absent(entity, true);
+                self.needs_sync |= self.network.is_on_dds(entity);
                 if entity.kind() == Kind::Service {
-                    self.calls.note_absence(entity);
+                    self.outgoing_calls.on_service_absent(entity);
                 }
                 let site = entity.site().filter(|site| self.network.sites.name(*site).is_some());
                 if let Some(site) = site.filter(|_| entity.kind() != Kind::Publisher) {
@@ -102,17 +102,17 @@ impl Bridge {
     /// Whether a token that is absent since `since` may return, because its bridge has restarted or reconnected and is
     /// still declaring its tokens.
     fn may_return(&self, site: Site, since: Instant) -> bool {
-        let silence = self.options.link.timeout.max(RETURN);
-        let patience = self.options.patience.max(RETURN);
+        let silence = self.options.link.timeout.max(REDECLARATION_TIMEOUT);
+        let patience = self.options.patience.max(REDECLARATION_TIMEOUT);
         self.network.sites.may_return(site, since, Instant::now(), silence, patience)
     }
 
     fn remove(&mut self, key: &str, cause: RemovalCause) {
-        self.hide(key, cause);
+        self.remove_proxy(key, cause);
         let gid = token::gid(key);
-        self.requests.remove(&gid);
+        self.incoming_calls.remove(&gid);
         if cause == RemovalCause::Left {
-            self.requests.note_left(now(), &gid);
+            self.incoming_calls.on_client_left(now(), &gid);
         }
         self.network.probed.remove(&frame::id(&gid));
         if let Some(site) = self.network.entities.remove(key).and_then(|entity| entity.site()) {
@@ -156,11 +156,11 @@ impl Bridge {
     }
 
     /// Announces the local clients that have left before their requests to another bridge were sent.
-    pub(super) fn show_departed_clients(&mut self, now: Time) {
-        for (client, key) in self.calls.departed_clients(&self.exports) {
+    pub(super) fn announce_departed_clients(&mut self, now: Time) {
+        for (client, key) in self.outgoing_calls.departed_clients(&self.exports) {
             let mut services = self.network.entities.values().filter(|entity| entity.kind() == Kind::Service);
             if let Some(service) = services.find(|service| service.site().is_some() && *service.topic == *key) {
-                self.exports.show_departed_client(now, &self.outbox.session, client, &service.original);
+                self.exports.announce_departed_client(now, &self.outbox.session, client, &service.original);
             }
         }
     }
@@ -170,7 +170,7 @@ impl Bridge {
         let publishers = self.network.entities.iter().filter(|(_, entity)| entity.kind() == Kind::Publisher);
         let publishers: Vec<_> = publishers.map(|(key, _)| key.clone()).collect();
         for key in &publishers {
-            self.hide(key, RemovalCause::CutOff);
+            self.remove_proxy(key, RemovalCause::CutOff);
         }
     }
 
@@ -195,7 +195,7 @@ impl Bridge {
     /// Shows the entities that another bridge no longer shows, and hides the entities that another bridge shows. Also
     /// recreates the proxy of a ROS 2 Humble endpoint, which has no type hash, when the domain knows its type hash,
     /// and an `rmw_zenoh_cpp` subscription when a local publisher that does not offer its QoS appears or leaves.
-    pub(super) fn settle(&mut self) {
+    pub(super) fn reconcile_proxies(&mut self) {
         let mut changed = Vec::new();
         let mut weakened = Vec::new();
         for (key, entity) in &self.network.entities {
@@ -220,64 +220,64 @@ impl Bridge {
         }
         self.drain(&weakened);
         for key in &changed {
-            self.hide(key, RemovalCause::Replaced);
+            self.remove_proxy(key, RemovalCause::Replaced);
         }
         for key in &changed {
-            self.show(key);
+            self.add_proxy(key);
         }
         // What another bridge delivers meanwhile must not count as lost if this one takes over again.
         for publisher in self.network.entities.values().filter(|entity| entity.kind() == Kind::Publisher) {
             if publisher.site().is_none()
                 && self.network.nodes.is_elsewhere(self.member.context.id(), &publisher.token.node)
             {
-                self.feeds.tallies.lock().forget(stream_of(&publisher.topic, &publisher.gid));
+                self.feeds.watermarks.lock().forget(stream_of(&publisher.topic, &publisher.gid));
             }
         }
         // Only the bridge that shows a remote client answers the client's requests.
         for client in self.network.entities.values().filter(|entity| entity.kind() == Kind::Client) {
             if self.network.nodes.is_elsewhere(self.member.context.id(), &client.token.node) {
-                self.requests.leave(client.gid);
+                self.incoming_calls.hand_over(client.gid);
             }
         }
     }
 
     /// Shows an entity in the domain, unless another bridge does so.
-    fn show(&mut self, key: &str) {
+    fn add_proxy(&mut self, key: &str) {
         let (Some(entity), own) = (self.network.entities.get(key), self.member.context.id()) else { return };
         // A publisher's limits depend on the name of its bridge, and the token with that name may arrive later.
         let lacks_name = entity.site().is_some_and(|site| self.network.sites.name(site).is_none());
         if self.network.nodes.is_elsewhere(own, &entity.token.node) || lacks_name && entity.kind() == Kind::Publisher {
             return;
         }
-        let later = entity.came + DEFER;
+        let later = entity.arrived_at + OTHER_BRIDGE_TIMEOUT;
         if self.network.nodes.defers(own, &entity.token.node) && later > Instant::now() {
             self.network.deferred = self.network.deferred.into_iter().chain([later]).min();
-        } else if let Err(reason) = self.stand_for(key) {
+        } else if let Err(reason) = self.create_proxy(key) {
             // Forget the entity, or the bridge would retry forever: each attempt to show it changes the graph, and each
             // change of the graph would cause another attempt.
-            if !self.network.unshown.contains(key) {
+            if !self.network.pending.contains(key) {
                 log::warn!("cannot show {key:?} in the domain: {}", reason.to_string().escape_debug());
             }
             let may_succeed_later = matches!(&reason, Error::Domain(reason) if reason.is_out_of_room());
             if may_succeed_later && !self.network.absent.contains_key(key) {
-                self.network.unshown.insert(key.to_owned());
+                self.network.pending.insert(key.to_owned());
             }
             self.remove(key, RemovalCause::Left);
         }
     }
 
     /// Tries again to show the entities that have found no room.
-    pub(super) fn show_again(&mut self) {
-        for key in self.network.unshown.clone() {
+    pub(super) fn retry_pending_proxies(&mut self) {
+        for key in self.network.pending.clone() {
             self.on_token_added(&key);
             if !self.network.entities.contains_key(&key) {
                 return;
             }
-            self.network.unshown.remove(&key);
+            self.network.pending.remove(&key);
         }
     }
 
-    fn stand_for(&mut self, key: &str) -> Result<()> {
+    fn create_proxy(&mut self, key: &str) -> Result<()> {
         let Some(entity) = self.network.entities.get_mut(key) else { return Ok(()) };
         let node = self.network.nodes.get(&self.member.context, &entity.token.node)?;
         entity.node = Some(node.clone());
@@ -291,7 +291,7 @@ impl Bridge {
         let entity = &self.network.entities[key];
         let Some(endpoint) = &entity.token.endpoint else { return Ok(()) };
         match endpoint.kind {
-            Kind::Publisher => self.stand_for_publisher(key, &node)?,
+            Kind::Publisher => self.create_publisher_proxy(key, &node)?,
             Kind::Subscription => {
                 let relay = Relay::new(&node, &endpoint.name, &endpoint.endpoint().type_info(), endpoint.qos)?;
                 // DDS has carried what was published while no Zenoh bridge ran.
@@ -299,18 +299,18 @@ impl Bridge {
                 self.senders.add(entity, &endpoint.name, relay, &self.network.sites, resumes);
             }
             Kind::Service => {
-                self.calls.add(now(), entity, &node, &endpoint.endpoint(), &self.inbox)?;
+                self.outgoing_calls.add(now(), entity, &node, &endpoint.endpoint(), &self.inbox)?;
                 if self.network.absent.contains_key(key) {
-                    self.calls.note_absence(entity);
+                    self.outgoing_calls.on_service_absent(entity);
                 }
             }
-            Kind::Client => self.requests.add(&entity.topic, entity.gid, &node, endpoint)?,
+            Kind::Client => self.incoming_calls.add(&entity.topic, entity.gid, &node, endpoint)?,
             Kind::Node => {}
         }
         Ok(())
     }
 
-    fn stand_for_publisher(&mut self, key: &str, node: &Arc<Node>) -> Result<()> {
+    fn create_publisher_proxy(&mut self, key: &str, node: &Arc<Node>) -> Result<()> {
         let Some(entity) = self.network.entities.get(key) else { return Ok(()) };
         let Some(endpoint) = &entity.token.endpoint else { return Ok(()) };
         let (site, session) = (entity.site(), &entity.token.node.session);
@@ -337,7 +337,7 @@ impl Bridge {
         } else {
             let (proxy, is_strict) = (Arc::new(proxy.into()), max_age.is_some());
             let max_age = least([max_age, span(endpoint.qos.lifespan)]);
-            let target = Target { proxy, counter, max_age, is_strict, tallies: self.feeds.tallies.clone() };
+            let target = Target { proxy, counter, max_age, is_strict, watermarks: self.feeds.watermarks.clone() };
             if target.max_age.is_some() {
                 self.outbox.links.warn_once(format!(
                     "{:?} has a lifespan or max-age, but rmw_zenoh_cpp does not report its clock. The bridge estimates \
@@ -354,14 +354,14 @@ impl Bridge {
     pub(super) fn renew_leases(&mut self) -> Option<Time> {
         self.leases.poll(now(), |key, _| {
             match self.network.entities.get(key).filter(|_| !self.network.absent.contains_key(key)) {
-                Some(entity) if entity.site().is_some() => self.feeds.is_present(entity.id()),
-                Some(entity) => self.samples.is_present(&entity.topic, &entity.gid),
+                Some(entity) if entity.site().is_some() => self.feeds.on_token_present(entity.id()),
+                Some(entity) => self.samples.on_token_present(&entity.topic, &entity.gid),
                 None => {}
             }
         })
     }
 
-    fn hide(&mut self, key: &str, cause: RemovalCause) {
+    fn remove_proxy(&mut self, key: &str, cause: RemovalCause) {
         let Some(entity) = self.network.entities.get_mut(key) else { return };
         let Some(_node) = entity.node.take() else { return };
         self.leases.remove(&key.to_owned());
@@ -369,8 +369,8 @@ impl Bridge {
             (Kind::Publisher, Some(_)) => self.feeds.remove(entity.id(), cause),
             (Kind::Publisher, None) => self.samples.remove(&entity.topic, &entity.gid, cause),
             (Kind::Subscription, _) => self.senders.remove(entity),
-            (Kind::Service, _) => self.calls.remove(now(), entity, cause),
-            (Kind::Client, _) => self.requests.remove(&entity.gid),
+            (Kind::Service, _) => self.outgoing_calls.remove(now(), entity, cause),
+            (Kind::Client, _) => self.incoming_calls.remove(&entity.gid),
             (Kind::Node, _) => {}
         }
     }

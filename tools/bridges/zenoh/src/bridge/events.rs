@@ -10,16 +10,16 @@ use std::time::{Duration, Instant};
 
 /// Zenoh computes its routes shortly after a router has connected, and drops messages until then. So new tokens wait
 /// for the routes. Routers may keep connecting one after another, so the wait is limited to this time.
-const LONGEST_WAIT: Duration = Duration::from_secs(5);
+const ROUTES_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The loop handles at most this many events before it sends messages again.
-const AT_ONCE: usize = 1024;
+const MAX_EVENTS_PER_PASS: usize = 1024;
 
 impl Bridge {
     /// Handles the pending events, and returns the time at which to call again.
     pub(super) fn handle_events(&mut self) -> Option<Instant> {
-        let events: Vec<_> = self.events.try_iter().take(AT_ONCE).collect();
-        let (more, routes) = ((events.len() == AT_ONCE).then(Instant::now), self.routes_come());
+        let events: Vec<_> = self.events.try_iter().take(MAX_EVENTS_PER_PASS).collect();
+        let (more, routes) = ((events.len() == MAX_EVENTS_PER_PASS).then(Instant::now), self.routes_deadline());
         if routes.is_none() {
             self.network.since = None;
             for event in std::mem::take(&mut self.network.postponed) {
@@ -40,9 +40,9 @@ impl Bridge {
     }
 
     /// The time until which new tokens wait for Zenoh's routes at most. `None`: they need not wait.
-    fn routes_come(&mut self) -> Option<Instant> {
+    fn routes_deadline(&mut self) -> Option<Instant> {
         let since = *self.network.since.get_or_insert_with(Instant::now);
-        Some(since + LONGEST_WAIT).filter(|last| *last > Instant::now() && !self.outbox.links.are_routed())
+        Some(since + ROUTES_TIMEOUT).filter(|last| *last > Instant::now() && !self.outbox.links.are_routed())
     }
 
     fn handle(&mut self, event: Event) {
@@ -50,13 +50,15 @@ impl Bridge {
             Event::Bridge { key, is_alive } => self.on_bridge_token(&key, is_alive),
             Event::Token { key, is_alive: true } => self.on_token_added(&key),
             Event::Token { key, is_alive: false } => self.on_token_removed(&key),
-            Event::Frame(frame) => self.hear(frame),
-            Event::Received(feed) => self.feeds.note(feed),
-            Event::History { topic, place } => self.samples.fetch(&self.outbox.session, &topic, &place),
+            Event::Frame(frame) => self.on_frame(frame),
+            Event::Received(feed) => self.feeds.on_entries(feed),
+            Event::History { topic, history_key } => self.samples.fetch(&self.outbox.session, &topic, &history_key),
             Event::NoRoom => self.samples.retry_soon(),
-            Event::Request(query) => self.requests.ask(now(), query),
-            Event::Asked(key) => self.calls.note(key),
-            Event::QueryEnded { call, number, is_settled } => self.calls.end_query(now(), call, number, is_settled),
+            Event::Request(query) => self.incoming_calls.on_query(now(), query),
+            Event::Asked(key) => self.outgoing_calls.on_request(key),
+            Event::QueryEnded { call, number, is_settled } => {
+                self.outgoing_calls.end_query(now(), call, number, is_settled)
+            }
         }
     }
 
@@ -77,37 +79,37 @@ impl Bridge {
             (false, false) => return self.outbox.links.remove_obstacle(&key),
         }
         let sites = &mut self.network.sites;
-        sites.note(site, key, is_alive.then_some(name));
+        sites.set_bridge(site, key, is_alive.then_some(name));
         self.senders.update_site(site, sites);
-        self.silence.end_detour(site);
+        self.silence.end_fallback(site);
         // Remote publishers are shown only once the name of their bridge is known, so have the main loop check them
         // again.
-        self.is_due = true;
+        self.needs_sync = true;
     }
 
     /// Handles a frame. All bridges of this domain receive it, and only the bridge that shows the sender's nodes
     /// answers.
-    fn hear(&mut self, frame: Frame) {
-        let answer = (frame.says == FrameBody::Closed).then_some((frame.feed, frame.round));
-        if let Some(detour) = self.silence.note_frame(now(), frame.from, answer) {
-            self.senders.hurry(frame.from, detour);
+    fn on_frame(&mut self, frame: Frame) {
+        let answer = (frame.body == FrameBody::Closed).then_some((frame.feed, frame.round));
+        if let Some(fallback) = self.silence.on_frame(now(), frame.from, answer) {
+            self.senders.on_reachable(frame.from, fallback);
         }
         let is_elsewhere = self.network.nodes.is_site_elsewhere(self.member.context.id(), frame.from);
         if is_elsewhere || self.network.sites.name(frame.from).is_none() {
             return;
         }
-        if frame.says == FrameBody::Closed {
+        if frame.body == FrameBody::Closed {
             self.confirm_gone(frame.from, frame.feed);
         }
-        match &frame.says {
+        match &frame.body {
             FrameBody::Offer(offer) if !self.admit(frame.from, &offer.token) => {
                 self.outbox.answer(frame.from, frame.feed, frame.round, FrameBody::Refuse);
             }
             FrameBody::Offer(_) | FrameBody::Entries(_) | FrameBody::Alive(_) | FrameBody::Closed => {
-                self.feeds.hear(frame, &self.outbox)
+                self.feeds.on_frame(frame, &self.outbox)
             }
             FrameBody::Ask | FrameBody::Accept(_) | FrameBody::Refuse | FrameBody::Receipt(_) => {
-                self.senders.hear(now(), frame, &self.outbox)
+                self.senders.on_frame(now(), frame, &self.outbox)
             }
         }
     }

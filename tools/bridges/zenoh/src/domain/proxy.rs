@@ -5,7 +5,7 @@ use shoal_bridge_core::handover::MessageNames;
 use shoal_bridge_core::local::outbound::{BACKLOG_WARNING, NOTABLE_WAIT};
 use shoal_bridge_core::local::publisher::{ProxyPublisher, Unpublished};
 use shoal_bridge_core::time::{now, span, Time};
-use shoal_bridge_feed::ends::Sink;
+use shoal_bridge_feed::interface::Sink;
 use shoal_rmw::tools::Relayed;
 use shoal_rmw::{Gid, Qos};
 use std::ops::Range;
@@ -14,7 +14,7 @@ use zenoh::bytes::ZBytes;
 
 /// How many unacknowledged items a proxy's work queue may have. The sending bridge sends only one unacknowledged
 /// item per consumer, so this is rarely reached.
-const ITEMS: usize = 4096;
+const MAX_OPEN_ITEMS: usize = 4096;
 
 /// Why the proxy of a remote entity is removed.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -72,7 +72,7 @@ impl Sink for Proxy {
         self.local.renew();
     }
 
-    fn note_newcomer(&mut self) {
+    fn on_new_subscription(&mut self) {
         self.newest_join = Some(now());
     }
 
@@ -85,7 +85,7 @@ impl Sink for Proxy {
         }
         // This call makes subscriptions report their progress from the first message on.
         self.behind();
-        let made = lease.map_or(Ok(()), |lease| self.local.publisher().stream().make_queue(ITEMS, lease));
+        let made = lease.map_or(Ok(()), |lease| self.local.publisher().stream().make_queue(MAX_OPEN_ITEMS, lease));
         made.inspect_err(|reason| log::warn!("cannot share the work of {:?}: {reason}", self.local.endpoint().name))
             .is_ok()
     }
@@ -114,7 +114,7 @@ impl Sink for Proxy {
         self.local.publish(now(), &message.with_origin(relayed, age))
     }
 
-    fn missing_everywhere(&mut self, count: u64, before: i64) -> u64 {
+    fn missing_on_both_bridges(&mut self, count: u64, before: i64) -> u64 {
         self.names.as_ref().map_or(count, |names| names.lost(now(), count, before))
     }
 

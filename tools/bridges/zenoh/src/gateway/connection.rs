@@ -8,12 +8,12 @@ use super::batch::Batch;
 use super::datagrams::{Datagrams, Port, Received};
 use super::failure::{because, closed, explain};
 use super::handshake::Handshake;
+use super::inspector::{Filter, Inspector};
 use super::links::{Link, Links};
 use super::pacer::Pacer;
 use super::peer::Peer;
 use super::pieces::mask_of;
 use super::queue::{Packet, Popped, Queue};
-use super::screen::{Filter, Screen};
 use super::tcp::{self, Meter};
 use parking_lot::Mutex;
 use shoal_bridge_core::options::{LinkOptions, Quotas};
@@ -34,19 +34,19 @@ use zenoh_protocol::core::Priority;
 use zenoh_protocol::transport::close::reason::MAX_LINKS;
 
 /// One write has about this many bytes at most, which bounds the wait of a packet with a higher priority.
-const WRITE: usize = 60 << 10;
+const MAX_WRITE_BYTES: usize = 60 << 10;
 
 /// How often a link checks its time limits.
 const TICK: Duration = Duration::from_millis(250);
 
 /// A link with an alternative ends when TCP has got no acknowledgement for this time and two round trips. It is checked
 /// five times in this time, and sends a keep-alive if it is quiet.
-const SILENT: Duration = Duration::from_millis(200);
+const FAILOVER_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Zenoh sends its declarations only to routers that are new since it last computed its routes. A router that
 /// disconnects and reconnects between two computations gets none. The gateway assumes this case, and connects again, if
 /// one side has declared nothing and the peer has sent no declaration for this long.
-const UNROUTED: Duration = Duration::from_secs(3);
+const ROUTE_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// That time doubles up to so often while links stay without a route, because Zenoh may merely be slow.
 const MAX_DOUBLINGS: u32 = 4;
@@ -58,7 +58,7 @@ const MIN_SETTLING_TIME: Duration = Duration::from_secs(30);
 const MAX_SETTLING_TIME: Duration = Duration::from_secs(600);
 
 /// The queue of a link may hold two messages of the maximum size, plus this many bytes.
-const SPARE: usize = 64 << 20;
+const SPARE_QUEUE_BYTES: usize = 64 << 20;
 
 /// How long the last messages may take when Zenoh closes the link.
 const FLUSH_TIME: Duration = Duration::from_secs(2);
@@ -76,7 +76,7 @@ pub(super) struct Setup<'a> {
 }
 
 struct State<'a> {
-    screen: Screen,
+    inspector: Inspector,
     handshake: Handshake<'a>,
     /// The link. `None` during the handshake.
     link: Option<Arc<Link>>,
@@ -115,7 +115,7 @@ pub(super) async fn run(
     mut setup: Setup<'_>,
 ) -> io::Result<()> {
     let (received, datagrams) = Datagrams::channel();
-    let connection = Connection::new(Screen::new(setup.options.quotas, setup.filter.take()), setup, received);
+    let connection = Connection::new(Inspector::new(setup.options.quotas, setup.filter.take()), setup, received);
     let (from_network, to_network) = tokio::io::split(network);
     let (from_zenoh, to_zenoh) = local.split();
     let to_zenoh = tokio::sync::Mutex::new(to_zenoh);
@@ -123,7 +123,7 @@ pub(super) async fn run(
         end = connection.outward(from_zenoh, to_network) => end,
         end = connection.inward(from_network, &to_zenoh) => end,
         end = connection.datagrams(datagrams, &to_zenoh) => end,
-        end = connection.show_progress(&to_zenoh) => end,
+        end = connection.keep_zenoh_alive(&to_zenoh) => end,
         end = connection.watch() => end,
     };
     let outcome = connection.end(end);
@@ -145,10 +145,10 @@ async fn close_local(mut local: UnixStream) {
 type End = io::Result<Infallible>;
 
 impl<'a> Connection<'a> {
-    fn new(screen: Screen, setup: Setup<'a>, received: mpsc::Sender<Received>) -> Self {
+    fn new(inspector: Inspector, setup: Setup<'a>, received: mpsc::Sender<Received>) -> Self {
         let begun = Instant::now();
         let state = State {
-            screen,
+            inspector,
             handshake: Handshake::default(),
             link: None,
             datagrams: None,
@@ -215,7 +215,7 @@ impl<'a> Connection<'a> {
 
     fn enqueue(&self, batch: &Batch) -> io::Result<()> {
         let state = &mut *self.state.lock();
-        let packets = self.screen(state, Direction::Out, batch)?;
+        let packets = self.inspect(state, Direction::Out, batch)?;
         // A stopping bridge drops its control messages, so it withdraws no liveliness tokens, which announce its nodes
         // and endpoints. Its peers then see all tokens disappear with the link, and wait for the bridge to restart.
         let is_closing = *self.setup.links.is_closing.borrow();
@@ -226,7 +226,7 @@ impl<'a> Connection<'a> {
         }
         // A lower quota limits only what this bridge receives. The peer may accept larger messages.
         let (queue, longest) = (self.queue.lock(), self.setup.options.quotas.message.max(Quotas::default().message));
-        if queue.bytes > longest.saturating_mul(2).saturating_add(SPARE) {
+        if queue.bytes > longest.saturating_mul(2).saturating_add(SPARE_QUEUE_BYTES) {
             Err(because(format!("it is too slow: {} MiB wait that may not be dropped", queue.bytes >> 20)))
         } else {
             Ok(())
@@ -253,10 +253,10 @@ impl<'a> Connection<'a> {
             let unacknowledged = self.setup.peer.socket.as_ref().and_then(tcp::unacknowledged).unwrap_or(0);
             pacer.observe(now, unacknowledged, self.setup.peer.tcp().map_or(Duration::MAX, |tcp| tcp.round_trip));
         }
-        while bytes < WRITE && batches.len() < 64 {
+        while bytes < MAX_WRITE_BYTES && batches.len() < 64 {
             let Some(Popped { batch, is_bulk }) = queue.pop(pacer.piece(now)) else { break };
             bytes += batch.bytes().len();
-            pacer.note_write(now, batch.bytes().len(), is_bulk);
+            pacer.record_write(now, batch.bytes().len(), is_bulk);
             batches.push(batch);
         }
         if full(&queue) < before {
@@ -280,17 +280,17 @@ impl<'a> Connection<'a> {
 
     /// Sends Zenoh keep-alives while a batch is arriving. On a slow link one batch may take longer than the link
     /// timeout.
-    async fn show_progress(&self, zenoh: &tokio::sync::Mutex<impl AsyncWrite + Unpin>) -> End {
+    async fn keep_zenoh_alive(&self, zenoh: &tokio::sync::Mutex<impl AsyncWrite + Unpin>) -> End {
         loop {
             tokio::time::sleep(TICK).await;
-            if self.is_receiving.swap(false, Ordering::Relaxed) && self.note_progress() {
+            if self.is_receiving.swap(false, Ordering::Relaxed) && self.record_progress() {
                 write_all(&mut *zenoh.lock().await, &[Batch::keep_alive()]).await?;
             }
         }
     }
 
     /// Returns whether the handshake is done.
-    fn note_progress(&self) -> bool {
+    fn record_progress(&self) -> bool {
         let state = &mut *self.state.lock();
         if state.has_declared.is_none() {
             // The batch may have the peer's first declarations.
@@ -316,8 +316,8 @@ impl<'a> Connection<'a> {
     async fn deliver(&self, batch: &Batch, zenoh: &tokio::sync::Mutex<impl AsyncWrite + Unpin>) -> io::Result<()> {
         let (batches, predecessor) = {
             let state = &mut *self.state.lock();
-            let mut batches = Vec::from_iter(self.screen(state, Direction::In, batch)?.into_iter().map(|it| it.batch));
-            // If `screen` has passed nothing on (it waits for more fragments, or has refused the messages), send Zenoh
+            let mut batches = Vec::from_iter(self.inspect(state, Direction::In, batch)?.into_iter().map(|it| it.batch));
+            // If `inspector` has passed nothing on (it waits for more fragments, or has refused the messages), send Zenoh
             // a keep-alive instead, so that Zenoh does not time out on a working link.
             batches.extend((batches.is_empty() && state.link.is_some()).then(Batch::keep_alive));
             // The listening side answers the first step, from which the other side learns its session.
@@ -333,23 +333,23 @@ impl<'a> Connection<'a> {
     /// Waits until the link to the same session has ended, and takes its place.
     async fn stand_by(&self, predecessor: Weak<Link>) -> io::Result<()> {
         while predecessor.strong_count() > 0 {
-            tokio::time::sleep(SILENT / 10).await;
+            tokio::time::sleep(FAILOVER_TIMEOUT / 10).await;
         }
         if !self.state.lock().handshake.reserve(self.setup.links) {
             return Err(closed(MAX_LINKS));
         }
-        // Zenoh has to compute its routes without the peer first. See `UNROUTED`.
+        // Zenoh has to compute its routes without the peer first. See `ROUTE_TIMEOUT`.
         let since_end = self.setup.links.lost().map_or(TICK, |lost| lost.elapsed());
         tokio::time::sleep(TICK.saturating_sub(since_end)).await;
         Ok(())
     }
 
-    fn screen(&self, state: &mut State<'a>, direction: Direction, batch: &Batch) -> io::Result<Vec<Packet>> {
+    fn inspect(&self, state: &mut State<'a>, direction: Direction, batch: &Batch) -> io::Result<Vec<Packet>> {
         let not_zenoh = || because("it does not speak Zenoh; if it uses TLS, write tls/ before the address");
-        let screened = state.screen.screen(direction, batch).ok_or_else(not_zenoh)?;
-        let (was_refused, has_rules) = (state.handshake.is_refused, state.screen.has_rules());
-        for step in screened.steps {
-            state.handshake.follow(direction, step, self.setup.links, |it| self.setup.peer.may_replace(it), has_rules);
+        let inspection = state.inspector.inspect(direction, batch).ok_or_else(not_zenoh)?;
+        let (was_refused, has_rules) = (state.handshake.is_refused, state.inspector.has_rules());
+        for step in inspection.steps {
+            state.handshake.on_step(direction, step, self.setup.links, |it| self.setup.peer.may_replace(it), has_rules);
         }
         if let Some(reason) = state.handshake.closed.filter(|_| state.handshake.is_refused) {
             if !was_refused {
@@ -360,31 +360,31 @@ impl<'a> Connection<'a> {
             self.open(state);
         }
         match (direction, &state.link) {
-            (Direction::In, Some(link)) if screened.has_declaration => {
+            (Direction::In, Some(link)) if inspection.has_declaration => {
                 state.last_declared = Instant::now();
                 if state.has_declared.replace(true) != Some(true) {
-                    self.setup.links.note_silence(link.session, false);
+                    self.setup.links.record_silence(link.session, false);
                 }
             }
-            (Direction::Out, Some(link)) if screened.has_token && !link.is_routed.swap(true, Ordering::Relaxed) => {
+            (Direction::Out, Some(link)) if inspection.has_token && !link.is_routed.swap(true, Ordering::Relaxed) => {
                 self.setup.links.unrouted.store(0, Ordering::Relaxed);
                 (self.setup.links.wake)();
             }
             _ => {}
         }
-        if let Some(datagrams) = state.datagrams.as_mut().filter(|_| screened.packets.iter().any(|it| it.is_feed)) {
+        if let Some(datagrams) = state.datagrams.as_mut().filter(|_| inspection.packets.iter().any(|it| it.is_feed)) {
             datagrams.want();
         }
-        for excess in screened.excesses {
+        for excess in inspection.excesses {
             // When a router beyond the peer disconnects, its nodes and endpoints (*entities*) are not withdrawn. So
             // this link's count of entities may be too high by now: connect again to count from zero.
             if excess == Excess::Entities && state.handshake.is_router() {
-                let wait = if state.screen.keys.is_settled() { Duration::ZERO } else { MAX_SETTLING_TIME };
+                let wait = if state.inspector.keys.is_settled() { Duration::ZERO } else { MAX_SETTLING_TIME };
                 state.recount_at.get_or_insert(Instant::now() + wait);
             }
             self.setup.links.rejections.exceed(&self.setup.peer.name(), excess);
         }
-        Ok(screened.packets)
+        Ok(inspection.packets)
     }
 
     fn open(&self, state: &mut State<'a>) {
@@ -394,7 +394,7 @@ impl<'a> Connection<'a> {
         self.queue.lock().number_mask = state.handshake.resolution.and_then(mask_of);
         let link = Arc::new(Link {
             address: peer.endpoint.clone(),
-            certificate: peer.proof.as_ref().and_then(|proof| proof.name.clone()),
+            certificate: peer.tls_info.as_ref().and_then(|tls_info| tls_info.name.clone()),
             session: session.into(),
             is_routed: (!state.handshake.is_router()).into(),
             addresses: peer.addresses(),
@@ -402,9 +402,9 @@ impl<'a> Connection<'a> {
             reading: Mutex::default(),
             silence: Mutex::default(),
             queue: self.queue.clone(),
-            sites: state.screen.keys.sites.clone(),
+            sites: state.inspector.keys.sites.clone(),
         });
-        let secret = peer.proof.as_ref().map_or(&state.handshake.cookie[..], |proof| &proof.secret);
+        let secret = peer.tls_info.as_ref().map_or(&state.handshake.cookie[..], |tls_info| &tls_info.secret);
         let datagrams = |port| Datagrams::new(port, secret, (peer.address, peer.was_dialed), self.received.clone());
         state.datagrams = port.clone().and_then(datagrams);
         state.last_declared = Instant::now();
@@ -414,7 +414,7 @@ impl<'a> Connection<'a> {
     async fn watch(&self) -> End {
         loop {
             let has_alternative = self.state.lock().has_alternative;
-            tokio::time::sleep(if has_alternative { SILENT / 5 } else { TICK }).await;
+            tokio::time::sleep(if has_alternative { FAILOVER_TIMEOUT / 5 } else { TICK }).await;
             self.check(&mut self.state.lock(), Instant::now())?;
         }
     }
@@ -443,11 +443,11 @@ impl<'a> Connection<'a> {
         state.has_alternative = leads_to_bridge && (Arc::weak_count(link) > 0 || self.setup.peer.has_new_route());
         let Some(tcp) = self.setup.peer.tcp().filter(|_| state.has_alternative) else { return Ok(()) };
         let silence = link.silence();
-        if silence > SILENT + 2 * tcp.round_trip {
+        if silence > FAILOVER_TIMEOUT + 2 * tcp.round_trip {
             let millis = silence.as_millis();
             return Err(because(format!("it has not answered for {millis} ms, and there is another way")));
         }
-        if tcp.since_acknowledgement > SILENT / 5 {
+        if tcp.since_acknowledgement > FAILOVER_TIMEOUT / 5 {
             self.push(state, Packet::plain(Batch::keep_alive(), Priority::Control));
         }
         Ok(())
@@ -465,27 +465,27 @@ impl<'a> Connection<'a> {
         if now - state.last_queued > self.setup.options.timeout / 3 {
             self.push(state, Packet::plain(Batch::keep_alive(), Priority::Control));
         }
-        let has_paused = now - state.last_declared > UNROUTED;
+        let has_paused = now - state.last_declared > ROUTE_TIMEOUT;
         let settling_time = if has_paused { MIN_SETTLING_TIME } else { MAX_SETTLING_TIME };
         if now - self.begun > settling_time {
-            state.screen.keys.settle();
+            state.inspector.keys.settle();
         }
         let is_silent = state.has_declared.is_none() && state.handshake.is_router() && has_paused;
         state.has_declared = state.has_declared.or(is_silent.then_some(false));
         let unrouted = &self.setup.links.unrouted;
-        let longest_unrouted = UNROUTED * (1 << unrouted.load(Ordering::Relaxed).min(MAX_DOUBLINGS));
-        if self.setup.peer.proof.as_ref().is_some_and(|proof| proof.expiry < SystemTime::now()) {
+        let longest_unrouted = ROUTE_TIMEOUT * (1 << unrouted.load(Ordering::Relaxed).min(MAX_DOUBLINGS));
+        if self.setup.peer.tls_info.as_ref().is_some_and(|tls_info| tls_info.expiry < SystemTime::now()) {
             Err(because("a certificate has expired"))
         } else if !link.is_routed.load(Ordering::Relaxed) && now - state.last_declared > longest_unrouted {
             unrouted.fetch_add(1, Ordering::Relaxed);
             Err(because("Zenoh has found no route through it, so the bridge connects again"))
-        } else if is_silent && self.setup.links.note_silence(link.session, true) {
+        } else if is_silent && self.setup.links.record_silence(link.session, true) {
             Err(because("it has declared nothing, so the bridge connects once more"))
         } else if state.recount_at.is_some_and(|at| at <= now) {
             Err(because("its entities have to be counted again, so the bridge connects again"))
-        } else if state.screen.keys.has_room_again() {
+        } else if state.inspector.keys.has_room_again() {
             Err(because("there is room for the entities that were refused, so the bridge connects again"))
-        } else if state.screen.keys.is_worn() {
+        } else if state.inspector.keys.has_too_many_keys() {
             Err(because("many endpoints have come and gone, so the bridge connects again to free their memory"))
         } else {
             Ok(())

@@ -27,9 +27,9 @@ use tokio::sync::mpsc;
 /// fragments.
 const PIECE: usize = 1180;
 
-/// The flags of a datagram. `HEARS`: its sender has recently received a datagram from the peer. `FIRST`, `LAST`: the
+/// The flags of a datagram. `RECEIVES`: its sender has recently received a datagram from the peer. `FIRST`, `LAST`: the
 /// datagram has the first or the last piece of a batch.
-const HEARS: u8 = 1;
+const RECEIVES: u8 = 1;
 const FIRST: u8 = 2;
 const LAST: u8 = 4;
 
@@ -37,16 +37,16 @@ const LAST: u8 = 4;
 const HEADER: usize = 16;
 
 /// At most this many received datagrams of one link wait to be passed to Zenoh.
-const WAITING: usize = 1024;
+const MAX_WAITING: usize = 1024;
 
 /// The datagrams of an image are sent at once. A socket of the default size holds about 110 kB of them.
 const SOCKET_BUFFER: usize = 256 << 10;
 
 /// A received datagram proves for this long that UDP works.
-const HEARD: Duration = Duration::from_secs(5);
+const RECEIVE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// While a link has messages that could be datagrams, each side sends a datagram at least this often.
-const PROBE: Duration = Duration::from_millis(250);
+const PROBE_INTERVAL: Duration = Duration::from_millis(250);
 
 pub(super) type Received = (SocketAddr, Vec<u8>);
 
@@ -94,7 +94,7 @@ pub(super) struct Datagrams {
     received: u64,
     /// The pieces of a batch so far. `None`: one of them is missing.
     pieces: Option<Vec<u8>>,
-    heard: Option<Instant>,
+    last_received: Option<Instant>,
     /// When the peer last confirmed that it receives this side's datagrams.
     confirmed: Option<Instant>,
     /// When a message that could be a datagram last went either way.
@@ -103,8 +103,8 @@ pub(super) struct Datagrams {
     has_worked: bool,
 }
 
-fn is_recent(moment: Option<Instant>, span: Duration) -> bool {
-    moment.is_some_and(|moment| moment.elapsed() < span)
+fn is_recent(moment: Option<Instant>, period: Duration) -> bool {
+    moment.is_some_and(|moment| moment.elapsed() < period)
 }
 
 fn nonce(counter: u64) -> Nonce {
@@ -138,7 +138,7 @@ impl Datagrams {
             sent: 0,
             received: 0,
             pieces: None,
-            heard: None,
+            last_received: None,
             confirmed: None,
             wanted: None,
             last_sent: None,
@@ -148,7 +148,7 @@ impl Datagrams {
 
     /// The two ends of the queue through which a port hands datagrams to one link.
     pub(super) fn channel() -> (mpsc::Sender<Received>, mpsc::Receiver<Received>) {
-        mpsc::channel(WAITING)
+        mpsc::channel(MAX_WAITING)
     }
 
     /// Notes that the link has a message that could be a datagram.
@@ -157,7 +157,7 @@ impl Datagrams {
     }
 
     pub(super) fn are_used(&self) -> bool {
-        is_recent(self.confirmed, HEARD)
+        is_recent(self.confirmed, RECEIVE_TIMEOUT)
     }
 
     /// Sends a batch as datagrams if they have ever arrived. Returns false if it has to go over TCP too: a long silence
@@ -174,16 +174,16 @@ impl Datagrams {
 
     /// Sends probes to find out whether datagrams arrive, as long as the link has messages that could use them.
     pub(super) fn probe(&mut self) {
-        let knows_port = self.has_connected || self.heard.is_some();
-        if knows_port && is_recent(self.wanted, 2 * HEARD) && !is_recent(self.last_sent, PROBE) {
+        let knows_port = self.has_connected || self.last_received.is_some();
+        if knows_port && is_recent(self.wanted, 2 * RECEIVE_TIMEOUT) && !is_recent(self.last_sent, PROBE_INTERVAL) {
             self.seal_and_send(0, &[]);
         }
     }
 
-    fn seal_and_send(&mut self, place: u8, content: &[u8]) {
+    fn seal_and_send(&mut self, piece_flags: u8, content: &[u8]) {
         self.sent += 1;
         self.last_sent = Some(Instant::now());
-        let flags = place | (u8::from(is_recent(self.heard, HEARD)) * HEARS);
+        let flags = piece_flags | (u8::from(is_recent(self.last_received, RECEIVE_TIMEOUT)) * RECEIVES);
         let mut bytes = [&self.link[..], &self.sent.to_le_bytes(), &[flags], content].concat();
         let tag = self.sealing.seal_in_place_separate_tag(nonce(self.sent), Aad::empty(), &mut bytes[HEADER..]);
         let Ok(tag) = tag else { return };
@@ -204,8 +204,8 @@ impl Datagrams {
             self.peer = Some(from).filter(|from| from.ip() == self.peer.ip())?;
         }
         let is_next = std::mem::replace(&mut self.received, counter) == counter - 1;
-        self.heard = Some(Instant::now());
-        self.confirmed = self.heard.filter(|_| flags & HEARS != 0);
+        self.last_received = Some(Instant::now());
+        self.confirmed = self.last_received.filter(|_| flags & RECEIVES != 0);
         self.has_worked |= self.confirmed.is_some();
         let earlier = self.pieces.take().filter(|pieces| is_next && pieces.len() < WHOLE_BATCH);
         let mut pieces = if flags & FIRST == 0 { earlier? } else { Vec::new() };

@@ -47,7 +47,7 @@ impl<'a> Handshake<'a> {
     /// Tracks one step of the handshake. If access rules apply (`has_rules`), refuses a peer whose Zenoh is too old to
     /// mark the first fragment of a long message. Rules can be enforced only if Zenoh and the gateway agree where a
     /// message begins.
-    pub(super) fn follow(
+    pub(super) fn on_step(
         &mut self,
         direction: Direction,
         step: TransportBody,

@@ -17,18 +17,18 @@ use zenoh_protocol::network::{DeclareBody, Mapping};
 
 /// The limits for a key's parts (separated by `/`) and wildcards. Zenoh walks the parts recursively, and tries every
 /// way to match the wildcards.
-const PARTS: usize = 256;
-const WILDCARDS: usize = 16;
+const MAX_PARTS: usize = 256;
+const MAX_WILDCARDS: usize = 16;
 
 /// How many declarations a peer may make for each entity of its quota, besides the entity's token. An endpoint may
 /// declare the key of its token, the key of its topic or service, and a subscriber or a queryable.
 const DECLARATIONS_OF_AN_ENTITY: usize = 4;
 
 /// How many different sites a peer may announce on one link.
-const SITES: usize = 1 << 16;
+const MAX_SITES: usize = 1 << 16;
 
 /// A link is worn when it has twice its initial number of keys, plus this many.
-const WEAR: usize = 20_000;
+const MAX_EXTRA_KEYS: usize = 20_000;
 
 /// Three limits for the keys of a link, because Zenoh hangs when it runs out of key numbers. At the first, the link is
 /// worn, unless it started with more keys. At the second, the peer's new keys are refused. At the third, the link is
@@ -88,13 +88,13 @@ impl Keys {
     /// Checks a key that comes from the peer.
     pub(super) fn check(&self, key: &str) -> Result<(), Excess> {
         let count = |wanted| key.bytes().filter(|byte| *byte == wanted).count();
-        (key.len() <= self.quotas.name && count(b'/') < PARTS && count(b'*') <= WILDCARDS)
+        (key.len() <= self.quotas.name && count(b'/') < MAX_PARTS && count(b'*') <= MAX_WILDCARDS)
             .then_some(())
             .ok_or(Excess::Name)
     }
 
     /// Counts a declaration that is about to pass. `key`: its whole key.
-    pub(super) fn note(&mut self, direction: Direction, declaration: &DeclareBody, key: &str) -> Result<(), Excess> {
+    pub(super) fn record(&mut self, direction: Direction, declaration: &DeclareBody, key: &str) -> Result<(), Excess> {
         if direction == Direction::In {
             self.count(declaration, key)?;
         }
@@ -112,18 +112,18 @@ impl Keys {
 
     /// Counts an *interest* (the peer's request to be sent declarations) as one declaration, because Zenoh stores it.
     /// With `is_kept` false, counts the end of an interest.
-    pub(super) fn note_interest(&mut self, is_kept: bool) -> Result<(), Excess> {
-        let most = self.most_others();
+    pub(super) fn count_interest(&mut self, is_kept: bool) -> Result<(), Excess> {
+        let most = self.max_others();
         step(&mut self.others, is_kept, most)
     }
 
-    fn most_others(&self) -> usize {
+    fn max_others(&self) -> usize {
         self.quotas.entities.saturating_mul(DECLARATIONS_OF_AN_ENTITY).saturating_add(NUMBERS[0])
     }
 
     fn count(&mut self, declaration: &DeclareBody, key: &str) -> Result<(), Excess> {
         use DeclareBody::*;
-        let (is_full, others) = (self.entities.len() >= self.quotas.entities, self.most_others());
+        let (is_full, others) = (self.entities.len() >= self.quotas.entities, self.max_others());
         match declaration {
             DeclareToken(token) if is_token(key) => {
                 let fits = !is_full || self.entities.contains(&identity(token.id, key));
@@ -136,7 +136,7 @@ impl Keys {
                 self.was_full |= is_full;
                 Err(Excess::Entities)
             }
-            DeclareToken(_) => self.note_site(key).and_then(|()| step(&mut self.others, true, others)),
+            DeclareToken(_) => self.record_site(key).and_then(|()| step(&mut self.others, true, others)),
             DeclareKeyExpr(_) | DeclareSubscriber(_) | DeclareQueryable(_) => step(&mut self.others, true, others),
             UndeclareKeyExpr(_) | UndeclareSubscriber(_) | UndeclareQueryable(_) | UndeclareToken(_) => {
                 step(&mut self.others, false, others)
@@ -146,10 +146,10 @@ impl Keys {
     }
 
     /// Remembers the site, if the token is that of a bridge.
-    fn note_site(&self, key: &str) -> Result<(), Excess> {
+    fn record_site(&self, key: &str) -> Result<(), Excess> {
         let Some((_, site, _)) = parse_bridge_token(key).filter(|_| is_address(key)) else { return Ok(()) };
         let sites = &mut *self.sites.lock();
-        (sites.len() < SITES || sites.contains(&site)).then(|| _ = sites.insert(site)).ok_or(Excess::Entities)
+        (sites.len() < MAX_SITES || sites.contains(&site)).then(|| _ = sites.insert(site)).ok_or(Excess::Entities)
     }
 
     /// Records that the initial declarations of both sides are complete. Only the first call has an effect.
@@ -162,8 +162,8 @@ impl Keys {
     }
 
     /// Whether Zenoh probably keeps many keys for this link that are no longer used.
-    pub(super) fn is_worn(&self) -> bool {
-        let most = |first: usize| (2 * first + WEAR).min(NUMBERS[0].max(first + WEAR / 20));
+    pub(super) fn has_too_many_keys(&self) -> bool {
+        let most = |first: usize| (2 * first + MAX_EXTRA_KEYS).min(NUMBERS[0].max(first + MAX_EXTRA_KEYS / 20));
         self.declared.len() > self.settled.map_or(usize::MAX, most).min(NUMBERS[2])
     }
 
@@ -205,8 +205,8 @@ mod tests {
     #[test]
     fn each_side_has_its_own_numbers_for_keys() {
         let mut keys = Keys::new(Quotas::default());
-        keys.note(Direction::In, &key(1), "theirs").expect("there is room");
-        keys.note(Direction::Out, &key(1), "ours").expect("there is room");
+        keys.record(Direction::In, &key(1), "theirs").expect("there is room");
+        keys.record(Direction::Out, &key(1), "ours").expect("there is room");
         let resolve = |scope, mapping| {
             keys.resolve(Direction::In, &WireExpr { scope, suffix: "/x".into(), mapping }).map(Cow::into_owned)
         };
@@ -227,24 +227,24 @@ mod tests {
             (withdrawn(), "a"),
             (token(), "c"),
         ];
-        let passes = steps.map(|(body, name)| keys.note(Direction::In, &body, &format!("@ros2_lv/{name}")).is_ok());
+        let passes = steps.map(|(body, name)| keys.record(Direction::In, &body, &format!("@ros2_lv/{name}")).is_ok());
         assert_eq!(passes, [true, true, false, true, false, true, true]);
-        assert_eq!(keys.note(Direction::Out, &token(), "@ros2_lv/d"), Ok(()), "the own side has no quota");
-        assert_eq!(keys.note(Direction::In, &token(), "@shoal1/0/1/2/robot"), Ok(()), "a bridge is no entity");
+        assert_eq!(keys.record(Direction::Out, &token(), "@ros2_lv/d"), Ok(()), "the own side has no quota");
+        assert_eq!(keys.record(Direction::In, &token(), "@shoal1/0/1/2/robot"), Ok(()), "a bridge is no entity");
     }
 
     #[test]
-    fn a_link_is_worn_by_later_keys_before_zenoh_has_no_number_left() {
-        for (first, worn) in [(1000, 22_001), (40_000, 60_001), (u16::MAX, 65_001)] {
+    fn a_link_has_too_many_keys_before_zenoh_has_no_number_left() {
+        for (first, limit) in [(1000, 22_001), (40_000, 60_001), (u16::MAX, 65_001)] {
             let mut keys = Keys::new(Quotas::default());
-            let wears = |id: &u16| {
-                keys.note(Direction::Out, &key(*id), "k").expect("the own side has no quota");
+            let is_over_limit = |id: &u16| {
+                keys.record(Direction::Out, &key(*id), "k").expect("the own side has no quota");
                 if *id == first {
                     keys.settle();
                 }
-                keys.is_worn()
+                keys.has_too_many_keys()
             };
-            assert_eq!((1..=u16::MAX).find(wears), Some(worn));
+            assert_eq!((1..=u16::MAX).find(is_over_limit), Some(limit));
         }
     }
 }

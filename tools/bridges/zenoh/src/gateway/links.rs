@@ -19,7 +19,7 @@ use zenoh::session::ZenohId;
 
 /// A link is full for a priority while this many bytes are queued that belong to no feed. Feeds have their own flow
 /// control.
-pub(super) const FULL: usize = 128 << 10;
+pub(super) const FULL_BYTES: usize = 128 << 10;
 
 /// At most this many different warnings are logged.
 const MAX_WARNINGS: usize = 256;
@@ -180,7 +180,7 @@ impl Links {
 
     /// Whether a backlog makes a link full. The bridge's main loop is woken when the link has room again.
     pub(crate) fn is_full(backlog: usize) -> bool {
-        backlog >= FULL
+        backlog >= FULL_BYTES
     }
 
     pub(super) fn add(&self, link: Arc<Link>) {
@@ -204,7 +204,7 @@ impl Links {
 
     /// Records whether a router is silent on its link. With `is_silent`, returns true if the router is newly recorded:
     /// it was not silent on its previous link, and fewer than `MAX_SILENT_ROUTERS` routers were recorded.
-    pub(super) fn note_silence(&self, session: ZenohId, is_silent: bool) -> bool {
+    pub(super) fn record_silence(&self, session: ZenohId, is_silent: bool) -> bool {
         let silent = &mut self.state.lock().silent;
         if is_silent {
             silent.len() < MAX_SILENT_ROUTERS && silent.insert(session)

@@ -15,9 +15,9 @@ use tokio::net::{UnixListener, UnixStream};
 const ZENOH: &str = "zenoh";
 
 /// A socket file that is kept open only so that `/proc/self/fd` gives it a short path.
-pub(super) struct Anchor(File);
+pub(super) struct PathHandle(File);
 
-impl Anchor {
+impl PathHandle {
     fn open(path: impl AsRef<std::path::Path>) -> io::Result<Self> {
         File::options().read(true).custom_flags(nix::libc::O_PATH).open(path).map(Self)
     }
@@ -38,7 +38,7 @@ impl Anchor {
 
 /// The private folder.
 pub(super) struct Folder {
-    pub(super) anchor: Anchor,
+    pub(super) handle: PathHandle,
     _folder: TempDir,
 }
 
@@ -47,22 +47,22 @@ impl Folder {
         let mut builder = tempfile::Builder::new();
         builder.prefix("shoal-bridge-").permissions(Permissions::from_mode(0o700));
         let folder = builder.tempdir().or_else(|_| builder.tempdir_in("/dev/shm"))?;
-        Ok(Self { anchor: Anchor::open(folder.path())?, _folder: folder })
+        Ok(Self { handle: PathHandle::open(folder.path())?, _folder: folder })
     }
 
     /// Where Zenoh has to listen.
     pub(super) fn zenoh_endpoint(&self) -> String {
-        format!("{}/{ZENOH}", self.anchor.endpoint())
+        format!("{}/{ZENOH}", self.handle.endpoint())
     }
 
     /// The socket on which Zenoh listens now.
-    pub(super) fn zenoh(&self) -> io::Result<Anchor> {
-        Anchor::open(format!("{}/{ZENOH}", self.anchor.path()))
+    pub(super) fn zenoh(&self) -> io::Result<PathHandle> {
+        PathHandle::open(format!("{}/{ZENOH}", self.handle.path()))
     }
 
     /// Makes a socket to which Zenoh connects.
-    pub(super) fn listen(&self, number: usize) -> io::Result<(UnixListener, Anchor)> {
-        let path = format!("{}/{number}", self.anchor.path());
-        Ok((UnixListener::bind(&path)?, Anchor::open(path)?))
+    pub(super) fn listen(&self, number: usize) -> io::Result<(UnixListener, PathHandle)> {
+        let path = format!("{}/{number}", self.handle.path());
+        Ok((UnixListener::bind(&path)?, PathHandle::open(path)?))
     }
 }

@@ -5,7 +5,7 @@
 //!
 //! - `failure`: error messages for connections
 //! - `batch`: Zenoh's messages on the wire
-//! - `keys`, `screen`: quotas and rules for one link
+//! - `keys`, `inspector`: quotas and rules for one link
 //! - `tcp`, `meter`: what the kernel knows of a connection
 //! - `pacer`, `pieces`: long messages go out in pieces, and only as fast as the link takes them
 //! - `queue`: what waits for one link
@@ -19,6 +19,7 @@ mod connection;
 mod datagrams;
 mod failure;
 mod handshake;
+pub(crate) mod inspector;
 mod keys;
 pub(crate) mod links;
 mod local;
@@ -26,7 +27,6 @@ mod pacer;
 mod peer;
 mod pieces;
 mod queue;
-pub(crate) mod screen;
 pub(crate) mod sockets;
 mod tcp;
 mod tls;

@@ -12,16 +12,16 @@ use super::batch::WHOLE_BATCH;
 use std::time::{Duration, Instant};
 
 /// Bulk may wait in the buffers of the kernel and the network for this time and half a round trip.
-const QUEUEING: Duration = Duration::from_millis(40);
+const TARGET_DELAY: Duration = Duration::from_millis(40);
 
 /// TCP delays its acknowledgement of a single segment, so the smallest allowance has more than two.
-const SMALLEST_ALLOWANCE: u64 = 4 << 10;
+const MIN_WINDOW: u64 = 4 << 10;
 
 /// The allowance has at least this many pieces.
-const PIECES: u64 = 4;
+const PIECES_PER_WINDOW: u64 = 4;
 
 /// After this time with bulk in flight, the link is left to drain once, to measure the round trip again.
-const PERIOD: Duration = Duration::from_secs(5);
+const DRAIN_PERIOD: Duration = Duration::from_secs(5);
 
 /// The kernel sends no event when bytes are acknowledged. So waiting bulk polls at this interval, or at a longer one.
 const SHORTEST_POLL: Duration = Duration::from_millis(1);
@@ -38,8 +38,8 @@ pub(super) struct Pacer {
     written: u64,
     /// Its time is that of the last progress.
     latest: Mark,
-    start_of_span: Mark,
-    allowance: u64,
+    interval_start: Mark,
+    window: u64,
     round_trip: Duration,
     last_observed: Instant,
     /// When a batch was last written that had no bulk ahead of it.
@@ -54,8 +54,8 @@ impl Pacer {
         Self {
             written: 0,
             latest: start,
-            start_of_span: start,
-            allowance: SMALLEST_ALLOWANCE,
+            interval_start: start,
+            window: MIN_WINDOW,
             round_trip: Duration::ZERO,
             last_observed: now,
             last_drained: now,
@@ -69,16 +69,17 @@ impl Pacer {
 
     /// The size of the next piece of bulk. `None`: bulk has to wait.
     pub(super) fn piece(&self, now: Instant) -> Option<usize> {
-        let has_room = self.in_flight() == 0 || self.in_flight() < self.allowance && now - self.last_drained < PERIOD;
-        has_room.then_some(WHOLE_BATCH.min((self.allowance / PIECES) as usize))
+        let has_room =
+            self.in_flight() == 0 || self.in_flight() < self.window && now - self.last_drained < DRAIN_PERIOD;
+        has_room.then_some(WHOLE_BATCH.min((self.window / PIECES_PER_WINDOW) as usize))
     }
 
-    fn end_of_span(&self) -> Instant {
-        self.start_of_span.at + self.round_trip * 3 / 2 + QUEUEING
+    fn interval_end(&self) -> Instant {
+        self.interval_start.at + self.round_trip * 3 / 2 + TARGET_DELAY
     }
 
     /// Records a batch of `bytes` that is about to be written.
-    pub(super) fn note_write(&mut self, now: Instant, bytes: usize, is_bulk: bool) {
+    pub(super) fn record_write(&mut self, now: Instant, bytes: usize, is_bulk: bool) {
         if is_bulk && self.in_flight() == 0 {
             self.timed_batch = Some(self.written);
             self.last_drained = now;
@@ -103,19 +104,19 @@ impl Pacer {
         }
         self.last_observed = now;
         self.round_trip = self.round_trip.min(round_trip_of_tcp);
-        if now < self.end_of_span() {
-            self.allowance = self.allowance.max(self.latest.acknowledged - self.start_of_span.acknowledged);
+        if now < self.interval_end() {
+            self.window = self.window.max(self.latest.acknowledged - self.interval_start.acknowledged);
             return;
         }
-        if acknowledged < self.start_of_span.end_of_bulk {
-            self.allowance = SMALLEST_ALLOWANCE.max(self.allowance / 4 * 3);
+        if acknowledged < self.interval_start.end_of_bulk {
+            self.window = MIN_WINDOW.max(self.window / 4 * 3);
         }
-        self.start_of_span = Mark { at: now, ..self.latest };
+        self.interval_start = Mark { at: now, ..self.latest };
     }
 
     /// The time until the next [observation](Self::observe). `has_more` says that bulk waits for room.
     pub(super) fn pause(&self, now: Instant, has_more: bool) -> Duration {
-        let pause = if has_more { QUEUEING.min((now - self.latest.at) / 4) } else { self.end_of_span() - now };
+        let pause = if has_more { TARGET_DELAY.min((now - self.latest.at) / 4) } else { self.interval_end() - now };
         pause.max(SHORTEST_POLL)
     }
 }
@@ -148,7 +149,7 @@ mod tests {
                     free = free.max(now) + Duration::from_secs_f64(SEGMENT as f64 / bytes_per_second);
                     segments.push_back((now, free + round_trip(now - begun)));
                 }
-                pacer.note_write(now, piece / SEGMENT * SEGMENT, true);
+                pacer.record_write(now, piece / SEGMENT * SEGMENT, true);
             }
             longest_wait = longest_wait.max(free.saturating_duration_since(now));
             now += pacer.pause(now, true);

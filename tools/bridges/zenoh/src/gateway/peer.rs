@@ -14,13 +14,13 @@ pub(super) struct Peer {
     pub(super) endpoint: String,
     /// This side has opened the stream.
     pub(super) was_dialed: bool,
-    pub(super) proof: Option<Proof>,
+    pub(super) tls_info: Option<TlsInfo>,
     /// The TCP socket below the stream.
     pub(super) socket: Option<OwnedFd>,
 }
 
 /// What TLS has established.
-pub(super) struct Proof {
+pub(super) struct TlsInfo {
     /// The common name in the peer's certificate.
     pub(super) name: Option<String>,
     /// The earliest expiry time of the two sides' certificates.
@@ -51,13 +51,13 @@ impl Peer {
 
     /// Whether this connection may be the standby of a link to the same session.
     pub(super) fn may_replace(&self, link: &Link) -> bool {
-        let certificate = self.proof.as_ref().and_then(|proof| proof.name.as_ref());
+        let certificate = self.tls_info.as_ref().and_then(|tls_info| tls_info.name.as_ref());
         link.addresses != self.addresses() && link.certificate.as_ref() == certificate
     }
 
     /// The peer's name for quotas and logs. It is the same for all connections of one peer.
     pub(super) fn name(&self) -> String {
-        let certified = self.proof.as_ref().and_then(|proof| proof.name.clone());
+        let certified = self.tls_info.as_ref().and_then(|tls_info| tls_info.name.clone());
         certified.unwrap_or_else(|| self.address.ip().to_canonical().to_string())
     }
 }

@@ -8,10 +8,10 @@ use zenoh_protocol::core::Priority;
 
 /// While the oldest packet of a priority has waited longer than this, new droppable packets of that priority are
 /// dropped.
-const CONGESTED: Duration = Duration::from_millis(250);
+const MAX_QUEUE_DELAY: Duration = Duration::from_millis(250);
 
 /// A waiting priority may send one piece after higher priorities have sent this many, so it never starves.
-const TURN: usize = 8;
+const STARVATION_LIMIT: usize = 8;
 
 /// The priority of services. Its packets are *bulk* if they have more than [`SHORT_CALL`] bytes, and so are all packets
 /// of lower priorities. Bulk goes out in pieces, and only as fast as the link takes it.
@@ -55,7 +55,7 @@ impl Packet {
 }
 
 #[derive(Default)]
-struct Line {
+struct Level {
     packets: VecDeque<(Instant, Packet)>,
     /// What is left of the last packet that was split.
     pieces: VecDeque<Batch>,
@@ -67,7 +67,7 @@ struct Line {
     is_dropping: bool,
 }
 
-impl Line {
+impl Level {
     fn is_empty(&self) -> bool {
         self.pieces.is_empty() && self.packets.is_empty()
     }
@@ -88,7 +88,7 @@ pub(super) struct Popped {
 
 #[derive(Default)]
 pub(super) struct Queue {
-    lines: [Line; Priority::NUM],
+    levels: [Level; Priority::NUM],
     pub(super) bytes: usize,
     /// How many packets or long messages were dropped.
     pub(super) dropped: u64,
@@ -98,49 +98,50 @@ pub(super) struct Queue {
 
 impl Queue {
     pub(super) fn push(&mut self, now: Instant, packet: Packet) {
-        let line = &mut self.lines[packet.priority as usize];
+        let level = &mut self.levels[packet.priority as usize];
         if packet.loss != Loss::WithFirstFragment {
-            let is_congested = line.packets.front().is_some_and(|(since, _)| now - *since > CONGESTED);
-            line.is_dropping = is_congested && packet.loss == Loss::Allowed;
-            self.dropped += u64::from(line.is_dropping);
+            let is_congested = level.packets.front().is_some_and(|(since, _)| now - *since > MAX_QUEUE_DELAY);
+            level.is_dropping = is_congested && packet.loss == Loss::Allowed;
+            self.dropped += u64::from(level.is_dropping);
         }
-        if !line.is_dropping {
+        if !level.is_dropping {
             let bytes = packet.batch.bytes().len();
             self.bytes += bytes;
-            line.backlog += if packet.is_feed { 0 } else { bytes };
-            line.packets.push_back((now, packet));
+            level.backlog += if packet.is_feed { 0 } else { bytes };
+            level.packets.push_back((now, packet));
         }
     }
 
     /// Whether any priority would send bulk next.
     pub(super) fn has_bulk(&self) -> bool {
-        self.lines.iter().enumerate().any(|(priority, line)| line.has_bulk(priority))
+        self.levels.iter().enumerate().any(|(priority, level)| level.has_bulk(priority))
     }
 
     /// Takes the next batch. `piece` is the size to which bulk is split. `None`: bulk has to wait.
     pub(super) fn pop(&mut self, piece: Option<usize>) -> Option<Popped> {
-        let lines = self.lines.iter().enumerate();
+        let levels = self.levels.iter().enumerate();
         let mut ready =
-            lines.filter(|(priority, line)| !line.is_empty() && (piece.is_some() || !line.has_bulk(*priority)));
+            levels.filter(|(priority, level)| !level.is_empty() && (piece.is_some() || !level.has_bulk(*priority)));
         let size = piece.unwrap_or(WHOLE_BATCH);
         let (first, _) = ready.next()?;
         // A starved priority never overtakes control messages: those declare the keys to which later messages refer.
-        let starved = ready.find(|(_, line)| line.passed_by >= TURN * size && first != Priority::Control as usize);
+        let starved =
+            ready.find(|(_, level)| level.passed_by >= STARVATION_LIMIT * size && first != Priority::Control as usize);
         let chosen = starved.map_or(first, |(priority, _)| priority);
-        let line = &mut self.lines[chosen];
-        let is_bulk = line.has_bulk(chosen);
-        if line.pieces.is_empty() {
-            let (_, Packet { batch, is_feed, .. }) = line.packets.pop_front()?;
+        let level = &mut self.levels[chosen];
+        let is_bulk = level.has_bulk(chosen);
+        if level.pieces.is_empty() {
+            let (_, Packet { batch, is_feed, .. }) = level.packets.pop_front()?;
             self.bytes -= batch.bytes().len();
-            line.backlog -= if is_feed { 0 } else { batch.bytes().len() };
+            level.backlog -= if is_feed { 0 } else { batch.bytes().len() };
             match self.number_mask.filter(|_| chosen >= SERVICES) {
-                Some(mask) => line.pieces.extend(line.splitter.split(batch, size, mask)),
-                None => line.pieces.push_back(batch),
+                Some(mask) => level.pieces.extend(level.splitter.split(batch, size, mask)),
+                None => level.pieces.push_back(batch),
             }
         }
-        let batch = line.pieces.pop_front()?;
-        line.passed_by = 0;
-        for lower in self.lines[chosen + 1..].iter_mut().filter(|line| !line.is_empty()) {
+        let batch = level.pieces.pop_front()?;
+        level.passed_by = 0;
+        for lower in self.levels[chosen + 1..].iter_mut().filter(|level| !level.is_empty()) {
             lower.passed_by += batch.bytes().len();
         }
         Some(Popped { batch, is_bulk })
@@ -148,7 +149,7 @@ impl Queue {
 
     /// The bytes of a priority that wait, and belong to no feed.
     pub(super) fn backlog(&self, priority: Priority) -> usize {
-        self.lines[priority as usize].backlog
+        self.levels[priority as usize].backlog
     }
 }
 
@@ -193,7 +194,7 @@ mod tests {
     #[test]
     fn a_congested_link_drops_whole_messages_that_allow_it() {
         let (mut queue, begun) = (Queue::default(), Instant::now());
-        let later = begun + 2 * CONGESTED;
+        let later = begun + 2 * MAX_QUEUE_DELAY;
         let losses =
             [Loss::WithFirstFragment, Loss::Allowed, Loss::WithFirstFragment, Loss::Never, Loss::WithFirstFragment];
         queue.push(begun, packet(Priority::Data, Loss::Allowed, 0, 1));

@@ -3,10 +3,10 @@
 use super::connection::{self, Setup};
 use super::datagrams::Port;
 use super::failure::{because, explain};
+use super::inspector::Filter;
 use super::links::Links;
-use super::local::{Anchor, Folder};
+use super::local::{Folder, PathHandle};
 use super::peer::Peer;
-use super::screen::Filter;
 use super::tls;
 use crate::error::{link, Error, Result};
 use parking_lot::Mutex;
@@ -27,7 +27,7 @@ use tokio::time::{sleep, timeout};
 
 /// The kernel may hold at most this many unsent bytes. The kernel knows no priorities, so without this limit a short
 /// message would wait for megabytes of a long one.
-const UNSENT: u32 = 64 << 10;
+const MAX_UNSENT_BYTES: u32 = 64 << 10;
 
 /// The first pause before the next try to connect.
 const MIN_RETRY_PAUSE: Duration = Duration::from_millis(250);
@@ -36,17 +36,17 @@ const MIN_RETRY_PAUSE: Duration = Duration::from_millis(250);
 const MAX_RETRY_PAUSE: Duration = Duration::from_secs(1);
 
 /// How long one address may take to answer. TCP's own pauses between tries would grow far beyond that.
-const DIAL: Duration = Duration::from_secs(3);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// How long the bridge retries a port that is in use, because a bridge that was just killed may still hold it.
-const PREDECESSOR: Duration = Duration::from_secs(2);
+const BIND_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Zenoh normally reconnects to the gateway (this bridge's layer between Zenoh and the network) as soon as a link has
 /// ended. If it has not done so after this time, it has given up on the endpoint.
-const ABANDONED: Duration = Duration::from_secs(20);
+const RECONNECT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// At most this many peers may be connected to one listening address at a time.
-const PEERS: usize = 1024;
+const MAX_PEERS: usize = 1024;
 
 /// Makes a link's access filter from the name in the peer's certificate. `None`: the link needs no filter.
 pub(crate) type Filters = Box<dyn Fn(Option<&str>) -> Option<Filter> + Send + Sync>;
@@ -64,7 +64,7 @@ pub(crate) struct Gateway {
     shared: Arc<Shared>,
     /// Zenoh removes the files at these `/proc/self/fd` paths when it closes, so the descriptors must not be reused
     /// until then.
-    _anchors: Vec<Anchor>,
+    _handles: Vec<PathHandle>,
 }
 
 /// Where Zenoh has to listen and to connect.
@@ -98,11 +98,11 @@ impl Gateway {
         let no_socket = || failed("cannot make a socket in TMPDIR or /dev/shm");
         let folder = Folder::make().map_err(no_socket())?;
         let locals = runtime.block_on(async { (0..options.connect.len()).map(|it| folder.listen(it)).collect() });
-        let (locals, mut anchors): (Vec<_>, Vec<_>) = io::Result::map_err(locals, no_socket())?;
-        let connect = anchors.iter().map(Anchor::endpoint).collect();
+        let (locals, mut handles): (Vec<_>, Vec<_>) = io::Result::map_err(locals, no_socket())?;
+        let connect = handles.iter().map(PathHandle::endpoint).collect();
         let zenoh = open_zenoh(LocalEndpoints { listen: folder.zenoh_endpoint(), connect })?;
         let inner = Arc::new(folder.zenoh().map_err(no_socket())?);
-        anchors.push(folder.anchor);
+        handles.push(folder.handle);
         let shared = Arc::new(Shared { options: options.clone(), links, filters });
         for (endpoint, listener) in options.listen.iter().zip(listeners) {
             runtime.spawn(shared.clone().listen(endpoint.clone(), listener, inner.clone()));
@@ -110,7 +110,7 @@ impl Gateway {
         for (endpoint, local) in options.connect.iter().zip(locals) {
             runtime.spawn(shared.clone().connect(endpoint.clone(), local));
         }
-        Ok((Self { runtime: Some(runtime), shared, _anchors: anchors }, zenoh))
+        Ok((Self { runtime: Some(runtime), shared, _handles: handles }, zenoh))
     }
 
     /// Makes no new links, has Zenoh close, and waits for at most `longest` until its last messages are sent.
@@ -141,7 +141,7 @@ async fn first_bind(endpoint: &Address) -> io::Result<Option<TcpListener>> {
     let begun = Instant::now();
     loop {
         match bind(endpoint).await {
-            Err(reason) if reason.kind() == ErrorKind::AddrInUse && begun.elapsed() < PREDECESSOR => {
+            Err(reason) if reason.kind() == ErrorKind::AddrInUse && begun.elapsed() < BIND_TIMEOUT => {
                 sleep(Duration::from_millis(20)).await;
             }
             bound => return bound,
@@ -152,7 +152,7 @@ async fn first_bind(endpoint: &Address) -> io::Result<Option<TcpListener>> {
 async fn dial(endpoint: &Address) -> io::Result<TcpStream> {
     let mut last = because("the name has no address");
     for address in lookup_host((endpoint.host.as_str(), endpoint.port)).await? {
-        match timeout(DIAL, TcpStream::connect(address)).await {
+        match timeout(CONNECT_TIMEOUT, TcpStream::connect(address)).await {
             Ok(Ok(stream)) => return Ok(stream),
             Ok(Err(reason)) => last = reason,
             Err(late) => last = late.into(),
@@ -172,7 +172,7 @@ impl Shared {
         socket.set_tcp_user_timeout(Some(self.options.timeout))?;
         socket.set_tcp_nodelay(true)?;
         // Some sandboxes lack these two socket options. They only lower the latency, so errors are ignored.
-        let _ = socket.set_tcp_notsent_lowat(UNSENT).and(socket.set_tcp_thin_linear_timeouts(true));
+        let _ = socket.set_tcp_notsent_lowat(MAX_UNSENT_BYTES).and(socket.set_tcp_thin_linear_timeouts(true));
         // The default takes each lost packet for congestion, and so uses only a part of a mobile link.
         let _ = socket.set_tcp_congestion(b"bbr");
         Ok(())
@@ -185,11 +185,11 @@ impl Shared {
         peer: Peer,
         port: Option<Arc<Port>>,
     ) -> io::Result<()> {
-        let filter = (self.filters)(peer.proof.as_ref().and_then(|proof| proof.name.as_deref()));
+        let filter = (self.filters)(peer.tls_info.as_ref().and_then(|tls_info| tls_info.name.as_deref()));
         connection::run(network, local, Setup { peer, options: &self.options, links: &self.links, filter, port }).await
     }
 
-    async fn listen(self: Arc<Self>, endpoint: Address, listener: Option<TcpListener>, zenoh: Arc<Anchor>) {
+    async fn listen(self: Arc<Self>, endpoint: Address, listener: Option<TcpListener>, zenoh: Arc<PathHandle>) {
         let listener = match listener {
             Some(listener) => listener,
             None => self.wait_for_address(&endpoint).await,
@@ -198,16 +198,16 @@ impl Shared {
             Ok(address) => Port::bind(address).await,
             Err(_) => None,
         };
-        let room = Arc::new(Semaphore::new(PEERS));
+        let room = Arc::new(Semaphore::new(MAX_PEERS));
         let accept = async {
-            while let Ok(place) = room.clone().acquire_owned().await {
+            while let Ok(permit) = room.clone().acquire_owned().await {
                 let Ok((stream, address)) = listener.accept().await else {
                     // Pause, because the process may have run out of file descriptors.
                     sleep(MIN_RETRY_PAUSE).await;
                     continue;
                 };
                 let (shared, endpoint, zenoh, port) = (self.clone(), endpoint.clone(), zenoh.clone(), port.clone());
-                tokio::spawn(async move { (shared.accept(&endpoint, (stream, address), &zenoh, port).await, place) });
+                tokio::spawn(async move { (shared.accept(&endpoint, (stream, address), &zenoh, port).await, permit) });
             }
         };
         tokio::select! { () = accept => {}, _ = Port::serve(port.as_deref()) => {}, () = self.closing() => {} }
@@ -234,23 +234,24 @@ impl Shared {
         &self,
         endpoint: &Address,
         (stream, address): (TcpStream, SocketAddr),
-        zenoh: &Anchor,
+        zenoh: &PathHandle,
         port: Option<Arc<Port>>,
     ) {
-        let (shown, ip) = (Arc::new(Mutex::new(None)), address.ip().to_canonical());
+        let (peer_name, ip) = (Arc::new(Mutex::new(None)), address.ip().to_canonical());
         let text = format!("{}/{}", endpoint.protocol(), SocketAddr::new(ip, address.port()));
         let socket = stream.as_fd().try_clone_to_owned().ok();
-        let peer = |proof| Peer { address, endpoint: text, was_dialed: false, proof, socket };
+        let peer = |tls_info| Peer { address, endpoint: text, was_dialed: false, tls_info, socket };
         let outcome = async {
             self.tune(&stream)?;
             let Some(files) = self.options.tls.as_ref().filter(|_| endpoint.is_tls) else {
                 return self.carry(stream, zenoh.connect().await?, peer(None), port).await;
             };
-            let (stream, proof) = timeout(self.options.timeout, tls::accept(files, stream, shown.clone())).await??;
-            self.carry(stream, zenoh.connect().await?, peer(Some(proof)), port).await
+            let (stream, tls_info) =
+                timeout(self.options.timeout, tls::accept(files, stream, peer_name.clone())).await??;
+            self.carry(stream, zenoh.connect().await?, peer(Some(tls_info)), port).await
         };
         if let Err(reason) = outcome.await {
-            let name = shown.lock().take().map(|name: String| format!(" with the certificate of {name:.64}"));
+            let name = peer_name.lock().take().map(|name: String| format!(" with the certificate of {name:.64}"));
             self.links.rejections.refuse_connection(&format!("{ip}{}", name.unwrap_or_default()), &explain(&reason));
         }
     }
@@ -260,7 +261,7 @@ impl Shared {
         let mut pause = MIN_RETRY_PAUSE;
         loop {
             let dialed = async {
-                let Ok(Ok((zenoh, _))) = timeout(ABANDONED, local.accept()).await else { return None };
+                let Ok(Ok((zenoh, _))) = timeout(RECONNECT_TIMEOUT, local.accept()).await else { return None };
                 Some((zenoh, self.reach(&endpoint).await))
             };
             let (zenoh, stream) = tokio::select! {
@@ -309,19 +310,20 @@ impl Shared {
         own.set_port(0);
         let port = Port::bind(own).await;
         let socket = stream.as_fd().try_clone_to_owned().ok();
-        let peer = |proof| Peer {
+        let peer = |tls_info| Peer {
             address,
             endpoint: format!("{}/{address}", endpoint.protocol()),
             was_dialed: true,
-            proof,
+            tls_info,
             socket,
         };
         let carry = async {
             let Some(files) = self.options.tls.as_ref().filter(|_| endpoint.is_tls) else {
                 return self.carry(stream, zenoh, peer(None), port.clone()).await;
             };
-            let (stream, proof) = timeout(self.options.timeout, tls::connect(files, &endpoint.host, stream)).await??;
-            self.carry(stream, zenoh, peer(Some(proof)), port.clone()).await
+            let (stream, tls_info) =
+                timeout(self.options.timeout, tls::connect(files, &endpoint.host, stream)).await??;
+            self.carry(stream, zenoh, peer(Some(tls_info)), port.clone()).await
         };
         tokio::select! { outcome = carry => outcome, never = Port::serve(port.as_deref()) => match never {} }
     }

@@ -2,7 +2,7 @@
 //! restart.
 
 use super::failure::because;
-use super::peer::Proof;
+use super::peer::TlsInfo;
 use parking_lot::Mutex;
 use shoal_bridge_core::options::TlsOptions;
 use std::io;
@@ -69,12 +69,12 @@ impl Identity {
         config.with_client_auth_cert(self.chain, self.key).map_err(io::Error::other)
     }
 
-    fn server(self, shown: Arc<Mutex<Option<String>>>) -> io::Result<rustls::ServerConfig> {
+    fn server(self, peer_name: Arc<Mutex<Option<String>>>) -> io::Result<rustls::ServerConfig> {
         let verifier = WebPkiClientVerifier::builder_with_provider(self.authority, provider()).build();
-        let witness = Arc::new(Witness { verifier: verifier.map_err(io::Error::other)?, shown });
+        let recorder = Arc::new(NameRecorder { verifier: verifier.map_err(io::Error::other)?, peer_name });
         let config = rustls::ServerConfig::builder_with_provider(provider()).with_protocol_versions(&[&version::TLS13]);
         let config = config.map_err(io::Error::other)?;
-        let config = config.with_client_cert_verifier(witness);
+        let config = config.with_client_cert_verifier(recorder);
         config.with_single_cert(self.chain, self.key).map_err(io::Error::other)
     }
 }
@@ -104,55 +104,55 @@ fn expiry(chain: &[CertificateDer<'_>]) -> SystemTime {
     SystemTime::UNIX_EPOCH + Duration::from_secs(end.try_into().unwrap_or(0))
 }
 
-fn proof<Side>(connection: &ConnectionCommon<Side>, own_expiry: SystemTime) -> io::Result<Proof> {
+fn tls_info<Side>(connection: &ConnectionCommon<Side>, own_expiry: SystemTime) -> io::Result<TlsInfo> {
     let chain = connection.peer_certificates().unwrap_or_default();
     let secret = connection.export_keying_material([0; 32], b"EXPERIMENTAL shoal datagrams", None);
     let (name, expiry) = (chain.first().and_then(common_name), expiry(chain).min(own_expiry));
-    Ok(Proof { name, expiry, secret: secret.map_err(io::Error::other)? })
+    Ok(TlsInfo { name, expiry, secret: secret.map_err(io::Error::other)? })
 }
 
 pub(super) async fn connect(
     options: &TlsOptions,
     host: &str,
     stream: TcpStream,
-) -> io::Result<(TlsStream<TcpStream>, Proof)> {
+) -> io::Result<(TlsStream<TcpStream>, TlsInfo)> {
     let identity = Identity::read(options)?;
     let own_expiry = expiry(&identity.chain);
     // Cut off the `%interface` of a link-local address, because a certificate does not contain it.
     let name = ServerName::try_from(host.split('%').next().unwrap_or(host).to_owned()).map_err(io::Error::other)?;
     let stream = TlsConnector::from(Arc::new(identity.client()?)).connect(name, stream).await?;
-    let proof = proof(stream.get_ref().1, own_expiry)?;
-    Ok((stream.into(), proof))
+    let tls_info = tls_info(stream.get_ref().1, own_expiry)?;
+    Ok((stream.into(), tls_info))
 }
 
-/// `shown` gets the name in the certificate that the peer shows, also if that is refused.
+/// `peer_name` gets the name in the certificate that the peer shows, also if that is refused.
 pub(super) async fn accept(
     options: &TlsOptions,
     stream: TcpStream,
-    shown: Arc<Mutex<Option<String>>>,
-) -> io::Result<(TlsStream<TcpStream>, Proof)> {
+    peer_name: Arc<Mutex<Option<String>>>,
+) -> io::Result<(TlsStream<TcpStream>, TlsInfo)> {
     let identity = Identity::read(options)?;
     let own_expiry = expiry(&identity.chain);
-    let stream = TlsAcceptor::from(Arc::new(identity.server(shown)?)).accept(stream).await?;
-    let proof = proof(stream.get_ref().1, own_expiry)?;
-    Ok((stream.into(), proof))
+    let stream = TlsAcceptor::from(Arc::new(identity.server(peer_name)?)).accept(stream).await?;
+    let tls_info = tls_info(stream.get_ref().1, own_expiry)?;
+    Ok((stream.into(), tls_info))
 }
 
 /// Verifies a client's certificate as usual, and notes the name in the certificate.
 #[derive(Debug)]
-struct Witness {
+struct NameRecorder {
     verifier: Arc<dyn ClientCertVerifier>,
-    shown: Arc<Mutex<Option<String>>>,
+    peer_name: Arc<Mutex<Option<String>>>,
 }
 
-impl ClientCertVerifier for Witness {
+impl ClientCertVerifier for NameRecorder {
     fn verify_client_cert(
         &self,
         certificate: &CertificateDer<'_>,
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, rustls::Error> {
-        *self.shown.lock() = common_name(certificate);
+        *self.peer_name.lock() = common_name(certificate);
         self.verifier.verify_client_cert(certificate, intermediates, now)
     }
 

@@ -19,7 +19,7 @@ const PREFIX: &str = "executed.";
 const COMPLETE_SINCE: &str = "executed";
 
 /// A client is remembered for this long after its last request. A request is repeated for half as long at most.
-const MEMORY: Duration = LONGEST_CALL.saturating_mul(2);
+const RETENTION: Duration = LONGEST_CALL.saturating_mul(2);
 
 /// At most this many calls of one client are remembered one by one.
 const MAX_CALLS: usize = 1 << 16;
@@ -50,7 +50,7 @@ struct History {
     /// A request that was first sent earlier may have been executed without a record.
     complete_since: Time,
     /// The requests up to this number that are not in `calls` may have been executed.
-    unsure: i64,
+    maybe_executed: i64,
     /// The number in the client's file.
     recorded: i64,
     oldest_open: i64,
@@ -82,31 +82,40 @@ impl History {
         let number = |(bytes, _): (Vec<u8>, _)| bytes.first_chunk().copied().map_or(i64::MAX, i64::from_le_bytes);
         let recorded = files::read(context, &file_of(client)).map_or(0, number);
         let complete_since = now - age_of(context, COMPLETE_SINCE).unwrap_or_default();
-        Self { complete_since, unsure: recorded, recorded, oldest_open: 0, calls: BTreeMap::new(), forget_at: now }
+        Self {
+            complete_since,
+            maybe_executed: recorded,
+            recorded,
+            oldest_open: 0,
+            calls: BTreeMap::new(),
+            forget_at: now,
+        }
     }
 }
 
 impl Executed {
     /// `keep` is how long an outage may last.
     pub(super) fn new(context: Arc<Context>, now: Time, keep: Duration) -> Self {
-        let mut executed = Self { context, clients: HashMap::new(), keep, next_cleaning: now + MEMORY };
+        let mut executed = Self { context, clients: HashMap::new(), keep, next_cleaning: now + RETENTION };
         executed.tidy(now);
         executed
     }
 
     /// Decides about a request. The caller [records](Self::record) a request before it executes it.
-    pub(super) fn judge(&mut self, now: Time, header: &CallHeader) -> Verdict {
+    pub(super) fn check(&mut self, now: Time, header: &CallHeader) -> Verdict {
         let Some(oldest_open) = header.oldest_open else { return Verdict::Execute };
         let (client, sequence) = (header.attachment.gid, header.attachment.sequence);
         let history = self.clients.entry(client).or_insert_with(|| History::read(&self.context, now, &client));
-        history.forget_at = now + MEMORY;
+        history.forget_at = now + RETENTION;
         history.oldest_open = history.oldest_open.max(oldest_open.min(sequence));
         history.calls = history.calls.split_off(&history.oldest_open);
         match (history.calls.get(&sequence), header.repeated_after) {
             (Some(Some((_, answer))), _) => Verdict::Answered(answer.clone()),
             (Some(None), _) => Verdict::Executed,
             (None, _) if sequence < history.oldest_open => Verdict::Closed,
-            (None, Some(age)) if sequence <= history.unsure || now - age < history.complete_since => Verdict::Executed,
+            (None, Some(age)) if sequence <= history.maybe_executed || now - age < history.complete_since => {
+                Verdict::Executed
+            }
             (None, _) => Verdict::Execute,
         }
     }
@@ -117,7 +126,8 @@ impl Executed {
         let Some(history) = self.clients.get_mut(client).filter(|_| header.oldest_open.is_some()) else { return };
         history.calls.insert(sequence, None);
         if history.calls.len() > MAX_CALLS {
-            history.unsure = history.calls.pop_first().map_or(0, |(oldest, _)| oldest).max(history.unsure);
+            history.maybe_executed =
+                history.calls.pop_first().map_or(0, |(oldest, _)| oldest).max(history.maybe_executed);
         }
         if sequence > history.recorded {
             history.recorded = sequence;
@@ -143,7 +153,7 @@ impl Executed {
     }
 
     /// Records that a client has left the network.
-    pub(super) fn note_left(&mut self, now: Time, client: &Gid) {
+    pub(super) fn on_client_left(&mut self, now: Time, client: &Gid) {
         if let Some(history) = self.clients.get_mut(client) {
             history.forget_at = now + self.keep;
         }
@@ -178,8 +188,8 @@ impl Executed {
             });
         }
         if self.next_cleaning <= now {
-            self.next_cleaning = now + MEMORY;
-            dir.remove_files(|name| name.starts_with(PREFIX) && age_of(&self.context, name) > Some(MEMORY));
+            self.next_cleaning = now + RETENTION;
+            dir.remove_files(|name| name.starts_with(PREFIX) && age_of(&self.context, name) > Some(RETENTION));
         }
     }
 }
@@ -203,7 +213,7 @@ mod tests {
     }
 
     fn execute(executed: &mut Executed, header: &CallHeader) {
-        assert_eq!(executed.judge(NOW, header), Verdict::Execute);
+        assert_eq!(executed.check(NOW, header), Verdict::Execute);
         executed.record(header);
     }
 
@@ -212,14 +222,14 @@ mod tests {
         let mut executed = Executed::new(context(domain()), NOW, KEEP);
         let answer = Answer { payload: vec![1].into(), source_timestamp: 2 };
         execute(&mut executed, &first(2, 1));
-        assert_eq!(executed.judge(NOW, &repeated(2)), Verdict::Executed);
+        assert_eq!(executed.check(NOW, &repeated(2)), Verdict::Executed);
         execute(&mut executed, &repeated(1));
         executed.keep(NOW, &first(2, 1), &answer);
-        assert_eq!(executed.judge(NOW, &repeated(2)), Verdict::Answered(answer));
+        assert_eq!(executed.check(NOW, &repeated(2)), Verdict::Answered(answer));
         executed.tidy(NOW + 2 * KEEP);
-        assert_eq!(executed.judge(NOW + 2 * KEEP, &repeated(2)), Verdict::Executed);
+        assert_eq!(executed.check(NOW + 2 * KEEP, &repeated(2)), Verdict::Executed);
         execute(&mut executed, &first(3, 3));
-        assert_eq!(executed.judge(NOW, &repeated(2)), Verdict::Closed);
+        assert_eq!(executed.check(NOW, &repeated(2)), Verdict::Closed);
     }
 
     #[test]
@@ -227,9 +237,9 @@ mod tests {
         let context = context(domain());
         execute(&mut Executed::new(context.clone(), NOW, KEEP), &first(1, 1));
         let mut successor = Executed::new(context, NOW, KEEP);
-        assert_eq!(successor.judge(NOW, &repeated(1)), Verdict::Executed);
+        assert_eq!(successor.check(NOW, &repeated(1)), Verdict::Executed);
         let before_the_records = CallHeader { repeated_after: Some(LONGEST_CALL), ..repeated(2) };
-        assert_eq!(successor.judge(NOW, &before_the_records), Verdict::Executed);
+        assert_eq!(successor.check(NOW, &before_the_records), Verdict::Executed);
         execute(&mut successor, &repeated(2));
     }
 
@@ -238,7 +248,7 @@ mod tests {
         let context = context(domain());
         let mut executed = Executed::new(context.clone(), NOW, KEEP);
         execute(&mut executed, &first(1, 1));
-        executed.note_left(NOW, &Gid([1; 16]));
+        executed.on_client_left(NOW, &Gid([1; 16]));
         let exists = [NOW, NOW + KEEP].map(|now| {
             executed.tidy(now);
             age_of(&context, &file_of(&Gid([1; 16]))).is_some()

@@ -3,7 +3,7 @@
 //! Zenoh's threads handle the `Entries` and `Alive` frames of known feeds themselves, so no message waits for the
 //! bridge's main loop. That loop gets all other frames, and sends all answers to the sending bridges.
 
-use super::tallies::{stream_id, StreamId, Tallies};
+use super::watermarks::{stream_id, StreamId, Watermarks};
 use crate::domain::proxy::{Proxy, RemovalCause};
 use crate::error::{link, Result};
 use crate::format::frame::{Extension, Frame, FrameBody, Id, Site};
@@ -16,7 +16,7 @@ use parking_lot::Mutex;
 use shoal_bridge_core::files::LeftFile;
 use shoal_bridge_core::time::{now, Time};
 use shoal_bridge_core::traffic::Counter;
-use shoal_bridge_feed::ends::{Lane, Sink, Tally, Transmit};
+use shoal_bridge_feed::interface::{Lane, Sink, Transmit, Watermark};
 use shoal_bridge_feed::receiver::FeedReceiver;
 use shoal_rmw::Context;
 use std::collections::{HashMap, HashSet};
@@ -38,32 +38,32 @@ struct Feed {
 
 impl Feed {
     /// Records that the present subscriptions have got or counted everything that has arrived.
-    fn note_tally(&self, now: Time, tallies: &Mutex<Tallies>) {
+    fn record_watermark(&self, now: Time, watermarks: &Mutex<Watermarks>) {
         if let (Some(stream), Some(sequence)) = (self.stream, self.receiver.sequence()) {
-            tallies.lock().note(now, stream, Tally { sequence, at: now });
+            watermarks.lock().record(now, stream, Watermark { sequence, at: now });
         }
     }
 }
 
 /// The feeds, by the IDs of their publishers.
-type All = Mutex<HashMap<Id, Arc<Mutex<Feed>>>>;
+type Feeds = Mutex<HashMap<Id, Arc<Mutex<Feed>>>>;
 
 pub(crate) struct FeedReceivers {
-    all: Arc<All>,
-    pub(crate) tallies: Arc<Mutex<Tallies>>,
+    all: Arc<Feeds>,
+    pub(crate) watermarks: Arc<Mutex<Watermarks>>,
     /// When each feed has to be polled next.
     due: HashMap<Id, Time>,
     _frames: Subscriber<()>,
 }
 
-fn receive(all: &All, tallies: &Mutex<Tallies>, inbox: &Inbox, sample: &Sample) {
+fn receive(all: &Feeds, watermarks: &Mutex<Watermarks>, inbox: &Inbox, sample: &Sample) {
     let Some(frame) = sample.attachment().and_then(|attached| Frame::parse(&attached.to_bytes())) else { return };
     let known = all.lock().get(&frame.feed).cloned();
-    if let (FrameBody::Offer(_) | FrameBody::Entries(_), Some(feed)) = (&frame.says, &known) {
+    if let (FrameBody::Offer(_) | FrameBody::Entries(_), Some(feed)) = (&frame.body, &known) {
         let is_datagram = sample.priority() == Priority::RealTime;
         feed.lock().receiver.answer_lane = if is_datagram { Lane::Datagram } else { Lane::Urgent };
     }
-    match (&frame.says, known) {
+    match (&frame.body, known) {
         (FrameBody::Entries(entries), Some(feed)) => {
             let timing = match &frame.extension {
                 Some(Extension::Entries(timing)) => Some(timing),
@@ -72,7 +72,7 @@ fn receive(all: &All, tallies: &Mutex<Tallies>, inbox: &Inbox, sample: &Sample) 
             let feed = &mut *feed.lock();
             let (now, before) = (now(), feed.receiver.due());
             feed.counter.add(feed.receiver.take(now, frame.round, (entries, timing), sample.payload()));
-            feed.note_tally(now, tallies);
+            feed.record_watermark(now, watermarks);
             if feed.receiver.due() != before {
                 inbox.send(Event::Received(frame.feed));
             }
@@ -89,12 +89,17 @@ fn answer(outbox: &Outbox, to: Site, feed: Id, transmit: Transmit) {
 impl FeedReceivers {
     /// Starts receiving the frames that are sent to this address.
     pub(crate) fn new(context: Arc<Context>, session: &Session, address: String, inbox: &Inbox) -> Result<Self> {
-        let all = Arc::<All>::default();
-        let tallies = Arc::new(Mutex::new(Tallies::new(context)));
-        let (shared, shared_tallies, inbox) = (all.clone(), tallies.clone(), inbox.clone());
+        let all = Arc::<Feeds>::default();
+        let watermarks = Arc::new(Mutex::new(Watermarks::new(context)));
+        let (shared, shared_watermarks, inbox) = (all.clone(), watermarks.clone(), inbox.clone());
         let frames = session.declare_subscriber(address).allowed_origin(Locality::Remote);
-        let frames = frames.callback(move |sample| receive(&shared, &shared_tallies, &inbox, &sample)).wait();
-        Ok(Self { all, tallies, due: HashMap::new(), _frames: frames.map_err(link("cannot listen to other bridges"))? })
+        let frames = frames.callback(move |sample| receive(&shared, &shared_watermarks, &inbox, &sample)).wait();
+        Ok(Self {
+            all,
+            watermarks,
+            due: HashMap::new(),
+            _frames: frames.map_err(link("cannot listen to other bridges"))?,
+        })
     }
 
     /// Calls `change` on a feed, and updates the time at which the feed is due. `None`: there is no feed with this ID.
@@ -116,7 +121,7 @@ impl FeedReceivers {
     ) {
         let feed = Feed { site, key: publisher.topic.clone(), counter, receiver, stream: None };
         self.all.lock().insert(publisher.id(), Arc::new(Mutex::new(feed)));
-        self.with(publisher.id(), |feed| feed.receiver.follow(exports.readers(&publisher.topic)));
+        self.with(publisher.id(), |feed| feed.receiver.set_subscriptions(exports.readers(&publisher.topic)));
     }
 
     pub(crate) fn remove(&mut self, id: Id, cause: RemovalCause) {
@@ -132,28 +137,28 @@ impl FeedReceivers {
     }
 
     /// Passes the local subscriptions to each feed. Returns the keys of the topics that have feeds.
-    pub(crate) fn follow(&mut self, exports: &Exports) -> HashSet<String> {
+    pub(crate) fn set_subscriptions(&mut self, exports: &Exports) -> HashSet<String> {
         let feeds: Vec<_> = self.all.lock().keys().copied().collect();
-        let tallies = self.tallies.clone();
-        let follow = |feed: &mut Feed| {
-            if feed.receiver.follow(exports.readers(&feed.key)) {
-                feed.note_tally(now(), &tallies);
+        let watermarks = self.watermarks.clone();
+        let set_subscriptions = |feed: &mut Feed| {
+            if feed.receiver.set_subscriptions(exports.readers(&feed.key)) {
+                feed.record_watermark(now(), &watermarks);
             }
             feed.key.clone()
         };
-        feeds.into_iter().filter_map(|feed| self.with(feed, follow)).collect()
+        feeds.into_iter().filter_map(|feed| self.with(feed, set_subscriptions)).collect()
     }
 
     /// Handles a sender's frame that Zenoh's threads have passed on to the main loop.
-    pub(crate) fn hear(&mut self, Frame { from, feed: id, round, says, extension }: Frame, outbox: &Outbox) {
-        let transmit = match says {
+    pub(crate) fn on_frame(&mut self, Frame { from, feed: id, round, body, extension }: Frame, outbox: &Outbox) {
+        let transmit = match body {
             FrameBody::Offer(offer) => {
-                let tallies = self.tallies.clone();
+                let watermarks = self.watermarks.clone();
                 self.with(id, |feed| {
                     let answer = feed.receiver.accept(now(), round, &offer, extension.is_some());
                     if feed.receiver.sequence().is_none() {
                         let stream = feed.stream.insert(stream_id(&feed.key, offer.origin));
-                        feed.receiver.resume(tallies.lock().get(*stream).unwrap_or_default());
+                        feed.receiver.resume(watermarks.lock().get(*stream).unwrap_or_default());
                     }
                     answer
                 })
@@ -168,7 +173,7 @@ impl FeedReceivers {
 
     /// Reads how far the streams had come under the bridges that have ended.
     pub(crate) fn inherit<'a>(&mut self, now: Time, files: impl Iterator<Item = LeftFile<'a>>) {
-        self.tallies.lock().inherit(now, files);
+        self.watermarks.lock().inherit(now, files);
     }
 
     /// Forgets the streams that have ended long ago. `others` are those that arrive without a feed.
@@ -176,17 +181,17 @@ impl FeedReceivers {
         let feeds: Vec<_> = self.all.lock().values().cloned().collect();
         // A feed that is publishing may wait for a subscription. Its stream is counted in one of the next calls.
         let fed = feeds.iter().filter_map(|feed| feed.try_lock()?.stream).chain(others).collect();
-        self.tallies.lock().tidy(now, &fed);
+        self.watermarks.lock().tidy(now, &fed);
     }
 
     /// Updates the time at which a feed is due, after entries have arrived.
-    pub(crate) fn note(&mut self, id: Id) {
+    pub(crate) fn on_entries(&mut self, id: Id) {
         self.with(id, |_| ());
     }
 
     /// Reports to a feed that the Zenoh liveliness token of its publisher is still present.
-    pub(crate) fn is_present(&mut self, id: Id) {
-        self.with(id, |feed| feed.receiver.is_present());
+    pub(crate) fn on_token_present(&mut self, id: Id) {
+        self.with(id, |feed| feed.receiver.on_token_present());
     }
 
     /// Whether more entries may arrive from a publisher whose token has been withdrawn.

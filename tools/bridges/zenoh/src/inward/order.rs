@@ -12,7 +12,7 @@ pub(super) struct Next<T> {
 }
 
 /// The delivery state of one publisher, with the messages that wait for earlier ones.
-pub(super) struct Order<T> {
+pub(super) struct ReorderBuffer<T> {
     /// How many messages the publisher keeps for late joiners; 0: none.
     latched: usize,
     /// The sequence number of the last delivered message.
@@ -24,7 +24,7 @@ pub(super) struct Order<T> {
     missing: u64,
 }
 
-impl<T> Order<T> {
+impl<T> ReorderBuffer<T> {
     pub(super) fn new(latched: usize) -> Self {
         Self { latched, last: None, held: BTreeMap::new(), waits: false, missing: 0 }
     }
@@ -45,7 +45,7 @@ impl<T> Order<T> {
     }
 
     /// Adds a live message. Returns the messages that can be delivered now.
-    pub(super) fn live(&mut self, sequence: i64, message: T) -> Vec<Next<T>> {
+    pub(super) fn add_live(&mut self, sequence: i64, message: T) -> Vec<Next<T>> {
         if self.is_known(sequence) {
             return Vec::new();
         }
@@ -59,7 +59,7 @@ impl<T> Order<T> {
     }
 
     /// Adds a message from the publisher's history.
-    pub(super) fn kept(&mut self, sequence: i64, message: T) {
+    pub(super) fn add_history(&mut self, sequence: i64, message: T) {
         if !self.is_known(sequence) {
             let is_history = self.last.is_none();
             self.held.entry(sequence).or_insert(Next { sequence, is_history, message });
@@ -102,38 +102,38 @@ mod tests {
 
     #[test]
     fn live_messages_go_on_at_once_and_gaps_are_counted() {
-        let mut order = Order::new(0);
+        let mut order = ReorderBuffer::new(0);
         assert!(!order.needs_history(7), "nothing is kept");
-        assert_eq!(numbers(order.live(7, ())), [(7, false)]);
-        assert_eq!(numbers(order.live(7, ())), [], "twice");
-        assert_eq!(numbers(order.live(10, ())), [(10, false)]);
+        assert_eq!(numbers(order.add_live(7, ())), [(7, false)]);
+        assert_eq!(numbers(order.add_live(7, ())), [], "twice");
+        assert_eq!(numbers(order.add_live(10, ())), [(10, false)]);
         assert_eq!((order.take_missing(), order.take_missing()), (2, 0));
     }
 
     #[test]
     fn history_comes_before_live_messages() {
-        let mut order = Order::new(3);
+        let mut order = ReorderBuffer::new(3);
         assert!(order.needs_history(4));
         order.wait();
         assert!(!order.needs_history(4), "it is on its way");
-        assert_eq!(numbers(order.live(4, ())), []);
+        assert_eq!(numbers(order.add_live(4, ())), []);
         for sequence in 2..=4 {
-            order.kept(sequence, ());
+            order.add_history(sequence, ());
         }
         assert_eq!(numbers(order.release()), [(2, true), (3, true), (4, false)]);
         assert!(!order.needs_history(5));
-        assert_eq!(numbers(order.live(5, ())), [(5, false)]);
+        assert_eq!(numbers(order.add_live(5, ())), [(5, false)]);
     }
 
     #[test]
     fn a_lost_latched_message_is_fetched() {
-        let mut order = Order::new(5);
-        order.live(1, ());
+        let mut order = ReorderBuffer::new(5);
+        order.add_live(1, ());
         assert!(order.needs_history(3));
         order.wait();
-        order.live(3, ());
+        order.add_live(3, ());
         for sequence in 1..=3 {
-            order.kept(sequence, ());
+            order.add_history(sequence, ());
         }
         assert_eq!(numbers(order.release()), [(2, false), (3, false)]);
         assert_eq!(order.take_missing(), 0);
@@ -141,10 +141,10 @@ mod tests {
 
     #[test]
     fn live_messages_do_not_wait_for_history_that_they_replace() {
-        let mut order = Order::new(2);
+        let mut order = ReorderBuffer::new(2);
         order.wait();
-        assert_eq!(numbers(order.live(8, ())), []);
-        assert_eq!(numbers(order.live(9, ())), []);
-        assert_eq!(numbers(order.live(10, ())), [(8, false), (9, false), (10, false)]);
+        assert_eq!(numbers(order.add_live(8, ())), []);
+        assert_eq!(numbers(order.add_live(9, ())), []);
+        assert_eq!(numbers(order.add_live(10, ())), [(8, false), (9, false), (10, false)]);
     }
 }

@@ -3,8 +3,8 @@
 //!
 //! Zenoh's threads publish into the domain themselves, so no message waits for the loop of the bridge.
 
-use super::order::{Next, Order};
-use super::tallies::{stream_id, StreamId, Tallies};
+use super::order::{Next, ReorderBuffer};
+use super::watermarks::{stream_id, StreamId, Watermarks};
 use crate::domain::message::Arrived;
 use crate::domain::proxy::Proxy;
 use crate::format::attachment::Attachment;
@@ -18,7 +18,7 @@ use shoal_bridge_core::time::{now, wall};
 use shoal_bridge_core::traffic::Counter;
 use shoal_bridge_core::transit::Transit;
 use shoal_bridge_core::{losses, memory};
-use shoal_bridge_feed::ends::Tally;
+use shoal_bridge_feed::interface::Watermark;
 use shoal_rmw::tools::Relayed;
 use shoal_rmw::Gid;
 use std::collections::{HashMap, VecDeque};
@@ -31,15 +31,15 @@ use zenoh::sample::{Locality, Sample, SampleKind};
 use zenoh::{Session, Wait};
 
 /// Limits for the messages that arrive before the token of their publisher: their number, their bytes and their age.
-const EARLY: usize = 2048;
-const EARLY_BYTES: usize = 16 << 20;
-const LONGEST_EARLY: Duration = Duration::from_secs(5);
+const MAX_EARLY_MESSAGES: usize = 2048;
+const MAX_EARLY_BYTES: usize = 16 << 20;
+const EARLY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The most entries of `State::missed`. A full map is cleared.
-const MISSED: usize = 4096;
+const MAX_MISSED: usize = 4096;
 
 /// If the timestamp of a live message is off by more than this many seconds, the bridge warns that the clocks differ.
-const SKEW: f64 = 10.0;
+const MAX_SKEW_SECONDS: f64 = 10.0;
 
 /// The time limit for the replies to a history query. It has to cover a large map on a slow link.
 const REPLY_TIMEOUT: Duration = Duration::from_secs(600);
@@ -59,7 +59,7 @@ pub(crate) struct Target {
     /// The user has set `max-age`. So a message is also dropped if it may be too old, and only the clocks could show
     /// that. A mere lifespan lets it pass, because nodes must keep working on computers whose clocks differ.
     pub(crate) is_strict: bool,
-    pub(crate) tallies: Arc<Mutex<Tallies>>,
+    pub(crate) watermarks: Arc<Mutex<Watermarks>>,
 }
 
 /// The state of one remote publisher.
@@ -67,12 +67,12 @@ struct RemotePublisher {
     target: Target,
     transit: Transit,
     origin: u32,
-    order: Order<Message>,
+    order: ReorderBuffer<Message>,
     /// The key under which the publisher answers queries for its history, once a message has revealed that key.
-    place: Option<String>,
+    history_key: Option<String>,
     stream: StreamId,
     /// How far the earlier proxies have come.
-    earlier: Option<Tally>,
+    earlier: Option<Watermark>,
     /// The last message that this proxy has got.
     last: Option<u64>,
 }
@@ -87,9 +87,9 @@ fn origin_of(gid: &Gid) -> u32 {
 }
 
 /// Which subscriptions count the loss of a message.
-fn affected(earlier: Option<Tally>, sequence: u64, is_history: bool) -> Affected {
+fn affected(earlier: Option<Watermark>, sequence: u64, is_history: bool) -> Affected {
     match earlier {
-        Some(tally) if sequence <= tally.sequence => Affected::JoinedAfter(tally.at),
+        Some(watermark) if sequence <= watermark.sequence => Affected::JoinedAfter(watermark.at),
         None if is_history => Affected::LATCHED,
         // After an interruption, the volatile subscriptions have missed this part of the history too.
         _ => Affected::All,
@@ -97,14 +97,14 @@ fn affected(earlier: Option<Tally>, sequence: u64, is_history: bool) -> Affected
 }
 
 /// The key under which the publisher of `message` answers queries for its history.
-fn place_of(key: &str, message: &Sample) -> Option<String> {
+fn history_key_of(key: &str, message: &Sample) -> Option<String> {
     let source = message.source_info()?.source_id();
     Some(history::of_source(key, &source.zid().to_string(), source.eid()))
 }
 
 impl RemotePublisher {
-    fn note_place(&mut self, key: &str, message: &Sample) {
-        self.place = self.place.take().or_else(|| place_of(key, message));
+    fn record_history_key(&mut self, key: &str, message: &Sample) {
+        self.history_key = self.history_key.take().or_else(|| history_key_of(key, message));
     }
 
     /// Reports what was published between the last message of the earlier proxies and the first ones of this one.
@@ -126,15 +126,15 @@ impl RemotePublisher {
     }
 
     fn publish(&mut self, next: Vec<Next<Message>>, inbox: &Inbox) {
-        let Target { proxy, counter, max_age, is_strict, tallies } = &self.target;
+        let Target { proxy, counter, max_age, is_strict, watermarks } = &self.target;
         if self.last.is_none() {
-            self.earlier = tallies.lock().get(self.stream);
+            self.earlier = watermarks.lock().get(self.stream);
             self.report_interruption(&next);
         }
         let mut proxy = proxy.lock();
         let local = &mut proxy.local;
         let was_waiting = local.has_waiting();
-        let Tally { sequence: known, at } = self.earlier.unwrap_or_default();
+        let Watermark { sequence: known, at } = self.earlier.unwrap_or_default();
         let mut repeated = 0;
         for sequence in next.iter().map(|next| next.sequence.max(1) as u64) {
             repeated += self.last.map_or(0, |last| known.min(sequence - 1).saturating_sub(last));
@@ -160,19 +160,19 @@ impl RemotePublisher {
             inbox.send(Event::NoRoom);
         }
         drop(proxy);
-        self.note_tally();
+        self.record_watermark();
     }
 
     /// Records that the present subscriptions have got or counted everything but the messages that wait for room.
-    fn note_tally(&self) {
+    fn record_watermark(&self) {
         let waiting = self.target.proxy.lock().local.waiting_count();
-        self.note_tally_without(waiting as u64);
+        self.record_watermark_without(waiting as u64);
     }
 
-    fn note_tally_without(&self, waiting: u64) {
+    fn record_watermark_without(&self, waiting: u64) {
         if let Some(last) = self.last {
-            let tally = Tally { sequence: last.saturating_sub(waiting), at: now() };
-            self.target.tallies.lock().note(tally.at, self.stream, tally);
+            let watermark = Watermark { sequence: last.saturating_sub(waiting), at: now() };
+            self.target.watermarks.lock().record(watermark.at, self.stream, watermark);
         }
     }
 }
@@ -184,26 +184,29 @@ struct State {
     early: VecDeque<(Instant, Sample)>,
     early_bytes: usize,
     /// How many queries for latched messages are under way.
-    asking: usize,
+    open_queries: usize,
     /// For publishers that have no proxy now: the Zenoh key under which each answers queries for its history.
     missed: HashMap<Gid, String>,
 }
 
 impl State {
-    fn miss(&mut self, gid: Gid, place: String) {
-        if self.missed.len() >= MISSED {
+    fn miss(&mut self, gid: Gid, history_key: String) {
+        if self.missed.len() >= MAX_MISSED {
             self.missed.clear();
         }
-        self.missed.insert(gid, place);
+        self.missed.insert(gid, history_key);
     }
 
-    fn keep_early(&mut self, came: Instant, message: Sample) {
-        let is_old = |(came, _): &(Instant, Sample)| came.elapsed() > LONGEST_EARLY;
-        while self.early.len() >= EARLY || self.early_bytes > EARLY_BYTES || self.early.front().is_some_and(is_old) {
+    fn keep_early(&mut self, arrived_at: Instant, message: Sample) {
+        let is_old = |(arrived_at, _): &(Instant, Sample)| arrived_at.elapsed() > EARLY_TIMEOUT;
+        while self.early.len() >= MAX_EARLY_MESSAGES
+            || self.early_bytes > MAX_EARLY_BYTES
+            || self.early.front().is_some_and(is_old)
+        {
             self.early_bytes -= self.early.pop_front().map_or(self.early_bytes, |(_, early)| early.payload().len());
         }
         self.early_bytes += message.payload().len();
-        self.early.push_back((came, message));
+        self.early.push_back((arrived_at, message));
     }
 }
 
@@ -227,17 +230,19 @@ impl SampleReceiver {
         let shared = Arc::new(Shared { key: key.to_owned(), inbox: inbox.clone(), state: Mutex::default() });
         let subscribe = |key: String| {
             let (shared, messages) = (shared.clone(), session.declare_subscriber(key).allowed_origin(Locality::Remote));
-            messages.callback(move |message| shared.live(&mut shared.lock(), Instant::now(), message)).wait()
+            messages.callback(move |message| shared.on_message(&mut shared.lock(), Instant::now(), message)).wait()
         };
         Ok(Self { _messages: [subscribe(key.to_owned())?, subscribe(buffer_key(key))?], shared, sources: None })
     }
 
     fn watch_sources(&self, session: &Session) -> zenoh::Result<[Subscriber<()>; 2]> {
-        let (sources, found, reminded) = (history::all(&self.shared.key), self.shared.clone(), self.shared.clone());
+        let sources = history::all(&self.shared.key);
+        let shared = self.shared.clone();
         let source = session.liveliness().declare_subscriber(sources.clone()).history(true);
-        let source = source.callback(move |token| found.found(&token)).wait()?;
-        let reminder = session.declare_subscriber(sources).allowed_origin(Locality::Remote);
-        Ok([source, reminder.callback(move |reminder| reminded.reminded(&reminder)).wait()?])
+        let source = source.callback(move |token| shared.on_token(&token)).wait()?;
+        let shared = self.shared.clone();
+        let heartbeat = session.declare_subscriber(sources).allowed_origin(Locality::Remote);
+        Ok([source, heartbeat.callback(move |heartbeat| shared.on_heartbeat(&heartbeat)).wait()?])
     }
 
     /// From now on the messages of this publisher go to the domain.
@@ -250,8 +255,8 @@ impl SampleReceiver {
         }
         let origin = origin_of(&gid);
         let state = &mut *self.shared.lock();
-        let mut order = Order::new(latched);
-        if state.asking > 0 {
+        let mut order = ReorderBuffer::new(latched);
+        if state.open_queries > 0 {
             order.wait();
         }
         let stream = RemotePublisher {
@@ -259,19 +264,20 @@ impl SampleReceiver {
             transit: Transit::default(),
             origin,
             order,
-            place: None,
+            history_key: None,
             stream: stream_id(key, origin),
             earlier: None,
             last: None,
         };
         state.streams.insert(gid, stream);
-        if let Some(place) = state.missed.remove(&gid) {
-            self.shared.wait_for(state, place);
+        if let Some(history_key) = state.missed.remove(&gid) {
+            self.shared.wait_for(state, history_key);
         }
         state.early_bytes = 0;
-        let early = std::mem::take(&mut state.early).into_iter().filter(|(came, _)| came.elapsed() < LONGEST_EARLY);
-        for (came, message) in early {
-            self.shared.live(state, came, message);
+        let early =
+            std::mem::take(&mut state.early).into_iter().filter(|(arrived_at, _)| arrived_at.elapsed() < EARLY_TIMEOUT);
+        for (arrived_at, message) in early {
+            self.shared.on_message(state, arrived_at, message);
         }
     }
 
@@ -282,26 +288,26 @@ impl SampleReceiver {
         let held = stream.order.release();
         stream.publish(held, &self.shared.inbox);
         // The proxy counts the waiting messages as lost when it ends.
-        stream.note_tally_without(0);
+        stream.record_watermark_without(0);
         // Remember the key of the history, because the publisher may get a new proxy.
-        if let Some(place) = stream.place {
-            state.miss(*gid, place);
+        if let Some(history_key) = stream.history_key {
+            state.miss(*gid, history_key);
         }
     }
 
     /// Call this when subscriptions may have joined, or waiting messages were published.
-    pub(super) fn note_tallies(&self) {
+    pub(super) fn record_watermarks(&self) {
         // A thread that is publishing may wait for a subscription. It records its own tally afterwards.
         let Some(state) = self.shared.state.try_lock() else { return };
         for stream in state.streams.values() {
-            stream.note_tally();
+            stream.record_watermark();
         }
     }
 
     /// Requests the history of one publisher.
-    pub(super) fn fetch(&self, session: &Session, place: &str) {
+    pub(super) fn fetch(&self, session: &Session, history_key: &str) {
         let shared = self.shared.clone();
-        if let Err(reason) = ask(session, place, move |messages| shared.kept(messages)) {
+        if let Err(reason) = query_all(session, history_key, move |messages| shared.on_history(messages)) {
             log::warn!("cannot ask for the latched messages of {:?}: {reason}", self.shared.key);
         }
     }
@@ -312,73 +318,76 @@ impl Shared {
         self.state.lock()
     }
 
-    /// Asks the main loop to query the history under the key `place`, and holds back the live messages of latched
+    /// Asks the main loop to query the history under the key `history_key`, and holds back the live messages of latched
     /// publishers until the answers have arrived.
-    fn wait_for(&self, state: &mut State, place: String) {
-        state.asking += 1;
+    fn wait_for(&self, state: &mut State, history_key: String) {
+        state.open_queries += 1;
         for stream in state.streams.values_mut() {
             stream.order.wait();
         }
-        self.inbox.send(Event::History { topic: self.key.clone(), place });
+        self.inbox.send(Event::History { topic: self.key.clone(), history_key });
     }
 
     /// Handles the token with which a latched publisher offers its history.
-    fn found(&self, token: &Sample) {
+    fn on_token(&self, token: &Sample) {
         if token.kind() == SampleKind::Put {
             self.wait_for(&mut self.lock(), token.key_expr().to_string());
         }
     }
 
     /// Handles a reminder, in which a latched publisher reports the number of its last message, counted from 0.
-    fn reminded(&self, reminder: &Sample) {
-        let number: Option<[u8; 4]> = reminder.payload().to_bytes().as_ref().try_into().ok();
+    fn on_heartbeat(&self, heartbeat: &Sample) {
+        let number: Option<[u8; 4]> = heartbeat.payload().to_bytes().as_ref().try_into().ok();
         let Some(number) = number.map(u32::from_le_bytes) else { return };
-        let place = reminder.key_expr().to_string();
+        let history_key = heartbeat.key_expr().to_string();
         let mut state = self.lock();
-        let known = state.streams.values().find(|stream| stream.place.as_ref() == Some(&place));
+        let known = state.streams.values().find(|stream| stream.history_key.as_ref() == Some(&history_key));
         // If the publisher is not known, none of its messages has arrived yet.
         let is_behind = known.is_none_or(|stream| stream.order.needs_history(i64::from(number) + 2));
-        if state.asking == 0 && is_behind {
-            self.wait_for(&mut state, place);
+        if state.open_queries == 0 && is_behind {
+            self.wait_for(&mut state, history_key);
         }
     }
 
-    fn live(&self, state: &mut State, came: Instant, message: Sample) {
+    fn on_message(&self, state: &mut State, arrived_at: Instant, message: Sample) {
         let Some(Attachment { sequence, source_timestamp, gid }) = Attachment::of(message.attachment()) else {
             log::debug!("a message of {} says nothing of its publisher", self.key);
             return;
         };
-        let Some(stream) = state.streams.get_mut(&gid) else { return state.keep_early(came, message) };
+        let Some(stream) = state.streams.get_mut(&gid) else { return state.keep_early(arrived_at, message) };
         // Only the first message is checked for clock skew, because later messages may have waited for the link.
         let ahead = stream.order.is_new().then(|| source_timestamp as f64 / 1e9 - wall());
-        if let Some(ahead) = ahead.filter(|ahead| ahead.abs() > SKEW) {
-            static SAID: Once = Once::new();
-            SAID.call_once(|| warn_of_skew(&format!("a publisher of {:?}", self.key), ahead));
+        if let Some(ahead) = ahead.filter(|ahead| ahead.abs() > MAX_SKEW_SECONDS) {
+            static WARNED: Once = Once::new();
+            WARNED.call_once(|| warn_of_skew(&format!("a publisher of {:?}", self.key), ahead));
         }
         if stream.order.needs_history(sequence) {
             self.wait_for(state, history::all(&self.key));
         }
         let Some(stream) = state.streams.get_mut(&gid) else { return };
-        stream.note_place(&self.key, &message);
-        let next = stream.order.live(sequence, Message { source_timestamp, payload: message.payload().clone() });
+        stream.record_history_key(&self.key, &message);
+        let next = stream.order.add_live(sequence, Message { source_timestamp, payload: message.payload().clone() });
         stream.publish(next, &self.inbox);
     }
 
     /// Handles the answers to a request for history. There may be none.
-    fn kept(&self, messages: Vec<Sample>) {
+    fn on_history(&self, messages: Vec<Sample>) {
         let mut state = self.lock();
         for message in messages {
             let Some(attachment) = Attachment::of(message.attachment()) else { continue };
             let Some(stream) = state.streams.get_mut(&attachment.gid) else {
-                state.miss(attachment.gid, place_of(&self.key, &message).unwrap_or_else(|| history::all(&self.key)));
+                state.miss(
+                    attachment.gid,
+                    history_key_of(&self.key, &message).unwrap_or_else(|| history::all(&self.key)),
+                );
                 continue;
             };
-            stream.note_place(&self.key, &message);
+            stream.record_history_key(&self.key, &message);
             let Attachment { sequence, source_timestamp, .. } = attachment;
-            stream.order.kept(sequence, Message { source_timestamp, payload: message.payload().clone() });
+            stream.order.add_history(sequence, Message { source_timestamp, payload: message.payload().clone() });
         }
-        state.asking = state.asking.saturating_sub(1);
-        if state.asking == 0 {
+        state.open_queries = state.open_queries.saturating_sub(1);
+        if state.open_queries == 0 {
             for stream in state.streams.values_mut() {
                 let next = stream.order.release();
                 stream.publish(next, &self.inbox);
@@ -388,12 +397,12 @@ impl Shared {
 }
 
 /// Collects the replies to a query. Zenoh drops this value when the query ends for any reason.
-struct Answers<F: FnOnce(Vec<Sample>)> {
+struct Replies<F: FnOnce(Vec<Sample>)> {
     found: Mutex<Vec<Sample>>,
     done: Option<F>,
 }
 
-impl<F: FnOnce(Vec<Sample>)> Answers<F> {
+impl<F: FnOnce(Vec<Sample>)> Replies<F> {
     fn add(&self, reply: Reply) {
         if let Ok(sample) = reply.into_result() {
             self.found.lock().push(sample);
@@ -401,7 +410,7 @@ impl<F: FnOnce(Vec<Sample>)> Answers<F> {
     }
 }
 
-impl<F: FnOnce(Vec<Sample>)> Drop for Answers<F> {
+impl<F: FnOnce(Vec<Sample>)> Drop for Replies<F> {
     fn drop(&mut self) {
         let found = std::mem::take(self.found.get_mut());
         if let Some(done) = self.done.take() {
@@ -411,8 +420,12 @@ impl<F: FnOnce(Vec<Sample>)> Drop for Answers<F> {
 }
 
 /// Queries all remote queryables under `selector`. `done` gets all replies, and there may be none.
-fn ask(session: &Session, selector: &str, done: impl FnOnce(Vec<Sample>) + Send + Sync + 'static) -> zenoh::Result<()> {
-    let answers = Answers { found: Mutex::default(), done: Some(done) };
+fn query_all(
+    session: &Session,
+    selector: &str,
+    done: impl FnOnce(Vec<Sample>) + Send + Sync + 'static,
+) -> zenoh::Result<()> {
+    let replies = Replies { found: Mutex::default(), done: Some(done) };
     session
         .get(selector)
         .target(QueryTarget::All)
@@ -420,6 +433,6 @@ fn ask(session: &Session, selector: &str, done: impl FnOnce(Vec<Sample>) + Send 
         .accept_replies(ReplyKeyExpr::Any)
         .allowed_destination(Locality::Remote)
         .timeout(REPLY_TIMEOUT)
-        .callback(move |reply| answers.add(reply))
+        .callback(move |reply| replies.add(reply))
         .wait()
 }

@@ -1,20 +1,20 @@
 //! Topics from `rmw_zenoh_cpp`: which publishers there are, and which of their topics the domain reads.
 
 use super::sample_receiver::{stream_of, SampleReceiver, Target};
-use super::tallies::StreamId;
+use super::watermarks::StreamId;
 use crate::domain::proxy::RemovalCause;
 use crate::link::outbox::Outbox;
 use crate::routes::exports::Exports;
 use crate::routes::inbox::Inbox;
 use shoal_bridge_core::time::Time;
-use shoal_bridge_feed::ends::Sink;
+use shoal_bridge_feed::interface::Sink;
 use shoal_rmw::{Durability, Gid};
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 use zenoh::Session;
 
 /// How often the bridge tries to publish a message that has found no room.
-const RETRY: Duration = Duration::from_millis(50);
+const RETRY_INTERVAL: Duration = Duration::from_millis(50);
 
 #[derive(Default)]
 struct Topic {
@@ -60,7 +60,7 @@ impl SampleReceivers {
     }
 
     /// Renews the liveliness of a publisher whose Zenoh liveliness token is still present.
-    pub(crate) fn is_present(&mut self, key: &str, gid: &Gid) {
+    pub(crate) fn on_token_present(&mut self, key: &str, gid: &Gid) {
         if let Some(target) = self.topics.get_mut(key).and_then(|topic| topic.publishers.get_mut(gid)) {
             target.proxy.lock().was_alive(Duration::ZERO);
         }
@@ -70,7 +70,13 @@ impl SampleReceivers {
     /// subscription, so receiving starts before any publisher is known. But a topic in `fed`, which other bridges send,
     /// is received only once an `rmw_zenoh_cpp` publisher is known: otherwise only those bridges' copies for
     /// `rmw_zenoh_cpp` would arrive, as duplicates.
-    pub(crate) fn follow(&mut self, session: &Session, exports: &Exports, fed: &HashSet<String>, inbox: &Inbox) {
+    pub(crate) fn set_subscriptions(
+        &mut self,
+        session: &Session,
+        exports: &Exports,
+        fed: &HashSet<String>,
+        inbox: &Inbox,
+    ) {
         self.only_fed.clear();
         for key in exports.read.keys() {
             if self.topics.entry(key.clone()).or_default().publishers.is_empty() && fed.contains(key) {
@@ -85,8 +91,8 @@ impl SampleReceivers {
                 _ => {}
             }
             match &topic.receiver {
-                Some(receiver) => receiver.note_tallies(),
-                None => topic.forget_tallies(key),
+                Some(receiver) => receiver.record_watermarks(),
+                None => topic.forget_watermarks(key),
             }
             topic.receiver.is_some() || !topic.publishers.is_empty()
         });
@@ -109,20 +115,20 @@ impl SampleReceivers {
                 let local = &mut target.proxy.lock().local;
                 target.counter.add(local.retry(now));
                 if local.has_waiting() {
-                    self.retry_at = Some(now + RETRY);
+                    self.retry_at = Some(now + RETRY_INTERVAL);
                 }
             }
             for receiver in self.topics.values().filter_map(|topic| topic.receiver.as_ref()) {
-                receiver.note_tallies();
+                receiver.record_watermarks();
             }
         }
         self.retry_at
     }
 
-    /// Requests the history of a topic under the key `place`.
-    pub(crate) fn fetch(&self, session: &Session, key: &str, place: &str) {
+    /// Requests the history of a topic under the key `history_key`.
+    pub(crate) fn fetch(&self, session: &Session, key: &str, history_key: &str) {
         if let Some(receiver) = self.topics.get(key).and_then(|topic| topic.receiver.as_ref()) {
-            receiver.fetch(session, place);
+            receiver.fetch(session, history_key);
         }
     }
 }
@@ -141,9 +147,9 @@ impl Topic {
     }
 
     /// Messages that are published while the topic has no subscription do not count as lost.
-    fn forget_tallies(&self, key: &str) {
+    fn forget_watermarks(&self, key: &str) {
         for (gid, target) in &self.publishers {
-            target.tallies.lock().forget(stream_of(key, gid));
+            target.watermarks.lock().forget(stream_of(key, gid));
         }
     }
 

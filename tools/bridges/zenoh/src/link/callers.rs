@@ -8,7 +8,7 @@ use zenoh::internal::runtime::Runtime;
 use zenoh::{Session, Wait};
 
 /// At most this many calls go through one session.
-const CALLS: usize = 2000;
+const MAX_CALLS_PER_SESSION: usize = 2000;
 
 pub(crate) struct Callers {
     runtime: Runtime,
@@ -25,7 +25,7 @@ impl Callers {
     /// Returns the session for the next call. The caller has to hold it until the call has ended.
     pub(crate) fn next(&mut self) -> zenoh::Result<Arc<Session>> {
         self.calls += 1;
-        if let Some(session) = self.sessions.last().filter(|_| self.calls <= CALLS) {
+        if let Some(session) = self.sessions.last().filter(|_| self.calls <= MAX_CALLS_PER_SESSION) {
             return Ok(session.clone());
         }
         // Dropping a session closes it.
@@ -59,9 +59,14 @@ mod tests {
         let (_gateway, router) = started.expect("a router without links");
         let mut callers = Callers::new(router.runtime.clone());
         let open = callers.next().expect("a session");
-        let ended: Vec<_> = (0..5 * CALLS).map(|_| Arc::downgrade(&callers.next().expect("a session"))).collect();
+        let ended: Vec<_> =
+            (0..5 * MAX_CALLS_PER_SESSION).map(|_| Arc::downgrade(&callers.next().expect("a session"))).collect();
         let kept = ended.iter().filter(|session| session.upgrade().is_some()).count();
-        assert_eq!((kept, open.is_closed()), (CALLS, false), "only the calls beside the open one, and the last one");
+        assert_eq!(
+            (kept, open.is_closed()),
+            (MAX_CALLS_PER_SESSION, false),
+            "only the calls beside the open one, and the last one"
+        );
         callers.close();
         router.close();
     }

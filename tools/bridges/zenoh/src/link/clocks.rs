@@ -23,7 +23,7 @@ use zenoh::{Session, Wait};
 const INTERVAL: Duration = Duration::from_secs(10);
 
 /// The bridge warns if the clocks differ by more than this many seconds.
-const SKEW: f64 = 0.5;
+const MAX_SKEW_SECONDS: f64 = 0.5;
 
 #[derive(Default)]
 struct Measured {
@@ -123,7 +123,7 @@ impl Measured {
         let one_way = round_trip.as_secs_f64() / 2.0;
         let ahead = time + one_way - wall();
         self.neighbour.clock_ahead_seconds = Some(ahead);
-        if ahead.abs() > SKEW + one_way && !std::mem::replace(&mut self.has_warned, true) {
+        if ahead.abs() > MAX_SKEW_SECONDS + one_way && !std::mem::replace(&mut self.has_warned, true) {
             warn_of_skew(&self.neighbour.address, ahead);
         }
     }

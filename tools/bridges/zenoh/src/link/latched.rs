@@ -21,7 +21,7 @@ use zenoh::{Session, Wait};
 
 /// This long after a message, its number is announced again, so that a subscription that missed the message requests
 /// it.
-const REMINDER: Duration = Duration::from_millis(500);
+const HEARTBEAT_DELAY: Duration = Duration::from_millis(500);
 
 /// A message as it goes to the network.
 #[derive(Clone)]
@@ -69,9 +69,9 @@ impl Kept {
 /// A latched publisher of the domain, as late joiners on the network see it.
 pub(crate) struct Latched {
     kept: Arc<Kept>,
-    place: String,
+    history_key: String,
     /// When to announce the number of the last message again, and that number.
-    reminder: Option<(Time, u32)>,
+    heartbeat: Option<(Time, u32)>,
     _queryable: Queryable<()>,
     /// Announces the history to subscriptions that joined earlier.
     _token: LivelinessToken,
@@ -86,23 +86,23 @@ impl Latched {
         depth: usize,
         messages: Vec<Message>,
     ) -> zenoh::Result<Self> {
-        let place = history::of_source(key, &source.zid().to_string(), source.eid());
+        let history_key = history::of_source(key, &source.zid().to_string(), source.eid());
         let surplus = messages.len().saturating_sub(depth);
         let messages = Mutex::new(messages.into_iter().skip(surplus).collect());
         let kept = Arc::new(Kept { key: key.clone(), source, depth, messages, answered: AtomicUsize::new(0) });
         let answering = kept.clone();
         let queryable = session
-            .declare_queryable(place.clone())
+            .declare_queryable(history_key.clone())
             .allowed_origin(Locality::Remote)
             .callback(move |query| answering.answer(&query))
             .wait()?;
-        let token = session.liveliness().declare_token(place.clone()).wait()?;
-        Ok(Self { kept, place, reminder: None, _queryable: queryable, _token: token })
+        let token = session.liveliness().declare_token(history_key.clone()).wait()?;
+        Ok(Self { kept, history_key, heartbeat: None, _queryable: queryable, _token: token })
     }
 
     /// Keeps a message that is sent now.
     pub(crate) fn keep(&mut self, now: Time, message: Message) {
-        self.reminder = Some((now + REMINDER, message.number));
+        self.heartbeat = Some((now + HEARTBEAT_DELAY, message.number));
         let mut messages = self.kept.messages.lock();
         while messages.len() >= self.kept.depth {
             messages.pop_front();
@@ -116,12 +116,12 @@ impl Latched {
     }
 
     /// Announces the number of the last message if that is due, and returns the time at which to call again.
-    pub(crate) fn remind(&mut self, now: Time, session: &Session) -> Option<Time> {
-        if let Some((_, number)) = self.reminder.take_if(|(at, _)| *at <= now) {
-            if let Err(reason) = session.put(&self.place, number.to_le_bytes()).wait() {
-                log::warn!("cannot send the last number of {}: {reason}", self.place);
+    pub(crate) fn send_heartbeat(&mut self, now: Time, session: &Session) -> Option<Time> {
+        if let Some((_, number)) = self.heartbeat.take_if(|(at, _)| *at <= now) {
+            if let Err(reason) = session.put(&self.history_key, number.to_le_bytes()).wait() {
+                log::warn!("cannot send the last number of {}: {reason}", self.history_key);
             }
         }
-        self.reminder.map(|(at, _)| at)
+        self.heartbeat.map(|(at, _)| at)
     }
 }

@@ -4,14 +4,14 @@
 use crate::format::frame::{self, Frame, FrameBody, Id, Site};
 use crate::gateway::links::Links;
 use shoal_bridge_core::policy::{self, Policy};
-use shoal_bridge_feed::ends::{Lane, Transmit};
+use shoal_bridge_feed::interface::{Lane, Transmit};
 use std::sync::Arc;
 use zenoh::qos::{CongestionControl, Priority, Reliability};
 use zenoh::sample::Locality;
 use zenoh::{Session, Wait};
 
 /// No more requests are forwarded while every link has at least this many bytes queued at the priority of services.
-const CALLS: usize = 16 << 20;
+const MAX_QUEUED_CALL_BYTES: usize = 16 << 20;
 
 /// Zenoh's priorities for one publisher.
 #[derive(Clone, Copy)]
@@ -53,18 +53,18 @@ pub(crate) struct Outbox {
 
 impl Outbox {
     /// Sends a frame that overtakes all queued messages.
-    pub(crate) fn answer(&self, to: Site, feed: Id, round: u32, says: FrameBody) {
-        let lane = if feed == frame::BY_DATAGRAM { Lane::Datagram } else { Lane::Urgent };
-        self.send(to, feed, Transmit { lane, ..Transmit::urgent(round, says) }, Priorities::fixed(Priority::DataHigh));
+    pub(crate) fn answer(&self, to: Site, feed: Id, round: u32, body: FrameBody) {
+        let lane = if feed == frame::UDP_PROBE { Lane::Datagram } else { Lane::Urgent };
+        self.send(to, feed, Transmit { lane, ..Transmit::urgent(round, body) }, Priorities::fixed(Priority::DataHigh));
     }
 
     /// Sends a frame.
     pub(crate) fn send(&self, to: Site, feed: Id, transmit: Transmit, priorities: Priorities) {
-        let Transmit { round, says, extension, payload, lane } = transmit;
+        let Transmit { round, body, extension, payload, lane } = transmit;
         // Datagrams go first, which a topic of low priority must not.
-        let is_low = priorities.short as u8 > Priority::Data as u8 && matches!(says, FrameBody::Entries(_));
+        let is_low = priorities.short as u8 > Priority::Data as u8 && matches!(body, FrameBody::Entries(_));
         let lane = if is_low { Lane::Short } else { lane };
-        let frame = Frame { from: self.site, feed, round, says, extension };
+        let frame = Frame { from: self.site, feed, round, body, extension };
         let put = self.session.put(frame::address(self.domain, to), payload).attachment(frame.to_bytes());
         let put = put.allowed_destination(Locality::Remote).congestion_control(CongestionControl::Block);
         let put = match lane {
@@ -86,6 +86,6 @@ impl Outbox {
     }
 
     pub(crate) fn has_room_for_calls(&self) -> bool {
-        self.links.backlogs(Priority::Data).0 < CALLS
+        self.links.backlogs(Priority::Data).0 < MAX_QUEUED_CALL_BYTES
     }
 }

@@ -12,7 +12,7 @@ const QUERY_TIMEOUT: u64 = 600_000;
 
 /// Zenoh's time limit for a handshake, in milliseconds. It is very long, because the handshake waits until the gateway
 /// has reached the peer, and the gateway has its own limits.
-const HANDSHAKE: u64 = 86_400_000;
+const HANDSHAKE_TIMEOUT: u64 = 86_400_000;
 
 /// How long Zenoh may wait for the gateway, in microseconds. Zenoh waits only while the gateway gets no CPU time.
 const BEFORE_DROP: u64 = 1_000_000;
@@ -52,7 +52,7 @@ fn configure(options: &LinkOptions, LocalEndpoints { listen, connect }: LocalEnd
         "timestamping": { "enabled": true },
         "queries_default_timeout": QUERY_TIMEOUT,
         "transport": {
-            "unicast": { "open_timeout": HANDSHAKE, "accept_timeout": lease, "accept_pending": 1024 },
+            "unicast": { "open_timeout": HANDSHAKE_TIMEOUT, "accept_timeout": lease, "accept_pending": 1024 },
             "link": { "tx": { "lease": lease, "queue": queue }, "rx": { "max_message_size": longest } },
         },
         "adminspace": { "enabled": false },

@@ -29,21 +29,21 @@ struct Open {
 
 /// What has gone wrong with the queries of a call.
 #[derive(Default)]
-struct Trouble {
+struct Retry {
     /// How many have ended without a reply.
     failures: u32,
     /// When to send the request again. `None`: that has been arranged.
     retry_at: Option<Time>,
     /// One was sent around the loss of a link, and was repeated. The link may be another computer's, and may keep
     /// failing, so that is done only once until a query fails.
-    was_doubted: bool,
+    was_repeated_for_link_loss: bool,
 }
 
 #[derive(Default)]
 pub(super) struct Attempts {
     last_number: QueryNumber,
     open: HashMap<CallId, Open>,
-    troubles: HashMap<CallId, Trouble>,
+    retries: HashMap<CallId, Retry>,
 }
 
 impl Attempts {
@@ -59,31 +59,31 @@ impl Attempts {
     }
 
     /// Records that a query has ended without a reply. That means nothing if a later query has taken its place.
-    pub(super) fn note_failure(&mut self, now: Time, call: CallId, number: QueryNumber) {
+    pub(super) fn record_failure(&mut self, now: Time, call: CallId, number: QueryNumber) {
         if self.open.get(&call).is_none_or(|open| open.number != number) {
             return;
         }
         self.open.remove(&call);
-        let trouble = self.troubles.entry(call).or_default();
-        trouble.retry_at = Some(now + LONGEST_PAUSE.min(PAUSE_STEP * trouble.failures));
-        trouble.failures = trouble.failures.saturating_add(1);
-        trouble.was_doubted = false;
+        let retry = self.retries.entry(call).or_default();
+        retry.retry_at = Some(now + LONGEST_PAUSE.min(PAUSE_STEP * retry.failures));
+        retry.failures = retry.failures.saturating_add(1);
+        retry.was_repeated_for_link_loss = false;
     }
 
     /// Gives up waiting for the query of a call, if its request may be sent again.
     pub(super) fn repeat(&mut self, now: Time, call: CallId) {
         if self.open.get(&call).is_some_and(|open| open.may_repeat) {
             self.open.remove(&call);
-            self.troubles.entry(call).or_default().retry_at = Some(now);
+            self.retries.entry(call).or_default().retry_at = Some(now);
         }
     }
 
     /// Repeats the unanswered queries that may have gone to a link which was `lost` at that time.
-    pub(super) fn doubt(&mut self, now: Time, lost: Time) {
+    pub(super) fn repeat_near_link_loss(&mut self, now: Time, lost: Time) {
         let closing = lost - CLOSING_BEFORE..lost + CLOSING_AFTER;
         let open = self.open.iter().filter(|(_, open)| closing.contains(&open.sent) && now - open.sent > CLOSING_AFTER);
         for call in open.map(|(call, _)| *call).collect::<Vec<_>>() {
-            if !std::mem::replace(&mut self.troubles.entry(call).or_default().was_doubted, true) {
+            if !std::mem::replace(&mut self.retries.entry(call).or_default().was_repeated_for_link_loss, true) {
                 self.repeat(now, call);
             }
         }
@@ -95,27 +95,27 @@ impl Attempts {
 
     /// How many queries of a call have ended without a reply.
     pub(super) fn failures(&self, call: CallId) -> u32 {
-        self.troubles.get(&call).map_or(0, |trouble| trouble.failures)
+        self.retries.get(&call).map_or(0, |retry| retry.failures)
     }
 
     /// The calls whose requests have to be sent again now.
     pub(super) fn take_due(&mut self, now: Time) -> impl Iterator<Item = CallId> + '_ {
-        let troubles = self.troubles.iter_mut();
-        troubles.filter_map(move |(call, trouble)| trouble.retry_at.take_if(|at| *at <= now).map(|_| *call))
+        let retries = self.retries.iter_mut();
+        retries.filter_map(move |(call, retry)| retry.retry_at.take_if(|at| *at <= now).map(|_| *call))
     }
 
     pub(super) fn due(&self) -> Option<Time> {
-        self.troubles.values().filter_map(|trouble| trouble.retry_at).min()
+        self.retries.values().filter_map(|retry| retry.retry_at).min()
     }
 
     pub(super) fn forget(&mut self, call: CallId) {
         self.open.remove(&call);
-        self.troubles.remove(&call);
+        self.retries.remove(&call);
     }
 
     pub(super) fn retain(&mut self, is_needed: impl Fn(&CallId) -> bool) {
         self.open.retain(|call, _| is_needed(call));
-        self.troubles.retain(|call, _| is_needed(call));
+        self.retries.retain(|call, _| is_needed(call));
     }
 }
 
@@ -138,11 +138,11 @@ mod tests {
         attempts.record_sent(at(100), call(2), true);
         attempts.record_sent(at(100), call(3), false);
         attempts.record_sent(at(102), call(4), true);
-        attempts.doubt(at(104), at(100));
+        attempts.repeat_near_link_loss(at(104), at(100));
         assert_eq!(Vec::from_iter(attempts.take_due(at(104))), [call(2)]);
         attempts.record_sent(at(104), call(2), true);
         attempts.forget(call(4));
-        attempts.doubt(at(106), at(104));
+        attempts.repeat_near_link_loss(at(106), at(104));
         assert_eq!(attempts.due(), None, "a link that keeps failing causes one repetition");
     }
 
@@ -156,7 +156,7 @@ mod tests {
             number
         });
         let failures = numbers.map(|number| {
-            attempts.note_failure(at(2), call(1), number);
+            attempts.record_failure(at(2), call(1), number);
             attempts.failures(call(1))
         });
         assert_eq!(failures, [0, 1]);

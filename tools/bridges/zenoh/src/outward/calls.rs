@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// How often the bridge tries to send a request that has no route.
-const PAUSE: Duration = Duration::from_millis(100);
+const RETRY_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A request is given up when so many queries have ended without a reply although its service was reachable. A long one
 /// is given up sooner, because it may exceed a quota of the other side.
@@ -44,7 +44,7 @@ impl RemoteService {
 }
 
 /// The services on the network, and the open calls.
-pub(crate) struct Calls {
+pub(crate) struct OutgoingCalls {
     /// Grouped by Zenoh key.
     open: RecordedCalls<RemoteService>,
     /// The services that the network no longer announces. They may return when their link is up again.
@@ -72,7 +72,7 @@ fn give_up(call: &Call, reason: &str) -> Attempt {
     Attempt::GivenUp
 }
 
-impl Calls {
+impl OutgoingCalls {
     pub(crate) fn new(context: Arc<Context>, patience: Duration) -> Self {
         Self {
             open: RecordedCalls::new(context, "calls".into(), query::name_of, patience),
@@ -140,12 +140,12 @@ impl Calls {
     }
 
     /// Records that the Zenoh liveliness token of a service is absent. Requests wait while it is.
-    pub(crate) fn note_absence(&mut self, service: &Entity) {
+    pub(crate) fn on_service_absent(&mut self, service: &Entity) {
         self.absent.insert(service.gid);
     }
 
     /// Records that the token of an entity is back. The queries that were sent to a service before are lost.
-    pub(crate) fn note_return(&mut self, now: Time, entity: &Entity) {
+    pub(crate) fn on_token_returned(&mut self, now: Time, entity: &Entity) {
         if self.absent.remove(&entity.gid) {
             for call in self.open.services.open_calls().filter(|call| *call.group == *entity.topic) {
                 self.attempts.repeat(now, call.id());
@@ -154,12 +154,12 @@ impl Calls {
     }
 
     /// Records when a link was last lost.
-    pub(crate) fn note_lost_link(&mut self, now: Time, lost: Time) {
-        self.attempts.doubt(now, lost);
+    pub(crate) fn on_link_lost(&mut self, now: Time, lost: Time) {
+        self.attempts.repeat_near_link_loss(now, lost);
     }
 
     /// Records that the service with this key has pending requests.
-    pub(crate) fn note(&mut self, key: String) {
+    pub(crate) fn on_request(&mut self, key: String) {
         self.asked.insert(key);
     }
 
@@ -171,7 +171,7 @@ impl Calls {
             self.orphans.remove(&call);
             self.open.note_change(now);
         } else {
-            self.attempts.note_failure(now, call, number);
+            self.attempts.record_failure(now, call, number);
         }
         if !self.attempts.is_open(call) {
             self.answering.remove(&call);
@@ -182,7 +182,7 @@ impl Calls {
     pub(crate) fn take(&mut self, now: Time) -> bool {
         for key in std::mem::take(&mut self.asked) {
             if self.open.take_requests(now, &key) {
-                self.open.note_urgent_change();
+                self.open.record_urgent_change();
                 self.send_at = Some(now);
             }
         }
@@ -263,7 +263,7 @@ impl Calls {
                 Attempt::Later
             }
         });
-        self.send_at = self.open.services.has_unsent().then(|| now + PAUSE);
+        self.send_at = self.open.services.has_unsent().then(|| now + RETRY_INTERVAL);
     }
 
     /// When [`take`](Self::take) or [`save_if_due`](Self::save_if_due) has something to do without a new request.

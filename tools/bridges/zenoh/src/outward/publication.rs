@@ -14,7 +14,7 @@ use shoal_bridge_core::policy::{Congestion, Policy};
 use shoal_bridge_core::time::{now, span, Time};
 use shoal_bridge_core::traffic::Traffic;
 use shoal_bridge_feed::path::Path;
-use shoal_bridge_feed::sender::{Detour, FeedSender, Step, TooLong};
+use shoal_bridge_feed::sender::{FeedSender, Step, TooLong, UdpFallback};
 use shoal_rmw::tools::{is_lossless, kept, Relay};
 use shoal_rmw::{Context, History, KeyFields, Qos, Reliability};
 use std::hash::{BuildHasher, RandomState};
@@ -22,7 +22,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 /// After this time a publisher that was refused is offered again.
-const REFUSAL: Duration = Duration::from_secs(10);
+const REOFFER_INTERVAL: Duration = Duration::from_secs(10);
 
 /// A reliable message crosses if it is this new, even beyond the depth. So a burst is no loss on a link that is free.
 const BURST: Duration = Duration::from_millis(20);
@@ -77,7 +77,7 @@ pub(super) struct Publication {
     has_sought_keys: bool,
     /// How many dropped messages that no receipt has counted yet are no fault of the link: those that have exceeded the
     /// receiver's quota, or came before its first answer.
-    excused: u64,
+    dropped_otherwise: u64,
 }
 
 impl Sending<Id> for Publication {
@@ -91,7 +91,7 @@ impl Sending<Id> for Publication {
             must_confirm: false,
             released: 0,
             has_sought_keys: false,
-            excused: 0,
+            dropped_otherwise: 0,
         }
     }
 
@@ -122,7 +122,7 @@ impl Publication {
         self.must_confirm = true;
         match &mut self.transport {
             Transport::Feed(_, feed) => {
-                feed.hurry(Detour::None);
+                feed.on_reachable(UdpFallback::None);
                 feed.offer_again();
             }
             Transport::Refused(_) => {
@@ -180,26 +180,26 @@ impl Publication {
         feed.unanswered_since()
     }
 
-    pub(super) fn hurry(&mut self, detour: Detour) {
+    pub(super) fn on_reachable(&mut self, fallback: UdpFallback) {
         if let Transport::Feed(_, feed) = &mut self.transport {
-            feed.hurry(detour);
+            feed.on_reachable(fallback);
         }
     }
 
     /// Handles a frame from the receiver of the feed. Returns the message and byte counts that it confirms.
-    pub(super) fn hear(&mut self, now: Time, frame: Frame, relays: &Relays<Id>, path: &mut Path) -> Traffic {
+    pub(super) fn on_frame(&mut self, now: Time, frame: Frame, relays: &Relays<Id>, path: &mut Path) -> Traffic {
         self.must_confirm = true;
-        let terms = match frame.extension {
-            Some(Extension::Receiver(terms)) => Some(terms),
+        let report = match frame.extension {
+            Some(Extension::Receiver(report)) => Some(report),
             _ => None,
         };
         let relay = self.local.relays(relays).next();
-        match (&mut self.transport, frame.says, relay) {
-            (transport, FrameBody::Refuse, _) => *transport = Transport::Refused(now + REFUSAL),
-            (Transport::Feed(_, feed), says, Some(relay)) => {
+        match (&mut self.transport, frame.body, relay) {
+            (transport, FrameBody::Refuse, _) => *transport = Transport::Refused(now + REOFFER_INTERVAL),
+            (Transport::Feed(_, feed), body, Some(relay)) => {
                 let stream = &Ring { progress: &self.local.progress, relay };
                 let step = Step { now, stream, join_points: &mut self.local.join_points, path, limits: self.limits };
-                return feed.hear(step, frame.round, says, terms);
+                return feed.on_frame(step, frame.round, body, report);
             }
             _ => {}
         }
@@ -208,9 +208,9 @@ impl Publication {
 
     /// How many of the messages that a receipt counts as dropped the link has held up.
     pub(super) fn due_to_link(&mut self, dropped: u64) -> u64 {
-        let excused = self.excused.min(dropped);
-        self.excused -= excused;
-        dropped - excused
+        let dropped_otherwise = self.dropped_otherwise.min(dropped);
+        self.dropped_otherwise -= dropped_otherwise;
+        dropped - dropped_otherwise
     }
 
     /// Whether `send` has to be called in each pass of the main loop: the transport is not chosen yet, or messages for
@@ -260,9 +260,9 @@ impl Publication {
                 for frame in frames {
                     turn.outbox.send(site, *id, frame, priorities);
                 }
-                self.excused += feed.take_dropped_at_start();
+                self.dropped_otherwise += feed.take_dropped_at_start();
                 for TooLong { length, longest } in feed.take_too_long() {
-                    self.excused += 1;
+                    self.dropped_otherwise += 1;
                     turn.outbox.links.rejections.withhold_message(
                         &destination.peer,
                         longest,

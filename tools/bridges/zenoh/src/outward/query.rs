@@ -21,7 +21,7 @@ use zenoh::{Session, Wait};
 use zenoh_buffers::{ZBuf, ZSlice};
 
 /// After this time the result of an action is asked for again.
-const RESULT: Duration = Duration::from_secs(6 * 3600);
+const RESULT_TIMEOUT: Duration = Duration::from_secs(6 * 3600);
 
 /// The thread that is passing a request to Zenoh. If that thread ends the query, Zenoh had no route and sent nothing.
 struct Sender {
@@ -77,7 +77,7 @@ pub(super) fn send(
             .allowed_destination(Locality::Remote)
             // A cancel is always short, and must not wait for the long request or response of another call.
             .priority(if key_has_part(key, CANCEL_GOAL) { Priority::RealTime } else { Priority::Data })
-            .timeout(if asks_for_result(key) { RESULT } else { LONGEST_CALL })
+            .timeout(if asks_for_result(key) { RESULT_TIMEOUT } else { LONGEST_CALL })
             .callback(move |reply| query.answer(reply))
             .wait()
     });

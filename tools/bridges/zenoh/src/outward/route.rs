@@ -12,17 +12,17 @@ use shoal_bridge_core::policy::{Budget, Policy};
 use shoal_bridge_core::time::{least, now, Time};
 use shoal_bridge_core::traffic::Counter;
 use shoal_bridge_feed::path::Path;
-use shoal_bridge_feed::sender::Detour;
+use shoal_bridge_feed::sender::UdpFallback;
 use shoal_rmw::tools::Relay;
 use shoal_rmw::{Gid, Result};
 use std::collections::{HashMap, HashSet};
 use std::time::Duration;
 
 /// When to try again after an error.
-const AGAIN: Duration = Duration::from_secs(1);
+const RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
 /// How often the route checks whether the previous publisher of a journal has been sent completely.
-const SUCCESSOR: Duration = Duration::from_millis(20);
+const JOURNAL_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 const ENDED_DURING_RESTART: &str =
     "a publisher has ended while the bridge was restarted, so its last messages may be lost";
@@ -32,7 +32,7 @@ pub(super) type Paths = HashMap<Option<Site>, Path>;
 
 /// The progress of a route, as the ledger records it for the next bridge.
 #[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
-pub(super) struct Page {
+pub(super) struct RouteProgress {
     /// The subscriptions of the site.
     pub(super) readers: Vec<Id>,
     /// How far each local publisher's feed has arrived, keyed by the publisher's GID.
@@ -49,19 +49,19 @@ pub(super) struct Route {
     /// The rate limits. `None`: the site is not reachable, and messages wait in their publishers' rings.
     budget: Option<Budget>,
     /// The progress that an earlier bridge has recorded in the ledger, a file for its successor.
-    inherited: Page,
+    inherited: RouteProgress,
     /// The route has not forwarded anything yet.
     is_new: bool,
     counter: Counter,
     losses: Losses,
     /// How many messages of ended publishers were dropped unread, and no feed has told the site yet.
-    untold_losses: u64,
+    unsent_losses: u64,
     due: Option<Time>,
     is_held_up: bool,
 }
 
 impl Route {
-    pub(super) fn new(destination: Destination, inherited: Page, counter: Counter) -> Self {
+    pub(super) fn new(destination: Destination, inherited: RouteProgress, counter: Counter) -> Self {
         Self {
             destination,
             outbound: Outbound::default(),
@@ -72,7 +72,7 @@ impl Route {
             is_new: true,
             counter,
             losses: Losses::default(),
-            untold_losses: 0,
+            unsent_losses: 0,
             due: None,
             is_held_up: false,
         }
@@ -114,12 +114,12 @@ impl Route {
         for publication in self.outbound.publications.values_mut() {
             publication.confirm_again();
         }
-        self.note(reader, false);
+        self.set_absent(reader, false);
         !self.outbound.relays.is_empty()
     }
 
     /// Records whether a subscription is `absent`.
-    pub(super) fn note(&mut self, reader: Id, is_absent: bool) {
+    pub(super) fn set_absent(&mut self, reader: Id, is_absent: bool) {
         if is_absent && self.outbound.relays.contains_key(&reader) {
             self.absent.insert(reader);
         } else {
@@ -133,10 +133,10 @@ impl Route {
         !self.outbound.has_news() && !self.outbound.publications.values().any(Publication::is_held_up)
     }
 
-    pub(super) fn page(&self) -> Page {
+    pub(super) fn progress(&self) -> RouteProgress {
         let arrived =
             self.outbound.publications.iter().filter_map(|(gid, publication)| Some((*gid, publication.arrived()?)));
-        Page { readers: self.outbound.relays.keys().copied().collect(), arrived: arrived.collect() }
+        RouteProgress { readers: self.outbound.relays.keys().copied().collect(), arrived: arrived.collect() }
     }
 
     pub(super) fn feeds(&self) -> impl Iterator<Item = Id> + '_ {
@@ -147,9 +147,9 @@ impl Route {
         self.outbound.publications.values().filter_map(Publication::unanswered_since).min()
     }
 
-    pub(super) fn hurry(&mut self, detour: Detour) {
+    pub(super) fn on_reachable(&mut self, fallback: UdpFallback) {
         for publication in self.outbound.publications.values_mut() {
-            publication.hurry(detour);
+            publication.on_reachable(fallback);
         }
         self.due = Some(Time::default());
     }
@@ -159,11 +159,11 @@ impl Route {
     }
 
     /// Handles a protocol message from the bridge that receives a publisher's stream (its *feed*).
-    pub(super) fn hear(&mut self, now: Time, frame: Frame, path: &mut Path, links: &Links) {
+    pub(super) fn on_frame(&mut self, now: Time, frame: Frame, path: &mut Path, links: &Links) {
         if let Some(publication) =
             self.outbound.publications.values_mut().find(|publication| publication.feed() == Some(frame.feed))
         {
-            let confirmed = publication.hear(now, frame, &self.outbound.relays, path);
+            let confirmed = publication.on_frame(now, frame, &self.outbound.relays, path);
             let replaced = publication.due_to_link(confirmed.dropped);
             self.counter.add(confirmed);
             if replaced > 0 {
@@ -188,9 +188,9 @@ impl Route {
     /// Sends the pending messages, and returns the time at which to call again.
     pub(super) fn forward(&mut self, outbox: &Outbox, exports: &Exports, paths: &mut Paths) -> Result<Option<Time>> {
         let has_progress = self.read_progress()?;
-        self.untold_losses += self.outbound.report_losses(now(), &self.destination.name, &self.counter);
+        self.unsent_losses += self.outbound.report_losses(now(), &self.destination.name, &self.counter);
         // The next `send` may end the last feed, or begin the first one.
-        self.tell_losses();
+        self.send_losses();
         self.report_ended_publishers(exports);
         if !has_progress && !self.is_held_up && self.due.is_none_or(|due| due > now()) {
             return Ok(self.due);
@@ -199,7 +199,7 @@ impl Route {
         self.is_held_up = false;
         if !self.has_no_receiver() {
             self.send(now(), outbox, exports, paths.entry(self.destination.site).or_default());
-            self.tell_losses();
+            self.send_losses();
         }
         self.outbound.publications.retain(|_, publication| publication.confirm(&self.outbound.relays));
         Ok(self.due)
@@ -218,14 +218,14 @@ impl Route {
                 self.outbound.publications.iter_mut().filter(|(gid, _)| (**gid > last) == is_after_last)
             {
                 if publication.journal().is_some_and(is_successor) {
-                    self.due = least([self.due, Some(now + SUCCESSOR)]);
+                    self.due = least([self.due, Some(now + JOURNAL_POLL_INTERVAL)]);
                     continue;
                 }
                 let spent = turn.budget.spent_until(now);
                 let next = publication.send(&mut turn, &self.destination, exports);
                 self.is_held_up |= next.is_ok() && publication.is_held_up();
                 let next = next.inspect_err(|reason| log::warn!("cannot send {:?}: {reason}", self.destination.name));
-                self.due = least([self.due, next.unwrap_or(Some(now + AGAIN))]);
+                self.due = least([self.due, next.unwrap_or(Some(now + RETRY_INTERVAL))]);
                 if turn.budget.spent_until(now) != spent {
                     self.last = *gid;
                 }
@@ -235,14 +235,14 @@ impl Route {
 
     /// Gives the untold losses to one of the feeds. An ended publisher's feed is preferred, because a late joiner would
     /// take the losses of a live publisher for missing history.
-    fn tell_losses(&mut self) {
-        if self.untold_losses == 0 {
+    fn send_losses(&mut self) {
+        if self.unsent_losses == 0 {
             return;
         }
         let mut publications = Vec::from_iter(self.outbound.publications.values_mut());
         publications.sort_by_key(|publication| !publication.has_left());
-        if publications.into_iter().any(|publication| publication.add_losses(self.untold_losses)) {
-            self.untold_losses = 0;
+        if publications.into_iter().any(|publication| publication.add_losses(self.unsent_losses)) {
+            self.unsent_losses = 0;
             self.due = Some(Time::default());
         }
     }

@@ -13,8 +13,8 @@ use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::Budget;
 use shoal_bridge_core::time::{least, now, span, Time};
 use shoal_bridge_core::traffic::{Counter, Traffic};
-use shoal_bridge_feed::ends::SHORT;
 use shoal_bridge_feed::frame::Id;
+use shoal_bridge_feed::interface::MAX_SHORT_BYTES;
 use shoal_bridge_feed::path::Path;
 use std::time::Duration;
 use zenoh::bytes::ZBytes;
@@ -24,7 +24,7 @@ use zenoh::sample::{Locality, SourceInfo};
 use zenoh::Wait;
 
 /// Live messages wait at most this long for the remote subscriptions to request the history.
-const LONGEST_WAIT: Duration = Duration::from_secs(2);
+const HISTORY_REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// A request for the history does not wake the loop, so the loop polls at this interval while it waits for one.
 const POLL: Duration = Duration::from_millis(10);
@@ -75,7 +75,7 @@ impl SampleSender {
             for message in &kept {
                 turn.counter.add(Traffic::message(message.payload.len()));
             }
-            new.until = (is_awaited && !kept.is_empty()).then(|| turn.now + LONGEST_WAIT);
+            new.until = (is_awaited && !kept.is_empty()).then(|| turn.now + HISTORY_REQUEST_TIMEOUT);
             let latched = Latched::new(&turn.outbox.session, &new.key, new.sender.source, depth as usize, kept);
             new.latched = Some(latched.map_err(link("its history cannot be offered"))?);
             // Use the priority of query replies, so that live messages cannot overtake the history.
@@ -123,7 +123,7 @@ impl SampleSender {
         turn.counter.add(Traffic::dropped(std::mem::take(&mut self.cursor.dropped)));
         let more =
             (has_room && self.cursor.sequence < stream.head()).then(|| turn.budget.spent_until(now).unwrap_or(now));
-        Ok(least([more, self.latched.as_mut().and_then(|latched| latched.remind(now, &turn.outbox.session))]))
+        Ok(least([more, self.latched.as_mut().and_then(|latched| latched.send_heartbeat(now, &turn.outbox.session))]))
     }
 
     /// Sends one message. With `may_drop`, congested routers may drop it.
@@ -132,7 +132,7 @@ impl SampleSender {
         turn.budget.spend(turn.now, length);
         turn.counter.add(Traffic::message(length));
         // After one long message all messages keep its priority, so no message overtakes an earlier one.
-        if length > SHORT {
+        if length > MAX_SHORT_BYTES {
             self.priorities = Priorities::fixed(self.priorities.long);
         }
         if let Some(latched) = &mut self.latched {

@@ -1,7 +1,7 @@
 //! All topics that have a subscription on the network. A *route* sends one topic to one site.
 
 use super::publication::Destination;
-use super::route::{Page, Paths, Route};
+use super::route::{Paths, Route, RouteProgress};
 use super::silence::Wait;
 use crate::format::frame::{Frame, FrameBody, Id, Site};
 use crate::link::outbox::Outbox;
@@ -12,7 +12,7 @@ use shoal_bridge_core::files;
 use shoal_bridge_core::policy::{Policy, TopicSetting};
 use shoal_bridge_core::time::{least, Time};
 use shoal_bridge_core::traffic::Counters;
-use shoal_bridge_feed::sender::Detour;
+use shoal_bridge_feed::sender::UdpFallback;
 use shoal_rmw::tools::Relay;
 use shoal_rmw::{Context, Result, Waitable};
 use std::collections::{HashMap, HashSet};
@@ -20,14 +20,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 /// An older ledger is ignored, because publishers do not keep their undelivered messages for longer.
-const OLDEST: Duration = Duration::from_secs(60);
+const MAX_CHECKPOINT_AGE: Duration = Duration::from_secs(60);
 
 /// The progress of the feeds to one site, by Zenoh key. The bridge saves it in the domain's folder for the next bridge.
 ///
 /// The next bridge needs the ledger only if the receiving bridge has restarted too, and so cannot report what has
 /// arrived. The ledger may be a second out of date, because subscriptions skip messages that they already have. The
 /// file is replaced atomically, and is removed with the domain.
-type Ledger = HashMap<String, Page>;
+type Checkpoint = HashMap<String, RouteProgress>;
 
 pub(crate) struct Senders {
     /// The routes, by site and Zenoh key.
@@ -38,13 +38,13 @@ pub(crate) struct Senders {
     paths: Paths,
     /// For each site with routes: the ledger entries that no route has used yet, and when the ledger was read. The
     /// *ledger* is the file in which an earlier bridge has recorded the progress of its feeds.
-    inherited: HashMap<Site, (Ledger, Instant)>,
+    inherited: HashMap<Site, (Checkpoint, Instant)>,
     context: Arc<Context>,
     settings: Vec<TopicSetting>,
     pub(crate) counters: Counters,
 }
 
-fn place(subscription: &Entity) -> (Option<Site>, String) {
+fn route_key(subscription: &Entity) -> (Option<Site>, String) {
     (subscription.site(), subscription.topic.clone())
 }
 
@@ -72,15 +72,15 @@ impl Senders {
     /// Starts sending to a remote subscription. `name` is the name of its topic in the domain. `resumes`: the
     /// route continues where the previous bridge has stopped.
     pub(crate) fn add(&mut self, subscription: &Entity, name: &str, relay: Relay, sites: &Sites, resumes: bool) {
-        let route = self.routes.entry(place(subscription)).or_insert_with(|| {
-            let (site, key) = place(subscription);
-            let read = |site: &Site| (read_ledger(&self.context, *site).unwrap_or_default(), Instant::now());
-            let page = site.and_then(|site| self.inherited.entry(site).or_insert_with_key(read).0.remove(&key));
+        let route = self.routes.entry(route_key(subscription)).or_insert_with(|| {
+            let (site, key) = route_key(subscription);
+            let read = |site: &Site| (read_checkpoint(&self.context, *site).unwrap_or_default(), Instant::now());
+            let progress = site.and_then(|site| self.inherited.entry(site).or_insert_with_key(read).0.remove(&key));
             let token = subscription.original.clone();
             let context = self.context.clone();
             let destination = Destination { site, peer: String::new(), name: name.to_owned(), key, token, context };
             let mut route =
-                Route::new(destination, page.filter(|_| resumes).unwrap_or_default(), self.counters.of(name));
+                Route::new(destination, progress.filter(|_| resumes).unwrap_or_default(), self.counters.of(name));
             update_policy(&mut route, &self.settings, sites);
             route
         });
@@ -88,21 +88,21 @@ impl Senders {
     }
 
     pub(crate) fn remove(&mut self, subscription: &Entity) {
-        let place = place(subscription);
-        if self.routes.get_mut(&place).is_some_and(|route| !route.remove(subscription.id())) {
-            self.routes.remove(&place);
+        let key = route_key(subscription);
+        if self.routes.get_mut(&key).is_some_and(|route| !route.remove(subscription.id())) {
+            self.routes.remove(&key);
         }
     }
 
     /// Whether all messages for a subscription of `rmw_zenoh_cpp` have been sent.
     pub(crate) fn is_drained(&self, subscription: &Entity) -> bool {
-        self.routes.get(&place(subscription)).is_none_or(Route::is_drained)
+        self.routes.get(&route_key(subscription)).is_none_or(Route::is_drained)
     }
 
     /// Records whether the Zenoh liveliness token of an entity is absent.
-    pub(crate) fn note(&mut self, entity: &Entity, is_absent: bool) {
-        if let Some(route) = self.routes.get_mut(&place(entity)) {
-            route.note(entity.id(), is_absent);
+    pub(crate) fn set_absent(&mut self, entity: &Entity, is_absent: bool) {
+        if let Some(route) = self.routes.get_mut(&route_key(entity)) {
+            route.set_absent(entity.id(), is_absent);
         }
     }
 
@@ -116,14 +116,14 @@ impl Senders {
     }
 
     /// Handles a frame from the receiver of a feed.
-    pub(crate) fn hear(&mut self, now: Time, frame: Frame, outbox: &Outbox) {
+    pub(crate) fn on_frame(&mut self, now: Time, frame: Frame, outbox: &Outbox) {
         let (site, feed) = (Some(frame.from), frame.feed);
-        let mut places = self.routes.iter().filter(|((of, _), route)| *of == site && route.has_feed(feed));
-        let key = self.feeds.get(&feed).or_else(|| places.next().map(|((_, key), _)| key)).cloned();
+        let mut candidates = self.routes.iter().filter(|((of, _), route)| *of == site && route.has_feed(feed));
+        let key = self.feeds.get(&feed).or_else(|| candidates.next().map(|((_, key), _)| key)).cloned();
         let route = key.and_then(|key| self.routes.get_mut(&(site, key))).filter(|route| route.has_feed(feed));
         let Some(route) = route else { return outbox.answer(frame.from, feed, frame.round, FrameBody::Closed) };
         self.feeds.entry(feed).or_insert_with(|| route.destination.key.clone());
-        route.hear(now, frame, self.paths.entry(site).or_default(), &outbox.links);
+        route.on_frame(now, frame, self.paths.entry(site).or_default(), &outbox.links);
     }
 
     /// Sends the new messages of all topics, and returns the time at which to call again.
@@ -146,9 +146,9 @@ impl Senders {
     }
 
     /// Tells the feeds to a site that it answers again, and by which way.
-    pub(crate) fn hurry(&mut self, site: Site, detour: Detour) {
+    pub(crate) fn on_reachable(&mut self, site: Site, fallback: UdpFallback) {
         for route in self.routes.values_mut().filter(|route| route.destination.site == Some(site)) {
-            route.hurry(detour);
+            route.on_reachable(fallback);
         }
     }
 
@@ -160,21 +160,21 @@ impl Senders {
     }
 
     /// Tells the feeds the state of their links.
-    pub(crate) fn note_links(&mut self, outbox: &Outbox) {
+    pub(crate) fn update_links(&mut self, outbox: &Outbox) {
         for (site, path) in &mut self.paths {
             path.link = site.and_then(|site| outbox.links.to(site)).map(|link| link.state()).unwrap_or_default();
         }
     }
 
     /// Records the progress of the feeds in the ledgers, for a successor of this bridge.
-    pub(crate) fn write_ledgers(&mut self) {
+    pub(crate) fn write_checkpoints(&mut self) {
         self.inherited.retain(|site, (untaken, since)| {
-            untaken.retain(|_, _| since.elapsed() < OLDEST);
+            untaken.retain(|_, _| since.elapsed() < MAX_CHECKPOINT_AGE);
             let routes = self.routes.iter().filter(|((of, _), _)| *of == Some(*site));
-            let ledger: Ledger =
-                routes.map(|((_, key), route)| (key.clone(), route.page())).chain(untaken.clone()).collect();
-            write_ledger(&self.context, *site, &ledger);
-            !ledger.is_empty()
+            let checkpoint: Checkpoint =
+                routes.map(|((_, key), route)| (key.clone(), route.progress())).chain(untaken.clone()).collect();
+            write_checkpoint(&self.context, *site, &checkpoint);
+            !checkpoint.is_empty()
         });
     }
 
@@ -185,26 +185,26 @@ impl Senders {
     }
 }
 
-fn ledger_name(site: Site) -> String {
+fn checkpoint_file(site: Site) -> String {
     format!("ledger.{site:x}")
 }
 
 /// Reads the ledger that an earlier bridge has written, and logs the interruption.
-fn read_ledger(context: &Context, site: Site) -> Option<Ledger> {
-    let (bytes, age) = files::read(context, &ledger_name(site))?;
+fn read_checkpoint(context: &Context, site: Site) -> Option<Checkpoint> {
+    let (bytes, age) = files::read(context, &checkpoint_file(site))?;
     log::warn!(
         "this bridge continues the topics that another one has sent until about {} s ago. If a publisher has ended \
          meanwhile, its unsent messages are lost, and are not counted",
         age.as_secs() + 1
     );
-    postcard::from_bytes(&bytes).ok().filter(|_| age < OLDEST)
+    postcard::from_bytes(&bytes).ok().filter(|_| age < MAX_CHECKPOINT_AGE)
 }
 
 /// Writes the ledger. Removes the file instead if the ledger is empty, or if there is no space for it.
-fn write_ledger(context: &Context, site: Site, ledger: &Ledger) {
-    let _ = if ledger.is_empty() {
-        context.dir().unlink(&ledger_name(site))
+fn write_checkpoint(context: &Context, site: Site, checkpoint: &Checkpoint) {
+    let _ = if checkpoint.is_empty() {
+        context.dir().unlink(&checkpoint_file(site))
     } else {
-        files::save(context, &ledger_name(site), ledger)
+        files::save(context, &checkpoint_file(site), checkpoint)
     };
 }

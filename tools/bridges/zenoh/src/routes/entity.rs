@@ -21,7 +21,7 @@ pub(crate) struct Entity {
     /// be represented.
     pub(crate) node: Option<Arc<Node>>,
     /// When the token arrived.
-    pub(crate) came: Instant,
+    pub(crate) arrived_at: Instant,
 }
 
 impl Entity {

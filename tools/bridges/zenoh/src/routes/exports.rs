@@ -9,7 +9,7 @@ use crate::format::token::{self, EndpointToken, NodeToken, Token};
 use shoal_bridge_core::local::graph::TypeHashes;
 use shoal_bridge_core::time::Time;
 use shoal_bridge_core::view::View;
-use shoal_bridge_feed::ends::LocalSubscription;
+use shoal_bridge_feed::interface::LocalSubscription;
 use shoal_rmw::tools::Demand;
 use shoal_rmw::{qos_compatible, Detail, Gid, Kind, PolicyKind, Qos, TypeHash};
 use std::collections::{BTreeSet, HashMap, HashSet};
@@ -46,7 +46,7 @@ pub(crate) struct ExportedPublisher {
 pub(crate) struct Exports {
     site: Site,
     /// The declared tokens, keyed by the GIDs of their entities in the domain.
-    shown: HashMap<Gid, (String, Option<LivelinessToken>)>,
+    announced: HashMap<Gid, (String, Option<LivelinessToken>)>,
     /// By their GIDs in the domain.
     departed: HashMap<Gid, DepartedClient>,
     /// The GIDs of all entities in the domain, including those that the rules hide.
@@ -72,12 +72,12 @@ impl Exports {
 
     /// Records the current graph. `entries` is everything in the domain, and `own` is the part that the network may
     /// see.
-    pub(crate) fn survey(
+    pub(crate) fn update(
         &mut self,
         view: &View,
         entries: &[Detail],
         own: &[(&Detail, Token)],
-        wishes: &HashMap<Gid, Demand>,
+        demands: &HashMap<Gid, Demand>,
     ) {
         self.known = entries.iter().map(|entry| entry.gid).collect();
         self.read = HashMap::new();
@@ -93,8 +93,8 @@ impl Exports {
             match entity.kind {
                 Kind::Service => self.served.extend(keys),
                 Kind::Subscription => {
-                    let (id, wish) = (frame::id(&token::gid(&token.to_key())), wishes.get(&entity.gid).cloned());
-                    let reader = LocalSubscription { gid: entity.gid, id, qos: entity.qos, wish };
+                    let (id, demand) = (frame::id(&token::gid(&token.to_key())), demands.get(&entity.gid).cloned());
+                    let reader = LocalSubscription { gid: entity.gid, id, qos: entity.qos, demand };
                     for key in keys {
                         self.read.entry(key).or_default().push(reader.clone());
                     }
@@ -112,16 +112,17 @@ impl Exports {
     }
 
     /// Declares a token for each entity in `own`, and withdraws all other tokens.
-    pub(crate) fn show(&mut self, session: &Session, own: &[(&Detail, Token)]) {
+    pub(crate) fn announce(&mut self, session: &Session, own: &[(&Detail, Token)]) {
         let living: HashSet<_> = own.iter().map(|(entity, _)| entity.gid).collect();
-        self.shown.retain(|gid, _| living.contains(gid));
+        self.announced.retain(|gid, _| living.contains(gid));
         for (entity, token) in own {
-            self.shown.entry(entity.gid).or_insert_with(|| {
+            self.announced.entry(entity.gid).or_insert_with(|| {
                 let key = token.to_key();
-                let told = session.liveliness().declare_token(key.clone()).wait();
+                let declared = session.liveliness().declare_token(key.clone()).wait();
                 (
                     key,
-                    told.inspect_err(|reason| log::warn!("cannot show {:?} to the network: {reason}", entity.name))
+                    declared
+                        .inspect_err(|reason| log::warn!("cannot show {:?} to the network: {reason}", entity.name))
                         .ok(),
                 )
             });
@@ -129,13 +130,13 @@ impl Exports {
     }
 
     /// Announces a client that has left, unless a rule might deny its node. `service` is the token of its service.
-    pub(crate) fn show_departed_client(&mut self, now: Time, session: &Session, gid: Gid, service: &Token) {
+    pub(crate) fn announce_departed_client(&mut self, now: Time, session: &Session, gid: Gid, service: &Token) {
         let until = now + DEPARTED_LINGER;
         if let Some(client) = self.departed.get_mut(&gid) {
             client.until = until;
             return;
         }
-        if !self.is_stranger(&gid, None) {
+        if !self.is_unknown_but_allowed(&gid, None) {
             return;
         }
         let (context, number) = (u128::from_le_bytes(gid.0) as u64, (u128::from_le_bytes(gid.0) >> 64) as u32);
@@ -191,7 +192,7 @@ impl Exports {
         qos
     }
 
-    /// Whether the last call of `survey` has found an entity, by its GID in the domain.
+    /// Whether the last call of `update` has found an entity, by its GID in the domain.
     pub(crate) fn knows(&self, gid: &Gid) -> bool {
         self.known.contains(gid)
     }
@@ -199,31 +200,31 @@ impl Exports {
     /// Whether the endpoint left before the bridge saw it in the graph, and its messages may be forwarded all the same.
     /// They may not if the rules depend on the endpoint's node, which is unknown. `topic` is a publisher's topic, with its
     /// name on the network.
-    fn is_stranger(&self, gid: &Gid, topic: Option<&str>) -> bool {
+    fn is_unknown_but_allowed(&self, gid: &Gid, topic: Option<&str>) -> bool {
         let (rules, topic) = (&self.view.rules, topic.and_then(|topic| self.view.to_domain(Kind::Publisher, topic)));
         !topic.map_or(rules.are_about_nodes(), |topic| rules.depend_on_node(&topic)) && !self.knows(gid)
     }
 
     /// Converts a local client's GID to its GID on the network. `None`: the rules hide the client.
     pub(crate) fn client(&self, gid: &Gid) -> Option<Gid> {
-        let shown = self.shown.get(gid).map(|(key, _)| token::gid(key));
+        let announced = self.announced.get(gid).map(|(key, _)| token::gid(key));
         let departed = || self.departed.get(gid).map(|client| client.gid);
-        shown.or_else(departed).or(self.is_stranger(gid, None).then_some(*gid))
+        announced.or_else(departed).or(self.is_unknown_but_allowed(gid, None).then_some(*gid))
     }
 
     /// Finds a local publisher by its GID. `reader` is the token of a matching remote subscription. `None`: the rules
     /// hide the publisher.
     pub(crate) fn sender(&self, gid: &Gid, reader: &Token, qos: Qos) -> Option<ExportedPublisher> {
         let (context, number) = (u128::from_le_bytes(gid.0) as u64, (u128::from_le_bytes(gid.0) >> 64) as u32);
-        let stranger = || {
+        let unknown_token = || {
             let (session, id, site) = (session_name(context), number.to_string(), Some(self.site));
             let endpoint = reader.endpoint.clone().map(|of| EndpointToken { id, kind: Kind::Publisher, qos, ..of });
             let (id, namespace, name) = ("0".into(), "/".into(), UNKNOWN_NODE.into());
             Token { node: NodeToken { session, id, namespace, name, site, ..reader.node.clone() }, endpoint }.to_key()
         };
         let topic = reader.endpoint.as_ref().map(|endpoint| endpoint.name.as_str());
-        let shown = self.shown.get(gid).map(|(key, _)| key.clone());
-        let token = shown.or_else(|| self.is_stranger(gid, topic).then(stranger))?;
+        let announced = self.announced.get(gid).map(|(key, _)| key.clone());
+        let token = announced.or_else(|| self.is_unknown_but_allowed(gid, topic).then(unknown_token))?;
         let source = EntityGlobalId::new(ZenohId::try_from(&gid.0[..8]).unwrap_or_default(), number);
         Some(ExportedPublisher { gid: token::gid(&token), token, source, qos })
     }

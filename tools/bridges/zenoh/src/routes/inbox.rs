@@ -23,7 +23,7 @@ pub(crate) enum Event {
         /// The topic's key.
         topic: String,
         /// The key under which the publisher answers queries for its latched messages.
-        place: String,
+        history_key: String,
     },
     /// A message from `rmw_zenoh_cpp` waits for room in the domain.
     NoRoom,

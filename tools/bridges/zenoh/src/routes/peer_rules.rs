@@ -6,8 +6,8 @@
 use crate::format::frame::{self, Frame, FrameBody, Id};
 use crate::format::names::parse_data_key;
 use crate::format::token::{self, Token};
+use crate::gateway::inspector::{Filter, FilterInput};
 use crate::gateway::links::{Links, Refusals};
-use crate::gateway::screen::{Filter, Passing};
 use crate::gateway::sockets::Filters;
 use shoal_bridge_core::rule::Direction;
 use shoal_bridge_core::rules::{Crossing, Peer, Refusal};
@@ -18,10 +18,10 @@ use std::sync::Arc;
 
 /// At most this many feeds (streams of publishers between two bridges) are remembered for a link. Then the list is
 /// cleared, and the senders have to offer their feeds again.
-const FEEDS: usize = 1 << 18;
+const MAX_FEEDS: usize = 1 << 18;
 
 /// The status lists at most this many refusals of a link.
-const REFUSALS: usize = 4096;
+const MAX_REFUSALS: usize = 4096;
 
 struct PeerRules {
     view: Arc<View>,
@@ -39,31 +39,33 @@ pub(crate) fn filters(view: &View, links: &Arc<Links>) -> Filters {
         let (view, links, certificate) = (view.clone(), links.clone(), certificate.map(str::to_owned));
         let refusals = view.rules.are_about_peers().then(|| links.new_refusals())?;
         let mut rules = PeerRules { view, links, certificate, feeds: HashSet::new(), refusals };
-        Some(Box::new(move |direction, passing: Passing<'_>| rules.permit(direction, passing)) as Filter)
+        Some(Box::new(move |direction, passing: FilterInput<'_>| rules.permit(direction, passing)) as Filter)
     })
 }
 
 impl PeerRules {
-    fn permit(&mut self, direction: Direction, passing: Passing<'_>) -> bool {
+    fn permit(&mut self, direction: Direction, passing: FilterInput<'_>) -> bool {
         match passing {
-            Passing::Token(key) => !token::is_token(key) && !key.contains('*') || self.permit_token(direction, key),
-            Passing::Frame(frame) => self.permit_frame(direction, *frame),
+            FilterInput::Token(key) => !token::is_token(key) && !key.contains('*') || self.permit_token(direction, key),
+            FilterInput::Frame(frame) => self.permit_frame(direction, *frame),
             // The query with which a bridge asks its neighbour for the time.
-            Passing::Query(key) | Passing::Reply(key) if key.starts_with("@/") => key.ends_with("/router/clock"),
-            Passing::Sample(key) => self.permit_key(direction, key, Some(Kind::Publisher), None),
+            FilterInput::Query(key) | FilterInput::Reply(key) if key.starts_with("@/") => {
+                key.ends_with("/router/clock")
+            }
+            FilterInput::Sample(key) => self.permit_key(direction, key, Some(Kind::Publisher), None),
             // A query asks for the history of a topic, or calls a service.
-            Passing::Query(key) => self.permit_key(direction, key, Some(Kind::Subscription), Some(Kind::Client)),
-            Passing::Reply(key) => self.permit_key(direction, key, Some(Kind::Publisher), Some(Kind::Service)),
+            FilterInput::Query(key) => self.permit_key(direction, key, Some(Kind::Subscription), Some(Kind::Client)),
+            FilterInput::Reply(key) => self.permit_key(direction, key, Some(Kind::Publisher), Some(Kind::Service)),
         }
     }
 
-    fn permit_frame(&mut self, direction: Direction, Frame { feed, says, .. }: Frame) -> bool {
-        match says {
+    fn permit_frame(&mut self, direction: Direction, Frame { feed, body, .. }: Frame) -> bool {
+        match body {
             FrameBody::Offer(offer) => {
                 let endpoint = Token::parse(&offer.token).and_then(|token| token.endpoint);
                 let is_genuine = endpoint.is_some_and(|endpoint| endpoint.kind == Kind::Publisher)
                     && feed == frame::id(&token::gid(&offer.token));
-                if self.feeds.len() >= FEEDS {
+                if self.feeds.len() >= MAX_FEEDS {
                     self.feeds.clear();
                 }
                 let passes = is_genuine && self.permit_token(direction, &offer.token);
@@ -105,7 +107,7 @@ impl PeerRules {
         let peer = self.certificate.as_deref().unwrap_or("without a name");
         self.links.rejections.deny(peer, &rule, &refusal);
         let refusals = &mut *self.refusals.lock();
-        if refusals.len() < REFUSALS {
+        if refusals.len() < MAX_REFUSALS {
             refusals.insert(Refusal { peer: Some(peer.to_owned()), ..refusal });
         }
     }
@@ -124,8 +126,8 @@ mod tests {
         filters(&view, &Links::new(|| ()))(Some("viewer")).expect("a rule names a peer")
     }
 
-    fn frame(feed: Id, says: FrameBody) -> Passing<'static> {
-        Passing::Frame(Box::new(Frame { from: 1, feed, round: 1, says, extension: None }))
+    fn frame(feed: Id, body: FrameBody) -> FilterInput<'static> {
+        FilterInput::Frame(Box::new(Frame { from: 1, feed, round: 1, body, extension: None }))
     }
 
     /// The offer of a publisher, and its feed.
@@ -139,13 +141,15 @@ mod tests {
     fn a_peer_that_announces_nothing_can_neither_write_nor_read_more() {
         let mut permit = viewer();
         let [map, command] = ["map", "cmd_vel"].map(|name| format!("0/{name}/a::msg::dds_::B_/h"));
-        assert_eq!([In, Out].map(|way| permit(way, Passing::Sample(&map))), [false, true]);
-        assert_eq!([In, Out].map(|way| permit(way, Passing::Sample(&command))), [false, false]);
+        assert_eq!([In, Out].map(|way| permit(way, FilterInput::Sample(&map))), [false, true]);
+        assert_eq!([In, Out].map(|way| permit(way, FilterInput::Sample(&command))), [false, false]);
         assert_eq!(
-            [&map, &command].map(|key| permit(In, Passing::Query(&format!("{key}/@adv/pub/**")))),
+            [&map, &command].map(|key| permit(In, FilterInput::Query(&format!("{key}/@adv/pub/**")))),
             [true, false]
         );
-        assert!(!permit(In, Passing::Sample("**")) && !permit(In, Passing::Query("0/reset/a::srv::dds_::B_/h")));
+        assert!(
+            !permit(In, FilterInput::Sample("**")) && !permit(In, FilterInput::Query("0/reset/a::srv::dds_::B_/h"))
+        );
     }
 
     #[test]

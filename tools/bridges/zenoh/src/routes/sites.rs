@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 /// When a bridge or its link goes down, the tokens of its nodes and endpoints may disappear up to this long before the
 /// bridge's own token.
-const TOGETHER: Duration = Duration::from_secs(1);
+const WITHDRAWAL_SPREAD: Duration = Duration::from_secs(1);
 
 struct Known {
     /// The name of each bridge, by its token.
@@ -22,7 +22,7 @@ pub(crate) struct Sites(HashMap<Site, Known>);
 
 impl Sites {
     /// Records that a bridge with this name has appeared, or with `None` that the bridge has disappeared.
-    pub(crate) fn note(&mut self, site: Site, token: &str, name: Option<&str>) {
+    pub(crate) fn set_bridge(&mut self, site: Site, token: &str, name: Option<&str>) {
         let now = Instant::now();
         let known =
             self.0.entry(site).or_insert_with(|| Known { bridges: BTreeMap::new(), changed: now, declared: now });
@@ -35,7 +35,7 @@ impl Sites {
     }
 
     /// Records that the token of a node or endpoint of the site has arrived.
-    pub(crate) fn note_declaration(&mut self, site: Site, now: Instant) {
+    pub(crate) fn record_declaration(&mut self, site: Site, now: Instant) {
         self.0.entry(site).and_modify(|known| known.declared = now);
     }
 
@@ -51,7 +51,7 @@ impl Sites {
         patience: Duration,
     ) -> bool {
         self.0.get(&site).is_some_and(|&Known { changed, declared, .. }| {
-            since < changed + TOGETHER && now - declared < silence && now - changed < patience
+            since < changed + WITHDRAWAL_SPREAD && now - declared < silence && now - changed < patience
         })
     }
 
@@ -95,16 +95,16 @@ mod tests {
     #[test]
     fn a_token_may_return_while_its_site_keeps_declaring_but_not_beyond_the_patience() {
         let (mut sites, lost) = (Sites::default(), Instant::now());
-        sites.note(7, "token", Some("robot"));
+        sites.set_bridge(7, "token", Some("robot"));
         let back = sites.changed(7).expect("it is known");
         let at = |seconds| back + Duration::from_secs(seconds);
         let silence = Duration::from_secs(10);
         let patience = Duration::from_secs(30);
         let may_return = |sites: &Sites, seconds| sites.may_return(7, lost, at(seconds), silence, patience);
         assert_eq!([9, 10].map(|seconds| may_return(&sites, seconds)), [true, false]);
-        sites.note_declaration(7, at(9));
+        sites.record_declaration(7, at(9));
         assert_eq!([18, 19].map(|seconds| may_return(&sites, seconds)), [true, false]);
-        sites.note_declaration(7, at(25));
+        sites.record_declaration(7, at(25));
         assert_eq!([29, 30].map(|seconds| may_return(&sites, seconds)), [true, false]);
         assert!(!sites.may_return(7, at(26), at(27), silence, patience), "it was withdrawn on a working link");
     }

@@ -108,13 +108,13 @@ impl Peer {
     pub fn listener(&self, topic: &str, qos: Qos) -> Listener {
         let heard = Heard::default();
         let hearing = heard.clone();
-        let hear = move |sample: Sample| {
+        let on_frame = move |sample: Sample| {
             let attachment = Attachment::of(sample.attachment()).expect("each message says who sent it");
             let payload = sample.payload().to_bytes();
             assert_eq!(payload[..4], HEADER);
             hearing.lock().expect("nobody panics").push((attachment, payload[4..].to_vec()));
         };
-        let builder = self.session.declare_subscriber(self.key(topic)).callback(hear).advanced();
+        let builder = self.session.declare_subscriber(self.key(topic)).callback(on_frame).advanced();
         let subscriber = if qos.durability == Durability::TransientLocal {
             let history = HistoryConfig::default().detect_late_publishers().max_samples(qos.depth as usize);
             let latched = builder.history(history).subscriber_detection();

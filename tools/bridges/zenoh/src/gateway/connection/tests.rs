@@ -16,11 +16,11 @@ fn with_link(kind: WhatAmI, test: impl FnOnce(&Connection<'_>)) {
         address: ([127, 0, 0, 1], 1).into(),
         endpoint: String::new(),
         was_dialed: true,
-        proof: None,
+        tls_info: None,
         socket: None,
     };
     let setup = Setup { peer, options: &options, links: &links, filter: None, port: None };
-    let connection = Connection::new(Screen::new(quotas, None), setup, Datagrams::channel().0);
+    let connection = Connection::new(Inspector::new(quotas, None), setup, Datagrams::channel().0);
     {
         let state = &mut *connection.state.lock();
         state.handshake.remote = Some((ZenohIdProto::default(), kind));
@@ -44,7 +44,7 @@ fn announce(link: &Connection<'_>, name: &str) -> bool {
     let body = DeclareBody::DeclareToken(DeclareToken { id: 0, wire_expr: format!("@ros2_lv/{name}").into() });
     let (ext_qos, ext_nodeid) = (ext::QoSType::DEFAULT, ext::NodeIdType::DEFAULT);
     let declare = NetworkBody::Declare(Declare { interest_id: None, ext_qos, ext_tstamp: None, ext_nodeid, body });
-    !link.screen(&mut link.state.lock(), Direction::In, &batch(declare)).expect("it is Zenoh").is_empty()
+    !link.inspect(&mut link.state.lock(), Direction::In, &batch(declare)).expect("it is Zenoh").is_empty()
 }
 
 /// Whether the link closes at this time, to count its entities again.
@@ -80,7 +80,7 @@ fn zenoh_gets_more_time_for_its_routes_after_each_link_without_one() {
         }
         assert!(announce(link, "a"));
         let declared = Instant::now();
-        let closes = |times| link.check(&mut link.state.lock(), declared + UNROUTED * times + TICK).is_err();
+        let closes = |times| link.check(&mut link.state.lock(), declared + ROUTE_TIMEOUT * times + TICK).is_err();
         assert_eq!([1, 1, 2, 3, 4].map(closes), [true, false, true, false, true]);
     });
 }
@@ -93,6 +93,6 @@ fn a_low_message_quota_does_not_limit_what_the_bridge_sends() {
     let piece = batch(NetworkBody::Push(push));
     with_link(WhatAmI::Router, |link| {
         let queued = (0..20_000).take_while(|_| link.enqueue(&piece).is_ok()).count();
-        assert_eq!(queued, (2 * Quotas::default().message + SPARE) / piece.bytes().len());
+        assert_eq!(queued, (2 * Quotas::default().message + SPARE_QUEUE_BYTES) / piece.bytes().len());
     });
 }

@@ -67,7 +67,7 @@ fn recover(proxy: &mut ProxyClient<Pending>, request: Pending) {
 }
 
 /// The local services that are offered to the network, and the remote clients.
-pub(crate) struct Requests {
+pub(crate) struct IncomingCalls {
     /// The queryable of each local service, by Zenoh key.
     services: HashMap<String, Queryable<()>>,
     clients: HashMap<Gid, Remote>,
@@ -80,7 +80,7 @@ pub(crate) struct Requests {
     responses: Vec<(Pending, Answer)>,
 }
 
-impl Requests {
+impl IncomingCalls {
     /// `longest_outage` is how long the bridges wait for a link.
     pub(crate) fn new(context: Arc<Context>, now: Time, longest_outage: Duration) -> Self {
         Self {
@@ -95,7 +95,7 @@ impl Requests {
     }
 
     /// Listens for requests to exactly these services.
-    pub(crate) fn follow(&mut self, now: Time, session: &Session, served: &HashSet<String>, inbox: &Inbox) {
+    pub(crate) fn set_services(&mut self, now: Time, session: &Session, served: &HashSet<String>, inbox: &Inbox) {
         if self.services.keys().any(|key| !served.contains(key)) {
             // A service may have responded just before it left.
             self.take_responses(now);
@@ -141,13 +141,13 @@ impl Requests {
     }
 
     /// Records that a client was destroyed, and so will repeat no request.
-    pub(crate) fn note_left(&mut self, now: Time, gid: &Gid) {
-        self.executed.note_left(now, gid);
+    pub(crate) fn on_client_left(&mut self, now: Time, gid: &Gid) {
+        self.executed.on_client_left(now, gid);
     }
 
     /// Records that another bridge of this domain serves this client. This bridge drops the client's requests without a
     /// response.
-    pub(crate) fn leave(&mut self, gid: Gid) {
+    pub(crate) fn hand_over(&mut self, gid: Gid) {
         if self.elsewhere.insert(gid) {
             self.executed.hand_over(&gid);
             self.forward_early();
@@ -161,7 +161,7 @@ impl Requests {
     }
 
     /// Forwards a request to the local service.
-    pub(crate) fn ask(&mut self, now: Time, query: Query) {
+    pub(crate) fn on_query(&mut self, now: Time, query: Query) {
         match CallHeader::of(&query) {
             Some(header) => self.forward(now, Pending { header, query }),
             None => log::debug!("a request to {} says nothing of its client", query.key_expr()),
@@ -182,7 +182,7 @@ impl Requests {
         if request.query.key_expr().as_str() != key {
             return;
         }
-        let verdict = self.executed.judge(arrived, &header);
+        let verdict = self.executed.check(arrived, &header);
         // A request for a result is sent again as a new one. The service must not get it twice while it waits: with a
         // small depth, the response to the earlier request could replace the one that the client waits for.
         if verdict == Verdict::Executed || asks_for_result(key) {

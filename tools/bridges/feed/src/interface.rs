@@ -10,7 +10,7 @@ use std::ops::Range;
 use std::time::Duration;
 
 /// A message with more bytes counts as long. It fits no datagram, and would delay short messages on a slow link.
-pub const SHORT: usize = 8000;
+pub const MAX_SHORT_BYTES: usize = 8000;
 
 /// A subscription of the domain.
 #[derive(Clone, PartialEq)]
@@ -22,12 +22,12 @@ pub struct LocalSubscription {
     /// The requested QoS profile.
     pub qos: Qos,
     /// `None`: the subscription wants every message.
-    pub wish: Option<Demand>,
+    pub demand: Option<Demand>,
 }
 
 /// How far earlier proxies of a stream have come.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct Tally {
+pub struct Watermark {
     /// They have published the messages up to this one, or have counted them as lost.
     pub sequence: u64,
     /// That holds for the subscriptions that existed at this time.
@@ -44,7 +44,7 @@ pub trait Sink {
     /// Replaces the proxy with a new publisher that has sent nothing, which drops its latched messages.
     fn renew(&mut self);
     /// Records that a volatile subscription has joined others, for which older messages may still come.
-    fn note_newcomer(&mut self) {}
+    fn on_new_subscription(&mut self) {}
     /// Prepares for the first message. With a `lease` (how long a consumer's claim of a message lasts), the proxy
     /// becomes a work queue. Returns false if that fails.
     fn prepare(&mut self, lease: Option<Duration>) -> bool;
@@ -59,7 +59,7 @@ pub trait Sink {
         age: Duration,
     ) -> Result<u64, Unpublished>;
     /// Of so many missing messages before this source timestamp: how many have not come another way either.
-    fn missing_everywhere(&mut self, count: u64, _before: i64) -> u64 {
+    fn missing_on_both_bridges(&mut self, count: u64, _before: i64) -> u64 {
         count
     }
     /// Tells the subscriptions that so many messages will never come.
@@ -99,7 +99,7 @@ pub struct Transmit {
     /// The attempt to run the feed that the frame belongs to.
     pub round: u32,
     /// The content of the frame.
-    pub says: FrameBody,
+    pub body: FrameBody,
     /// What follows the content.
     pub extension: Option<Extension>,
     /// The bytes of the messages.
@@ -110,7 +110,7 @@ pub struct Transmit {
 
 impl Transmit {
     /// A frame without messages.
-    pub fn urgent(round: u32, says: FrameBody) -> Self {
-        Self { round, says, extension: None, payload: Vec::new(), lane: Lane::Urgent }
+    pub fn urgent(round: u32, body: FrameBody) -> Self {
+        Self { round, body, extension: None, payload: Vec::new(), lane: Lane::Urgent }
     }
 }

@@ -13,7 +13,7 @@ use shoal_rmw::{Key, Result, KEEP_ALL_DEPTH};
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
 /// The sieve remembers at least so many messages that have not arrived. A publisher's ring has no more.
-const REMEMBERED: u64 = KEEP_ALL_DEPTH as u64;
+const MIN_TRACKED_MESSAGES: u64 = KEEP_ALL_DEPTH as u64;
 
 /// Returns the key of a serialized message.
 pub type KeyOf = Box<dyn Fn(&[u8]) -> Key + Send>;
@@ -26,7 +26,7 @@ struct QueueId {
 }
 
 #[derive(Default)]
-pub(crate) struct Sieve {
+pub(crate) struct FilterQueues {
     pub(crate) filters: HashMap<Id, SerializedFilter>,
     /// `None`: the type has no keys, or they are not known.
     pub(crate) key_of: Option<KeyOf>,
@@ -43,7 +43,7 @@ pub(crate) struct Sieve {
     rejected: BTreeSet<u64>,
 }
 
-impl Sieve {
+impl FilterQueues {
     pub(crate) fn new(is_latched: bool) -> Self {
         Self { is_latched, ..Self::default() }
     }
@@ -72,17 +72,17 @@ impl Sieve {
             let found = stream.peek(self.last + 1..=head, &mut message)?;
             self.last = found.map_or(head, |found| found.sequence);
             if found.is_some() {
-                self.sort(&message, readers, depth);
+                self.enqueue(&message, readers, depth);
             }
-            if (self.queued.len() + self.rejected.len()) as u64 > 3 * REMEMBERED {
-                self.forget_to(self.last.saturating_sub(REMEMBERED));
+            if (self.queued.len() + self.rejected.len()) as u64 > 3 * MIN_TRACKED_MESSAGES {
+                self.forget_to(self.last.saturating_sub(MIN_TRACKED_MESSAGES));
             }
         }
         Ok(())
     }
 
     /// Puts the message that was just read into the queues that accept it.
-    fn sort(&mut self, message: &[u8], readers: &JoinPoints<Id>, depth: u64) {
+    fn enqueue(&mut self, message: &[u8], readers: &JoinPoints<Id>, depth: u64) {
         let verdict = |reader: &Id| match self.filters.get(reader) {
             Some(filter) => filter.accepts(message).then_some(Some(*reader)),
             None => Some(None),

@@ -10,7 +10,7 @@
 
 use shoal_bridge_core::files::{self, LeftFile};
 use shoal_bridge_core::time::Time;
-use shoal_bridge_feed::ends::Tally;
+use shoal_bridge_feed::interface::Watermark;
 use shoal_rmw::Context;
 use std::collections::{HashMap, HashSet};
 use std::fs::File;
@@ -24,7 +24,7 @@ const KIND: &str = "tally";
 const RECORD: usize = 32;
 
 /// The tally of a stream without a feed is kept for this long.
-const MEMORY: Duration = Duration::from_secs(300);
+const RETENTION: Duration = Duration::from_secs(300);
 
 /// Identifies a stream.
 pub(crate) type StreamId = u64;
@@ -36,11 +36,11 @@ pub(super) fn stream_id(key: &str, origin: u32) -> StreamId {
 
 struct Record {
     index: usize,
-    tally: Tally,
+    watermark: Watermark,
     forget_at: Time,
 }
 
-pub(crate) struct Tallies {
+pub(crate) struct Watermarks {
     context: Arc<Context>,
     /// Created with the first record.
     file: Option<File>,
@@ -49,24 +49,24 @@ pub(crate) struct Tallies {
     free: Vec<usize>,
 }
 
-impl Tallies {
+impl Watermarks {
     pub(super) fn new(context: Arc<Context>) -> Self {
         Self { context, file: None, records: HashMap::new(), free: Vec::new() }
     }
 
-    pub(super) fn get(&self, stream: StreamId) -> Option<Tally> {
-        self.records.get(&stream).map(|record| record.tally)
+    pub(super) fn get(&self, stream: StreamId) -> Option<Watermark> {
+        self.records.get(&stream).map(|record| record.watermark)
     }
 
     /// Records the tally of a stream, unless the stream has come further before.
-    pub(super) fn note(&mut self, now: Time, stream: StreamId, tally: Tally) {
+    pub(super) fn record(&mut self, now: Time, stream: StreamId, watermark: Watermark) {
         let count = self.records.len();
-        let new = || Record { index: self.free.pop().unwrap_or(count), tally, forget_at: now + MEMORY };
+        let new = || Record { index: self.free.pop().unwrap_or(count), watermark, forget_at: now + RETENTION };
         let record = self.records.entry(stream).or_insert_with(new);
-        if tally.sequence >= record.tally.sequence {
-            record.tally = tally;
+        if watermark.sequence >= record.watermark.sequence {
+            record.watermark = watermark;
             let index = record.index;
-            self.write(index, [stream, tally.sequence, tally.at.0, 0]);
+            self.write(index, [stream, watermark.sequence, watermark.at.0, 0]);
         }
     }
 
@@ -85,7 +85,7 @@ impl Tallies {
             let (bytes, _) = files::read(&self.context, name).unwrap_or_default();
             for record in bytes.chunks_exact(RECORD) {
                 if let [stream, sequence @ 1..=u64::MAX, at, _] = Vec::from_iter(files::words(record))[..] {
-                    self.note(now, stream, Tally { sequence, at: Time(at) });
+                    self.record(now, stream, Watermark { sequence, at: Time(at) });
                 }
             }
             if self.context.dir().unlink(name).is_ok() {
@@ -100,7 +100,7 @@ impl Tallies {
     /// Forgets the streams that have not been among the `fed` ones for long enough.
     pub(super) fn tidy(&mut self, now: Time, fed: &HashSet<StreamId>) {
         for (_, record) in self.records.iter_mut().filter(|(stream, _)| fed.contains(stream)) {
-            record.forget_at = now + MEMORY;
+            record.forget_at = now + RETENTION;
         }
         let expired = self.records.iter().filter(|(_, record)| record.forget_at <= now);
         let expired: Vec<_> = expired.map(|(stream, _)| *stream).collect();
@@ -123,16 +123,16 @@ mod tests {
     use shoal_test_fixtures::{context, domain};
 
     #[test]
-    fn the_next_bridge_gets_the_furthest_tally_of_each_stream_that_is_not_forgotten() {
+    fn the_next_bridge_gets_the_highest_watermark_of_each_stream_that_is_not_forgotten() {
         let domain = domain();
-        let [mut first, mut next] = [(); 2].map(|()| Tallies::new(context(domain)));
-        let tally = |sequence| Tally { sequence, at: Time(7) };
+        let [mut first, mut next] = [(); 2].map(|()| Watermarks::new(context(domain)));
+        let watermark = |sequence| Watermark { sequence, at: Time(7) };
         for (stream, sequence) in [(1, 5), (2, 6), (3, 7), (2, 9), (2, 8)] {
-            first.note(Time(0), stream, tally(sequence));
+            first.record(Time(0), stream, watermark(sequence));
         }
-        first.tidy(Time(0) + MEMORY, &HashSet::from([2]));
-        first.note(Time(0), 4, tally(1));
+        first.tidy(Time(0) + RETENTION, &HashSet::from([2]));
+        first.record(Time(0), 4, watermark(1));
         next.inherit(Time(0), files::left_behind(&[files::name(KIND, first.context.id())], &HashSet::new()));
-        assert_eq!([1, 2, 3, 4].map(|stream| next.get(stream)), [None, Some(tally(9)), None, Some(tally(1))]);
+        assert_eq!([1, 2, 3, 4].map(|stream| next.get(stream)), [None, Some(watermark(9)), None, Some(watermark(1))]);
     }
 }

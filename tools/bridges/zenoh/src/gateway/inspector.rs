@@ -23,7 +23,7 @@ use zenoh_protocol::zenoh::PushBody;
 const ENVELOPE: usize = 64 << 10;
 
 /// A message to which the rules apply.
-pub(crate) enum Passing<'a> {
+pub(crate) enum FilterInput<'a> {
     Token(&'a str),
     Sample(&'a str),
     Frame(Box<Frame>),
@@ -32,11 +32,11 @@ pub(crate) enum Passing<'a> {
 }
 
 /// Applies the rules for one link, and returns whether a message may pass.
-pub(crate) type Filter = Box<dyn FnMut(Direction, Passing<'_>) -> bool + Send + Sync>;
+pub(crate) type Filter = Box<dyn FnMut(Direction, FilterInput<'_>) -> bool + Send + Sync>;
 
 /// The result of checking one batch.
 #[derive(Default)]
-pub(super) struct Screened {
+pub(super) struct Inspection {
     pub(super) packets: Vec<Packet>,
     /// Zenoh's own messages that manage the link: the handshake, keep-alives and the close.
     pub(super) steps: Vec<TransportBody>,
@@ -66,22 +66,22 @@ struct Unfinished {
     last: u32,
 }
 
-pub(super) struct Screen {
+pub(super) struct Inspector {
     pub(super) keys: Keys,
     longest: usize,
     filter: Option<Filter>,
     unfinished: HashMap<(Direction, Priority, bool), Unfinished>,
 }
 
-impl Screen {
+impl Inspector {
     pub(super) fn new(quotas: Quotas, filter: Option<Filter>) -> Self {
         let longest = quotas.message.saturating_add(quotas.message / 1024 + ENVELOPE);
         Self { keys: Keys::new(quotas), longest, filter, unfinished: HashMap::new() }
     }
 
     /// Checks a batch. `None`: the bytes are not valid Zenoh.
-    pub(super) fn screen(&mut self, direction: Direction, batch: &Batch) -> Option<Screened> {
-        let mut out = Screened::default();
+    pub(super) fn inspect(&mut self, direction: Direction, batch: &Batch) -> Option<Inspection> {
+        let mut out = Inspection::default();
         for part in batch.parts()? {
             match part {
                 Part::Frame { header, at, messages } => {
@@ -117,7 +117,7 @@ impl Screen {
         Some(out)
     }
 
-    fn fragment(&mut self, direction: Direction, fragment: Fragment, batch: Batch, out: &mut Screened) {
+    fn fragment(&mut self, direction: Direction, fragment: Fragment, batch: Batch, out: &mut Inspection) {
         let priority = fragment.ext_qos.priority();
         let channel = (direction, priority, fragment.reliability == Reliability::Reliable);
         let follows = |known: &Unfinished| fragment.sn == known.last.wrapping_add(1) || fragment.sn == 0;
@@ -172,7 +172,7 @@ impl Screen {
         direction: Direction,
         message: &Unfinished,
         header: FrameHeader,
-        out: &mut Screened,
+        out: &mut Inspection,
     ) -> Option<Vec<u8>> {
         let head = message.head.as_ref()?;
         if let Some(request) = head.request {
@@ -191,7 +191,7 @@ impl Screen {
 
     /// Decides at the first fragment what happens to a long message. Without rules, only the key of a sample, query or
     /// reply has to be checked, so its fragments need not be held.
-    fn begin(&self, direction: Direction, first: &Fragment, out: &mut Screened) -> Unfinished {
+    fn begin(&self, direction: Direction, first: &Fragment, out: &mut Inspection) -> Unfinished {
         let head = Head::of(&first.payload);
         let handling = match head.as_ref().filter(|_| !self.has_rules()) {
             Some(head) => checked(&self.keys, direction, &head.key, out)
@@ -206,7 +206,7 @@ impl Screen {
     }
 
     /// Checks a message, and returns whether it is a frame of a feed. `None`: the message does not pass.
-    fn admit(&mut self, direction: Direction, message: &NetworkMessage, out: &mut Screened) -> Option<bool> {
+    fn admit(&mut self, direction: Direction, message: &NetworkMessage, out: &mut Inspection) -> Option<bool> {
         let Some(key) = key_of(&message.body) else { return self.count(direction, &message.body, "", out) };
         let key = checked(&self.keys, direction, key, out)?;
         if let Some(filter) = &mut self.filter {
@@ -222,15 +222,15 @@ impl Screen {
         }
     }
 
-    fn count(&mut self, direction: Direction, body: &NetworkBody, key: &str, out: &mut Screened) -> Option<bool> {
+    fn count(&mut self, direction: Direction, body: &NetworkBody, key: &str, out: &mut Inspection) -> Option<bool> {
         let verdict = match (body, direction) {
             (NetworkBody::Declare(declare), _) => {
                 out.has_declaration = true;
                 out.has_token |= matches!(declare.body, DeclareBody::DeclareToken(_));
-                self.keys.note(direction, &declare.body, key)
+                self.keys.record(direction, &declare.body, key)
             }
             (NetworkBody::Interest(interest), Direction::In) if interest.mode != InterestMode::Current => {
-                self.keys.note_interest(interest.mode != InterestMode::Final)
+                self.keys.count_interest(interest.mode != InterestMode::Final)
             }
             _ => Ok(()),
         };
@@ -243,7 +243,7 @@ fn checked<'a>(
     keys: &'a Keys,
     direction: Direction,
     key: &'a WireExpr<'_>,
-    out: &mut Screened,
+    out: &mut Inspection,
 ) -> Option<std::borrow::Cow<'a, str>> {
     let key = keys.resolve(direction, key)?;
     let verdict = if direction == Direction::In { keys.check(&key) } else { Ok(()) };
@@ -271,7 +271,7 @@ fn key_of(body: &NetworkBody) -> Option<&WireExpr<'static>> {
 }
 
 /// Converts a message for the rules. `None`: no rule applies to this kind of message.
-fn passing<'a>(body: &NetworkBody, key: &'a str) -> Option<Passing<'a>> {
+fn passing<'a>(body: &NetworkBody, key: &'a str) -> Option<FilterInput<'a>> {
     match body {
         NetworkBody::Push(push) => {
             let attachment = match &push.payload {
@@ -279,12 +279,12 @@ fn passing<'a>(body: &NetworkBody, key: &'a str) -> Option<Passing<'a>> {
                 _ => None,
             };
             let frame = attachment.and_then(|attachment| Frame::parse(&attachment.buffer.contiguous()));
-            Some(frame.map(Box::new).map_or(Passing::Sample(key), Passing::Frame))
+            Some(frame.map(Box::new).map_or(FilterInput::Sample(key), FilterInput::Frame))
         }
-        NetworkBody::Request(_) => Some(Passing::Query(key)),
-        NetworkBody::Response(_) => Some(Passing::Reply(key)),
+        NetworkBody::Request(_) => Some(FilterInput::Query(key)),
+        NetworkBody::Response(_) => Some(FilterInput::Reply(key)),
         NetworkBody::Declare(declare) => {
-            matches!(declare.body, DeclareBody::DeclareToken(_)).then_some(Passing::Token(key))
+            matches!(declare.body, DeclareBody::DeclareToken(_)).then_some(FilterInput::Token(key))
         }
         _ => None,
     }
