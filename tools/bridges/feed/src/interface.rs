@@ -2,6 +2,9 @@
 //! protocol message of a feed.
 
 use crate::frame::{Extension, FrameBody, Id};
+use crate::path::Path;
+use shoal_bridge_core::local::cursor::Limits;
+use shoal_bridge_core::local::outbound::JoinPoints;
 use shoal_bridge_core::local::publisher::Unpublished;
 use shoal_bridge_core::time::Time;
 use shoal_rmw::tools::{Demand, Relayed};
@@ -78,6 +81,28 @@ pub trait Sink {
     fn behind(&self) -> Vec<(Gid, u64)>;
     /// Whether an item of the proxy's work queue is acknowledged.
     fn is_acknowledged(&self, item: u64) -> bool;
+}
+
+/// What the sender works with in one step.
+pub struct Step<'a, S> {
+    /// The current time.
+    pub now: Time,
+    /// The publisher's messages.
+    pub stream: &'a S,
+    /// The subscriptions of the site that match the publisher.
+    pub join_points: &'a mut JoinPoints<Id>,
+    /// What is known of the way to the site.
+    pub path: &'a mut Path,
+    /// Which messages have to cross.
+    pub limits: Limits,
+}
+
+/// A message that was not sent, because it exceeds the receiver's quota.
+pub struct TooLong {
+    /// The bytes of the message.
+    pub length: usize,
+    /// The most bytes that the receiver accepts.
+    pub longest: u64,
 }
 
 /// How a frame travels.

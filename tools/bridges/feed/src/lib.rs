@@ -14,6 +14,7 @@
 //! - `receiver`: [`FeedReceiver`](receiver::FeedReceiver)
 #![forbid(unsafe_code)]
 
+mod batcher;
 mod delivery;
 mod filter;
 pub mod frame;

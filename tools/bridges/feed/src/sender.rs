@@ -1,15 +1,15 @@
-//! The sending end of a feed. [`crate::frame`] describes the protocol.
+//! The sending end of a feed: its rounds, its retries and its flow control. [`crate::frame`] describes the protocol,
+//! and `batcher` chooses the entries.
 
-use crate::filter::{FilterQueues, KeyOf};
+use crate::batcher::{Batch, Batcher, Capacity};
+use crate::filter::KeyOf;
 use crate::frame::{
-    Accept, Entry, Extension, FrameBody, Id, Item, Offer, Position, Receipt, ReceiverReport, Timing, MAX_READERS,
+    Accept, Extension, FrameBody, Id, Item, Offer, Position, Receipt, ReceiverReport, Timing, MAX_READERS,
 };
-use crate::interface::{Lane, Transmit, MAX_SHORT_BYTES};
+use crate::interface::{Lane, Step, TooLong, Transmit, MAX_SHORT_BYTES};
 use crate::path::Path;
-use crate::upstream::Upstream;
 use crate::window::{Sent, Window, BATCH};
-use crate::work::{Work, POLL};
-use shoal_bridge_core::local::cursor::{Cursor, End, Limits};
+use crate::work::Work;
 use shoal_bridge_core::local::leases::Heartbeat;
 use shoal_bridge_core::local::outbound::JoinPoints;
 use shoal_bridge_core::local::stream::Stream;
@@ -17,7 +17,7 @@ use shoal_bridge_core::memory::history;
 use shoal_bridge_core::policy::Budget;
 use shoal_bridge_core::time::{least, span, Time};
 use shoal_bridge_core::traffic::Traffic;
-use shoal_rmw::tools::{is_lossless, Demand, Peeked};
+use shoal_rmw::tools::is_lossless;
 use shoal_rmw::{Qos, Result};
 use std::collections::HashMap;
 use std::time::Duration;
@@ -46,95 +46,31 @@ pub enum UdpFallback {
 /// An entry and its age take about this many bytes of a frame.
 const ENTRY_BYTES: usize = 32;
 
-/// A replaced message of this age is outdated, and not merely part of a burst.
-const STALE_AGE: Duration = Duration::from_millis(500);
-
-/// A long best-effort message counts as replaced, whatever the depth, by one that is this much newer.
-const REPLACED_AFTER: Duration = Duration::from_millis(100);
-
-/// At most this many messages of one publisher are read before the other publishers get their turn.
-const MAX_MESSAGES_PER_TURN: usize = 256;
-
-/// What the sender works with in one step.
-pub struct Step<'a, S> {
-    /// The current time.
-    pub now: Time,
-    /// The publisher's messages.
-    pub stream: &'a S,
-    /// The subscriptions of the site that match the publisher.
-    pub join_points: &'a mut JoinPoints<Id>,
-    /// What is known of the way to the site.
-    pub path: &'a mut Path,
-    /// Which messages have to cross.
-    pub limits: Limits,
-}
-
-/// A message that was not sent, because it exceeds the receiver's quota.
-pub struct TooLong {
-    /// The bytes of the message.
-    pub length: usize,
-    /// The most bytes that the receiver accepts.
-    pub longest: u64,
-}
-
 /// If the answer to the first offer takes longer, the link is not just long, but down.
 const START_TIMEOUT: Duration = Duration::from_secs(1);
-
-/// Entries that go in one frame.
-#[derive(Default)]
-struct Batch {
-    entries: Vec<Entry>,
-    payload: Vec<u8>,
-    ages: Vec<Duration>,
-    traffic: Traffic,
-    /// The batch must not be lost, because it contains the first entry, the end of a day or stream, or history.
-    must_arrive: bool,
-}
-
-/// The messages that have waited for the answer to the first offer.
-struct Start {
-    last: u64,
-    wait: Duration,
-}
 
 /// Sends the stream of one publisher to one site.
 pub struct FeedSender {
     offer: Offer,
     qos: Qos,
-    cursor: Cursor,
+    batcher: Batcher,
     round: u32,
     /// The receiver has accepted this round.
     is_open: bool,
     /// When the first offer of this round was sent.
     offered: Option<Time>,
-    /// `None` again when those messages are sent.
-    start: Option<Start>,
-    dropped_at_start: u64,
     /// The receiver's last answer to an offer had an impossible position. See `is_possible`.
     had_impossible_position: bool,
-    /// The number of the last entry.
-    number: u64,
     window: Window,
-    /// The bytes of the longest message so far.
-    longest: usize,
     uses_fallback: bool,
-    /// The publisher's last message, and when the sender first saw it.
-    head: (u64, Time),
     /// The position that the receiver has confirmed. `None` before the first round.
     arrived: Option<Position>,
     /// The last message that each lagging subscription has taken. See [`Receipt::behind`].
     behind: HashMap<Id, u64>,
-    upstream: Upstream,
-    filter: FilterQueues,
     /// The receiver's limits and clock. `None`: the receiver runs a release that does not report them.
     report: Option<ReceiverReport>,
-    /// The messages whose bytes the receiver has from an earlier round.
-    held: Vec<u64>,
-    too_long: Vec<TooLong>,
     has_lost_receiver: bool,
-    has_sent_stale: bool,
     heartbeat: Option<Heartbeat>,
-    work: Option<Work>,
     /// The publisher has sent nothing yet, so it may still become a work queue.
     is_unused: bool,
     /// When to repeat the offer, or to send an empty entry that makes the receiver send a receipt.
@@ -149,29 +85,18 @@ impl FeedSender {
         Self {
             offer,
             qos,
-            cursor: Cursor::new(0, days),
+            batcher: Batcher::new(history(&qos), days),
             round,
             is_open: false,
             offered: None,
-            start: None,
-            dropped_at_start: 0,
             had_impossible_position: false,
-            number: 0,
             window: Window::new(),
-            longest: 0,
             uses_fallback: false,
-            head: Default::default(),
             arrived: None,
             behind: HashMap::new(),
-            upstream: Upstream::default(),
-            filter: FilterQueues::new(history(&qos) > 0),
             report: None,
-            held: Vec::new(),
-            too_long: Vec::new(),
             has_lost_receiver: false,
-            has_sent_stale: false,
             heartbeat: Heartbeat::new(&qos),
-            work: None,
             is_unused: true,
             retry_at: Some(Time::default()),
             retry_interval: MIN_RETRY_INTERVAL,
@@ -194,21 +119,22 @@ impl FeedSender {
 
     /// The messages that have exceeded the receiver's quota since the last call.
     pub fn take_too_long(&mut self) -> Vec<TooLong> {
-        std::mem::take(&mut self.too_long)
+        std::mem::take(&mut self.batcher.too_long)
     }
 
     /// How many messages were dropped since the last call because they had waited for the first answer.
     pub fn take_dropped_at_start(&mut self) -> u64 {
-        std::mem::take(&mut self.dropped_at_start)
+        std::mem::take(&mut self.batcher.dropped_at_start)
     }
 
     /// Makes the subscriptions count so many messages of other publishers as lost. Returns false if it is too late for
     /// that, because the feed has sent its last entry.
     pub fn add_losses(&mut self, count: u64) -> bool {
-        if self.cursor.is_over() {
+        if self.batcher.cursor.is_over() {
             return false;
         }
-        self.upstream.of_ended_publishers = self.upstream.of_ended_publishers.saturating_add(count);
+        let upstream = &mut self.batcher.upstream;
+        upstream.of_ended_publishers = upstream.of_ended_publishers.saturating_add(count);
         true
     }
 
@@ -218,17 +144,17 @@ impl FeedSender {
         std::mem::take(&mut self.has_lost_receiver)
     }
 
-    /// Whether an old message was sent since the last call that [some subscription](Limits::shallowest) would not get
+    /// Whether an old message was sent since the last call that [some subscription](shoal_bridge_core::local::cursor::Limits::shallowest) would not get
     /// on its own.
     pub fn take_sent_stale(&mut self) -> bool {
-        std::mem::take(&mut self.has_sent_stale)
+        std::mem::take(&mut self.batcher.has_sent_stale)
     }
 
     /// How far a subscription has taken the messages, and how far they have arrived. `None`: that is not known yet.
     pub fn progress(&self, reader: Id) -> Option<(u64, u64)> {
         let arrived = self.arrived?.sequence;
         Some(if self.shares_work() {
-            (self.cursor.sequence, self.cursor.sequence)
+            (self.batcher.cursor.sequence, self.batcher.cursor.sequence)
         } else {
             (self.behind.get(&reader).map_or(arrived, |taken| arrived.min(*taken)), arrived)
         })
@@ -236,28 +162,22 @@ impl FeedSender {
 
     /// Whether the receiver has reported a content filter of this subscription.
     pub fn has_filter(&self, reader: Id) -> bool {
-        self.filter.filters.contains_key(&reader)
+        self.batcher.filter.filters.contains_key(&reader)
     }
 
     /// Tells the sender how to find the key of a message, so that the depth after a filter counts for each key.
     pub fn set_keys(&mut self, key_of: KeyOf) {
-        self.filter.key_of = Some(key_of);
+        self.batcher.filter.key_of = Some(key_of);
     }
 
     /// The last message up to which none has to cross any more, if only the `newest` ones do. Call this after each new
     /// message, also while the site is not reachable.
     pub fn replaced(&mut self, stream: &impl Stream, join_points: &JoinPoints<Id>, newest: Option<u64>) -> u64 {
-        let by_depth = newest.map_or(0, |newest| stream.head().saturating_sub(newest));
-        // After an error the unread messages stay, and `poll` reports it.
-        let _ = self.filter.read(stream, join_points, newest.filter(|_| self.work.is_none()));
-        if !self.filter.is_used() {
-            return by_depth;
-        }
-        by_depth.min(self.filter.unwanted_after(0))
+        self.batcher.replaced(stream, join_points, newest)
     }
 
     /// For how long the first offer has been unanswered, unless that is over a second. The messages of that
-    /// time count as one [burst](Limits::burst), so the publisher has to keep them.
+    /// time count as one [burst](shoal_bridge_core::local::cursor::Limits::burst), so the publisher has to keep them.
     pub fn starting_for(&self, now: Time) -> Option<Duration> {
         let wait = now - self.offered?;
         (self.arrived.is_none() && wait < START_TIMEOUT).then_some(wait)
@@ -277,8 +197,8 @@ impl FeedSender {
         let used_fallback = self.uses_fallback;
         self.uses_fallback = match fallback {
             UdpFallback::None => false,
-            UdpFallback::Short => self.longest <= MAX_SHORT_BYTES,
-            UdpFallback::Long => self.longest <= MAX_FALLBACK_MESSAGE_BYTES,
+            UdpFallback::Short => self.batcher.longest <= MAX_SHORT_BYTES,
+            UdpFallback::Long => self.batcher.longest <= MAX_FALLBACK_MESSAGE_BYTES,
         };
         if self.uses_fallback && !used_fallback {
             self.window.slow_start();
@@ -296,7 +216,7 @@ impl FeedSender {
     fn lane(&self) -> Lane {
         if self.uses_fallback {
             Lane::Datagram
-        } else if self.longest > MAX_SHORT_BYTES {
+        } else if self.batcher.longest > MAX_SHORT_BYTES {
             Lane::Long
         } else {
             Lane::Short
@@ -305,13 +225,13 @@ impl FeedSender {
 
     /// Whether the publisher has left, and the receiver has everything.
     pub fn is_over(&self) -> bool {
-        self.cursor.is_over() && self.is_open && self.window.is_empty()
+        self.batcher.cursor.is_over() && self.is_open && self.window.is_empty()
     }
 
     /// Whether the publisher is a work queue (each message, or *item*, goes to one consumer) with consumers at the
     /// site. If so, the cursor is after the last item up to which all items are acknowledged.
     pub fn shares_work(&self) -> bool {
-        self.work.as_ref().is_some_and(|work| work.consumers > 0)
+        self.batcher.shares_work()
     }
 
     /// Handles a frame from the receiver. Returns the counts of the messages and bytes that the frame confirms.
@@ -344,7 +264,7 @@ impl FeedSender {
                 if let Some(report) = report {
                     step.path.record_clock(step.now, report.now, self.window.sent_at(number));
                 }
-                if number > self.number || sequence > step.stream.head() {
+                if number > self.batcher.number || sequence > step.stream.head() {
                     self.offer_again();
                 } else if self.arrived.is_none_or(|arrived| arrived.number <= number) {
                     return self.confirm(step.now, receipt, step.path);
@@ -358,19 +278,18 @@ impl FeedSender {
     fn open(&mut self, step: Step<'_, impl Stream>, Accept { receipt, readers, demands, held }: Accept) -> Traffic {
         let mut traffic = Traffic::default();
         if let Some(receipt) = receipt {
-            let Position { number, sequence, days } = receipt.position;
-            if !self.is_possible(receipt.position, step.stream) {
+            let position = receipt.position;
+            if !self.is_possible(position, step.stream) {
                 return traffic;
             }
             // This receipt confirms frames of an earlier round, so it may be very late. Pass a dummy `Path`, so that
             // the delay is not recorded as the link's round-trip latency.
             traffic = self.confirm(step.now, receipt, &mut Path::default());
-            self.number = number;
-            self.cursor.go_to(sequence, days);
-            // The subscriptions may have joined under an earlier bridge, and then need all messages after `sequence`.
-            // So lower their join points to `sequence`.
+            self.batcher.resume_at(position);
+            // The subscriptions may have joined under an earlier bridge, and then need all messages after that
+            // position. So lower their join points to it.
             for bound in step.join_points.values_mut() {
-                *bound = sequence.min(*bound);
+                *bound = position.sequence.min(*bound);
             }
         } else {
             // Messages that were kept for a subscription which has left since must not go to a newer subscription.
@@ -379,12 +298,17 @@ impl FeedSender {
             let Some(bound) = present.map(|(_, bound)| *bound).min() else { return traffic };
             let is_behind = |reader| self.progress(reader).is_some_and(|(taken, arrived)| taken < arrived);
             self.has_lost_receiver |=
-                is_lossless(&self.qos) && self.number > 0 && readers.iter().copied().any(is_behind);
-            self.start = self.starting_for(step.now).map(|wait| Start { last: step.stream.head(), wait });
-            self.begin_at(bound, step.stream);
-            self.behind = step.join_points.keys().map(|reader| (*reader, self.cursor.sequence)).collect();
+                is_lossless(&self.qos) && self.batcher.number > 0 && readers.iter().copied().any(is_behind);
+            let wait = self.starting_for(step.now);
+            let arrived =
+                self.arrived.get_or_insert(Position { days: self.batcher.cursor.days, ..Position::default() });
+            // `bound` is the last message before the receiver's first subscription joined.
+            arrived.sequence = arrived.sequence.max(bound);
+            arrived.number = 0;
+            self.batcher.begin_at(*arrived, step.stream, wait);
+            self.behind = step.join_points.keys().map(|reader| (*reader, self.batcher.cursor.sequence)).collect();
         }
-        self.upstream.begin_round(step.stream);
+        self.batcher.begin_round(step.stream, demands, held);
         self.window.begin_round(step.now, self.report.is_some_and(|report| report.was_late));
         if let Some(heartbeat) = &mut self.heartbeat {
             heartbeat.restart();
@@ -393,8 +317,7 @@ impl FeedSender {
         self.had_impossible_position = false;
         self.retry_at = Some(step.now);
         self.retry_interval = MIN_RETRY_INTERVAL;
-        self.held = held;
-        self.set_demands(demands);
+
         traffic
     }
 
@@ -402,7 +325,7 @@ impl FeedSender {
     /// bridge has not read yet, so the receiver is asked a second time. If it repeats the position, the feed gets a new
     /// origin (the ID of its stream), which makes the receiver start over.
     fn is_possible(&mut self, position: Position, stream: &impl Stream) -> bool {
-        let has_day = position.days <= self.cursor.days || stream.end_of_day(position.days).is_some();
+        let has_day = position.days <= self.batcher.cursor.days || stream.end_of_day(position.days).is_some();
         if position.sequence <= stream.head() && has_day && position.number < u64::MAX / 2 {
             return true;
         }
@@ -412,41 +335,14 @@ impl FeedSender {
         false
     }
 
-    /// Starts the feed for a receiver that has no entries. `bound` is the last message before its first subscription
-    /// joined.
-    fn begin_at(&mut self, bound: u64, stream: &impl Stream) {
-        let arrived = self.arrived.get_or_insert(Position { days: self.cursor.days, ..Position::default() });
-        arrived.sequence = arrived.sequence.max(bound);
-        arrived.number = 0;
-        self.number = 0;
-        self.upstream.begin_feed(stream);
-        self.cursor.go_to(arrived.sequence, arrived.days);
-        self.cursor.add_history(stream.head(), history(&self.qos), stream.has_key_history());
-    }
-
-    fn set_demands(&mut self, demands: Vec<(Id, Demand)>) {
-        if let Some(work) = &mut self.work {
-            work.go_back(self.number);
-            work.consumers = demands.iter().filter(|(_, demand)| *demand == Demand::Work).count();
-        }
-        let filters = demands.into_iter().filter_map(|(reader, demand)| match demand {
-            Demand::Filter(filter) => Some((reader, filter.compile()?)),
-            Demand::Work => None,
-        });
-        self.filter.restart(self.cursor.sequence, filters.collect());
-    }
-
     fn confirm(&mut self, now: Time, receipt: Receipt, path: &mut Path) -> Traffic {
         let traffic = self.window.confirm(now, receipt.position.number, path);
-        if let Some(work) = &mut self.work {
-            work.confirm(&receipt);
-        }
+        self.batcher.confirm(&receipt);
         if self.arrived.is_none_or(|before| before.sequence != receipt.position.sequence) {
             self.retry_at = None;
             self.retry_interval = MIN_RETRY_INTERVAL;
         }
-        self.upstream.confirm(receipt.position.number);
-        self.filter.forget_to(receipt.position.sequence);
+
         self.arrived = Some(receipt.position);
         self.behind = receipt.behind.into_iter().collect();
         traffic
@@ -478,50 +374,30 @@ impl FeedSender {
             ]));
         }
         step.limits.max_age = least([step.limits.max_age, self.report.and_then(|report| report.max_age)]);
-        if self.work.is_some() {
-            // Every item of a work queue has to cross.
-            step.limits.newest = None;
-        }
-        self.start.take_if(|start| start.last <= self.cursor.sequence);
-        if let (Some(start), Some(burst)) = (&self.start, &mut step.limits.burst) {
-            *burst += start.wait;
-        }
-        self.filter.read(step.stream, step.join_points, step.limits.newest)?;
-        self.prefer_fresh(&mut step);
+        self.batcher.prepare(&mut step)?;
         self.window.reset_if_idle(step.now);
         let mut batch = Batch::default();
-        let filled = self.fill(&mut batch, &step, budget);
+        let capacity = Capacity {
+            has_room: self.window.has_room(step.now, step.path),
+            batch_bytes: if self.uses_fallback { FALLBACK_BATCH_BYTES } else { BATCH / 2 },
+            message_bytes: self.report.map(|report| report.longest),
+        };
+        let filled = self.batcher.fill(&mut batch, &step, budget, capacity);
+        self.uses_fallback &= self.batcher.longest <= MAX_FALLBACK_MESSAGE_BYTES;
         // Age limits and heartbeats need the receiver's clock, which each receipt reports.
         let has_age_limit = step.limits.max_age.or(span(self.qos.lifespan)).is_some() || step.limits.needs_ages;
         let expires = has_age_limit || self.heartbeat.is_some();
         let clock_due = step.path.stale_at().filter(|_| expires && self.report.is_some() && self.window.is_empty());
-        let has_losses = self.upstream.has_unsent(step.stream);
+        let has_losses = self.batcher.upstream.has_unsent(step.stream);
         let needs_receipt =
             has_losses || is_retry_due && self.awaits_a_receipt() || clock_due.is_some_and(|due| due <= step.now);
         if batch.entries.is_empty() && needs_receipt {
-            self.add(&mut batch, self.cursor.sequence, Item::Nothing);
+            self.batcher.add(&mut batch, self.batcher.cursor.sequence, Item::Nothing);
         }
         out.extend((!batch.entries.is_empty()).then(|| self.transmit(batch, &step)));
         let send_heartbeat = self.send_heartbeat(&step, out);
         self.retry_at = self.awaits_a_receipt().then(|| self.retry_at.unwrap_or(step.now + self.retry_interval));
         Ok(least([filled?, self.retry_at, send_heartbeat, clock_due.filter(|_| self.window.is_empty())]))
-    }
-
-    /// A backlog of long messages would keep a best-effort subscription behind. So only the last burst crosses.
-    fn prefer_fresh(&mut self, step: &mut Step<'_, impl Stream>) {
-        if self.head.0 != step.stream.head() {
-            self.head = (step.stream.head(), step.now);
-        }
-        if self.is_lossy(&step.limits) && self.longest > MAX_SHORT_BYTES && step.limits.newest > Some(1) {
-            step.limits.newest = Some(1);
-            step.limits.burst = Some(step.now - self.head.1 + REPLACED_AFTER);
-        }
-    }
-
-    /// Frames may be lost only if the feed is neither filtered nor latched. A remote late joiner gets the history from
-    /// its own bridge, so the newest latched message has to arrive there.
-    fn is_lossy(&self, limits: &Limits) -> bool {
-        limits.is_best_effort && limits.newest.is_some() && !self.filter.is_used() && history(&self.qos) == 0
     }
 
     fn send_heartbeat(&mut self, step: &Step<'_, impl Stream>, out: &mut Vec<Transmit>) -> Option<Time> {
@@ -533,10 +409,10 @@ impl FeedSender {
     }
 
     fn check_for_a_queue(&mut self, stream: &impl Stream) -> Result<()> {
-        let is_due = self.is_unused && self.work.is_none() && (!self.is_open || stream.head() > 0);
+        let is_due = self.is_unused && self.batcher.work.is_none() && (!self.is_open || stream.head() > 0);
         if let Some(queue) = is_due.then(|| stream.queue()).transpose()?.flatten() {
             self.offer.lease = Some(queue.lease());
-            self.work = Some(Work::new(queue));
+            self.batcher.work = Some(Work::new(queue));
             self.offer_again();
         }
         self.is_unused = stream.head() == 0;
@@ -550,116 +426,27 @@ impl FeedSender {
     }
 
     fn awaits_a_receipt(&self) -> bool {
-        let has_skipped = self.arrived.is_none_or(|arrived| arrived.sequence != self.cursor.sequence);
-        let is_open = !self.window.is_empty() || !self.behind.is_empty() || self.work.iter().any(Work::is_open);
-        self.number == 0 || has_skipped && !self.shares_work() || is_open
-    }
-
-    /// Adds the next entries to the batch, and returns the time at which to add more. `None`: more can follow only
-    /// after a receipt or a new message.
-    fn fill(&mut self, batch: &mut Batch, step: &Step<'_, impl Stream>, budget: &mut Budget) -> Result<Option<Time>> {
-        let Step { now, stream, .. } = *step;
-        if let Some(work) = self.work.as_mut().filter(|work| work.consumers > 0) {
-            self.cursor.sequence = work.queue.floor(stream.head());
-        }
-        let enough = if self.uses_fallback { FALLBACK_BATCH_BYTES } else { BATCH / 2 };
-        for _ in 0..MAX_MESSAGES_PER_TURN {
-            if let Some(end) = self.cursor.end(stream) {
-                batch.must_arrive = true;
-                self.add(batch, self.cursor.sequence, item_of(end));
-                continue;
-            }
-            if self.cursor.sequence >= stream.head() || !self.window.has_room(now, step.path) {
-                return Ok(None);
-            }
-            if budget.spent_until(now).is_some() || batch.payload.len() >= enough {
-                return Ok(budget.spent_until(now).or(Some(now)));
-            }
-            let before = batch.payload.len();
-            let previous = self.cursor.sequence;
-            let message = match self.work.as_mut().filter(|work| work.consumers > 0) {
-                Some(work) => match work.next(&mut self.cursor, stream, self.number + 1, &mut batch.payload)? {
-                    None => return Ok(Some(now + POLL)),
-                    item => item,
-                },
-                None if self.filter.is_used() => {
-                    self.filter.message(&mut self.cursor, stream, &step.limits, &mut batch.payload)?
-                }
-                None => self.cursor.message(stream, &step.limits, &mut batch.payload)?,
-            };
-            let last_skipped = message.map_or(self.cursor.sequence, |message| message.sequence - 1);
-            self.upstream.check_history(stream, previous, last_skipped.min(self.cursor.bound));
-            let Some(message) = message else { continue };
-            let newer = stream.head().saturating_sub(message.sequence);
-            let is_replaced = step.limits.shallowest.is_some_and(|depth| newer >= depth);
-            self.has_sent_stale |= is_replaced && message.age > STALE_AGE && message.sequence > self.cursor.bound;
-            let length = batch.payload.len() - before;
-            if !self.add_message(batch, message, length) {
-                // Only the last message of a frame can go without its bytes.
-                batch.payload.truncate(before);
-                batch.payload.shrink_to_fit();
-                return Ok(Some(now));
-            }
-            budget.spend(now, length);
-        }
-        Ok(Some(now))
-    }
-
-    /// Adds the entry of a message. Returns whether the receiver needs the bytes. The entry of a message that exceeds
-    /// the receiver's quota goes without them, so that the receiver can tell its user.
-    fn add_message(&mut self, batch: &mut Batch, message: Peeked, length: usize) -> bool {
-        let Peeked { sequence, source_timestamp, age, .. } = message;
-        let is_history = (message.is_history || sequence <= self.cursor.bound) && !self.shares_work();
-        batch.ages.push(age);
-        batch.must_arrive |= is_history;
-        self.add(batch, sequence, Item::Message { length, source_timestamp, is_history });
-        if let Some(ReceiverReport { longest, .. }) = self.report.filter(|report| length as u64 > report.longest) {
-            self.too_long.push(TooLong { length, longest });
-            batch.traffic += Traffic::dropped(1);
-            return false;
-        }
-        self.longest = self.longest.max(length);
-        self.uses_fallback &= length <= MAX_FALLBACK_MESSAGE_BYTES;
-        batch.traffic += Traffic::message(length);
-        self.work.is_some() || !self.held.contains(&sequence)
-    }
-
-    fn add(&mut self, batch: &mut Batch, sequence: u64, item: Item) {
-        self.number += 1;
-        let dropped = std::mem::take(&mut self.cursor.dropped);
-        if self.start.is_some() {
-            self.dropped_at_start += dropped;
-        }
-        let position = Position { number: self.number, sequence, days: self.cursor.days };
-        batch.traffic += Traffic::dropped(dropped);
-        batch.must_arrive |= self.number == 1;
-        batch.entries.push(Entry { position, dropped, item });
+        let has_skipped = self.arrived.is_none_or(|arrived| arrived.sequence != self.batcher.cursor.sequence);
+        let is_open = !self.window.is_empty() || !self.behind.is_empty() || self.batcher.work.iter().any(Work::is_open);
+        self.batcher.number == 0 || has_skipped && !self.shares_work() || is_open
     }
 
     fn transmit(&mut self, batch: Batch, step: &Step<'_, impl Stream>) -> Transmit {
         let Batch { entries, payload, ages, traffic, must_arrive } = batch;
         let (clock, limits) = (self.report.and(step.path.clock(step.now)), step.limits);
-        let is_lossy = clock.is_some() && self.is_lossy(&limits);
+        let is_lossy = clock.is_some() && self.batcher.is_lossy(&limits);
         let (may_skip, may_be_lost) = (is_lossy && self.window.may_skip(), is_lossy && !must_arrive);
-        let is_long =
-            self.longest > MAX_SHORT_BYTES || payload.len() + (entries.len() - 1) * ENTRY_BYTES > MAX_SHORT_BYTES;
+        let is_long = self.batcher.longest > MAX_SHORT_BYTES
+            || payload.len() + (entries.len() - 1) * ENTRY_BYTES > MAX_SHORT_BYTES;
         let is_datagram = may_skip && may_be_lost && !is_long && !self.window.has_long_frames();
         let longest_delay =
             limits.newest.filter(|_| !ages.is_empty()).map(|_| self.window.longest_delay(payload.len()));
-        let lost_upstream = self.upstream.send(self.number, step.stream);
+        let lost_upstream = self.batcher.upstream.send(self.batcher.number, step.stream);
         let max_age = limits.max_age;
         let timing = clock.map(|sent| Timing { sent, longest_delay, max_age, ages, may_skip, lost_upstream });
-        self.window.add(step.now, Sent { number: self.number, traffic, bytes: payload.len(), may_be_lost, is_long });
+        self.window
+            .add(step.now, Sent { number: self.batcher.number, traffic, bytes: payload.len(), may_be_lost, is_long });
         let (body, lane) = (FrameBody::Entries(entries), if is_datagram { Lane::Datagram } else { self.lane() });
         Transmit { round: self.round, body, extension: timing.map(Extension::Entries), payload, lane }
-    }
-}
-
-fn item_of(end: End) -> Item {
-    match end {
-        End::Day => Item::EndOfDay,
-        End::Finished => Item::Finished,
-        End::Broken => Item::Broken,
-        End::Left => Item::Left,
     }
 }
