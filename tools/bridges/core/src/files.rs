@@ -11,7 +11,7 @@ use std::os::unix::fs::FileExt;
 use std::sync::Arc;
 use std::time::Duration;
 
-/// Longer files are read only so far.
+/// At most this many bytes of a file are read.
 const MAX_FILE_BYTES: u64 = 64 << 20;
 
 /// The bytes of a file, and how long ago it was written.

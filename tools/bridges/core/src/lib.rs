@@ -1,18 +1,10 @@
-//! The parts of a bridge that do not depend on its network protocol.
+//! The parts of a bridge that do not depend on its network protocol. The Zenoh bridge and the DDS bridge share them.
 //!
-//! A bridge connects a *domain* in shared memory with a *network*. It shows the nodes and endpoints of each side on the
-//! other side. The object that represents a remote node or endpoint in the domain is called a *proxy*.
+//! A bridge connects a domain in shared memory with a network, and makes the nodes and endpoints of each side visible
+//! on the other side. In the domain, a proxy represents each remote node or endpoint.
 //!
-//! - `names`, `rule`, `rules`, `view`: which nodes and endpoints cross, and under which names
-//! - `time`, `transit`, `policy`: rate limits, and the age of messages
-//! - `rejections`, `memory`: the quotas of peers
-//! - `member`, `inbox`: the bridge's own context and node in the domain, and the events for its loop
-//! - `endpoint`, `local`: the proxies of remote endpoints, and reading the messages of local publishers
-//! - `files`: what a bridge leaves to its successor
-//! - `handover`: how an endpoint moves between a Zenoh bridge and a DDS bridge
-//! - `traffic`, `losses`, `status`: what a bridge reports about itself
-//! - `options`, `settings`: the command line and the configuration file
-//! - `supervisor`, `program`: the two processes of a bridge
+//! Start at [`program`], which is the `main` function of a bridge. [`local`] has the proxies, and reads the messages of
+//! local publishers. [`view`] applies the user's rules, and [`status`] is what a bridge reports about itself.
 #![forbid(unsafe_code)]
 
 pub mod endpoint;

@@ -9,7 +9,7 @@ use std::sync::Arc;
 
 pub use localhost::{DDS_NODE, ZENOH_NODE};
 
-/// Identifies a *site*: one domain on one computer. All bridges of that domain compute the same number.
+/// Identifies a site: one domain on one computer. All bridges of that domain compute the same number.
 pub type Site = u64;
 
 /// Stops a bridge, from any thread.

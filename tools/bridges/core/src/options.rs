@@ -66,7 +66,7 @@ impl Default for LinkOptions {
 }
 
 impl LinkOptions {
-    /// A sentence if no other computer can reach the bridge.
+    /// Explains the problem if no other computer can reach the bridge.
     pub fn obstacle(&self) -> Option<String> {
         let is_loopback =
             |it: &Address| it.host == "localhost" || it.host.parse().is_ok_and(|ip: IpAddr| ip.is_loopback());

@@ -20,6 +20,7 @@ use values::{Quota, Seconds, Text};
 /// The default address. Only programs on this computer can connect to it.
 const LOOPBACK: &str = "tcp/127.0.0.1:7447";
 
+/// The default of `--patience`.
 const DEFAULT_RECONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 const LINK_TIMEOUTS: RangeInclusive<Duration> = Duration::from_secs(1)..=Duration::from_secs(3600);
 

@@ -1,4 +1,4 @@
-//! Runs the bridge in a second process, the *worker*, and replaces a worker that crashes or makes no progress.
+//! Runs the bridge in a second process, the worker, and replaces a worker that crashes or makes no progress.
 //!
 //! The worker writes a byte to its standard output each second. The kernel kills it when the supervisor ends. A new worker
 //! continues as after a kill.

@@ -1,6 +1,6 @@
 //! Estimates the delay of a message when the sender's clock may differ from this computer's clock.
 //!
-//! The *transit time* from the source timestamp to the arrival includes the unknown offset between the two clocks. The
+//! The transit time from the source timestamp to the arrival includes the unknown offset between the two clocks. The
 //! smallest transit time so far is assumed to belong to a message without delay.
 
 use crate::time::Time;

@@ -125,7 +125,7 @@ impl Batcher {
 
     pub(crate) fn replaced(&mut self, stream: &impl Stream, join_points: &JoinPoints<Id>, newest: Option<u64>) -> u64 {
         let by_depth = newest.map_or(0, |newest| stream.head().saturating_sub(newest));
-        // After an error the unread messages stay, and `poll` reports it.
+        // After an error the unread messages stay, and `prepare` reports it.
         let _ = self.filter.read(stream, join_points, newest.filter(|_| self.work.is_none()));
         if !self.filter.is_used() {
             return by_depth;
@@ -221,7 +221,7 @@ impl Batcher {
     }
 
     /// Adds the entry of a message. Returns whether the receiver needs the bytes. The entry of a message that exceeds
-    /// the receiver's quota goes without them, so that the receiver can tell its user.
+    /// the receiver's quota goes without them, so that the receiver can report the loss.
     fn add_message(&mut self, batch: &mut Batch, message: Peeked, length: usize, capacity: Capacity) -> bool {
         let Peeked { sequence, source_timestamp, age, .. } = message;
         let is_history = (message.is_history || sequence <= self.cursor.bound) && !self.shares_work();

@@ -14,7 +14,7 @@ use std::time::Duration;
 /// At most this many gaps in the sequence numbers are remembered, to translate the progress of slow subscriptions.
 const MAX_OFFSETS: usize = 4096;
 
-/// The stream that a proxy publishes. A different stream needs a new proxy.
+/// Identifies the stream that a proxy publishes. A different stream needs a new proxy.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]
 pub(crate) struct StreamInfo {
     /// Identifies the original stream, so that subscriptions recognize duplicates. See [`Relayed::origin`].
@@ -23,7 +23,7 @@ pub(crate) struct StreamInfo {
     pub(crate) lease: Option<Duration>,
 }
 
-/// An entry, and what the receiver knows of it.
+/// An entry, and what the receiver knows about it.
 pub(crate) struct Arrival<'a, P> {
     pub(crate) entry: &'a Entry,
     pub(crate) payload: &'a P,
@@ -50,7 +50,7 @@ pub(crate) struct Delivery {
     pub(crate) earlier: Watermark,
     /// The last message that was dropped before an entry, and is counted. The entry itself may have found no room.
     last_dropped: u64,
-    /// The counts of [losses that no entry shows](crate::upstream) up to which the subscriptions know of them.
+    /// The counts of [losses that no entry reports](crate::upstream) up to which the subscriptions know of them.
     lost_upstream: u64,
     lost_history: u64,
     missing_at_start: u64,
@@ -120,7 +120,7 @@ impl Delivery {
         Some(traffic)
     }
 
-    /// Counts those of the [losses that no entry shows](crate::upstream) that are new.
+    /// Counts those of the [losses that no entry reports](crate::upstream) that are new.
     pub(crate) fn count_lost_upstream(
         &mut self,
         now: Time,

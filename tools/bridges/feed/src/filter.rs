@@ -1,6 +1,6 @@
 //! Applies the content filters of a site before the depth, so that a rejected message never replaces an accepted one.
 //!
-//! The sieve reads each message when it is published, whether or not the link has room. It keeps a queue of sequence
+//! The sender filters each message when it is published, whether or not the link has room. It keeps a queue of sequence
 //! numbers for each filter, and for each key if the type has keys. A message has to cross while it is in a queue.
 
 use crate::frame::Id;
@@ -12,7 +12,7 @@ use shoal_rmw::tools::Peeked;
 use shoal_rmw::{Key, Result, KEEP_ALL_DEPTH};
 use std::collections::{BTreeMap, BTreeSet, HashMap, VecDeque};
 
-/// The sieve remembers at least so many messages that have not arrived. A publisher's ring has no more.
+/// At least this many messages that have not arrived are tracked. A publisher's ring has no more.
 const MIN_TRACKED_MESSAGES: u64 = KEEP_ALL_DEPTH as u64;
 
 /// Returns the key of a serialized message.
@@ -30,11 +30,11 @@ pub(crate) struct FilterQueues {
     pub(crate) filters: HashMap<Id, SerializedFilter>,
     /// `None`: the type has no keys, or they are not known.
     pub(crate) key_of: Option<KeyOf>,
-    /// The newest messages cross whatever the filters say, because a late joiner may have another filter.
+    /// The newest messages cross even if the filters reject them, because a late joiner may have another filter.
     is_latched: bool,
-    /// The history has no limit, so every message crosses. A journal has more of them than the sieve could remember.
+    /// The history has no limit, so every message crosses. A journal has more of them than the queues could hold.
     passes_all: bool,
-    /// The last message that the sieve has read.
+    /// The last message that was filtered.
     last: u64,
     queues: HashMap<QueueId, VecDeque<u64>>,
     /// In how many queues each message is.
@@ -48,7 +48,7 @@ impl FilterQueues {
         Self { is_latched, ..Self::default() }
     }
 
-    /// Whether a filter may keep a message from crossing. Otherwise the sieve has nothing to do.
+    /// Whether a filter may keep a message from crossing. Otherwise the queues stay empty.
     pub(crate) fn is_used(&self) -> bool {
         !self.filters.is_empty() && !self.passes_all
     }

@@ -1,6 +1,7 @@
 //! The protocol between two bridges, which extends the format of `rmw_zenoh_cpp`.
 //!
-//! A *feed* brings the stream of one publisher to one [`Site`], as numbered entries.
+//! A feed brings the stream of one publisher to one [`Site`], as numbered entries. A frame is one message of this
+//! protocol.
 //!
 //! 1. The sender offers the feed. That begins a *round*: one attempt to run the feed.
 //! 2. The receiver accepts, and reports its last entry. The sender continues after that entry.
@@ -31,8 +32,8 @@ pub const MAX_READERS: usize = 16;
 /// Identifies an endpoint on the network.
 pub type Id = u64;
 
-/// To learn whether a site answers, a bridge sends an [`Ask`](FrameBody::Ask) for one of these feeds, which do not exist.
-/// The answer is [`Closed`](FrameBody::Closed). With this ID, both frames go over TCP.
+/// To probe whether a site answers, a bridge sends an [`Ask`](FrameBody::Ask) for one of these feeds, which do not
+/// exist. The answer is [`Closed`](FrameBody::Closed). With this ID, both frames go over TCP.
 pub const TCP_PROBE: Id = 0;
 /// With this ID, both frames go as datagrams.
 pub const UDP_PROBE: Id = 1;
@@ -109,7 +110,7 @@ pub struct Timing {
     pub ages: Vec<Duration>,
     /// The receiver may take these entries although earlier ones are missing.
     pub may_skip: bool,
-    /// The losses that no entry shows. They follow the frame's extension.
+    /// The losses that no entry reports. They follow the frame's extension.
     #[serde(skip)]
     pub lost_upstream: UpstreamLosses,
 }
@@ -218,7 +219,7 @@ pub struct Position {
     pub number: u64,
     /// The publisher's last message that has crossed or was left out.
     pub sequence: u64,
-    /// How many days (sessions within its stream) the publisher has ended.
+    /// How many days the publisher has ended.
     pub days: u64,
 }
 

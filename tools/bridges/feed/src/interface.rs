@@ -1,5 +1,4 @@
-//! The interfaces between a feed and the domain, and the frames that a feed hands to the network. A *frame* is one
-//! protocol message of a feed.
+//! The interfaces between a feed and the domain, and the frames that a feed hands to the network.
 
 use crate::frame::{Extension, FrameBody, Id};
 use crate::path::Path;
@@ -37,7 +36,7 @@ pub struct Watermark {
     pub at: Time,
 }
 
-/// The *proxy*: the local publisher that represents a remote publisher.
+/// The proxy: the local publisher that represents a remote publisher.
 pub trait Sink {
     /// What carries the messages of a frame.
     type Payload: Clone;
@@ -61,13 +60,15 @@ pub trait Sink {
         relayed: Relayed,
         age: Duration,
     ) -> Result<u64, Unpublished>;
-    /// Of so many missing messages before this source timestamp: how many have not come another way either.
+    /// `count` messages before this source timestamp are missing. Returns how many of them a DDS bridge has not
+    /// delivered either.
     fn missing_on_both_bridges(&mut self, count: u64, _before: i64) -> u64 {
         count
     }
-    /// Tells the subscriptions that so many messages will never come.
+    /// Counts `count` messages as lost for all subscriptions.
     fn count_lost(&mut self, count: u64);
-    /// Tells that to the subscriptions that ask for history, except those that existed at the time `counted_at`.
+    /// Counts messages as lost for the subscriptions that ask for history, except those that existed at the time
+    /// `counted_at`.
     fn count_lost_history(&mut self, count: u64, counted_at: Option<Time>);
     /// Ends a day.
     fn end_day(&mut self);

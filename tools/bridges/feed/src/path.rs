@@ -1,10 +1,10 @@
 //! What a sending bridge has measured for one remote computer: the remote clock, and the round-trip latency of the idle
 //! link.
 //!
-//! Each frame (protocol message) of the receiving bridge has the time at which it was sent. When the frame arrives, the
-//! receiver's clock shows at least that time. The estimate of the remote clock is the best of these lower bounds, plus
-//! half a round trip. Messages are stamped with the estimate. So an error can make a message seem older than it is, but
-//! younger only by that half round trip. No wall clock is involved.
+//! Each frame of the receiving bridge has the time at which it was sent. When the frame arrives, the receiver's clock
+//! shows at least that time. The estimate of the remote clock is the best of these lower bounds, plus half a round
+//! trip. Messages are stamped with the estimate. So an error can make a message seem older than it is, but younger only
+//! by that half round trip. No wall clock is involved.
 
 use shoal_bridge_core::time::{least, Time};
 use std::time::Duration;
@@ -28,7 +28,7 @@ const CLOCK_REFRESH_PERIOD: Duration = Duration::from_secs(10);
 /// The current state of a link.
 #[derive(Clone, Copy, Default)]
 pub struct LinkState {
-    /// It grows when another transfer fills the link's queue.
+    /// The current round trip. It grows when another transfer fills the link's queue.
     pub round_trip: Duration,
     /// Short best-effort frames go as datagrams.
     pub has_datagrams: bool,

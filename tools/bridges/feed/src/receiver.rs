@@ -31,7 +31,7 @@ const MAX_POLL_INTERVAL: Duration = Duration::from_millis(500);
 const ASK_INTERVAL: Duration = Duration::from_secs(1);
 const FAST_ASK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// A message that has found no room is asked for again after this time, which doubles up to the second one.
+/// A message that has found no room is asked for again after this time, which doubles up to the maximum.
 const MIN_RETRY_INTERVAL: Duration = Duration::from_millis(50);
 const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(1);
 
@@ -149,8 +149,8 @@ impl<S: Sink> FeedReceiver<S> {
         true
     }
 
-    /// Tells a receiver that has accepted an offer, and has no entry yet, how far earlier proxies of the offered
-    /// stream have come. It then counts no loss that they have counted, and none of a message that they have published.
+    /// Sets the watermark of the offered stream, for a receiver that has accepted the offer and has no entry yet. The
+    /// receiver then counts no loss that they have counted, and none of a message that they have published.
     pub fn resume(&mut self, earlier: Watermark) {
         self.delivery.earlier = earlier;
     }

@@ -26,13 +26,15 @@ use std::time::Duration;
 const MIN_RETRY_INTERVAL: Duration = Duration::from_millis(250);
 const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(4);
 
-/// During a detour, no message is added to a frame with so many bytes. A frame is lost with any of its datagrams.
+/// During the UDP fallback, no message is added to a frame with so many bytes. A frame is lost with any of its
+/// datagrams.
 const FALLBACK_BATCH_BYTES: usize = 400;
 
-/// A feed with a longer message takes no detour, because its datagrams would overflow the buffers of the sockets.
+/// A feed with a longer message does not fall back to UDP, because its datagrams would overflow the buffers of the
+/// sockets.
 const MAX_FALLBACK_MESSAGE_BYTES: usize = 192 << 10;
 
-/// Which feeds send all their frames as datagrams, because those arrive while TCP's do not.
+/// Which feeds send all their frames over UDP, because datagrams arrive while TCP is still stalled.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum UdpFallback {
     /// No feed does.
@@ -79,8 +81,8 @@ pub struct FeedSender {
 }
 
 impl FeedSender {
-    /// `days` is the number of days (sessions within the stream) that the publisher had ended. `round` has to be
-    /// random, so that it differs from the rounds of other bridges.
+    /// `days` is the number of days that the publisher had ended. `round` has to be random, so that it differs from the
+    /// rounds of other bridges.
     pub fn new(offer: Offer, qos: Qos, days: u64, round: u32) -> Self {
         Self {
             offer,
@@ -144,8 +146,8 @@ impl FeedSender {
         std::mem::take(&mut self.has_lost_receiver)
     }
 
-    /// Whether an old message was sent since the last call that [some subscription](shoal_bridge_core::local::cursor::Limits::shallowest) would not get
-    /// on its own.
+    /// Whether an old message was sent since the last call that the subscription with the least depth would not get on
+    /// its own.
     pub fn take_sent_stale(&mut self) -> bool {
         std::mem::take(&mut self.batcher.has_sent_stale)
     }
@@ -165,7 +167,7 @@ impl FeedSender {
         self.batcher.filter.filters.contains_key(&reader)
     }
 
-    /// Tells the sender how to find the key of a message, so that the depth after a filter counts for each key.
+    /// Sets the function that finds the key of a message, so that the depth after a filter counts for each key.
     pub fn set_keys(&mut self, key_of: KeyOf) {
         self.batcher.filter.key_of = Some(key_of);
     }
@@ -176,8 +178,8 @@ impl FeedSender {
         self.batcher.replaced(stream, join_points, newest)
     }
 
-    /// For how long the first offer has been unanswered, unless that is over a second. The messages of that
-    /// time count as one [burst](shoal_bridge_core::local::cursor::Limits::burst), so the publisher has to keep them.
+    /// For how long the first offer has been unanswered, unless that is over a second. The messages of that time count
+    /// as one burst, so the publisher has to keep them.
     pub fn starting_for(&self, now: Time) -> Option<Duration> {
         let wait = now - self.offered?;
         (self.arrived.is_none() && wait < START_TIMEOUT).then_some(wait)
@@ -192,7 +194,8 @@ impl FeedSender {
         }
     }
 
-    /// Records that the site answers again after a silence, and by which way. The feed then ends its pause.
+    /// Records that the site answers again after a silence, over TCP or only over UDP. A feed that can use that way
+    /// retries at once.
     pub fn on_reachable(&mut self, fallback: UdpFallback) {
         let used_fallback = self.uses_fallback;
         self.uses_fallback = match fallback {
@@ -228,8 +231,8 @@ impl FeedSender {
         self.batcher.cursor.is_over() && self.is_open && self.window.is_empty()
     }
 
-    /// Whether the publisher is a work queue (each message, or *item*, goes to one consumer) with consumers at the
-    /// site. If so, the cursor is after the last item up to which all items are acknowledged.
+    /// Whether the publisher is a work queue (each message, or item, goes to one consumer) with consumers at the site.
+    /// If so, the cursor is after the last item up to which all items are acknowledged.
     pub fn shares_work(&self) -> bool {
         self.batcher.shares_work()
     }
@@ -317,7 +320,6 @@ impl FeedSender {
         self.had_impossible_position = false;
         self.retry_at = Some(step.now);
         self.retry_interval = MIN_RETRY_INTERVAL;
-
         traffic
     }
 

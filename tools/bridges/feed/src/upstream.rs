@@ -1,4 +1,4 @@
-//! Passes on the losses that no entry of a feed shows:
+//! Passes on the losses that no entry of a feed reports:
 //!
 //! - messages that a forwarding bridge has lost, and messages of ended publishers that no feed has carried;
 //! - messages that a forwarding bridge has lost only for the subscriptions that ask for history;

@@ -1,5 +1,5 @@
-//! Flow control of one feed: the frames that have not arrived, and how many more may follow. The *window* is how many
-//! bytes may be in flight. The receiver confirms frames with *receipts*.
+//! Flow control of one feed: the frames that have not arrived, and how many more may follow. The congestion window is
+//! how many bytes may be in flight. The receiver acknowledges frames with receipts.
 //!
 //! The window grows while receipts come as fast as on an idle link, and shrinks when they take longer. So a fast link
 //! is filled whatever its round trip is. On a slow link, even one beyond a bridge that forwards the frames, messages
@@ -40,7 +40,7 @@ const IDLE_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A frame that has not arrived.
 pub(crate) struct Sent {
-    /// The number of the frame's last entry. A feed numbers its messages and events as *entries*.
+    /// The number of the frame's last entry.
     pub(crate) number: u64,
     pub(crate) traffic: Traffic,
     /// The bytes of the frame's payload.
@@ -212,7 +212,7 @@ impl Window {
         }
     }
 
-    /// Forgets the frames in flight. `was_late` says that the receiver has refused a frame as late. Then frames get
+    /// Forgets the frames in flight. `was_late` means that the receiver has refused a frame as late. Then frames get
     /// more time, so that a retry succeeds on a link that is merely slow.
     pub(crate) fn begin_round(&mut self, now: Time, was_late: bool) {
         self.active = now;

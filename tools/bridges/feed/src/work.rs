@@ -1,4 +1,4 @@
-//! The share of a work queue that goes to the consumers of one other site. A work queue gives each message (*item*) to
+//! The share of a work queue that goes to the consumers of one other site. A work queue gives each message (item) to
 //! the one consumer that claims it.
 //!
 //! The bridge claims one item for each remote consumer, and acknowledges the item when the consumer has done so. So an

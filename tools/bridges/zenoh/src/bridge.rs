@@ -70,7 +70,7 @@ struct Network {
     absent: HashMap<String, Instant>,
     /// The tokens of the absent entities whose bridges were asked whether the link works.
     probed: HashMap<frame::Id, String>,
-    /// The entities that could not be shown because shared memory or the registry was full.
+    /// The entities that have no proxy yet, because shared memory or the registry was full.
     pending: HashSet<String>,
     /// The endpoints that a DDS bridge of the domain reaches too.
     on_dds: HashSet<Key>,
@@ -273,7 +273,8 @@ impl Bridge {
         Ok(self.outgoing_calls.due())
     }
 
-    /// Asks the sites that do not answer, and names them to a DDS bridge of the domain. Returns when to check again.
+    /// Probes the sites that do not answer, and reports them to a DDS bridge of the domain. Returns when to check
+    /// again.
     fn probe_sites(&mut self) -> Option<Time> {
         if now() < self.silence.next {
             return Some(self.silence.next);
@@ -345,7 +346,7 @@ impl Bridge {
         self.exports.update(&self.options.view, &entries, &own, &self.member.context.demands());
         let living = entries.iter().map(|entry| entry.ctx_id).collect();
         let files = self.member.context.dir().names().unwrap_or_default();
-        // The first message that arrives needs its tally.
+        // The first message that arrives needs its watermark.
         self.feeds.inherit(now(), left_behind(&files, &living));
         // Listen before the tokens are declared: a remote client or publisher may send as soon as it sees a token.
         self.incoming_calls.set_services(now(), session, &self.exports.served, &self.inbox);

@@ -1,13 +1,8 @@
 //! Connects a domain in shared memory with other computers, over Eclipse Zenoh and in the format of `rmw_zenoh_cpp`.
 //!
-//! A file imports only from its own folder and from the folders that come earlier in this list.
-//! - `format`: keys, tokens and attachments
-//! - `gateway`: the connections, with their TLS, queues and quotas
-//! - `routes`: what crosses, and why
-//! - `link`: the Zenoh session
-//! - `domain`: the side in shared memory
-//! - `outward`, `inward`: messages and requests on their way
-//! - `bridge`: the loop
+//! Start at `bridge`, the main loop. It tracks the graphs of both sides (`routes`), and passes messages and calls to
+//! the network (`outward`) and into the domain (`inward`, `domain`). Zenoh runs in `link`, and reaches the network only
+//! through the `gateway`. The wire format is in `format`.
 //!
 //! Proxies, rules, quotas, settings, the status and the supervisor are in the crate `shoal-bridge-core`. The protocol
 //! between two bridges is in `shoal-bridge-feed`.

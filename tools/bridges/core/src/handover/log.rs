@@ -1,8 +1,8 @@
 //! The newest messages of one remote publisher, as the two bridges of a domain have published them.
 //!
 //! The bridges number a publisher's messages differently, but both know a message's source timestamp. The bridge that
-//! gets a message first *names* it with its own origin and number. The other one publishes its copy under that name, so
-//! each subscription takes only one of them.
+//! gets a message first gives it a name: its own origin and sequence number. The other one publishes its copy under
+//! that name, so each subscription takes only one of them.
 
 use crate::time::Time;
 use serde::{Deserialize, Serialize};
@@ -60,7 +60,7 @@ struct Named {
 
 #[derive(Clone, Copy, Default, Serialize, Deserialize)]
 struct Progress {
-    /// How many messages the other bridge has named or counted as lost, which this one has not reached yet.
+    /// How many messages the other bridge has named or counted as lost that this bridge has not reached yet.
     behind: u64,
     /// When the other bridge has named the first message since this one has last got any.
     silent_since: Option<Time>,
@@ -85,7 +85,7 @@ pub(super) struct Log {
 }
 
 impl Log {
-    /// Decides how the bridge `own` publishes a message that is at least so old.
+    /// Decides how the bridge `own` publishes a message that is at least `age` old.
     pub(super) fn name(&mut self, now: Time, own: Carrier, message: Relayed, age: Duration) -> Verdict {
         let Relayed { origin, sequence, is_history, source_timestamp: timestamp } = message;
         self.progress[own as usize].silent_since = None;

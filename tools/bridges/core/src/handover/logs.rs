@@ -22,13 +22,15 @@ const HEADER: usize = 16;
 /// A key uses one of so many pages. If other keys have them all, it replaces the one that was unused longest.
 const PROBES: u64 = 16;
 
-/// A bridge waits this long for the other one, which may be stopped. Without the lock, a message may arrive twice.
+/// A bridge waits this long for the lock of the other bridge, which may be stopped. Without the lock, a message may
+/// arrive twice.
 const LOCK_TIMEOUT: Duration = Duration::from_millis(20);
 const LOCK_RETRY_INTERVAL: Duration = Duration::from_micros(50);
 
 pub(super) struct Logs {
     file: File,
-    /// The file's lock does not exclude the threads of one process. The value: the last wait for that lock has failed.
+    /// The file's lock does not exclude the threads of one process. The value is true if the last wait for that lock
+    /// has failed.
     threads: Mutex<bool>,
     has_warned: AtomicBool,
 }

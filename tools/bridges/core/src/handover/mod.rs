@@ -1,13 +1,12 @@
 //! Hands the endpoints of another robot over between the Zenoh bridge and the DDS bridge of a domain.
 //!
-//! The DDS bridge shows only the endpoints that no Zenoh bridge shows. In a note it lists the endpoints that it can
-//! reach, and a Zenoh bridge gives those up as soon as its link is lost.
+//! The DDS bridge creates proxies only for the endpoints that have none from a Zenoh bridge. In a note it lists the
+//! endpoints that it can reach, and a Zenoh bridge gives those up as soon as its link is lost.
 //!
 //! For a while both bridges may carry a publisher: during a handover, and while the Zenoh link is silent.
 //!
-//! - `bridge`: the two kinds of bridges
-//! - `log`: gives both copies of a message one name, and counts each loss once
-//! - `logs`: the file of these logs
+//! [`MessageNames`] then gives both copies of a message the same origin and sequence number, and counts each loss once.
+//! `log` has that logic, and `logs` the file that the two bridges share.
 
 mod log;
 mod logs;
@@ -176,8 +175,8 @@ impl MessageNames {
         now().0 < self.shared_until.load(Ordering::Relaxed)
     }
 
-    /// Returns how to publish a message of this topic that is at least so old. `None`: the message is lost, because the
-    /// other bridge has published a newer one.
+    /// Returns how to publish a message of this topic that is at least `age` old. `None`: the message is lost, because
+    /// the other bridge has published a newer one.
     pub fn name(&mut self, now: Time, topic: &str, message: Relayed, age: Duration) -> Option<Relayed> {
         // A history is needed even if the other bridge starts later.
         if !self.is_latched && !self.is_shared() {

@@ -40,7 +40,7 @@ struct SavedCall {
     request: Vec<u8>,
 }
 
-/// Where a bridge that has ended has left off with a group of services.
+/// How far an earlier bridge has taken the requests to a group of services.
 pub(super) struct ResumePoint<'a> {
     /// Since when clients could call the group, as a [`timestamp`].
     pub(super) since: i64,

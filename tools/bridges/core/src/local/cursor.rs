@@ -1,5 +1,4 @@
 //! Reads the stream of a local publisher in order. The messages stay in the publisher's ring, so a cursor can go back.
-//! To *cross* is to go over the network. A *day* is a session within a stream, whose end the publisher marks.
 
 use super::stream::Stream;
 use shoal_rmw::tools::Peeked;

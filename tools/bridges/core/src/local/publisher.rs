@@ -163,7 +163,7 @@ impl ProxyPublisher {
         Some(room)
     }
 
-    /// Looks for the key fields of the type when the first message has come. A subscription exists by then, and has
+    /// Finds the key fields of the type when the first message has come. A subscription exists by then, and has
     /// described them.
     fn find_keys(&mut self) {
         if self.is_keyed.is_some() {
@@ -220,7 +220,7 @@ impl ProxyPublisher {
 
     /// Publishes a message that the network will not send again. A reliable or latched message that finds no room waits
     /// for [`retry`](Self::retry), until newer ones replace it. Returns what was published and what was lost, which the
-    /// `affected` subscriptions have been told.
+    /// `affected` subscriptions have counted.
     pub fn publish_or_keep(&mut self, now: Time, message: &dyn Outgoing, affected: Affected) -> Traffic {
         let mut traffic = self.retry(now);
         let outcome = if self.waiting.is_empty() { self.publish(now, message) } else { Err(Unpublished::NoRoom) };

@@ -59,8 +59,8 @@ impl<Id: PartialEq> RecordedCalls<Id> {
         }
     }
 
-    /// Reads the checkpoints of bridges that have ended. The calls that may be repeated are opened at once, because the
-    /// patience does not apply to them.
+    /// Reads the checkpoints of bridges that have ended. The calls that may be repeated are opened at once, because
+    /// they have no time limit.
     pub fn inherit<'a>(&mut self, now: Time, files: impl Iterator<Item = LeftFile<'a>>) {
         self.inherited.find(&self.context, now, files.filter(|file| file.kind == self.kind));
         for call in self.inherited.take_calls(Call::may_repeat) {

@@ -1,10 +1,10 @@
 //! The requests of local clients on their way to remote services.
 //!
-//! Each remote service has a proxy. A request on the network reaches all remote services of its *group*, which is their
+//! Each remote service has a proxy. A request on the network reaches all remote services of its group, which is their
 //! name or key. Each proxy of the group gets a copy of a local request, so only the first proxy forwards.
 //!
-//! A *call* is open from the moment that its request is taken until the bridge closes it. An open call waits to be
-//! sent, or was sent and waits for its response.
+//! A call is open from the moment that its request is taken until the bridge closes it. An open call waits to be sent,
+//! or was sent and waits for its response.
 
 use super::action::Recovery;
 use super::client::MAX_UNANSWERED;

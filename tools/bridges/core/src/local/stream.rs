@@ -11,7 +11,7 @@ use std::time::{Duration, UNIX_EPOCH};
 pub trait Stream {
     /// The sequence number of the publisher's last message.
     fn head(&self) -> u64;
-    /// The last message of a day (a session within the stream). Days count from 1. `None`: the day has not ended.
+    /// The last message of a day. Days count from 1. `None`: the day has not ended.
     fn end_of_day(&self, day: u64) -> Option<u64>;
     /// How the stream has ended. `None`: it continues.
     fn ending(&self) -> Option<Ending>;

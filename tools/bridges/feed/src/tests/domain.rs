@@ -15,7 +15,7 @@ use std::time::Duration;
 
 /// A simulated publisher. It keeps every message, so any missing message was skipped by the feed.
 pub(super) struct Publisher {
-    /// The true time. Each simulated computer (*site*) has a clock of its own.
+    /// The true time. Each simulated computer (site) has a clock of its own.
     pub(super) now: Time,
     pub(super) is_finished: bool,
     pub(super) is_keyed: bool,

@@ -1,4 +1,4 @@
-//! One direction of a simulated link between two bridges. A *frame* is one message of their protocol.
+//! One direction of a simulated link between two bridges.
 
 use super::millis;
 use crate::interface::{Lane, Transmit};

@@ -62,8 +62,8 @@ pub(super) struct Site {
     readers: Vec<LocalSubscription>,
     /// What a real bridge keeps in a file for its successor.
     watermark: Watermark,
-    /// The tally at the receiver's last restart, and how many messages up to it have arrived only afterwards. They were
-    /// counted as lost, and the sender has repeated them.
+    /// The watermark at the receiver's last restart, and how many messages up to it have arrived only afterwards. They
+    /// were counted as lost, and the sender has repeated them.
     restarted_at: u64,
     recovered: u64,
     subscription: Rc<RefCell<Subscription>>,
@@ -135,7 +135,7 @@ impl Site {
         self.with_full_memory(if end < calm { at..end } else { begun..begun })
     }
 
-    /// During this time the feed takes the detour.
+    /// During this time the feed uses the UDP fallback.
     pub(super) fn with_fallback(mut self, time: Range<Time>) -> Self {
         self.faults.extend([
             (time.start, Fault::Reachable(UdpFallback::Long)),
@@ -236,7 +236,7 @@ impl Site {
             Fault::FilterChanges(filter) => self.set_filters(&[filter]),
             Fault::SenderRestarts => {
                 self.allowance.record_restart();
-                // Start from the position that a real bridge would have saved in its ledger file.
+                // Start from the position that a real bridge would have saved in its checkpoint.
                 let arrived = self
                     .sender
                     .arrived()

@@ -1,4 +1,4 @@
-//! Creates and removes the proxies of remote nodes and endpoints. To *show* an entity is to create its proxy.
+//! Creates and removes the proxies of remote nodes and endpoints.
 
 use super::{Bridge, TICK};
 use crate::domain::proxy::{Proxy, RemovalCause};
@@ -27,7 +27,8 @@ const LINGER: Duration = Duration::from_secs(1);
 /// timeout if that is longer.
 const REDECLARATION_TIMEOUT: Duration = Duration::from_secs(6);
 
-/// If the domain has another bridge with a lower context ID, this bridge waits this long for it to show a new node.
+/// If the domain has another bridge with a lower context ID, this bridge waits this long for it to create the proxy of
+/// a new node.
 const OTHER_BRIDGE_TIMEOUT: Duration = Duration::from_secs(3);
 
 impl Bridge {
@@ -192,9 +193,9 @@ impl Bridge {
         }
     }
 
-    /// Shows the entities that another bridge no longer shows, and hides the entities that another bridge shows. Also
-    /// recreates the proxy of a ROS 2 Humble endpoint, which has no type hash, when the domain knows its type hash,
-    /// and an `rmw_zenoh_cpp` subscription when a local publisher that does not offer its QoS appears or leaves.
+    /// Creates the proxies that another bridge no longer has, and removes those that another bridge has now. Also
+    /// recreates the proxy of a ROS 2 Humble endpoint, which has no type hash, when the domain knows its type hash, and
+    /// an `rmw_zenoh_cpp` subscription when a local publisher that does not offer its QoS appears or leaves.
     pub(super) fn reconcile_proxies(&mut self) {
         let mut changed = Vec::new();
         let mut weakened = Vec::new();
@@ -233,7 +234,7 @@ impl Bridge {
                 self.feeds.watermarks.lock().forget(stream_of(&publisher.topic, &publisher.gid));
             }
         }
-        // Only the bridge that shows a remote client answers the client's requests.
+        // Only the bridge that has the proxy of a remote client answers the client's requests.
         for client in self.network.entities.values().filter(|entity| entity.kind() == Kind::Client) {
             if self.network.nodes.is_elsewhere(self.member.context.id(), &client.token.node) {
                 self.incoming_calls.hand_over(client.gid);
@@ -241,7 +242,7 @@ impl Bridge {
         }
     }
 
-    /// Shows an entity in the domain, unless another bridge does so.
+    /// Creates the proxy of an entity, unless another bridge has one.
     fn add_proxy(&mut self, key: &str) {
         let (Some(entity), own) = (self.network.entities.get(key), self.member.context.id()) else { return };
         // A publisher's limits depend on the name of its bridge, and the token with that name may arrive later.
@@ -253,8 +254,8 @@ impl Bridge {
         if self.network.nodes.defers(own, &entity.token.node) && later > Instant::now() {
             self.network.deferred = self.network.deferred.into_iter().chain([later]).min();
         } else if let Err(reason) = self.create_proxy(key) {
-            // Forget the entity, or the bridge would retry forever: each attempt to show it changes the graph, and each
-            // change of the graph would cause another attempt.
+            // Forget the entity, or the bridge would retry forever: each attempt changes the graph, and each change of
+            // the graph would cause another attempt.
             if !self.network.pending.contains(key) {
                 log::warn!("cannot show {key:?} in the domain: {}", reason.to_string().escape_debug());
             }
@@ -266,7 +267,7 @@ impl Bridge {
         }
     }
 
-    /// Tries again to show the entities that have found no room.
+    /// Tries again to create the proxies that have found no room.
     pub(super) fn retry_pending_proxies(&mut self) {
         for key in self.network.pending.clone() {
             self.on_token_added(&key);

@@ -82,12 +82,12 @@ impl Bridge {
         sites.set_bridge(site, key, is_alive.then_some(name));
         self.senders.update_site(site, sites);
         self.silence.end_fallback(site);
-        // Remote publishers are shown only once the name of their bridge is known, so have the main loop check them
-        // again.
+        // Remote publishers get their proxies only once the name of their bridge is known, so have the main loop check
+        // them again.
         self.needs_sync = true;
     }
 
-    /// Handles a frame. All bridges of this domain receive it, and only the bridge that shows the sender's nodes
+    /// Handles a frame. All bridges of this domain receive it, and only the bridge that represents the sender's nodes
     /// answers.
     fn on_frame(&mut self, frame: Frame) {
         let answer = (frame.body == FrameBody::Closed).then_some((frame.feed, frame.round));
@@ -114,8 +114,8 @@ impl Bridge {
         }
     }
 
-    /// Shows a publisher that offers a feed, even if its token has not arrived. Returns false if the rules or the
-    /// quota refuse the publisher.
+    /// Creates the proxy of a publisher that offers a feed, even if its token has not arrived. Returns false if the
+    /// rules or the quota refuse the publisher.
     fn admit(&mut self, site: Site, key: &str) -> bool {
         if self.network.entities.contains_key(key) || self.network.refused.contains_key(key) {
             return self.network.entities.contains_key(key);
@@ -130,7 +130,7 @@ impl Bridge {
             return false;
         }
         self.on_token_added(key);
-        // If the publisher cannot be shown now, its next offer causes another attempt.
+        // If the proxy cannot be created now, its next offer causes another attempt.
         let is_admitted = !self.network.refused.contains_key(key);
         self.on_token_removed(key);
         is_admitted

@@ -64,7 +64,7 @@ impl Attachment {
     }
 }
 
-/// What a query says about its request.
+/// The metadata of a request in a query.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct CallHeader {
     /// The client, and the number of the request.

@@ -1,12 +1,6 @@
-//! What `rmw_zenoh_cpp` writes into keys, tokens and attachments. Plain functions, which open nothing.
+//! What `rmw_zenoh_cpp` writes into keys, tokens and attachments. These are plain functions without I/O.
 //!
-//! - `names`: types and their hashes
-//! - `profile`: QoS
-//! - `token`: how an entity describes itself
-//! - `attachment`: what goes with each message
-//! - `call`: what a bridge adds to a request
-//! - `history`: how latched messages are asked for
-//! - `frame`: the protocol between two bridges
+//! Start at [`token`], with which a node or endpoint describes itself. [`frame`] is the protocol between two bridges.
 
 pub mod attachment;
 pub mod history;

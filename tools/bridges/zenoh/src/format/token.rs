@@ -6,8 +6,8 @@
 //!
 //! For an endpoint `/<name>/<type>/<type hash>/<profile>` follow. Inside a part, `/` is written as `%`.
 //!
-//! A bridge adds `/backends:cpu:` for a subscription, and at the end its *site*, which identifies its domain and
-//! computer. `rmw_zenoh_cpp` ignores what it does not know.
+//! A bridge adds `/backends:cpu:` for a subscription, and at the end its site. `rmw_zenoh_cpp` ignores what it does not
+//! know.
 
 use super::frame::{Site, VERSION};
 use super::names::{hash_text, parse_hash};
@@ -74,7 +74,7 @@ impl EndpointToken {
     }
 }
 
-/// A Zenoh liveliness token, which announces one *entity* on the network: a bridge, node or endpoint.
+/// A Zenoh liveliness token, which announces one entity on the network: a bridge, node or endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Token {
     /// The node, or the endpoint's node.

@@ -1,8 +1,8 @@
 //! Zenoh's messages on the wire.
 //!
-//! A stream is a sequence of *batches*, each after two bytes with its length. A batch has transport messages: *frames*
-//! with whole network messages, a *fragment* of a long one, or a step of the handshake. Zenoh numbers the frames and
-//! fragments of each priority, and accepts gaps. So the gateway may reorder priorities, and leave messages out.
+//! A stream is a sequence of batches, each after two bytes with its length. A batch has transport messages: frames with
+//! whole network messages, a fragment of a long one, or a step of the handshake. Zenoh numbers the frames and fragments
+//! of each priority, and accepts gaps. So the gateway may reorder priorities, and leave messages out.
 
 use std::borrow::Cow;
 use std::io::{self, ErrorKind};
@@ -47,7 +47,7 @@ impl Batch {
         Self(bytes.into())
     }
 
-    /// A batch that only tells the other side that the link is alive, so that it does not time out.
+    /// A batch that only keeps the link alive, so that the other side does not time out.
     pub(super) fn keep_alive() -> Self {
         Self::of([&[transport::id::KEEP_ALIVE][..]])
     }

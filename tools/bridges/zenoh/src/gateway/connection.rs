@@ -1,5 +1,5 @@
-//! One link (a connection to a peer), from its handshake to its end: it carries batches of Zenoh messages between
-//! Zenoh's local socket and the network.
+//! One link, from its handshake to its end: it carries batches of Zenoh messages between Zenoh's local socket and the
+//! network.
 
 #[cfg(test)]
 mod tests;
@@ -39,8 +39,8 @@ const MAX_WRITE_BYTES: usize = 60 << 10;
 /// How often a link checks its time limits.
 const TICK: Duration = Duration::from_millis(250);
 
-/// A link with an alternative ends when TCP has got no acknowledgement for this time and two round trips. It is checked
-/// five times in this time, and sends a keep-alive if it is quiet.
+/// A link with an alternative ends when TCP has got no acknowledgement for this time and two round trips. Such a link
+/// is checked five times in this time, and sends a keep-alive if it is quiet.
 const FAILOVER_TIMEOUT: Duration = Duration::from_millis(200);
 
 /// Zenoh sends its declarations only to routers that are new since it last computed its routes. A router that
@@ -239,7 +239,7 @@ impl<'a> Connection<'a> {
         self.queued.notify_one();
     }
 
-    /// Takes the batches for one write. Also returns whether bulk (long messages) is left in the queue.
+    /// Takes the batches for one write. Also returns whether bulk data (long messages) is left in the queue.
     fn dequeue(&self, pacer: &mut Pacer) -> (Vec<Batch>, bool) {
         let full = |queue: &Queue| {
             let priorities = (0..Priority::NUM as u8).filter_map(|priority| Priority::try_from(priority).ok());
@@ -249,7 +249,7 @@ impl<'a> Connection<'a> {
         let before = full(&queue);
         let now = Instant::now();
         if queue.has_bulk() || pacer.in_flight() > 0 {
-            // Without the kernel's count, nothing holds bulk back.
+            // Without the kernel's count, nothing holds bulk data back.
             let unacknowledged = self.setup.peer.socket.as_ref().and_then(tcp::unacknowledged).unwrap_or(0);
             pacer.observe(now, unacknowledged, self.setup.peer.tcp().map_or(Duration::MAX, |tcp| tcp.round_trip));
         }
@@ -317,8 +317,8 @@ impl<'a> Connection<'a> {
         let (batches, predecessor) = {
             let state = &mut *self.state.lock();
             let mut batches = Vec::from_iter(self.inspect(state, Direction::In, batch)?.into_iter().map(|it| it.batch));
-            // If `inspector` has passed nothing on (it waits for more fragments, or has refused the messages), send Zenoh
-            // a keep-alive instead, so that Zenoh does not time out on a working link.
+            // If the inspector has passed nothing on (it waits for more fragments, or has refused the messages), send
+            // Zenoh a keep-alive instead, so that Zenoh does not time out on a working link.
             batches.extend((batches.is_empty() && state.link.is_some()).then(Batch::keep_alive));
             // The listening side answers the first step, from which the other side learns its session.
             let knows_this_side = self.setup.peer.was_dialed || !state.handshake.cookie.is_empty();
@@ -376,8 +376,8 @@ impl<'a> Connection<'a> {
             datagrams.want();
         }
         for excess in inspection.excesses {
-            // When a router beyond the peer disconnects, its nodes and endpoints (*entities*) are not withdrawn. So
-            // this link's count of entities may be too high by now: connect again to count from zero.
+            // When a router beyond the peer disconnects, its nodes and endpoints are not withdrawn. So this link's
+            // count of entities may be too high by now: connect again to count from zero.
             if excess == Excess::Entities && state.handshake.is_router() {
                 let wait = if state.inspector.keys.is_settled() { Duration::ZERO } else { MAX_SETTLING_TIME };
                 state.recount_at.get_or_insert(Instant::now() + wait);

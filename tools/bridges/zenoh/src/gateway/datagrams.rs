@@ -1,5 +1,4 @@
-//! Best-effort frames of feeds over UDP, beside the TCP connection of a link and on the same port. A *batch* is Zenoh's
-//! unit of transmission, with one or more messages.
+//! Best-effort frames of feeds over UDP, beside the TCP connection of a link and on the same port.
 //!
 //! TCP holds everything back until it has repaired a lost packet. A datagram that is lost delays nothing else. Zenoh
 //! gets the datagrams that arrive as if they had come through the stream, and discards those that are out of order.
@@ -151,7 +150,7 @@ impl Datagrams {
         mpsc::channel(MAX_WAITING)
     }
 
-    /// Notes that the link has a message that could be a datagram.
+    /// Records that the link has a message that could be a datagram.
     pub(super) fn want(&mut self) {
         self.wanted = Some(Instant::now());
     }

@@ -1,10 +1,10 @@
 //! Follows Zenoh's handshake on one link.
 //!
 //! Zenoh abbreviates keys by numbers. With two links to the same remote session, a number declared on one link would be
-//! used on both. The gateway (this bridge's layer between Zenoh and the network) tracks the keys of each link
-//! separately. So the gateway lets only one link to a session through.
+//! used on both. The gateway tracks the keys of each link separately. So the gateway lets only one link to a session
+//! through.
 //!
-//! A second connection between other addresses, such as Wi-Fi beside a cable, is a *standby*. It waits in the middle of
+//! A second connection between other addresses, such as Wi-Fi beside a cable, is a standby. It waits in the middle of
 //! its handshake, when both sides know each other's sessions, until the link has ended.
 
 use super::links::{Link, Links, Reservation};

@@ -1,5 +1,5 @@
-//! Decides for each Zenoh message of one link whether it passes, and how it may be queued. Messages come in *batches*,
-//! and a long message in *fragments*. The *rules* are the user's allow and deny rules.
+//! Checks each Zenoh message of one link against the quotas and the allow and deny rules, and decides how it may be
+//! queued.
 
 use super::batch::{assemble, error_reply, unanswerable, without_payload, Batch, Head, Part};
 use super::keys::Keys;

@@ -1,7 +1,7 @@
 //! What the two sides of one link have declared, and whether the peer stays within its quotas.
 //!
-//! Zenoh gives each key a number of 16 bits on each link, and frees neither the number nor the key before the link ends.
-//! So a link that has far more keys than it began with is *worn*, and the gateway connects again.
+//! Zenoh gives each key a number of 16 bits on each link, and frees neither the number nor the key before the link
+//! ends. So the gateway connects again when a link has far more keys than it began with.
 
 use crate::format::frame::{is_address, parse_bridge_token, Site};
 use crate::format::token::is_token;
@@ -27,12 +27,12 @@ const DECLARATIONS_OF_AN_ENTITY: usize = 4;
 /// How many different sites a peer may announce on one link.
 const MAX_SITES: usize = 1 << 16;
 
-/// A link is worn when it has twice its initial number of keys, plus this many.
+/// A link has too many keys at twice its initial number, plus this many.
 const MAX_EXTRA_KEYS: usize = 20_000;
 
-/// Three limits for the keys of a link, because Zenoh hangs when it runs out of key numbers. At the first, the link is
-/// worn, unless it started with more keys. At the second, the peer's new keys are refused. At the third, the link is
-/// closed.
+/// Three limits for the keys of a link, because Zenoh hangs when it runs out of key numbers. At the first, the gateway
+/// connects again, unless it started with more keys. At the second, the peer's new keys are refused. At the third, the
+/// link is closed.
 const NUMBERS: [usize; 3] = [60_000, 63_000, 65_000];
 
 /// The declarations of one link.
@@ -42,8 +42,8 @@ pub(super) struct Keys {
     declared: HashMap<(Direction, u16), Box<str>>,
     /// The tokens of the peer's nodes and endpoints, by their [`identity`].
     entities: HashSet<u64>,
-    /// The sites (domains on other computers) whose bridges the peer has announced. A site stays after its bridge has
-    /// gone, because its entities stay for a while, too.
+    /// The sites whose bridges the peer has announced. A site stays after its bridge has gone, because its entities
+    /// stay for a while, too.
     pub(super) sites: Arc<Mutex<HashSet<Site>>>,
     /// The number of the peer's other declarations that it has not withdrawn.
     others: usize,
@@ -110,7 +110,7 @@ impl Keys {
         Ok(())
     }
 
-    /// Counts an *interest* (the peer's request to be sent declarations) as one declaration, because Zenoh stores it.
+    /// Counts an interest (the peer's request to be sent declarations) as one declaration, because Zenoh stores it.
     /// With `is_kept` false, counts the end of an interest.
     pub(super) fn count_interest(&mut self, is_kept: bool) -> Result<(), Excess> {
         let most = self.max_others();

@@ -1,5 +1,4 @@
-//! What the rest of the bridge knows of its *links* (connections to peers). A link's *backlog* is the bytes in its send
-//! queue.
+//! What the rest of the bridge knows of its links. A link's backlog is the bytes in its send queue.
 
 use super::queue::Queue;
 use super::tcp::Reading;
@@ -24,7 +23,7 @@ pub(super) const FULL_BYTES: usize = 128 << 10;
 /// At most this many different warnings are logged.
 const MAX_WARNINGS: usize = 256;
 
-/// At most this many silent routers are remembered. A Zenoh router is *silent* if it sent no declaration (of a key,
+/// At most this many silent routers are remembered. A Zenoh router is silent if it sent no declaration (of a key,
 /// subscriber, queryable or token) on its last link.
 const MAX_SILENT_ROUTERS: usize = 256;
 
@@ -46,7 +45,7 @@ pub(crate) struct Link {
     pub(super) reading: Mutex<Option<Reading>>,
     pub(super) silence: Mutex<Duration>,
     pub(super) queue: Arc<Mutex<Queue>>,
-    /// The sites (domains on other computers) that the peer has announced.
+    /// The sites that the peer has announced.
     pub(super) sites: Arc<Mutex<HashSet<Site>>>,
 }
 

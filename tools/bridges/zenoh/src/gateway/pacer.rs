@@ -1,29 +1,31 @@
-//! Limits how much *bulk* (long messages, requests and responses) a link has in flight.
+//! Congestion control for the bulk data (long messages, requests and responses) of one link.
 //!
 //! Neither the kernel nor the network knows priorities, and TCP fills every buffer on the way. A short message would
-//! wait behind all of that. So bulk waits in the gateway's queue instead, and goes out in pieces. The *allowance* is
-//! how many bytes of it may be unacknowledged. It grows to what the link has carried in one *span*, a time somewhat
-//! longer than a round trip. It shrinks when bulk stays unacknowledged for a whole span.
+//! wait behind all of that. So bulk data waits in the gateway's queue instead, and goes out in pieces. The congestion
+//! window is how many of its bytes may be unacknowledged. The window grows to what the link has carried in one
+//! measurement interval, which is somewhat longer than a round trip. It shrinks when bulk data stays unacknowledged for
+//! a whole interval.
 //!
-//! The round trip is that of a batch with no bulk ahead of it. So it includes the queue of another transfer, to which
-//! the bridge would otherwise leave the whole link.
+//! The round trip is that of a batch with no bulk data ahead of it. So it includes the queue of another transfer, to
+//! which the bridge would otherwise leave the whole link.
 
 use super::batch::WHOLE_BATCH;
 use std::time::{Duration, Instant};
 
-/// Bulk may wait in the buffers of the kernel and the network for this time and half a round trip.
+/// Bulk data may wait in the buffers of the kernel and the network for this time and half a round trip.
 const TARGET_DELAY: Duration = Duration::from_millis(40);
 
-/// TCP delays its acknowledgement of a single segment, so the smallest allowance has more than two.
+/// TCP delays its acknowledgement of a single segment, so the smallest window has more than two.
 const MIN_WINDOW: u64 = 4 << 10;
 
-/// The allowance has at least this many pieces.
+/// The window has at least this many pieces.
 const PIECES_PER_WINDOW: u64 = 4;
 
-/// After this time with bulk in flight, the link is left to drain once, to measure the round trip again.
+/// After this time with bulk data in flight, the link is left to drain once, to measure the round trip again.
 const DRAIN_PERIOD: Duration = Duration::from_secs(5);
 
-/// The kernel sends no event when bytes are acknowledged. So waiting bulk polls at this interval, or at a longer one.
+/// The kernel sends no event when bytes are acknowledged. So waiting bulk data polls at this interval, or at a longer
+/// one.
 const SHORTEST_POLL: Duration = Duration::from_millis(1);
 
 /// How far the stream had come at some time, in bytes from its start.
@@ -42,7 +44,7 @@ pub(super) struct Pacer {
     window: u64,
     round_trip: Duration,
     last_observed: Instant,
-    /// When a batch was last written that had no bulk ahead of it.
+    /// When a batch was last written that had no bulk data ahead of it.
     last_drained: Instant,
     /// Where that batch begins. `None`: its acknowledgement has been seen.
     timed_batch: Option<u64>,
@@ -67,7 +69,7 @@ impl Pacer {
         self.latest.end_of_bulk.saturating_sub(self.latest.acknowledged)
     }
 
-    /// The size of the next piece of bulk. `None`: bulk has to wait.
+    /// The size of the next piece of bulk data. `None`: bulk data has to wait.
     pub(super) fn piece(&self, now: Instant) -> Option<usize> {
         let has_room =
             self.in_flight() == 0 || self.in_flight() < self.window && now - self.last_drained < DRAIN_PERIOD;
@@ -114,7 +116,7 @@ impl Pacer {
         self.interval_start = Mark { at: now, ..self.latest };
     }
 
-    /// The time until the next [observation](Self::observe). `has_more` says that bulk waits for room.
+    /// The time until the next [observation](Self::observe). `has_more` means that bulk data waits for room.
     pub(super) fn pause(&self, now: Instant, has_more: bool) -> Duration {
         let pause = if has_more { TARGET_DELAY.min((now - self.latest.at) / 4) } else { self.interval_end() - now };
         pause.max(SHORTEST_POLL)
@@ -127,9 +129,9 @@ mod tests {
     use shoal_test_support::Rng;
     use std::collections::VecDeque;
 
-    /// Sends bulk for two simulated minutes through a link with endless buffers. Every second, the thread gets no CPU
-    /// for up to `stall`. Returns the share of the link's rate that was used, and how long a short message would have
-    /// waited at most. `round_trip` gets the time since the start.
+    /// Sends bulk data for two simulated minutes through a link with endless buffers. Every second, the thread gets no
+    /// CPU for up to `stall`. Returns the share of the link's rate that was used, and how long a short message would
+    /// have waited at most. `round_trip` gets the time since the start.
     fn saturate(bytes_per_second: f64, round_trip: impl Fn(Duration) -> Duration, stall: Duration) -> (f64, Duration) {
         const SECONDS: u64 = 120;
         const SEGMENT: usize = 1024;

@@ -1,7 +1,7 @@
 //! Splits Zenoh's batches into smaller pieces, between which a short message can pass on a slow link.
 //!
 //! The pieces are ordinary frames and fragments, which every Zenoh reads. Zenoh numbers the frames and fragments of
-//! each *channel* (a priority and a reliability), and the fragments of a message must have consecutive numbers. So each
+//! each channel (a priority and a reliability), and the fragments of a message must have consecutive numbers. So each
 //! added piece shifts the numbers of all later batches of its channel.
 
 use super::batch::{Batch, Part};

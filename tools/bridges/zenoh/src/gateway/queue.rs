@@ -13,8 +13,8 @@ const MAX_QUEUE_DELAY: Duration = Duration::from_millis(250);
 /// A waiting priority may send one piece after higher priorities have sent this many, so it never starves.
 const STARVATION_LIMIT: usize = 8;
 
-/// The priority of services. Its packets are *bulk* if they have more than [`SHORT_CALL`] bytes, and so are all packets
-/// of lower priorities. Bulk goes out in pieces, and only as fast as the link takes it.
+/// The priority of services. Its packets are bulk data if they have more than [`SHORT_CALL`] bytes, and so are all
+/// packets of lower priorities. Bulk data goes out in pieces, and only as fast as the link takes it.
 const SERVICES: usize = Priority::Data as usize;
 const SHORT_CALL: usize = 1024;
 
@@ -37,7 +37,7 @@ impl Loss {
     }
 }
 
-/// A batch (Zenoh's unit of transmission) with one transport message.
+/// A batch with one transport message.
 pub(super) struct Packet {
     pub(super) batch: Batch,
     pub(super) priority: Priority,
@@ -54,6 +54,7 @@ impl Packet {
     }
 }
 
+/// The queue of one priority.
 #[derive(Default)]
 struct Level {
     packets: VecDeque<(Instant, Packet)>,
@@ -72,7 +73,7 @@ impl Level {
         self.pieces.is_empty() && self.packets.is_empty()
     }
 
-    /// Whether the next batch of this line, which has this priority, is bulk.
+    /// Whether the next batch of this level, which has this priority, is bulk data.
     fn has_bulk(&self, priority: usize) -> bool {
         let is_bulk =
             |packet: &Packet| priority > SERVICES || priority == SERVICES && packet.batch.bytes().len() > SHORT_CALL;
@@ -112,12 +113,12 @@ impl Queue {
         }
     }
 
-    /// Whether any priority would send bulk next.
+    /// Whether any priority would send bulk data next.
     pub(super) fn has_bulk(&self) -> bool {
         self.levels.iter().enumerate().any(|(priority, level)| level.has_bulk(priority))
     }
 
-    /// Takes the next batch. `piece` is the size to which bulk is split. `None`: bulk has to wait.
+    /// Takes the next batch. `piece` is the size to which bulk data is split. `None`: bulk data has to wait.
     pub(super) fn pop(&mut self, piece: Option<usize>) -> Option<Popped> {
         let levels = self.levels.iter().enumerate();
         let mut ready =

@@ -1,4 +1,4 @@
-//! Listens for peers and connects to them, and runs each new TCP stream as a *link* (see `connection`).
+//! Listens for peers and connects to them, and runs each new TCP stream as a link (see `connection`).
 
 use super::connection::{self, Setup};
 use super::datagrams::Port;
@@ -41,8 +41,8 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long the bridge retries a port that is in use, because a bridge that was just killed may still hold it.
 const BIND_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Zenoh normally reconnects to the gateway (this bridge's layer between Zenoh and the network) as soon as a link has
-/// ended. If it has not done so after this time, it has given up on the endpoint.
+/// Zenoh normally reconnects to the gateway as soon as a link has ended. If it has not done so after this time, it has
+/// given up on the endpoint.
 const RECONNECT_TIMEOUT: Duration = Duration::from_secs(20);
 
 /// At most this many peers may be connected to one listening address at a time.

@@ -138,7 +138,7 @@ pub(super) async fn accept(
     Ok((stream.into(), tls_info))
 }
 
-/// Verifies a client's certificate as usual, and notes the name in the certificate.
+/// Verifies a client's certificate as usual, and records the name in the certificate.
 #[derive(Debug)]
 struct NameRecorder {
     verifier: Arc<dyn ClientCertVerifier>,
@@ -156,7 +156,7 @@ impl ClientCertVerifier for NameRecorder {
         self.verifier.verify_client_cert(certificate, intermediates, now)
     }
 
-    /// Tells the peer no list of accepted authorities. The peer then sends its certificate even if another authority
+    /// Sends the peer no list of accepted authorities. The peer then sends its certificate even if another authority
     /// has signed it, so the refusal can be logged with the peer's name.
     fn root_hint_subjects(&self) -> &[rustls::DistinguishedName] {
         &[]

@@ -1,5 +1,4 @@
-//! Forwards the requests of remote clients to local services. Each remote client has a *proxy*: a local client that
-//! represents it.
+//! Forwards the requests of remote clients to local services, through a proxy of each client.
 
 use super::executed::{Answer, Executed, Verdict};
 use crate::domain::message::Arrived;
@@ -39,8 +38,8 @@ fn reply(Pending { header, query }: &Pending, Answer { payload, source_timestamp
     }
 }
 
-/// Tells the caller's bridge why no response will come, so that it does not repeat the request. For other callers it is
-/// enough that the query ends.
+/// Reports to the caller's bridge why no response will come, so that it does not repeat the request. For other callers
+/// it is enough that the query ends.
 fn refuse(Pending { header, query }: Pending, reason: &str) {
     if header.oldest_open.is_some() {
         // If this fails, the request comes again.

@@ -64,7 +64,7 @@ pub(super) struct Executed {
     clients: HashMap<Gid, History>,
     /// How long a response is kept, and a client after it has left.
     keep: Duration,
-    /// When to look for the files of clients that an earlier bridge has served.
+    /// When to remove the files of clients that an earlier bridge has served.
     next_cleaning: Time,
 }
 

@@ -1,9 +1,7 @@
 //! From the network to the domain.
 //!
-//! - `order`, `sample_receiver`, `sample_receivers`: topics from `rmw_zenoh_cpp`
-//! - `feed_receivers`: the streams of publishers that other bridges send
-//! - `watermarks`: which losses of both kinds are counted
-//! - `executed`, `requests`: requests to services of the domain, each at most once
+//! Topics arrive in `feed_receivers` from other bridges, and in `sample_receivers` from `rmw_zenoh_cpp`. The requests
+//! of remote clients arrive in `calls`.
 
 pub(crate) mod calls;
 mod executed;

@@ -297,7 +297,7 @@ impl SampleReceiver {
 
     /// Call this when subscriptions may have joined, or waiting messages were published.
     pub(super) fn record_watermarks(&self) {
-        // A thread that is publishing may wait for a subscription. It records its own tally afterwards.
+        // A thread that is publishing may wait for a subscription. It records its own watermark afterwards.
         let Some(state) = self.shared.state.try_lock() else { return };
         for stream in state.streams.values() {
             stream.record_watermark();
@@ -335,7 +335,7 @@ impl Shared {
         }
     }
 
-    /// Handles a reminder, in which a latched publisher reports the number of its last message, counted from 0.
+    /// Handles a heartbeat, in which a latched publisher reports the number of its last message, counted from 0.
     fn on_heartbeat(&self, heartbeat: &Sample) {
         let number: Option<[u8; 4]> = heartbeat.payload().to_bytes().as_ref().try_into().ok();
         let Some(number) = number.map(u32::from_le_bytes) else { return };

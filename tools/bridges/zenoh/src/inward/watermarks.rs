@@ -2,11 +2,11 @@
 //!
 //! The sender of a feed goes back to its last receipt when this bridge restarts, and sends a history again to each new
 //! proxy. Subscriptions skip the messages that they have, but cannot recognize a loss that they have counted, or the
-//! loss of a message that they have. The *tally* of a stream lets the receiver leave those losses out. It also shows
+//! loss of a message that they have. The watermark of a stream lets the receiver leave those losses out. It also shows
 //! how many messages of `rmw_zenoh_cpp`, which keeps none for the bridge, are missing after a restart.
 //!
-//! The tallies are records of a file in the domain, for the next bridge. A record is overwritten after each frame. If
-//! the bridge dies before that, the next one may count the messages of that frame as lost.
+//! The watermarks are records of a file in the domain, for the next bridge. A record is overwritten after each frame.
+//! If the bridge dies before that, the next one may count the messages of that frame as lost.
 
 use shoal_bridge_core::files::{self, LeftFile};
 use shoal_bridge_core::time::Time;
@@ -23,7 +23,7 @@ const KIND: &str = "tally";
 /// A record has the stream's ID, the sequence number and the time, and a spare word so that none spans two pages.
 const RECORD: usize = 32;
 
-/// The tally of a stream without a feed is kept for this long.
+/// The watermark of a stream without a feed is kept for this long.
 const RETENTION: Duration = Duration::from_secs(300);
 
 /// Identifies a stream.
@@ -58,7 +58,7 @@ impl Watermarks {
         self.records.get(&stream).map(|record| record.watermark)
     }
 
-    /// Records the tally of a stream, unless the stream has come further before.
+    /// Records the watermark of a stream, unless the stream has come further before.
     pub(super) fn record(&mut self, now: Time, stream: StreamId, watermark: Watermark) {
         let count = self.records.len();
         let new = || Record { index: self.free.pop().unwrap_or(count), watermark, forget_at: now + RETENTION };

@@ -1,4 +1,4 @@
-//! Measures the round-trip time of each link, and compares the clock of the *neighbour* at its other end with this
+//! Measures the round-trip time of each link, and compares the clock of the neighbour at its other end with this
 //! computer's.
 //!
 //! The query goes to a key in the neighbour's admin space. A bridge replies with its time. `rmw_zenohd` ends the query

@@ -1,6 +1,6 @@
 //! The newest messages of a latched publisher, for readers on the network that join late.
 //!
-//! `format::history` describes the protocol. The *source* of a publisher (its ID in Zenoh) is made from its identity in
+//! `format::history` describes the protocol. The source of a publisher (its ID in Zenoh) is made from its identity in
 //! the domain, and its messages keep their numbers. So a reader that has a message already recognizes it, even when
 //! another bridge sends it, or the same one after a restart.
 

@@ -1,10 +1,6 @@
-//! The Zenoh side.
+//! The bridge's use of Zenoh: its sessions, and what it sends and answers through them.
 //!
-//! - `session`: opening it behind the gateway, which owns the network connections
-//! - `ask`, `callers`: queries
-//! - `outbox`: sending protocol messages to other bridges
-//! - `clocks`: round-trip times, and clocks that differ
-//! - `latched`: the messages that a late joiner gets from here
+//! Start at `session`, which opens Zenoh behind the gateway, and `outbox`, which sends frames to other bridges.
 
 pub(crate) mod callers;
 pub(crate) mod clocks;

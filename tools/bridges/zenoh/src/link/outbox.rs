@@ -1,5 +1,5 @@
-//! Hands frames (the protocol messages between two bridges) to Zenoh. That never waits for a link, because the gateway,
-//! which owns the connections, queues what a link cannot take.
+//! Hands frames to Zenoh. That never waits for a link, because the gateway, which owns the connections, queues what a
+//! link cannot take.
 
 use crate::format::frame::{self, Frame, FrameBody, Id, Site};
 use crate::gateway::links::Links;

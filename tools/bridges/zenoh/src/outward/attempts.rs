@@ -30,11 +30,11 @@ struct Open {
 /// What has gone wrong with the queries of a call.
 #[derive(Default)]
 struct Retry {
-    /// How many have ended without a reply.
+    /// How many queries have ended without a reply.
     failures: u32,
     /// When to send the request again. `None`: that has been arranged.
     retry_at: Option<Time>,
-    /// One was sent around the loss of a link, and was repeated. The link may be another computer's, and may keep
+    /// A query was sent around the loss of a link, and was repeated. The link may be another computer's, and may keep
     /// failing, so that is done only once until a query fails.
     was_repeated_for_link_loss: bool,
 }

@@ -1,5 +1,4 @@
-//! Forwards the requests of local clients to remote services, and sends them again until they are answered. Each remote
-//! service has a *proxy*: a local service that represents it.
+//! Forwards the requests of local clients to remote services, and sends them again until they are answered.
 
 use super::attempts::{Attempts, QueryNumber};
 use super::query::{self, warn_of_no_response};

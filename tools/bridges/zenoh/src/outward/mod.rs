@@ -1,11 +1,7 @@
 //! From the domain to the network.
 //!
-//! - `sample_sender`: the messages of a publisher on their way to `rmw_zenoh_cpp`
-//! - `publication`: one local publisher, and the remote subscriptions that match it
-//! - `checkpoint`: the file in which a bridge records for its successor how far its messages have arrived
-//! - `route`, `senders`: the publishers of a topic, and all topics
-//! - `silence`: the sites that have stopped answering, and the detour to them
-//! - `query`, `attempts`, `calls`: requests to services on the network
+//! For topics, start at `senders`. It has a `route` for each topic and site, and a route has a `publication` for each
+//! local publisher. For the requests of local clients, start at `calls`.
 
 mod attempts;
 pub(crate) mod calls;

@@ -66,7 +66,7 @@ enum Transport {
 
 pub(super) struct Publication {
     local: LocalPublisher<Id>,
-    /// How many days (sessions within its stream) the publisher had ended before the subscriptions joined.
+    /// How many days the publisher had ended before the subscriptions joined.
     days: u64,
     limits: Limits,
     transport: Transport,

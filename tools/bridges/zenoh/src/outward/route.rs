@@ -30,7 +30,7 @@ const ENDED_DURING_RESTART: &str =
 /// The measured clock offset and round-trip latency for each site.
 pub(super) type Paths = HashMap<Option<Site>, Path>;
 
-/// The progress of a route, as the ledger records it for the next bridge.
+/// The progress of a route, as the checkpoint records it for the next bridge.
 #[derive(Clone, Default, serde::Serialize, serde::Deserialize)]
 pub(super) struct RouteProgress {
     /// The subscriptions of the site.
@@ -48,13 +48,13 @@ pub(super) struct Route {
     absent: HashSet<Id>,
     /// The rate limits. `None`: the site is not reachable, and messages wait in their publishers' rings.
     budget: Option<Budget>,
-    /// The progress that an earlier bridge has recorded in the ledger, a file for its successor.
+    /// The progress that an earlier bridge has recorded in the checkpoint.
     inherited: RouteProgress,
     /// The route has not forwarded anything yet.
     is_new: bool,
     counter: Counter,
     losses: Losses,
-    /// How many messages of ended publishers were dropped unread, and no feed has told the site yet.
+    /// How many messages of ended publishers were dropped unread, and no feed has reported to the site yet.
     unsent_losses: u64,
     due: Option<Time>,
     is_held_up: bool,
@@ -158,7 +158,7 @@ impl Route {
         self.feeds().any(|own| own == feed)
     }
 
-    /// Handles a protocol message from the bridge that receives a publisher's stream (its *feed*).
+    /// Handles a frame from the bridge that receives a feed.
     pub(super) fn on_frame(&mut self, now: Time, frame: Frame, path: &mut Path, links: &Links) {
         if let Some(publication) =
             self.outbound.publications.values_mut().find(|publication| publication.feed() == Some(frame.feed))
@@ -233,7 +233,7 @@ impl Route {
         }
     }
 
-    /// Gives the untold losses to one of the feeds. An ended publisher's feed is preferred, because a late joiner would
+    /// Gives the unsent losses to one of the feeds. An ended publisher's feed is preferred, because a late joiner would
     /// take the losses of a live publisher for missing history.
     fn send_losses(&mut self) {
         if self.unsent_losses == 0 {

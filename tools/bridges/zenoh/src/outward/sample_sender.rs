@@ -58,7 +58,7 @@ pub(super) struct SampleSender {
 }
 
 impl SampleSender {
-    /// `bound` is the last message before the subscriptions joined: earlier ones are history. `is_awaited` says that a
+    /// `bound` is the last message before the subscriptions joined: earlier ones are history. `is_awaited` means that a
     /// subscription is going to request the history.
     pub(super) fn new(
         turn: &Turn<'_>,

@@ -1,4 +1,4 @@
-//! All topics that have a subscription on the network. A *route* sends one topic to one site.
+//! All topics that have a subscription on the network. A route sends one topic to one site.
 
 use super::publication::Destination;
 use super::route::{Paths, Route, RouteProgress};
@@ -19,13 +19,13 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
-/// An older ledger is ignored, because publishers do not keep their undelivered messages for longer.
+/// An older checkpoint is ignored, because publishers do not keep their undelivered messages for longer.
 const MAX_CHECKPOINT_AGE: Duration = Duration::from_secs(60);
 
 /// The progress of the feeds to one site, by Zenoh key. The bridge saves it in the domain's folder for the next bridge.
 ///
-/// The next bridge needs the ledger only if the receiving bridge has restarted too, and so cannot report what has
-/// arrived. The ledger may be a second out of date, because subscriptions skip messages that they already have. The
+/// The next bridge needs the checkpoint only if the receiving bridge has restarted too, and so cannot report what has
+/// arrived. The checkpoint may be a second out of date, because subscriptions skip messages that they already have. The
 /// file is replaced atomically, and is removed with the domain.
 type Checkpoint = HashMap<String, RouteProgress>;
 
@@ -36,8 +36,7 @@ pub(crate) struct Senders {
     /// slow.
     feeds: HashMap<Id, String>,
     paths: Paths,
-    /// For each site with routes: the ledger entries that no route has used yet, and when the ledger was read. The
-    /// *ledger* is the file in which an earlier bridge has recorded the progress of its feeds.
+    /// For each site with routes: the checkpoint entries that no route has used yet, and when the checkpoint was read.
     inherited: HashMap<Site, (Checkpoint, Instant)>,
     context: Arc<Context>,
     settings: Vec<TopicSetting>,
@@ -145,7 +144,7 @@ impl Senders {
         waits
     }
 
-    /// Tells the feeds to a site that it answers again, and by which way.
+    /// Notifies the feeds to a site that it answers again, over TCP or only over UDP.
     pub(crate) fn on_reachable(&mut self, site: Site, fallback: UdpFallback) {
         for route in self.routes.values_mut().filter(|route| route.destination.site == Some(site)) {
             route.on_reachable(fallback);
@@ -159,14 +158,14 @@ impl Senders {
         self.paths.retain(|site, _| site.is_none_or(|site| self.inherited.contains_key(&site)));
     }
 
-    /// Tells the feeds the state of their links.
+    /// Passes the state of each link to its feeds.
     pub(crate) fn update_links(&mut self, outbox: &Outbox) {
         for (site, path) in &mut self.paths {
             path.link = site.and_then(|site| outbox.links.to(site)).map(|link| link.state()).unwrap_or_default();
         }
     }
 
-    /// Records the progress of the feeds in the ledgers, for a successor of this bridge.
+    /// Records the progress of the feeds in the checkpoints, for a successor of this bridge.
     pub(crate) fn write_checkpoints(&mut self) {
         self.inherited.retain(|site, (untaken, since)| {
             untaken.retain(|_, _| since.elapsed() < MAX_CHECKPOINT_AGE);
@@ -178,8 +177,7 @@ impl Senders {
         });
     }
 
-    /// The relays: the local readers that represent remote subscriptions. They wake the main loop when a local
-    /// publisher has sent a message.
+    /// The relays, which wake the main loop when a local publisher has sent a message.
     pub(crate) fn waitables(&self) -> impl Iterator<Item = Waitable<'_>> {
         self.routes.values().flat_map(Route::relays).map(Waitable::Relay)
     }
@@ -189,7 +187,7 @@ fn checkpoint_file(site: Site) -> String {
     format!("ledger.{site:x}")
 }
 
-/// Reads the ledger that an earlier bridge has written, and logs the interruption.
+/// Reads the checkpoint that an earlier bridge has written, and logs the interruption.
 fn read_checkpoint(context: &Context, site: Site) -> Option<Checkpoint> {
     let (bytes, age) = files::read(context, &checkpoint_file(site))?;
     log::warn!(
@@ -200,7 +198,7 @@ fn read_checkpoint(context: &Context, site: Site) -> Option<Checkpoint> {
     postcard::from_bytes(&bytes).ok().filter(|_| age < MAX_CHECKPOINT_AGE)
 }
 
-/// Writes the ledger. Removes the file instead if the ledger is empty, or if there is no space for it.
+/// Writes the checkpoint. Removes the file instead if the checkpoint is empty, or if there is no space for it.
 fn write_checkpoint(context: &Context, site: Site, checkpoint: &Checkpoint) {
     let _ = if checkpoint.is_empty() {
         context.dir().unlink(&checkpoint_file(site))

@@ -1,9 +1,9 @@
 //! Finds the sites that have stopped answering, long before their links time out, and notices when they answer again.
 //!
-//! A missing receipt proves nothing, because a long message may be on its way. So the site gets an urgent question over
-//! TCP. While that is unanswered, the site is also asked with datagrams. TCP doubles its pauses during a dropout, so
-//! datagrams get through first, and the feeds then take that *detour* until TCP has caught up. The questions go from end
-//! to end, so the dropout may be on any link of the way.
+//! A missing receipt proves nothing, because a long message may be on its way. So the site gets an urgent probe over
+//! TCP. While that is unanswered, the site is also probed over UDP. TCP doubles its pauses during a dropout, so
+//! datagrams get through first, and the feeds then fall back to UDP until TCP has caught up. The probes go from end to
+//! end, so the dropout may be on any link of the way.
 
 use crate::format::frame::{Id, Site, TCP_PROBE, UDP_PROBE};
 use shoal_bridge_core::time::Time;
@@ -11,22 +11,22 @@ use shoal_bridge_feed::sender::UdpFallback;
 use std::collections::{BTreeSet, HashMap};
 use std::time::Duration;
 
-/// How often the feeds are checked, as long as they wait for answers. Questions are repeated at every second check.
+/// How often the feeds are checked, as long as they wait for answers. Probes are repeated at every second check.
 const INTERVAL: Duration = Duration::from_millis(50);
 
-/// A site is asked when a receipt takes this much longer than a round trip, and with datagrams when the answer does.
+/// A site is probed when a receipt takes this much longer than a round trip, and over UDP when the answer does.
 const PROBE_AFTER: Duration = Duration::from_millis(150);
 
-/// A site counts as silent when no frame has come from it for this long while it is asked.
+/// A site counts as silent when no frame has come from it for this long while it is probed.
 const SILENT_AFTER: Duration = Duration::from_millis(350);
 
-/// An answer that comes after the next question doubles the time between questions, up to this one.
+/// An answer that comes after the next probe doubles the time between probes, up to this one.
 const LONGEST_PAUSE: Duration = Duration::from_secs(2);
 
 /// So many datagrams in a row that get no answer show a dropout, and not merely a packet that TCP has to repeat.
 const DROPOUT_PROBES: u32 = 3;
 
-/// The question over TCP is lost only if its link ends, so it is repeated with one datagram in so many.
+/// The probe over TCP is lost only if its link ends, so it is repeated with one datagram in so many.
 const DATAGRAMS_PER_REPETITION: u32 = 8;
 
 /// The oldest unanswered frame to a site.
@@ -35,16 +35,16 @@ pub(crate) struct Wait {
     pub(crate) round_trip: Duration,
 }
 
-/// The questions to a site that TCP has not answered.
-struct Probe {
-    /// When the inquiry began, or a frame came.
+/// The probes to a site that TCP has not answered.
+struct Probing {
+    /// When the probing began, or a frame came.
     last_frame: Time,
     next: Time,
-    /// The time between two questions. It is at least a round trip, so that they do not fill a slow link.
+    /// The time between two probes. It is at least a round trip, so that they do not fill a slow link.
     pause: Duration,
-    /// The number of the first question by datagram, which differs from those of earlier inquiries.
+    /// The number of the first UDP probe, which differs from the numbers used before.
     first: u32,
-    /// How many of those questions were asked, and which one was answered last.
+    /// How many of those probes were sent, and which one was answered last.
     sent: u32,
     answered: u32,
     fallback: UdpFallback,
@@ -52,51 +52,52 @@ struct Probe {
 
 #[derive(Default)]
 pub(crate) struct SilenceDetector {
-    probes: HashMap<Site, Probe>,
+    probing_by_site: HashMap<Site, Probing>,
     /// When each awaited site last answered over TCP.
     answered: HashMap<Site, Time>,
-    /// How many questions by datagram all inquiries have asked.
+    /// How many UDP probes were sent to all sites.
     sent: u32,
     /// The earliest time of the next [`poll`](Self::poll).
     pub(crate) next: Time,
 }
 
 impl SilenceDetector {
-    /// Records a frame. `answer` has its feed and round if it can answer a question: the site's own questions have the
-    /// same numbers. If feeds have waited for this answer, returns their way.
+    /// Records a frame. `answer` has its feed and round if it can answer a probe: the site's own probes have the same
+    /// numbers. If feeds have waited for this answer, returns which of them have to use UDP.
     pub(crate) fn on_frame(&mut self, now: Time, from: Site, answer: Option<(Id, u32)>) -> Option<UdpFallback> {
-        let probe = self.probes.get_mut(&from)?;
-        probe.last_frame = now;
+        let probing = self.probing_by_site.get_mut(&from)?;
+        probing.last_frame = now;
         let (feed, round) = answer?;
-        let number = round.wrapping_sub(probe.first).wrapping_add(1);
+        let number = round.wrapping_sub(probing.first).wrapping_add(1);
         match feed {
             TCP_PROBE => {
                 self.answered.insert(from, now);
-                self.probes.remove(&from).filter(|probe| probe.sent > 0).map(|_| UdpFallback::None)
+                self.probing_by_site.remove(&from).filter(|probing| probing.sent > 0).map(|_| UdpFallback::None)
             }
-            UDP_PROBE if (probe.answered + 1..=probe.sent).contains(&number) => {
-                let had_dropout = number - probe.answered > DROPOUT_PROBES;
-                probe.fallback = probe.fallback.max(if had_dropout { UdpFallback::Long } else { UdpFallback::Short });
-                probe.answered = number;
-                if number < probe.sent {
-                    probe.pause = LONGEST_PAUSE.min(2 * probe.pause);
+            UDP_PROBE if (probing.answered + 1..=probing.sent).contains(&number) => {
+                let had_dropout = number - probing.answered > DROPOUT_PROBES;
+                probing.fallback =
+                    probing.fallback.max(if had_dropout { UdpFallback::Long } else { UdpFallback::Short });
+                probing.answered = number;
+                if number < probing.sent {
+                    probing.pause = LONGEST_PAUSE.min(2 * probing.pause);
                 }
-                Some(probe.fallback)
+                Some(probing.fallback)
             }
             _ => None,
         }
     }
 
-    /// Ends the detour to a site whose bridge has appeared or disappeared.
+    /// Ends the UDP fallback to a site whose bridge has appeared or disappeared.
     pub(crate) fn end_fallback(&mut self, site: Site) {
-        self.probes.entry(site).and_modify(|probe| probe.fallback = UdpFallback::None);
+        self.probing_by_site.entry(site).and_modify(|probing| probing.fallback = UdpFallback::None);
     }
 
     pub(crate) fn is_waiting(&self) -> bool {
-        !self.probes.is_empty() || !self.answered.is_empty()
+        !self.probing_by_site.is_empty() || !self.answered.is_empty()
     }
 
-    /// Asks the questions that are due, each with its feed and round. Returns the silent sites.
+    /// Sends the probes that are due, each with its feed and round. Returns the silent sites.
     pub(crate) fn poll(
         &mut self,
         now: Time,
@@ -105,12 +106,13 @@ impl SilenceDetector {
     ) -> BTreeSet<Site> {
         self.next = now + INTERVAL;
         self.answered.retain(|site, _| awaited.contains_key(site));
-        self.probes.retain(|site, probe| awaited.contains_key(site) || probe.fallback != UdpFallback::None);
+        self.probing_by_site
+            .retain(|site, probing| awaited.contains_key(site) || probing.fallback != UdpFallback::None);
         for (&site, &Wait { since, round_trip }) in awaited {
             let since = since.max(*self.answered.entry(site).or_default());
-            if now - since >= PROBE_AFTER + round_trip && !self.probes.contains_key(&site) {
+            if now - since >= PROBE_AFTER + round_trip && !self.probing_by_site.contains_key(&site) {
                 send_probe(site, TCP_PROBE, 0);
-                let probe = Probe {
+                let probing = Probing {
                     last_frame: now,
                     next: now + PROBE_AFTER + round_trip,
                     pause: round_trip.max(2 * INTERVAL),
@@ -119,19 +121,23 @@ impl SilenceDetector {
                     answered: 0,
                     fallback: UdpFallback::None,
                 };
-                self.probes.insert(site, probe);
+                self.probing_by_site.insert(site, probing);
             }
         }
-        for (&site, probe) in self.probes.iter_mut().filter(|(_, probe)| probe.next <= now) {
-            send_probe(site, UDP_PROBE, probe.first.wrapping_add(probe.sent));
-            probe.next = now + probe.pause;
-            probe.sent += 1;
+        for (&site, probing) in self.probing_by_site.iter_mut().filter(|(_, probing)| probing.next <= now) {
+            send_probe(site, UDP_PROBE, probing.first.wrapping_add(probing.sent));
+            probing.next = now + probing.pause;
+            probing.sent += 1;
             self.sent = self.sent.wrapping_add(1);
-            if probe.sent % DATAGRAMS_PER_REPETITION == 0 {
+            if probing.sent % DATAGRAMS_PER_REPETITION == 0 {
                 send_probe(site, TCP_PROBE, 0);
             }
         }
-        self.probes.iter().filter(|(_, probe)| now - probe.last_frame >= SILENT_AFTER).map(|(site, _)| *site).collect()
+        self.probing_by_site
+            .iter()
+            .filter(|(_, probing)| now - probing.last_frame >= SILENT_AFTER)
+            .map(|(site, _)| *site)
+            .collect()
     }
 }
 
@@ -143,7 +149,7 @@ mod tests {
         Time::default() + Duration::from_millis(millis)
     }
 
-    /// Returns the questions to a site that has been awaited from the start, and whether it is silent.
+    /// Returns the probes to a site that has been awaited from the start, and whether it is silent.
     fn poll(silence: &mut SilenceDetector, millis: u64) -> (Vec<(Id, u32)>, bool) {
         let (awaited, mut sent) = ([(7, Wait { since: at(0), round_trip: Duration::ZERO })].into(), Vec::new());
         let silent = silence.poll(at(millis), &awaited, |_, feed, round| sent.push((feed, round)));

@@ -29,7 +29,7 @@ impl Entity {
         frame::id(&self.gid)
     }
 
-    /// The entity's site, which identifies its domain and computer. `None`: the entity runs on `rmw_zenoh_cpp`.
+    /// `None`: the entity runs on `rmw_zenoh_cpp`.
     pub(crate) fn site(&self) -> Option<Site> {
         self.token.node.site
     }

@@ -192,7 +192,7 @@ impl Exports {
         qos
     }
 
-    /// Whether the last call of `update` has found an entity, by its GID in the domain.
+    /// Whether the last `update` has found an entity, by its GID in the domain.
     pub(crate) fn knows(&self, gid: &Gid) -> bool {
         self.known.contains(gid)
     }

@@ -14,7 +14,7 @@ pub(crate) enum Event {
     },
     /// The token of a remote bridge has appeared or disappeared.
     Bridge { key: String, is_alive: bool },
-    /// A frame (protocol message) from a remote bridge has arrived.
+    /// A frame from a remote bridge has arrived.
     Frame(Frame),
     /// Messages or events of this remote publisher have arrived from its bridge.
     Received(Id),

@@ -3,11 +3,7 @@
 //! Each node and endpoint of one side appears on the other side, and a topic crosses while it has a subscription there.
 //! The proxies are marked as remote and are never exported, so any number of bridges makes no loop.
 //!
-//! - `inbox`: the events that other threads send to the main loop
-//! - `tokens`: applies the rules and the namespace to liveliness tokens
-//! - `peer_rules`: enforces the rules for the peer of one link
-//! - `exports`: the local nodes and endpoints, as the network sees them
-//! - `sites`, `nodes`, `entity`: the remote bridges, nodes and endpoints
+//! Start at `exports` for the local side, and at `entity` for the remote side.
 
 pub(crate) mod entity;
 pub(crate) mod exports;

@@ -16,8 +16,8 @@ use shoal_rmw::Kind;
 use std::collections::HashSet;
 use std::sync::Arc;
 
-/// At most this many feeds (streams of publishers between two bridges) are remembered for a link. Then the list is
-/// cleared, and the senders have to offer their feeds again.
+/// At most this many feeds are remembered for a link. Then the list is cleared, and the senders have to offer their
+/// feeds again.
 const MAX_FEEDS: usize = 1 << 18;
 
 /// The status lists at most this many refusals of a link.

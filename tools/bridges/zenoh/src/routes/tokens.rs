@@ -52,7 +52,7 @@ fn endpoint_token(view: &View, entity: &Detail) -> EndpointToken {
     }
 }
 
-/// A remote token with the names that it gets in the domain. `Ok(None)`: the domain does not show this entity.
+/// A remote token with the names that it gets in the domain. `Ok(None)`: this entity gets no proxy.
 pub(crate) fn inwards(view: &View, Token { node, endpoint }: &Token) -> Result<Option<Token>, Refusal> {
     let is_shown_bare = view.shows_bare_node(&node.namespace);
     let node = NodeToken { namespace: view.admit_node(&node.namespace, &node.name)?, ..node.clone() };

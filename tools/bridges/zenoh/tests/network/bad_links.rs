@@ -24,7 +24,7 @@ fn nothing_is_lost(begin: fn(&mut Pair), end: fn(&mut Pair)) {
         send(publisher, []);
         until_taken(subscription, 1);
     }
-    // The bridge writes its ledger before its status.
+    // The bridge writes its checkpoint before its status.
     pair.robot.until_counted("/latched", 1);
     for round in 0..2 {
         let bodies: Vec<_> = (0..150).map(|number| [round, number].repeat(1 + usize::from(number) * 10)).collect();

@@ -42,7 +42,7 @@ fn until_connected(talker: &Talker, subscription: &Subscription) {
 /// Delivers message 1 to a subscription, ends the bridge, and then publishes the messages 2 to 4.
 fn interrupt(robot: &mut Computer, talkers: &mut [Talker; 2], subscription: &Subscription, end: fn(Process)) {
     until_connected(&talkers[0], subscription);
-    // The bridge has written the first talker's tally when the message of the second one arrives.
+    // The bridge has written the first talker's watermark when the message of the second one arrives.
     for talker in talkers.iter_mut() {
         talker.say(&[1]);
         assert_eq!(until_taken(subscription, 1), [[1]]);

@@ -158,7 +158,7 @@ fn the_lost_history_of_a_peer_without_feeds_counts_once_across_a_restart() {
     let viewer = subscription(&robot.node, "/map", latched(10));
     let lost = |subscription: &Subscription| subscription.event(EventKind::MessageLost).happened();
     assert_eq!((until_taken(&viewer, 1), lost(&viewer)), (vec![vec![2]], 1));
-    // The tally of the history is written before the next message is published.
+    // The watermark of the history is written before the next message is published.
     talker.say(&[3]);
     assert_eq!(until_taken(&viewer, 1), [[3]]);
 
