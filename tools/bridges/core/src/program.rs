@@ -148,7 +148,8 @@ fn run<P: Program>(cli: Cli) -> Result<u8, Failure> {
 fn print_status(domain_id: usize, as_json: bool) -> Result<(), Failure> {
     let (enclave, discovery) = ("/".into(), Discovery::SystemDefault);
     let options = ContextOptions { domain_id, enclave, discovery, security_enforced: false };
-    let (bridges, mut out) = (status(&*Context::new(options)?)?, std::io::stdout().lock());
+    let bridges = status(&*Context::new(options)?)?;
+    let mut out = std::io::stdout().lock();
     let written = if as_json {
         writeln!(out, "{}", in_ascii(&serde_json::to_string_pretty(&bridges)?))
     } else if bridges.is_empty() {

@@ -104,7 +104,8 @@ struct End {
 /// # Errors
 /// A worker cannot be started.
 pub fn supervise() -> io::Result<u8> {
-    let (program, (sender, events)) = (std::env::current_exe()?, channel());
+    let program = std::env::current_exe()?;
+    let (sender, events) = channel();
     let signals = sender.clone();
     on_signals(move |signal| {
         if signal == Signal::SIGHUP {
@@ -114,7 +115,8 @@ pub fn supervise() -> io::Result<u8> {
         }
         drop(signals.send(Event::Signal));
     })?;
-    let (mut has_worked, mut pause) = (false, MIN_RESTART_PAUSE);
+    let mut has_worked = false;
+    let mut pause = MIN_RESTART_PAUSE;
     loop {
         let begun = Instant::now();
         let end = watch(start(&program, sender.clone())?, &events)?;

@@ -40,7 +40,9 @@ impl Transit {
         let drift = i128::from(now.0.saturating_sub(std::mem::replace(&mut self.last, now).0) / DRIFT);
         let least = self.least.map_or(transit, |least| transit.min(least + drift));
         let was_set = self.is_steady(now, transit, max_age, CLOCK_WAS_SET);
-        self.late.take_if(|_| was_set || transit.abs_diff(least) <= max_age.as_nanos());
+        if was_set || transit.abs_diff(least) <= max_age.as_nanos() {
+            self.late = None;
+        }
         self.least = Some(if was_set { transit } else { least });
         self.late.is_some()
     }

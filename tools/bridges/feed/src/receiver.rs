@@ -240,7 +240,9 @@ impl<S: Sink> FeedReceiver<S> {
         (entries, timing): (&[Entry], Option<&Timing>),
         payload: &S::Payload,
     ) -> Traffic {
-        let (mut traffic, mut end, mut ages) = (Traffic::default(), 0usize, timing.into_iter().flat_map(|it| &it.ages));
+        let mut traffic = Traffic::default();
+        let mut end = 0usize;
+        let mut ages = timing.into_iter().flat_map(|it| &it.ages);
         if self.state == State::Open && (1..=OVERTAKEN_ROUNDS).contains(&self.round.wrapping_sub(round)) {
             return traffic;
         }
@@ -329,7 +331,9 @@ impl<S: Sink> FeedReceiver<S> {
         } else if matches!(item, Item::Message { .. }) {
             self.retry = MIN_RETRY_INTERVAL;
         }
-        self.sink.take_if(|_| item == Item::Left);
+        if item == Item::Left {
+            self.sink = None;
+        }
         traffic
     }
 

@@ -369,7 +369,9 @@ impl FeedSender {
             self.retry_interval = MAX_RETRY_INTERVAL.min(2 * self.retry_interval);
         }
         if !self.is_open {
-            out.extend(is_retry_due.then(|| self.offer(step.now)));
+            if is_retry_due {
+                out.push(self.offer(step.now));
+            }
             return Ok(least([
                 self.send_heartbeat(&step, out),
                 Some(*self.retry_at.get_or_insert(step.now + self.retry_interval)),
@@ -396,7 +398,9 @@ impl FeedSender {
         if batch.entries.is_empty() && needs_receipt {
             self.batcher.add(&mut batch, self.batcher.cursor.sequence, Item::Nothing);
         }
-        out.extend((!batch.entries.is_empty()).then(|| self.transmit(batch, &step)));
+        if !batch.entries.is_empty() {
+            out.push(self.transmit(batch, &step));
+        }
         let send_heartbeat = self.send_heartbeat(&step, out);
         self.retry_at = self.awaits_a_receipt().then(|| self.retry_at.unwrap_or(step.now + self.retry_interval));
         Ok(least([filled?, self.retry_at, send_heartbeat, clock_due.filter(|_| self.window.is_empty())]))
@@ -437,7 +441,8 @@ impl FeedSender {
         let Batch { entries, payload, ages, traffic, must_arrive } = batch;
         let (clock, limits) = (self.report.and(step.path.clock(step.now)), step.limits);
         let is_lossy = clock.is_some() && self.batcher.is_lossy(&limits);
-        let (may_skip, may_be_lost) = (is_lossy && self.window.may_skip(), is_lossy && !must_arrive);
+        let may_skip = is_lossy && self.window.may_skip();
+        let may_be_lost = is_lossy && !must_arrive;
         let is_long = self.batcher.longest > MAX_SHORT_BYTES
             || payload.len() + (entries.len() - 1) * ENTRY_BYTES > MAX_SHORT_BYTES;
         let is_datagram = may_skip && may_be_lost && !is_long && !self.window.has_long_frames();
@@ -448,7 +453,8 @@ impl FeedSender {
         let timing = clock.map(|sent| Timing { sent, longest_delay, max_age, ages, may_skip, lost_upstream });
         self.window
             .add(step.now, Sent { number: self.batcher.number, traffic, bytes: payload.len(), may_be_lost, is_long });
-        let (body, lane) = (FrameBody::Entries(entries), if is_datagram { Lane::Datagram } else { self.lane() });
+        let body = FrameBody::Entries(entries);
+        let lane = if is_datagram { Lane::Datagram } else { self.lane() };
         Transmit { round: self.round, body, extension: timing.map(Extension::Entries), payload, lane }
     }
 }

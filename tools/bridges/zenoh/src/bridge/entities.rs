@@ -317,8 +317,8 @@ impl Bridge {
         let (site, session) = (entity.site(), &entity.token.node.session);
         let bridge = site.and_then(|site| self.network.sites.name(site));
         let peer = site.map_or_else(|| format!("the process {session:.32}"), |site| self.network.sites.describe(site));
-        let (counter, max_age) =
-            (self.arrived.of(&endpoint.name), Policy::of(&self.options.topics, &endpoint.name, bridge).max_age);
+        let counter = self.arrived.of(&endpoint.name);
+        let max_age = Policy::of(&self.options.topics, &endpoint.name, bridge).max_age;
         let account = Account::new(&self.memory, &peer, &endpoint.qos);
         let mut proxy = Proxy::new(ProxyPublisher::new(node, endpoint.endpoint(), account, max_age)?);
         let is_latched = history(&endpoint.qos) > 0;

@@ -19,7 +19,8 @@ impl Bridge {
     /// Handles the pending events, and returns the time at which to call again.
     pub(super) fn handle_events(&mut self) -> Option<Instant> {
         let events: Vec<_> = self.events.try_iter().take(MAX_EVENTS_PER_PASS).collect();
-        let (more, routes) = ((events.len() == MAX_EVENTS_PER_PASS).then(Instant::now), self.routes_deadline());
+        let more = (events.len() == MAX_EVENTS_PER_PASS).then(Instant::now);
+        let routes = self.routes_deadline();
         if routes.is_none() {
             self.network.since = None;
             for event in std::mem::take(&mut self.network.postponed) {

@@ -471,7 +471,9 @@ impl<'a> Connection<'a> {
             state.inspector.keys.settle();
         }
         let is_silent = state.has_declared.is_none() && state.handshake.is_router() && has_paused;
-        state.has_declared = state.has_declared.or(is_silent.then_some(false));
+        if is_silent {
+            state.has_declared = Some(false);
+        }
         let unrouted = &self.setup.links.unrouted;
         let longest_unrouted = ROUTE_TIMEOUT * (1 << unrouted.load(Ordering::Relaxed).min(MAX_DOUBLINGS));
         if self.setup.peer.tls_info.as_ref().is_some_and(|tls_info| tls_info.expiry < SystemTime::now()) {

@@ -210,8 +210,9 @@ impl Inspector {
         let Some(key) = key_of(&message.body) else { return self.count(direction, &message.body, "", out) };
         let key = checked(&self.keys, direction, key, out)?;
         if let Some(filter) = &mut self.filter {
-            let passing = passing(&message.body, &key);
-            passing.is_none_or(|passing| filter(direction, passing)).then_some(())?;
+            if filter_input(&message.body, &key).is_some_and(|input| !filter(direction, input)) {
+                return None;
+            }
         }
         match message.body {
             NetworkBody::Declare(_) | NetworkBody::Interest(_) => {
@@ -271,7 +272,7 @@ fn key_of(body: &NetworkBody) -> Option<&WireExpr<'static>> {
 }
 
 /// Converts a message for the rules. `None`: no rule applies to this kind of message.
-fn passing<'a>(body: &NetworkBody, key: &'a str) -> Option<FilterInput<'a>> {
+fn filter_input<'a>(body: &NetworkBody, key: &'a str) -> Option<FilterInput<'a>> {
     match body {
         NetworkBody::Push(push) => {
             let attachment = match &push.payload {

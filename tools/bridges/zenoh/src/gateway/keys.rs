@@ -128,7 +128,11 @@ impl Keys {
             DeclareToken(token) if is_token(key) => {
                 let fits = !is_full || self.entities.contains(&identity(token.id, key));
                 self.was_full |= !fits;
-                fits.then(|| _ = self.entities.insert(identity(token.id, key))).ok_or(Excess::Entities)
+                if !fits {
+                    return Err(Excess::Entities);
+                }
+                self.entities.insert(identity(token.id, key));
+                Ok(())
             }
             UndeclareToken(token) if self.entities.remove(&identity(token.id, key)) || is_token(key) => Ok(()),
             // Refuse the key of a token that will be refused itself, and any key once key numbers are running out.
@@ -149,7 +153,11 @@ impl Keys {
     fn record_site(&self, key: &str) -> Result<(), Excess> {
         let Some((_, site, _)) = parse_bridge_token(key).filter(|_| is_address(key)) else { return Ok(()) };
         let sites = &mut *self.sites.lock();
-        (sites.len() < MAX_SITES || sites.contains(&site)).then(|| _ = sites.insert(site)).ok_or(Excess::Entities)
+        if sites.len() >= MAX_SITES && !sites.contains(&site) {
+            return Err(Excess::Entities);
+        }
+        sites.insert(site);
+        Ok(())
     }
 
     /// Records that the initial declarations of both sides are complete. Only the first call has an effect.

@@ -255,8 +255,8 @@ impl Publication {
                     path: turn.path,
                     limits: self.limits,
                 };
-                let (mut frames, priorities) =
-                    (Vec::new(), priorities(&turn.budget.policy, history(&self.local.qos) > 0));
+                let mut frames = Vec::new();
+                let priorities = priorities(&turn.budget.policy, history(&self.local.qos) > 0);
                 let next = feed.poll(step, turn.budget, &mut frames);
                 for frame in frames {
                     turn.outbox.send(site, *id, frame, priorities);

@@ -207,8 +207,8 @@ impl Route {
 
     fn send(&mut self, now: Time, outbox: &Outbox, exports: &Exports, path: &mut Path) {
         let Some(budget) = &mut self.budget else { return };
-        let (mut turn, last) =
-            (Turn { now, outbox, path, budget, counter: &self.counter, relays: &self.outbound.relays }, self.last);
+        let mut turn = Turn { now, outbox, path, budget, counter: &self.counter, relays: &self.outbound.relays };
+        let last = self.last;
         // Publishers of one journal are sent in order. Subscriptions would discard an earlier publisher's messages as
         // duplicates if they came later.
         let journals: Vec<_> = self.outbound.publications.values().filter_map(Publication::journal).collect();

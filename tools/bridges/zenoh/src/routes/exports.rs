@@ -119,12 +119,10 @@ impl Exports {
             self.announced.entry(entity.gid).or_insert_with(|| {
                 let key = token.to_key();
                 let declared = session.liveliness().declare_token(key.clone()).wait();
-                (
-                    key,
-                    declared
-                        .inspect_err(|reason| log::warn!("cannot show {:?} to the network: {reason}", entity.name))
-                        .ok(),
-                )
+                if let Err(reason) = &declared {
+                    log::warn!("cannot show {:?} to the network: {reason}", entity.name);
+                }
+                (key, declared.ok())
             });
         }
     }

@@ -39,13 +39,13 @@ pub(crate) fn filters(view: &View, links: &Arc<Links>) -> Filters {
         let (view, links, certificate) = (view.clone(), links.clone(), certificate.map(str::to_owned));
         let refusals = view.rules.are_about_peers().then(|| links.new_refusals())?;
         let mut rules = PeerRules { view, links, certificate, feeds: HashSet::new(), refusals };
-        Some(Box::new(move |direction, passing: FilterInput<'_>| rules.permit(direction, passing)) as Filter)
+        Some(Box::new(move |direction, input: FilterInput<'_>| rules.permit(direction, input)) as Filter)
     })
 }
 
 impl PeerRules {
-    fn permit(&mut self, direction: Direction, passing: FilterInput<'_>) -> bool {
-        match passing {
+    fn permit(&mut self, direction: Direction, input: FilterInput<'_>) -> bool {
+        match input {
             FilterInput::Token(key) => !token::is_token(key) && !key.contains('*') || self.permit_token(direction, key),
             FilterInput::Frame(frame) => self.permit_frame(direction, *frame),
             // The query with which a bridge asks its neighbour for the time.
