@@ -1,7 +1,7 @@
 //! Creates and removes the proxies of remote nodes and endpoints.
 
 use super::{Bridge, TICK};
-use crate::domain::proxy::{Proxy, RemovalCause};
+use crate::domain::{Proxy, RemovalCause};
 use crate::error::{Error, Result};
 use crate::format::frame::{self, FrameBody, Id, Site};
 use crate::format::token::{self, EndpointToken, Token};

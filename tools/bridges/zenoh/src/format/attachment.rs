@@ -3,7 +3,7 @@
 //!
 //! - The query has a parameter with the number of the client's oldest open call. The other bridge then keeps the
 //!   response until a later query shows that it has arrived. Older bridges ignore the parameter.
-//! - A *repeated* request has 8 more bytes in its attachment. Older bridges drop such a request, so they never execute
+//! - A repeated request has 8 more bytes in its attachment. Older bridges drop such a request, so they never execute
 //!   it twice. `rmw_zenoh_cpp` gets no repeated request.
 
 use shoal_rmw::action_names::{key_has_part, GET_RESULT};
@@ -11,6 +11,8 @@ use shoal_rmw::Gid;
 use std::time::Duration;
 use zenoh::bytes::ZBytes;
 use zenoh::query::Query;
+
+const LENGTH: usize = 33;
 
 /// The name of the query's parameter.
 const OLDEST_OPEN: &str = "shoal_open";
@@ -40,8 +42,6 @@ pub struct Attachment {
     /// The publisher or client.
     pub gid: Gid,
 }
-
-const LENGTH: usize = 33;
 
 impl Attachment {
     /// Encodes both numbers in little endian, followed by the length of the GID and the GID.

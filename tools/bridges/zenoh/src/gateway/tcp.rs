@@ -1,7 +1,10 @@
 //! What the kernel knows of a link's TCP connection, and the limit on the pauses between its retransmissions.
+
 use std::fmt;
 use std::os::fd::{AsRawFd, OwnedFd};
 use std::time::{Duration, Instant};
+
+const PERIOD: Duration = Duration::from_secs(1);
 
 /// The bytes that the peer has not acknowledged, whether or not they were sent. `None`: the kernel does not report it.
 #[allow(unsafe_code, reason = "no crate that the bridge uses has a safe form of this call")]
@@ -53,8 +56,6 @@ pub(super) fn limit_pauses(socket: &OwnedFd, round_trip: Duration) {
     // SAFETY: The descriptor is open, and the kernel reads one `int`.
     unsafe { libc::setsockopt(socket.as_raw_fd(), libc::IPPROTO_TCP, TCP_RTO_MAX_MS, place, length) };
 }
-
-const PERIOD: Duration = Duration::from_secs(1);
 
 /// The measurements of one period.
 #[derive(Clone, Copy)]

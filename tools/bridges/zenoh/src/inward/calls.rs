@@ -1,7 +1,7 @@
 //! Forwards the requests of remote clients to local services, through a proxy of each client.
 
 use super::executed::{Answer, Executed, Verdict};
-use crate::domain::message::Arrived;
+use crate::domain::Arrived;
 use crate::error::Result;
 use crate::format::attachment::{asks_for_result, Attachment, CallHeader, ALREADY_ANSWERED};
 use crate::format::token::EndpointToken;

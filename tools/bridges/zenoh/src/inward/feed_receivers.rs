@@ -4,7 +4,7 @@
 //! bridge's main loop. That loop gets all other frames, and sends all answers to the sending bridges.
 
 use super::watermarks::{stream_id, StreamId, Watermarks};
-use crate::domain::proxy::{Proxy, RemovalCause};
+use crate::domain::{Proxy, RemovalCause};
 use crate::error::{link, Result};
 use crate::format::frame::{Extension, Frame, FrameBody, Id, Site};
 use crate::link::outbox::{Outbox, Priorities};

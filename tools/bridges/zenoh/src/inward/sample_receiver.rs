@@ -5,8 +5,7 @@
 
 use super::order::{Next, ReorderBuffer};
 use super::watermarks::{stream_id, StreamId, Watermarks};
-use crate::domain::message::Arrived;
-use crate::domain::proxy::Proxy;
+use crate::domain::{Arrived, Proxy};
 use crate::format::attachment::Attachment;
 use crate::format::history;
 use crate::format::names::buffer_key;

@@ -2,7 +2,7 @@
 
 use super::sample_receiver::{stream_of, SampleReceiver, Target};
 use super::watermarks::StreamId;
-use crate::domain::proxy::RemovalCause;
+use crate::domain::RemovalCause;
 use crate::link::outbox::Outbox;
 use crate::routes::exports::Exports;
 use crate::routes::inbox::Inbox;

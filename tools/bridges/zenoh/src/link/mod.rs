@@ -2,7 +2,6 @@
 //!
 //! Start at `session`, which opens Zenoh behind the gateway, and `outbox`, which sends frames to other bridges.
 
-pub(crate) mod callers;
 pub(crate) mod clocks;
 pub(crate) mod latched;
 pub(crate) mod outbox;

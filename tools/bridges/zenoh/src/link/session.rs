@@ -1,9 +1,10 @@
-//! Opening Zenoh behind the gateway, to which Zenoh connects locally.
+//! Opens the Zenoh router behind the gateway, and the sessions through which the bridge uses it.
 
 use crate::error::{link, Result};
 use crate::gateway::sockets::LocalEndpoints;
 use serde_json::json;
 use shoal_bridge_core::options::LinkOptions;
+use std::sync::Arc;
 use zenoh::internal::runtime::{Runtime, RuntimeBuilder, ZRuntime};
 use zenoh::{Config, Session, Wait};
 
@@ -17,6 +18,9 @@ const HANDSHAKE_TIMEOUT: u64 = 86_400_000;
 /// How long Zenoh may wait for the gateway, in microseconds. Zenoh waits only while the gateway gets no CPU time.
 const BEFORE_DROP: u64 = 1_000_000;
 const BEFORE_CLOSE: u64 = 60_000_000;
+
+/// At most this many calls go through one session.
+const MAX_CALLS_PER_SESSION: usize = 2000;
 
 /// A Zenoh router, and the session through which the bridge uses it.
 pub(crate) struct Router {
@@ -76,5 +80,69 @@ impl Router {
         if let Err(reason) = self.session.close().wait().and_then(|()| self.runtime.close().wait()) {
             log::warn!("cannot close the Zenoh session: {reason}");
         }
+    }
+}
+
+/// The Zenoh sessions through which service calls go out.
+///
+/// A session keeps a timer for each query until its time limit, even if the query was answered at once. Closing the
+/// session frees them. So a session is used for some calls only, and is closed when the last of them has ended.
+pub(crate) struct Callers {
+    runtime: Runtime,
+    /// The open sessions. New calls use the last one.
+    sessions: Vec<Arc<Session>>,
+    calls: usize,
+}
+
+impl Callers {
+    pub(crate) fn new(runtime: Runtime) -> Self {
+        Self { runtime, sessions: Vec::new(), calls: 0 }
+    }
+
+    /// Returns the session for the next call. The caller has to hold it until the call has ended.
+    pub(crate) fn next(&mut self) -> zenoh::Result<Arc<Session>> {
+        self.calls += 1;
+        if let Some(session) = self.sessions.last().filter(|_| self.calls <= MAX_CALLS_PER_SESSION) {
+            return Ok(session.clone());
+        }
+        // Dropping a session closes it.
+        self.sessions.retain(|session| Arc::strong_count(session) > 1);
+        let session = Arc::new(zenoh::session::init(self.runtime.clone().into()).wait()?);
+        self.sessions.push(session.clone());
+        self.calls = 1;
+        Ok(session)
+    }
+
+    /// Ends the calls that are still open.
+    pub(crate) fn close(&mut self) {
+        for session in self.sessions.drain(..) {
+            drop(session.close().wait());
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::gateway::links::Links;
+    use crate::gateway::sockets::Gateway;
+
+    #[test]
+    fn the_timers_of_ended_calls_go_with_their_session() {
+        let options = LinkOptions::default();
+        let started = Gateway::start(&options, Links::new(|| ()), Box::new(|_| None), |at| Router::open(&options, at));
+        let (_gateway, router) = started.expect("a router without links");
+        let mut callers = Callers::new(router.runtime.clone());
+        let open = callers.next().expect("a session");
+        let ended: Vec<_> =
+            (0..5 * MAX_CALLS_PER_SESSION).map(|_| Arc::downgrade(&callers.next().expect("a session"))).collect();
+        let kept = ended.iter().filter(|session| session.upgrade().is_some()).count();
+        assert_eq!(
+            (kept, open.is_closed()),
+            (MAX_CALLS_PER_SESSION, false),
+            "only the calls beside the open one, and the last one"
+        );
+        callers.close();
+        router.close();
     }
 }

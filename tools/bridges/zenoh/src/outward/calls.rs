@@ -2,10 +2,10 @@
 
 use super::attempts::{Attempts, QueryNumber};
 use super::query::{self, warn_of_no_response};
-use crate::domain::proxy::RemovalCause;
+use crate::domain::RemovalCause;
 use crate::error::Result;
 use crate::format::attachment::{asks_for_result, Attachment, CallHeader, LONGEST_CALL};
-use crate::link::callers::Callers;
+use crate::link::session::Callers;
 use crate::routes::entity::Entity;
 use crate::routes::exports::Exports;
 use crate::routes::inbox::{Event, Inbox};

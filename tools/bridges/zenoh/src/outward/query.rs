@@ -1,10 +1,10 @@
 //! One attempt to call a remote service: a Zenoh query, and its replies.
 
 use super::attempts::QueryNumber;
-use crate::domain::message::Arrived;
+use crate::domain::Arrived;
 use crate::format::attachment::{asks_for_result, CallHeader, ALREADY_ANSWERED, LONGEST_CALL, TOO_LONG};
 use crate::format::names::parse_data_key;
-use crate::link::callers::Callers;
+use crate::link::session::Callers;
 use crate::routes::inbox::{Event, Inbox};
 use shoal_bridge_core::local::recorded;
 use shoal_bridge_core::local::services::{Call, CallId};
