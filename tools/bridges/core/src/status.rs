@@ -18,7 +18,7 @@ const REFUSED: &str = "refused";
 const OUTDATED_AFTER_SECONDS: f64 = 5.0;
 
 /// At most this many refusals are logged.
-const MAX_LOGGED_REFUSALS: usize = 20;
+const MAX_LOGGED: usize = 20;
 
 /// The traffic of one topic in one direction.
 #[derive(Clone, Debug, PartialEq, serde::Serialize, serde::Deserialize)]
@@ -296,12 +296,9 @@ impl StatusWriter {
         write(context, REFUSED, &self.refused);
         // `Rejections` logs the refusals for single peers.
         for refusal in topics_first(&self.refused).filter(|refusal| refusal.peer.is_none()) {
-            if self.logged.len() < MAX_LOGGED_REFUSALS && self.logged.insert(refusal.clone()) {
-                let more = if self.logged.len() == MAX_LOGGED_REFUSALS {
-                    "; `shoal bridge --status` lists the others"
-                } else {
-                    ""
-                };
+            if self.logged.len() < MAX_LOGGED && self.logged.insert(refusal.clone()) {
+                let more =
+                    if self.logged.len() == MAX_LOGGED { "; `shoal bridge --status` lists the others" } else { "" };
                 log::info!("{refusal}{more}");
             }
         }

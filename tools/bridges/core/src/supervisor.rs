@@ -15,10 +15,10 @@ use std::sync::mpsc::{channel, Receiver, RecvTimeoutError, Sender};
 use std::time::{Duration, Instant};
 
 /// The environment variable that passes the supervisor's process ID to the worker.
-const SUPERVISOR_VARIABLE: &str = "SHOAL_BRIDGE_SUPERVISOR";
+const PID_VAR: &str = "SHOAL_BRIDGE_SUPERVISOR";
 
 /// The variable that limits the number of glibc's heaps.
-const HEAPS_VARIABLE: &str = "MALLOC_ARENA_MAX";
+const HEAPS_VAR: &str = "MALLOC_ARENA_MAX";
 
 /// The supervisor counts waits of this length instead of reading a clock, so that a suspend does not make it replace
 /// the worker.
@@ -52,14 +52,14 @@ const MAX_RESTART_PAUSE: Duration = Duration::from_secs(5);
 /// # Errors
 /// The supervisor has ended.
 pub fn join() -> io::Result<Option<u32>> {
-    let Some(supervisor) = std::env::var(SUPERVISOR_VARIABLE).ok().and_then(|pid| pid.parse().ok()) else {
+    let Some(supervisor) = std::env::var(PID_VAR).ok().and_then(|pid| pid.parse().ok()) else {
         return Ok(None);
     };
     nix::sys::prctl::set_pdeathsig(Signal::SIGKILL)?;
-    let has_it = u32::try_from(getppid().as_raw()) == Ok(supervisor);
-    has_it
-        .then_some(Some(supervisor))
-        .ok_or_else(|| io::Error::other(format!("{SUPERVISOR_VARIABLE} names no parent; unset it")))
+    if u32::try_from(getppid().as_raw()) != Ok(supervisor) {
+        return Err(io::Error::other(format!("{PID_VAR} names no parent; unset it")));
+    }
+    Ok(Some(supervisor))
 }
 
 /// A worker reports that it makes progress.
@@ -144,14 +144,11 @@ pub fn supervise() -> io::Result<u8> {
 
 fn start(program: &Path, sender: Sender<Event>) -> io::Result<Child> {
     let mut command = Command::new(program);
-    command
-        .args(std::env::args_os().skip(1))
-        .env(SUPERVISOR_VARIABLE, std::process::id().to_string())
-        .stdout(Stdio::piped());
+    command.args(std::env::args_os().skip(1)).env(PID_VAR, std::process::id().to_string()).stdout(Stdio::piped());
     // glibc gives busy threads heaps of their own, and each heap keeps the memory of its largest burst. With one heap, the
     // burst after an outage reuses the memory of the previous burst, whichever thread handles it.
-    if std::env::var_os(HEAPS_VARIABLE).is_none() {
-        command.env(HEAPS_VARIABLE, "1");
+    if std::env::var_os(HEAPS_VAR).is_none() {
+        command.env(HEAPS_VAR, "1");
     }
     let cannot = |reason| io::Error::other(format!("cannot start {}: {reason}", program.display()));
     let mut worker = command.spawn().map_err(cannot)?;

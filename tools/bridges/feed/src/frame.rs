@@ -93,7 +93,7 @@ pub enum Extension {
     /// After entries, if the sender knows the receiver's clock.
     Entries(Timing),
     /// After each frame of a receiver.
-    Receiver(ReceiverReport),
+    Receiver(Feedback),
 }
 
 /// The ages of the entries in a frame, and the limits for these ages.
@@ -155,7 +155,7 @@ impl UpstreamLosses {
 
 /// The clock and the limits of a receiver.
 #[derive(Clone, Copy, Debug, PartialEq, Serialize, Deserialize)]
-pub struct ReceiverReport {
+pub struct Feedback {
     /// The receiver's clock.
     pub now: Time,
     /// The receiver refuses messages with more bytes.
@@ -316,8 +316,8 @@ mod tests {
         assert!((0..bytes.len()).all(|length| Frame::parse(&bytes[..length]).is_none()));
         assert_eq!(Frame::parse(&bytes), Some(frame.clone()));
 
-        let report = ReceiverReport { now: Time(8), longest: 9, max_age: None, was_late: true };
-        let extended = Frame { extension: Some(Extension::Receiver(report)), ..frame.clone() };
+        let feedback = Feedback { now: Time(8), longest: 9, max_age: None, was_late: true };
+        let extended = Frame { extension: Some(Extension::Receiver(feedback)), ..frame.clone() };
         assert_eq!(extended.to_bytes(), [&bytes[..], &[2, 8, 9, 0, 1]].concat());
         let accept = Accept { receipt: None, readers: Vec::new(), demands: Vec::new(), held: vec![7] };
         let holding = Frame { body: FrameBody::Accept(accept), ..extended.clone() };

@@ -53,8 +53,8 @@ impl Path {
         self.bound.map(|(local, remote)| remote + (now - local) - (now - local) / DRIFT)
     }
 
-    /// Records a frame that the receiver sent at the remote time `remote`. If it answers a frame of this bridge, `asked`
-    /// is the local time at which that frame was sent.
+    /// Records a frame that the receiver sent at its time `remote`. If it answers a frame of this bridge, `asked` is
+    /// the local time at which that frame was sent.
     pub(crate) fn record_clock(&mut self, now: Time, remote: Time, asked: Option<Time>) {
         let at_most = asked.map_or(Time(u64::MAX), |asked| remote + (now - asked));
         if self.at_least(now).is_none_or(|known| known < remote || known > at_most) {

@@ -1,9 +1,7 @@
 //! The receiving end of a feed. [`crate::frame`] describes the protocol.
 
 use crate::delivery::{Arrival, Delivery, StreamInfo};
-use crate::frame::{
-    Accept, Entry, Extension, FrameBody, Id, Item, Offer, Receipt, ReceiverReport, Timing, MAX_READERS,
-};
+use crate::frame::{Accept, Entry, Extension, Feedback, FrameBody, Id, Item, Offer, Receipt, Timing, MAX_READERS};
 use crate::interface::{Lane, LocalSubscription, Sink, Transmit, Watermark, MAX_SHORT_BYTES};
 use shoal_bridge_core::memory::history;
 use shoal_bridge_core::time::{least, span, Time};
@@ -396,7 +394,7 @@ impl<S: Sink> FeedReceiver<S> {
 
     fn transmit(&self, now: Time, body: FrameBody) -> Transmit {
         let ReceiveLimits { longest, max_age } = self.limits;
-        let extension = Some(Extension::Receiver(ReceiverReport { now, longest, max_age, was_late: self.was_late }));
+        let extension = Some(Extension::Receiver(Feedback { now, longest, max_age, was_late: self.was_late }));
         Transmit { extension, lane: self.answer_lane, ..Transmit::urgent(self.round, body) }
     }
 

@@ -3,9 +3,7 @@
 
 use crate::batcher::{Batch, Batcher, Capacity};
 use crate::filter::KeyOf;
-use crate::frame::{
-    Accept, Extension, FrameBody, Id, Item, Offer, Position, Receipt, ReceiverReport, Timing, MAX_READERS,
-};
+use crate::frame::{Accept, Extension, Feedback, FrameBody, Id, Item, Offer, Position, Receipt, Timing, MAX_READERS};
 use crate::interface::{Lane, Step, TooLong, Transmit, MAX_SHORT_BYTES};
 use crate::path::Path;
 use crate::window::{Sent, Window, BATCH};
@@ -22,9 +20,9 @@ use shoal_rmw::{Qos, Result};
 use std::collections::HashMap;
 use std::time::Duration;
 
-/// How long the sender waits for an answer before it asks again. That doubles each time, up to [`MAX_RETRY_INTERVAL`].
-const MIN_RETRY_INTERVAL: Duration = Duration::from_millis(250);
-const MAX_RETRY_INTERVAL: Duration = Duration::from_secs(4);
+/// How long the sender waits for an answer before it asks again. That doubles each time, up to [`MAX_RETRY`].
+const MIN_RETRY: Duration = Duration::from_millis(250);
+const MAX_RETRY: Duration = Duration::from_secs(4);
 
 /// During the UDP fallback, no message is added to a frame with so many bytes. A frame is lost with any of its
 /// datagrams.
@@ -70,7 +68,7 @@ pub struct FeedSender {
     /// The last message that each lagging subscription has taken. See [`Receipt::behind`].
     behind: HashMap<Id, u64>,
     /// The receiver's limits and clock. `None`: the receiver runs a release that does not report them.
-    report: Option<ReceiverReport>,
+    feedback: Option<Feedback>,
     has_lost_receiver: bool,
     heartbeat: Option<Heartbeat>,
     /// The publisher has sent nothing yet, so it may still become a work queue.
@@ -96,12 +94,12 @@ impl FeedSender {
             uses_fallback: false,
             arrived: None,
             behind: HashMap::new(),
-            report: None,
+            feedback: None,
             has_lost_receiver: false,
             heartbeat: Heartbeat::new(&qos),
             is_unused: true,
             retry_at: Some(Time::default()),
-            retry_interval: MIN_RETRY_INTERVAL,
+            retry_interval: MIN_RETRY,
         }
     }
 
@@ -111,7 +109,7 @@ impl FeedSender {
         self.is_open = false;
         self.offered = None;
         self.retry_at = Some(Time::default());
-        self.retry_interval = MIN_RETRY_INTERVAL;
+        self.retry_interval = MIN_RETRY;
     }
 
     /// What the receiver has confirmed. `None` before the first round.
@@ -211,7 +209,7 @@ impl FeedSender {
         }
         if self.uses_fallback || fallback == UdpFallback::None {
             self.retry_at = self.retry_at.and(Some(Time::default()));
-            self.retry_interval = MIN_RETRY_INTERVAL;
+            self.retry_interval = MIN_RETRY;
         }
     }
 
@@ -243,29 +241,27 @@ impl FeedSender {
         step: Step<'_, impl Stream>,
         round: u32,
         body: FrameBody,
-        report: Option<ReceiverReport>,
+        feedback: Option<Feedback>,
     ) -> Traffic {
         match (body, self.is_open, round == self.round) {
             (FrameBody::Ask, true, _) | (FrameBody::Ask, false, true) => self.offer_again(),
             // The offer is on its way, or was lost: repeat it soon.
-            (FrameBody::Ask, false, false) => {
-                self.retry_at = least([self.retry_at, Some(step.now + MIN_RETRY_INTERVAL)])
-            }
+            (FrameBody::Ask, false, false) => self.retry_at = least([self.retry_at, Some(step.now + MIN_RETRY)]),
             (FrameBody::Accept(accept), false, true) => {
-                self.report = report;
+                self.feedback = feedback;
                 if let Some(offered) = self.offered {
                     step.path.record_round_trip(step.now, step.now - offered);
                 }
-                if let Some(report) = report {
-                    step.path.record_clock(step.now, report.now, self.offered);
+                if let Some(feedback) = feedback {
+                    step.path.record_clock(step.now, feedback.now, self.offered);
                 }
                 return self.open(step, accept);
             }
             (FrameBody::Receipt(receipt), true, true) => {
                 let Position { number, sequence, .. } = receipt.position;
-                self.report = report.or(self.report);
-                if let Some(report) = report {
-                    step.path.record_clock(step.now, report.now, self.window.sent_at(number));
+                self.feedback = feedback.or(self.feedback);
+                if let Some(feedback) = feedback {
+                    step.path.record_clock(step.now, feedback.now, self.window.sent_at(number));
                 }
                 if number > self.batcher.number || sequence > step.stream.head() {
                     self.offer_again();
@@ -312,14 +308,14 @@ impl FeedSender {
             self.behind = step.join_points.keys().map(|reader| (*reader, self.batcher.cursor.sequence)).collect();
         }
         self.batcher.begin_round(step.stream, demands, held);
-        self.window.begin_round(step.now, self.report.is_some_and(|report| report.was_late));
+        self.window.begin_round(step.now, self.feedback.is_some_and(|feedback| feedback.was_late));
         if let Some(heartbeat) = &mut self.heartbeat {
             heartbeat.restart();
         }
         self.is_open = true;
         self.had_impossible_position = false;
         self.retry_at = Some(step.now);
-        self.retry_interval = MIN_RETRY_INTERVAL;
+        self.retry_interval = MIN_RETRY;
         traffic
     }
 
@@ -342,7 +338,7 @@ impl FeedSender {
         self.batcher.confirm(&receipt);
         if self.arrived.is_none_or(|before| before.sequence != receipt.position.sequence) {
             self.retry_at = None;
-            self.retry_interval = MIN_RETRY_INTERVAL;
+            self.retry_interval = MIN_RETRY;
         }
 
         self.arrived = Some(receipt.position);
@@ -359,39 +355,37 @@ impl FeedSender {
         out: &mut Vec<Transmit>,
     ) -> Result<Option<Time>> {
         self.check_for_a_queue(step.stream)?;
-        if self.is_open && self.window.is_overdue(step.now, MAX_RETRY_INTERVAL) {
+        if self.is_open && self.window.is_overdue(step.now, MAX_RETRY) {
             // No receipt has come for long, so offer again. A bridge on the way that enforces access rules drops the
             // entries of a feed whose offer it has not seen.
             self.offer_again();
         }
         let is_retry_due = self.retry_at.take_if(|at| *at <= step.now).is_some();
         if is_retry_due {
-            self.retry_interval = MAX_RETRY_INTERVAL.min(2 * self.retry_interval);
+            self.retry_interval = MAX_RETRY.min(2 * self.retry_interval);
         }
         if !self.is_open {
             if is_retry_due {
                 out.push(self.offer(step.now));
             }
-            return Ok(least([
-                self.send_heartbeat(&step, out),
-                Some(*self.retry_at.get_or_insert(step.now + self.retry_interval)),
-            ]));
+            let heartbeat = self.send_heartbeat(&step, out);
+            return Ok(least([heartbeat, Some(*self.retry_at.get_or_insert(step.now + self.retry_interval))]));
         }
-        step.limits.max_age = least([step.limits.max_age, self.report.and_then(|report| report.max_age)]);
+        step.limits.max_age = least([step.limits.max_age, self.feedback.and_then(|feedback| feedback.max_age)]);
         self.batcher.prepare(&mut step)?;
         self.window.reset_if_idle(step.now);
         let mut batch = Batch::default();
         let capacity = Capacity {
             has_room: self.window.has_room(step.now, step.path),
             batch_bytes: if self.uses_fallback { FALLBACK_BATCH_BYTES } else { BATCH / 2 },
-            message_bytes: self.report.map(|report| report.longest),
+            message_bytes: self.feedback.map(|feedback| feedback.longest),
         };
         let filled = self.batcher.fill(&mut batch, &step, budget, capacity);
         self.uses_fallback &= self.batcher.longest <= MAX_FALLBACK_MESSAGE_BYTES;
         // Age limits and heartbeats need the receiver's clock, which each receipt reports.
         let has_age_limit = step.limits.max_age.or(span(self.qos.lifespan)).is_some() || step.limits.needs_ages;
         let expires = has_age_limit || self.heartbeat.is_some();
-        let clock_due = step.path.stale_at().filter(|_| expires && self.report.is_some() && self.window.is_empty());
+        let clock_due = step.path.stale_at().filter(|_| expires && self.feedback.is_some() && self.window.is_empty());
         let has_losses = self.batcher.upstream.has_unsent(step.stream);
         let needs_receipt =
             has_losses || is_retry_due && self.awaits_a_receipt() || clock_due.is_some_and(|due| due <= step.now);
@@ -407,7 +401,7 @@ impl FeedSender {
     }
 
     fn send_heartbeat(&mut self, step: &Step<'_, impl Stream>, out: &mut Vec<Transmit>) -> Option<Time> {
-        let (heartbeat, clock) = (self.heartbeat.as_mut()?, self.report.and(step.path.clock(step.now))?);
+        let (heartbeat, clock) = (self.heartbeat.as_mut()?, self.feedback.and(step.path.clock(step.now))?);
         let alive =
             |age| Transmit { lane: Lane::Datagram, ..Transmit::urgent(self.round, FrameBody::Alive(clock - age)) };
         out.extend(heartbeat.poll(step.now, step.stream).map(alive));
@@ -439,7 +433,7 @@ impl FeedSender {
 
     fn transmit(&mut self, batch: Batch, step: &Step<'_, impl Stream>) -> Transmit {
         let Batch { entries, payload, ages, traffic, must_arrive } = batch;
-        let (clock, limits) = (self.report.and(step.path.clock(step.now)), step.limits);
+        let (clock, limits) = (self.feedback.and(step.path.clock(step.now)), step.limits);
         let is_lossy = clock.is_some() && self.batcher.is_lossy(&limits);
         let may_skip = is_lossy && self.window.may_skip();
         let may_be_lost = is_lossy && !must_arrive;

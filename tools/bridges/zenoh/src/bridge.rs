@@ -99,12 +99,12 @@ pub struct Bridge {
     /// The local entities that the rules hide from the network.
     hidden: Vec<Refusal>,
     senders: Senders,
-    outgoing_calls: OutgoingCalls,
+    outgoing: OutgoingCalls,
     samples: SampleReceivers,
     feeds: FeedReceivers,
     /// The traffic that `samples` and `feeds` have received.
     arrived: Counters,
-    incoming_calls: IncomingCalls,
+    incoming: IncomingCalls,
     events: Receiver<Event>,
     inbox: Inbox,
     handover: Handover,
@@ -154,11 +154,11 @@ impl Bridge {
             exports: Exports::new(site, &options.view),
             hidden: Vec::new(),
             senders: Senders::new(member.context.clone(), options.topics.clone()),
-            outgoing_calls: OutgoingCalls::new(member.context.clone(), options.patience),
+            outgoing: OutgoingCalls::new(member.context.clone(), options.patience),
             samples: SampleReceivers::default(),
             feeds,
             arrived: Counters::default(),
-            incoming_calls: IncomingCalls::new(
+            incoming: IncomingCalls::new(
                 member.context.clone(),
                 now(),
                 options.patience.saturating_add(options.link.timeout),
@@ -198,7 +198,7 @@ impl Bridge {
             self.callers.close();
             self.router.close();
         });
-        self.outgoing_calls.save();
+        self.outgoing.save();
         self.cut_off_publishers();
         // This fails only in a forked child.
         let _ = self.member.context.shutdown_and_hide();
@@ -244,11 +244,11 @@ impl Bridge {
     /// service gets the message that the service publishes: the remote bridge has the subscription before the request.
     fn forward_calls(&mut self) -> Result<Option<Time>> {
         let taken = now();
-        let has_requests = self.outgoing_calls.take(taken);
-        if self.incoming_calls.take_responses(taken) || has_requests {
+        let has_requests = self.outgoing.take(taken);
+        if self.incoming.take_responses(taken) || has_requests {
             self.check_graph()?;
             if self.needs_sync {
-                self.outgoing_calls.save_if_due(taken);
+                self.outgoing.save_if_due(taken);
             }
             if self.needs_sync && self.next_urgent_sync > Instant::now() {
                 let pause = self.next_urgent_sync.saturating_duration_since(Instant::now());
@@ -256,20 +256,14 @@ impl Bridge {
             } else if self.needs_sync {
                 self.sync_graph()?;
             }
-            self.incoming_calls.send_responses();
+            self.incoming.send_responses();
         }
         if has_requests {
             self.announce_departed_clients(taken);
-            self.outgoing_calls.send(
-                taken,
-                self.outbox.has_room_for_calls(),
-                &mut self.callers,
-                &self.exports,
-                &self.inbox,
-            );
+            self.outgoing.send(taken, self.outbox.has_room_for_calls(), &mut self.callers, &self.exports, &self.inbox);
         }
-        self.outgoing_calls.save_if_due(taken);
-        Ok(self.outgoing_calls.due())
+        self.outgoing.save_if_due(taken);
+        Ok(self.outgoing.due())
     }
 
     /// Probes the sites that do not answer, and reports them to a DDS bridge of the domain. Returns when to check
@@ -313,12 +307,12 @@ impl Bridge {
         self.senders.tidy();
         self.senders.update_links(&self.outbox);
         if let Some(lost) = self.outbox.links.lost() {
-            self.outgoing_calls.on_link_lost(now(), now() - lost.elapsed());
+            self.outgoing.on_link_lost(now(), now() - lost.elapsed());
         }
         self.exports.tidy(now());
-        self.outgoing_calls.tidy(now(), &self.exports);
+        self.outgoing.tidy(now(), &self.exports);
         self.feeds.tidy(now(), self.samples.streams());
-        self.incoming_calls.tidy(now());
+        self.incoming.tidy(now());
         self.write_status();
         Ok(())
     }
@@ -326,7 +320,7 @@ impl Bridge {
     /// Waits until there is something to do.
     fn sleep(&mut self, until: Instant) -> Result<()> {
         let guards = [Waitable::Guard(self.member.node.graph_guard()), Waitable::Guard(&self.member.wake_up)];
-        let items = guards.into_iter().chain(self.senders.waitables()).chain(self.incoming_calls.waitables());
+        let items = guards.into_iter().chain(self.senders.waitables()).chain(self.incoming.waitables());
         let items: Vec<_> = items.collect();
         let mut ready = vec![false; items.len()];
         wait(&self.member.context, &items, &mut ready, Some(until.saturating_duration_since(Instant::now())))?;
@@ -348,12 +342,12 @@ impl Bridge {
         // The first message that arrives needs its watermark.
         self.feeds.inherit(now(), left_behind(&files, &living));
         // Listen before the tokens are declared: a remote client or publisher may send as soon as it sees a token.
-        self.incoming_calls.set_services(now(), session, &self.exports.served, &self.inbox);
-        let fed = self.feeds.set_subscriptions(&self.exports);
-        self.samples.set_subscriptions(session, &self.exports, &fed, &self.inbox);
+        self.incoming.set_services(now(), session, &self.exports.served, &self.inbox);
+        let fed = self.feeds.update(&self.exports);
+        self.samples.update(session, &self.exports, &fed, &self.inbox);
         self.exports.announce(session, &own);
         self.network.nodes.refresh(self.member.context.id(), &entries);
-        self.outgoing_calls.inherit(now(), left_behind(&files, &living));
+        self.outgoing.inherit(now(), left_behind(&files, &living));
         self.handover.follow(&entries);
         if self.handover.has_others() {
             self.expire();

@@ -18,7 +18,7 @@ pub(super) const CAPACITY: usize = 160;
 
 /// A bridge counts as active for this long after it has named a message. An older log may be that of a publisher whose
 /// clock was ahead of its successor's.
-const ACTIVE_PERIOD: Duration = Duration::from_secs(5);
+const ACTIVE_FOR: Duration = Duration::from_secs(5);
 
 /// The numbers of outdated copies lie in a range of this size before the number of the next named message.
 const OUTDATED_NUMBERS: u32 = 1 << 30;
@@ -159,7 +159,7 @@ impl Log {
     }
 
     fn is_active(&self, now: Time, bridge: Carrier) -> bool {
-        self.progress[bridge as usize].named_at.is_some_and(|at| now - at < ACTIVE_PERIOD)
+        self.progress[bridge as usize].named_at.is_some_and(|at| now - at < ACTIVE_FOR)
     }
 
     /// `None` also if the node has several publishers of the topic, whose messages have no common order. Their origins
@@ -264,7 +264,7 @@ mod tests {
         let mut now = Time::default();
         // In the last outage, the origins alternate as those of two publishers do.
         for (outage, origin, length) in
-            [(1, 1, 2 * ACTIVE_PERIOD), (2, 2, PATIENCE), (3, 3, 2 * ACTIVE_PERIOD), (4, 2, ACTIVE_PERIOD)]
+            [(1, 1, 2 * ACTIVE_FOR), (2, 2, PATIENCE), (3, 3, 2 * ACTIVE_FOR), (4, 2, ACTIVE_FOR)]
         {
             log.name(now, Dds, message(origin, 10 * outage + 1), FRESH);
             now = now + length;
@@ -285,7 +285,7 @@ mod tests {
     fn a_history_arrives_once_and_the_part_beyond_the_log_is_reported() {
         let mut robot = Robot::default();
         robot.receive(Dds, 1..=200, true);
-        robot.now = robot.now + 100 * ACTIVE_PERIOD;
+        robot.now = robot.now + 100 * ACTIVE_FOR;
         robot.receive(Dds, 1..=200, true);
         robot.receive(Zenoh, 1..=201, true);
         assert_eq!((robot.taken, robot.repeated), (Vec::from_iter(1..=201), 200 - CAPACITY as u64));
@@ -295,7 +295,7 @@ mod tests {
     fn a_publisher_whose_clock_is_behind_that_of_an_earlier_one_gets_through() {
         let mut robot = Robot::default();
         robot.receive(Dds, [900], false);
-        robot.now = robot.now + ACTIVE_PERIOD;
+        robot.now = robot.now + ACTIVE_FOR;
         robot.receive(Zenoh, 1..=2, false);
         assert_eq!(robot.taken, [900, 1, 2]);
     }
@@ -325,7 +325,7 @@ mod tests {
         let mut robot = Robot::default();
         robot.receive(Dds, [1], false);
         let is_silent = |robot: &Robot, later| robot.log.is_silent(Time::default() + later, Zenoh);
-        assert_eq!([PATIENCE, 2 * PATIENCE, ACTIVE_PERIOD].map(|later| is_silent(&robot, later)), [false, true, false]);
+        assert_eq!([PATIENCE, 2 * PATIENCE, ACTIVE_FOR].map(|later| is_silent(&robot, later)), [false, true, false]);
         robot.receive(Zenoh, [1], false);
         assert!(!is_silent(&robot, 2 * PATIENCE));
     }

@@ -308,15 +308,15 @@ impl Site {
         while let Some(frame) = self.back.receive(now) {
             self.allowance.record_received(now, stream.sent(), &frame);
             let Transmit { round, body, extension, .. } = frame;
-            let report = extension.map(|extension| match extension {
-                Extension::Receiver(report) => report,
+            let feedback = extension.map(|extension| match extension {
+                Extension::Receiver(feedback) => feedback,
                 other => panic!("a receiver has sent {other:?}"),
             });
             self.sender.on_frame(
                 Step { now, stream, join_points: &mut self.join_points, path: &mut self.path, limits },
                 round,
                 body,
-                report,
+                feedback,
             );
         }
         let (step, mut frames) =

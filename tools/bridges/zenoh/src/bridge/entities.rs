@@ -37,7 +37,7 @@ impl Bridge {
         if let Some(entity) = self.network.entities.get(key) {
             self.network.absent.remove(key);
             self.network.probed.remove(&entity.id());
-            self.outgoing_calls.on_token_returned(now(), entity);
+            self.outgoing.on_token_returned(now(), entity);
             if let Some(site) = entity.site() {
                 self.network.sites.record_declaration(site, Instant::now());
             }
@@ -77,7 +77,7 @@ impl Bridge {
                 self.senders.set_absent(entity, true);
                 self.needs_sync |= self.network.is_on_dds(entity);
                 if entity.kind() == Kind::Service {
-                    self.outgoing_calls.on_service_absent(entity);
+                    self.outgoing.on_service_absent(entity);
                 }
                 let site = entity.site().filter(|site| self.network.sites.name(*site).is_some());
                 if let Some(site) = site.filter(|_| entity.kind() != Kind::Publisher) {
@@ -111,9 +111,9 @@ impl Bridge {
     fn remove(&mut self, key: &str, cause: RemovalCause) {
         self.remove_proxy(key, cause);
         let gid = token::gid(key);
-        self.incoming_calls.remove(&gid);
+        self.incoming.remove(&gid);
         if cause == RemovalCause::Left {
-            self.incoming_calls.on_client_left(now(), &gid);
+            self.incoming.on_client_left(now(), &gid);
         }
         self.network.probed.remove(&frame::id(&gid));
         if let Some(site) = self.network.entities.remove(key).and_then(|entity| entity.site()) {
@@ -158,7 +158,7 @@ impl Bridge {
 
     /// Announces the local clients that have left before their requests to another bridge were sent.
     pub(super) fn announce_departed_clients(&mut self, now: Time) {
-        for (client, key) in self.outgoing_calls.departed_clients(&self.exports) {
+        for (client, key) in self.outgoing.departed_clients(&self.exports) {
             let mut services = self.network.entities.values().filter(|entity| entity.kind() == Kind::Service);
             if let Some(service) = services.find(|service| service.site().is_some() && *service.topic == *key) {
                 self.exports.announce_departed_client(now, &self.outbox.session, client, &service.original);
@@ -237,7 +237,7 @@ impl Bridge {
         // Only the bridge that has the proxy of a remote client answers the client's requests.
         for client in self.network.entities.values().filter(|entity| entity.kind() == Kind::Client) {
             if self.network.nodes.is_elsewhere(self.member.context.id(), &client.token.node) {
-                self.incoming_calls.hand_over(client.gid);
+                self.incoming.hand_over(client.gid);
             }
         }
     }
@@ -300,12 +300,12 @@ impl Bridge {
                 self.senders.add(entity, &endpoint.name, relay, &self.network.sites, resumes);
             }
             Kind::Service => {
-                self.outgoing_calls.add(now(), entity, &node, &endpoint.endpoint(), &self.inbox)?;
+                self.outgoing.add(now(), entity, &node, &endpoint.endpoint(), &self.inbox)?;
                 if self.network.absent.contains_key(key) {
-                    self.outgoing_calls.on_service_absent(entity);
+                    self.outgoing.on_service_absent(entity);
                 }
             }
-            Kind::Client => self.incoming_calls.add(&entity.topic, entity.gid, &node, endpoint)?,
+            Kind::Client => self.incoming.add(&entity.topic, entity.gid, &node, endpoint)?,
             Kind::Node => {}
         }
         Ok(())
@@ -370,8 +370,8 @@ impl Bridge {
             (Kind::Publisher, Some(_)) => self.feeds.remove(entity.id(), cause),
             (Kind::Publisher, None) => self.samples.remove(&entity.topic, &entity.gid, cause),
             (Kind::Subscription, _) => self.senders.remove(entity),
-            (Kind::Service, _) => self.outgoing_calls.remove(now(), entity, cause),
-            (Kind::Client, _) => self.incoming_calls.remove(&entity.gid),
+            (Kind::Service, _) => self.outgoing.remove(now(), entity, cause),
+            (Kind::Client, _) => self.incoming.remove(&entity.gid),
             (Kind::Node, _) => {}
         }
     }

@@ -55,11 +55,9 @@ impl Bridge {
             Event::Received(feed) => self.feeds.on_entries(feed),
             Event::History { topic, history_key } => self.samples.fetch(&self.outbox.session, &topic, &history_key),
             Event::NoRoom => self.samples.retry_soon(),
-            Event::Request(query) => self.incoming_calls.on_query(now(), query),
-            Event::Asked(key) => self.outgoing_calls.on_request(key),
-            Event::QueryEnded { call, number, is_settled } => {
-                self.outgoing_calls.end_query(now(), call, number, is_settled)
-            }
+            Event::Request(query) => self.incoming.on_query(now(), query),
+            Event::Asked(key) => self.outgoing.on_request(key),
+            Event::QueryEnded { call, number, is_settled } => self.outgoing.end_query(now(), call, number, is_settled),
         }
     }
 

@@ -23,7 +23,7 @@ use zenoh_protocol::zenoh::PushBody;
 const ENVELOPE: usize = 64 << 10;
 
 /// A message to which the rules apply.
-pub(crate) enum FilterInput<'a> {
+pub(crate) enum Subject<'a> {
     Token(&'a str),
     Sample(&'a str),
     Frame(Box<Frame>),
@@ -32,7 +32,7 @@ pub(crate) enum FilterInput<'a> {
 }
 
 /// Applies the rules for one link, and returns whether a message may pass.
-pub(crate) type Filter = Box<dyn FnMut(Direction, FilterInput<'_>) -> bool + Send + Sync>;
+pub(crate) type Filter = Box<dyn FnMut(Direction, Subject<'_>) -> bool + Send + Sync>;
 
 /// The result of checking one batch.
 #[derive(Default)]
@@ -210,7 +210,7 @@ impl Inspector {
         let Some(key) = key_of(&message.body) else { return self.count(direction, &message.body, "", out) };
         let key = checked(&self.keys, direction, key, out)?;
         if let Some(filter) = &mut self.filter {
-            if filter_input(&message.body, &key).is_some_and(|input| !filter(direction, input)) {
+            if subject_of(&message.body, &key).is_some_and(|subject| !filter(direction, subject)) {
                 return None;
             }
         }
@@ -272,7 +272,7 @@ fn key_of(body: &NetworkBody) -> Option<&WireExpr<'static>> {
 }
 
 /// Converts a message for the rules. `None`: no rule applies to this kind of message.
-fn filter_input<'a>(body: &NetworkBody, key: &'a str) -> Option<FilterInput<'a>> {
+fn subject_of<'a>(body: &NetworkBody, key: &'a str) -> Option<Subject<'a>> {
     match body {
         NetworkBody::Push(push) => {
             let attachment = match &push.payload {
@@ -280,12 +280,12 @@ fn filter_input<'a>(body: &NetworkBody, key: &'a str) -> Option<FilterInput<'a>>
                 _ => None,
             };
             let frame = attachment.and_then(|attachment| Frame::parse(&attachment.buffer.contiguous()));
-            Some(frame.map(Box::new).map_or(FilterInput::Sample(key), FilterInput::Frame))
+            Some(frame.map(Box::new).map_or(Subject::Sample(key), Subject::Frame))
         }
-        NetworkBody::Request(_) => Some(FilterInput::Query(key)),
-        NetworkBody::Response(_) => Some(FilterInput::Reply(key)),
+        NetworkBody::Request(_) => Some(Subject::Query(key)),
+        NetworkBody::Response(_) => Some(Subject::Reply(key)),
         NetworkBody::Declare(declare) => {
-            matches!(declare.body, DeclareBody::DeclareToken(_)).then_some(FilterInput::Token(key))
+            matches!(declare.body, DeclareBody::DeclareToken(_)).then_some(Subject::Token(key))
         }
         _ => None,
     }

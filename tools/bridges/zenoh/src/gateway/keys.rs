@@ -31,8 +31,8 @@ const MAX_SITES: usize = 1 << 16;
 const MAX_EXTRA_KEYS: usize = 20_000;
 
 /// Three limits for the keys of a link, because Zenoh hangs when it runs out of key numbers. At the first, the gateway
-/// connects again, unless it started with more keys. At the second, the peer's new keys are refused. At the third, the
-/// link is closed.
+/// connects again, unless the link started with more keys. At the second, the peer's new keys are refused. At the
+/// third, the link is closed.
 const NUMBERS: [usize; 3] = [60_000, 63_000, 65_000];
 
 /// The declarations of one link.

@@ -50,7 +50,7 @@ struct History {
     /// A request that was first sent earlier may have been executed without a record.
     complete_since: Time,
     /// The requests up to this number that are not in `calls` may have been executed.
-    maybe_executed: i64,
+    uncertain: i64,
     /// The number in the client's file.
     recorded: i64,
     oldest_open: i64,
@@ -82,14 +82,7 @@ impl History {
         let number = |(bytes, _): (Vec<u8>, _)| bytes.first_chunk().copied().map_or(i64::MAX, i64::from_le_bytes);
         let recorded = files::read(context, &file_of(client)).map_or(0, number);
         let complete_since = now - age_of(context, COMPLETE_SINCE).unwrap_or_default();
-        Self {
-            complete_since,
-            maybe_executed: recorded,
-            recorded,
-            oldest_open: 0,
-            calls: BTreeMap::new(),
-            forget_at: now,
-        }
+        Self { complete_since, uncertain: recorded, recorded, oldest_open: 0, calls: BTreeMap::new(), forget_at: now }
     }
 }
 
@@ -113,7 +106,7 @@ impl Executed {
             (Some(Some((_, answer))), _) => Verdict::Answered(answer.clone()),
             (Some(None), _) => Verdict::Executed,
             (None, _) if sequence < history.oldest_open => Verdict::Closed,
-            (None, Some(age)) if sequence <= history.maybe_executed || now - age < history.complete_since => {
+            (None, Some(age)) if sequence <= history.uncertain || now - age < history.complete_since => {
                 Verdict::Executed
             }
             (None, _) => Verdict::Execute,
@@ -126,8 +119,7 @@ impl Executed {
         let Some(history) = self.clients.get_mut(client).filter(|_| header.oldest_open.is_some()) else { return };
         history.calls.insert(sequence, None);
         if history.calls.len() > MAX_CALLS {
-            history.maybe_executed =
-                history.calls.pop_first().map_or(0, |(oldest, _)| oldest).max(history.maybe_executed);
+            history.uncertain = history.calls.pop_first().map_or(0, |(oldest, _)| oldest).max(history.uncertain);
         }
         if sequence > history.recorded {
             history.recorded = sequence;

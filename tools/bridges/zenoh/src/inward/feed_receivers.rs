@@ -94,12 +94,8 @@ impl FeedReceivers {
         let (shared, shared_watermarks, inbox) = (all.clone(), watermarks.clone(), inbox.clone());
         let frames = session.declare_subscriber(address).allowed_origin(Locality::Remote);
         let frames = frames.callback(move |sample| receive(&shared, &shared_watermarks, &inbox, &sample)).wait();
-        Ok(Self {
-            all,
-            watermarks,
-            due: HashMap::new(),
-            _frames: frames.map_err(link("cannot listen to other bridges"))?,
-        })
+        let frames = frames.map_err(link("cannot listen to other bridges"))?;
+        Ok(Self { all, watermarks, due: HashMap::new(), _frames: frames })
     }
 
     /// Calls `change` on a feed, and updates the time at which the feed is due. `None`: there is no feed with this ID.
@@ -137,16 +133,16 @@ impl FeedReceivers {
     }
 
     /// Passes the local subscriptions to each feed. Returns the keys of the topics that have feeds.
-    pub(crate) fn set_subscriptions(&mut self, exports: &Exports) -> HashSet<String> {
+    pub(crate) fn update(&mut self, exports: &Exports) -> HashSet<String> {
         let feeds: Vec<_> = self.all.lock().keys().copied().collect();
         let watermarks = self.watermarks.clone();
-        let set_subscriptions = |feed: &mut Feed| {
+        let update = |feed: &mut Feed| {
             if feed.receiver.set_subscriptions(exports.readers(&feed.key)) {
                 feed.record_watermark(now(), &watermarks);
             }
             feed.key.clone()
         };
-        feeds.into_iter().filter_map(|feed| self.with(feed, set_subscriptions)).collect()
+        feeds.into_iter().filter_map(|feed| self.with(feed, update)).collect()
     }
 
     /// Handles a sender's frame that Zenoh's threads have passed on to the main loop.

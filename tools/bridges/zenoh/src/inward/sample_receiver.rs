@@ -30,7 +30,7 @@ use zenoh::sample::{Locality, Sample, SampleKind};
 use zenoh::{Session, Wait};
 
 /// Limits for the messages that arrive before the token of their publisher: their number, their bytes and their age.
-const MAX_EARLY_MESSAGES: usize = 2048;
+const MAX_EARLY: usize = 2048;
 const MAX_EARLY_BYTES: usize = 16 << 20;
 const EARLY_TIMEOUT: Duration = Duration::from_secs(5);
 
@@ -196,16 +196,16 @@ impl State {
         self.missed.insert(gid, history_key);
     }
 
-    fn keep_early(&mut self, arrived_at: Instant, message: Sample) {
-        let is_old = |(arrived_at, _): &(Instant, Sample)| arrived_at.elapsed() > EARLY_TIMEOUT;
-        while self.early.len() >= MAX_EARLY_MESSAGES
+    fn keep_early(&mut self, arrival: Instant, message: Sample) {
+        let is_old = |(arrival, _): &(Instant, Sample)| arrival.elapsed() > EARLY_TIMEOUT;
+        while self.early.len() >= MAX_EARLY
             || self.early_bytes > MAX_EARLY_BYTES
             || self.early.front().is_some_and(is_old)
         {
             self.early_bytes -= self.early.pop_front().map_or(self.early_bytes, |(_, early)| early.payload().len());
         }
         self.early_bytes += message.payload().len();
-        self.early.push_back((arrived_at, message));
+        self.early.push_back((arrival, message));
     }
 }
 
@@ -274,9 +274,9 @@ impl SampleReceiver {
         }
         state.early_bytes = 0;
         let early =
-            std::mem::take(&mut state.early).into_iter().filter(|(arrived_at, _)| arrived_at.elapsed() < EARLY_TIMEOUT);
-        for (arrived_at, message) in early {
-            self.shared.on_message(state, arrived_at, message);
+            std::mem::take(&mut state.early).into_iter().filter(|(arrival, _)| arrival.elapsed() < EARLY_TIMEOUT);
+        for (arrival, message) in early {
+            self.shared.on_message(state, arrival, message);
         }
     }
 
@@ -348,12 +348,12 @@ impl Shared {
         }
     }
 
-    fn on_message(&self, state: &mut State, arrived_at: Instant, message: Sample) {
+    fn on_message(&self, state: &mut State, arrival: Instant, message: Sample) {
         let Some(Attachment { sequence, source_timestamp, gid }) = Attachment::of(message.attachment()) else {
             log::debug!("a message of {} says nothing of its publisher", self.key);
             return;
         };
-        let Some(stream) = state.streams.get_mut(&gid) else { return state.keep_early(arrived_at, message) };
+        let Some(stream) = state.streams.get_mut(&gid) else { return state.keep_early(arrival, message) };
         // Only the first message is checked for clock skew, because later messages may have waited for the link.
         let ahead = stream.order.is_new().then(|| source_timestamp as f64 / 1e9 - wall());
         if let Some(ahead) = ahead.filter(|ahead| ahead.abs() > MAX_SKEW_SECONDS) {
@@ -375,10 +375,8 @@ impl Shared {
         for message in messages {
             let Some(attachment) = Attachment::of(message.attachment()) else { continue };
             let Some(stream) = state.streams.get_mut(&attachment.gid) else {
-                state.miss(
-                    attachment.gid,
-                    history_key_of(&self.key, &message).unwrap_or_else(|| history::all(&self.key)),
-                );
+                let history_key = history_key_of(&self.key, &message).unwrap_or_else(|| history::all(&self.key));
+                state.miss(attachment.gid, history_key);
                 continue;
             };
             stream.record_history_key(&self.key, &message);

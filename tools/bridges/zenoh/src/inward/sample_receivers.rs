@@ -70,13 +70,7 @@ impl SampleReceivers {
     /// subscription, so receiving starts before any publisher is known. But a topic in `fed`, which other bridges send,
     /// is received only once an `rmw_zenoh_cpp` publisher is known: otherwise only those bridges' copies for
     /// `rmw_zenoh_cpp` would arrive, as duplicates.
-    pub(crate) fn set_subscriptions(
-        &mut self,
-        session: &Session,
-        exports: &Exports,
-        fed: &HashSet<String>,
-        inbox: &Inbox,
-    ) {
+    pub(crate) fn update(&mut self, session: &Session, exports: &Exports, fed: &HashSet<String>, inbox: &Inbox) {
         self.only_fed.clear();
         for key in exports.read.keys() {
             if self.topics.entry(key.clone()).or_default().publishers.is_empty() && fed.contains(key) {

@@ -20,7 +20,7 @@ const BEFORE_DROP: u64 = 1_000_000;
 const BEFORE_CLOSE: u64 = 60_000_000;
 
 /// At most this many calls go through one session.
-const MAX_CALLS_PER_SESSION: usize = 2000;
+const MAX_CALLS: usize = 2000;
 
 /// A Zenoh router, and the session through which the bridge uses it.
 pub(crate) struct Router {
@@ -102,7 +102,7 @@ impl Callers {
     /// Returns the session for the next call. The caller has to hold it until the call has ended.
     pub(crate) fn next(&mut self) -> zenoh::Result<Arc<Session>> {
         self.calls += 1;
-        if let Some(session) = self.sessions.last().filter(|_| self.calls <= MAX_CALLS_PER_SESSION) {
+        if let Some(session) = self.sessions.last().filter(|_| self.calls <= MAX_CALLS) {
             return Ok(session.clone());
         }
         // Dropping a session closes it.
@@ -134,12 +134,11 @@ mod tests {
         let (_gateway, router) = started.expect("a router without links");
         let mut callers = Callers::new(router.runtime.clone());
         let open = callers.next().expect("a session");
-        let ended: Vec<_> =
-            (0..5 * MAX_CALLS_PER_SESSION).map(|_| Arc::downgrade(&callers.next().expect("a session"))).collect();
+        let ended: Vec<_> = (0..5 * MAX_CALLS).map(|_| Arc::downgrade(&callers.next().expect("a session"))).collect();
         let kept = ended.iter().filter(|session| session.upgrade().is_some()).count();
         assert_eq!(
             (kept, open.is_closed()),
-            (MAX_CALLS_PER_SESSION, false),
+            (MAX_CALLS, false),
             "only the calls beside the open one, and the last one"
         );
         callers.close();

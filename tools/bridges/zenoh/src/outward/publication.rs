@@ -190,8 +190,8 @@ impl Publication {
     /// Handles a frame from the receiver of the feed. Returns the message and byte counts that it confirms.
     pub(super) fn on_frame(&mut self, now: Time, frame: Frame, relays: &Relays<Id>, path: &mut Path) -> Traffic {
         self.must_confirm = true;
-        let report = match frame.extension {
-            Some(Extension::Receiver(report)) => Some(report),
+        let feedback = match frame.extension {
+            Some(Extension::Receiver(feedback)) => Some(feedback),
             _ => None,
         };
         let relay = self.local.relays(relays).next();
@@ -200,7 +200,7 @@ impl Publication {
             (Transport::Feed(_, feed), body, Some(relay)) => {
                 let stream = &Ring { progress: &self.local.progress, relay };
                 let step = Step { now, stream, join_points: &mut self.local.join_points, path, limits: self.limits };
-                return feed.on_frame(step, frame.round, body, report);
+                return feed.on_frame(step, frame.round, body, feedback);
             }
             _ => {}
         }

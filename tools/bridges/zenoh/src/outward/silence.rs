@@ -52,7 +52,7 @@ struct Probing {
 
 #[derive(Default)]
 pub(crate) struct SilenceDetector {
-    probing_by_site: HashMap<Site, Probing>,
+    probed: HashMap<Site, Probing>,
     /// When each awaited site last answered over TCP.
     answered: HashMap<Site, Time>,
     /// How many UDP probes were sent to all sites.
@@ -65,14 +65,14 @@ impl SilenceDetector {
     /// Records a frame. `answer` has its feed and round if it can answer a probe: the site's own probes have the same
     /// numbers. If feeds have waited for this answer, returns which of them have to use UDP.
     pub(crate) fn on_frame(&mut self, now: Time, from: Site, answer: Option<(Id, u32)>) -> Option<UdpFallback> {
-        let probing = self.probing_by_site.get_mut(&from)?;
+        let probing = self.probed.get_mut(&from)?;
         probing.last_frame = now;
         let (feed, round) = answer?;
         let number = round.wrapping_sub(probing.first).wrapping_add(1);
         match feed {
             TCP_PROBE => {
                 self.answered.insert(from, now);
-                self.probing_by_site.remove(&from).filter(|probing| probing.sent > 0).map(|_| UdpFallback::None)
+                self.probed.remove(&from).filter(|probing| probing.sent > 0).map(|_| UdpFallback::None)
             }
             UDP_PROBE if (probing.answered + 1..=probing.sent).contains(&number) => {
                 let had_dropout = number - probing.answered > DROPOUT_PROBES;
@@ -90,11 +90,11 @@ impl SilenceDetector {
 
     /// Ends the UDP fallback to a site whose bridge has appeared or disappeared.
     pub(crate) fn end_fallback(&mut self, site: Site) {
-        self.probing_by_site.entry(site).and_modify(|probing| probing.fallback = UdpFallback::None);
+        self.probed.entry(site).and_modify(|probing| probing.fallback = UdpFallback::None);
     }
 
     pub(crate) fn is_waiting(&self) -> bool {
-        !self.probing_by_site.is_empty() || !self.answered.is_empty()
+        !self.probed.is_empty() || !self.answered.is_empty()
     }
 
     /// Sends the probes that are due, each with its feed and round. Returns the silent sites.
@@ -106,11 +106,10 @@ impl SilenceDetector {
     ) -> BTreeSet<Site> {
         self.next = now + INTERVAL;
         self.answered.retain(|site, _| awaited.contains_key(site));
-        self.probing_by_site
-            .retain(|site, probing| awaited.contains_key(site) || probing.fallback != UdpFallback::None);
+        self.probed.retain(|site, probing| awaited.contains_key(site) || probing.fallback != UdpFallback::None);
         for (&site, &Wait { since, round_trip }) in awaited {
             let since = since.max(*self.answered.entry(site).or_default());
-            if now - since >= PROBE_AFTER + round_trip && !self.probing_by_site.contains_key(&site) {
+            if now - since >= PROBE_AFTER + round_trip && !self.probed.contains_key(&site) {
                 send_probe(site, TCP_PROBE, 0);
                 let probing = Probing {
                     last_frame: now,
@@ -121,10 +120,10 @@ impl SilenceDetector {
                     answered: 0,
                     fallback: UdpFallback::None,
                 };
-                self.probing_by_site.insert(site, probing);
+                self.probed.insert(site, probing);
             }
         }
-        for (&site, probing) in self.probing_by_site.iter_mut().filter(|(_, probing)| probing.next <= now) {
+        for (&site, probing) in self.probed.iter_mut().filter(|(_, probing)| probing.next <= now) {
             send_probe(site, UDP_PROBE, probing.first.wrapping_add(probing.sent));
             probing.next = now + probing.pause;
             probing.sent += 1;
@@ -133,7 +132,7 @@ impl SilenceDetector {
                 send_probe(site, TCP_PROBE, 0);
             }
         }
-        self.probing_by_site
+        self.probed
             .iter()
             .filter(|(_, probing)| now - probing.last_frame >= SILENT_AFTER)
             .map(|(site, _)| *site)

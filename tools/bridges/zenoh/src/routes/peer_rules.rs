@@ -6,7 +6,7 @@
 use crate::format::frame::{self, Frame, FrameBody, Id};
 use crate::format::names::parse_data_key;
 use crate::format::token::{self, Token};
-use crate::gateway::inspector::{Filter, FilterInput};
+use crate::gateway::inspector::{Filter, Subject};
 use crate::gateway::links::{Links, Refusals};
 use crate::gateway::sockets::Filters;
 use shoal_bridge_core::rule::Direction;
@@ -39,23 +39,21 @@ pub(crate) fn filters(view: &View, links: &Arc<Links>) -> Filters {
         let (view, links, certificate) = (view.clone(), links.clone(), certificate.map(str::to_owned));
         let refusals = view.rules.are_about_peers().then(|| links.new_refusals())?;
         let mut rules = PeerRules { view, links, certificate, feeds: HashSet::new(), refusals };
-        Some(Box::new(move |direction, input: FilterInput<'_>| rules.permit(direction, input)) as Filter)
+        Some(Box::new(move |direction, subject: Subject<'_>| rules.permit(direction, subject)) as Filter)
     })
 }
 
 impl PeerRules {
-    fn permit(&mut self, direction: Direction, input: FilterInput<'_>) -> bool {
-        match input {
-            FilterInput::Token(key) => !token::is_token(key) && !key.contains('*') || self.permit_token(direction, key),
-            FilterInput::Frame(frame) => self.permit_frame(direction, *frame),
+    fn permit(&mut self, direction: Direction, subject: Subject<'_>) -> bool {
+        match subject {
+            Subject::Token(key) => !token::is_token(key) && !key.contains('*') || self.permit_token(direction, key),
+            Subject::Frame(frame) => self.permit_frame(direction, *frame),
             // The query with which a bridge asks its neighbour for the time.
-            FilterInput::Query(key) | FilterInput::Reply(key) if key.starts_with("@/") => {
-                key.ends_with("/router/clock")
-            }
-            FilterInput::Sample(key) => self.permit_key(direction, key, Some(Kind::Publisher), None),
+            Subject::Query(key) | Subject::Reply(key) if key.starts_with("@/") => key.ends_with("/router/clock"),
+            Subject::Sample(key) => self.permit_key(direction, key, Some(Kind::Publisher), None),
             // A query asks for the history of a topic, or calls a service.
-            FilterInput::Query(key) => self.permit_key(direction, key, Some(Kind::Subscription), Some(Kind::Client)),
-            FilterInput::Reply(key) => self.permit_key(direction, key, Some(Kind::Publisher), Some(Kind::Service)),
+            Subject::Query(key) => self.permit_key(direction, key, Some(Kind::Subscription), Some(Kind::Client)),
+            Subject::Reply(key) => self.permit_key(direction, key, Some(Kind::Publisher), Some(Kind::Service)),
         }
     }
 
@@ -126,8 +124,8 @@ mod tests {
         filters(&view, &Links::new(|| ()))(Some("viewer")).expect("a rule names a peer")
     }
 
-    fn frame(feed: Id, body: FrameBody) -> FilterInput<'static> {
-        FilterInput::Frame(Box::new(Frame { from: 1, feed, round: 1, body, extension: None }))
+    fn frame(feed: Id, body: FrameBody) -> Subject<'static> {
+        Subject::Frame(Box::new(Frame { from: 1, feed, round: 1, body, extension: None }))
     }
 
     /// The offer of a publisher, and its feed.
@@ -141,15 +139,13 @@ mod tests {
     fn a_peer_that_announces_nothing_can_neither_write_nor_read_more() {
         let mut permit = viewer();
         let [map, command] = ["map", "cmd_vel"].map(|name| format!("0/{name}/a::msg::dds_::B_/h"));
-        assert_eq!([In, Out].map(|way| permit(way, FilterInput::Sample(&map))), [false, true]);
-        assert_eq!([In, Out].map(|way| permit(way, FilterInput::Sample(&command))), [false, false]);
+        assert_eq!([In, Out].map(|way| permit(way, Subject::Sample(&map))), [false, true]);
+        assert_eq!([In, Out].map(|way| permit(way, Subject::Sample(&command))), [false, false]);
         assert_eq!(
-            [&map, &command].map(|key| permit(In, FilterInput::Query(&format!("{key}/@adv/pub/**")))),
+            [&map, &command].map(|key| permit(In, Subject::Query(&format!("{key}/@adv/pub/**")))),
             [true, false]
         );
-        assert!(
-            !permit(In, FilterInput::Sample("**")) && !permit(In, FilterInput::Query("0/reset/a::srv::dds_::B_/h"))
-        );
+        assert!(!permit(In, Subject::Sample("**")) && !permit(In, Subject::Query("0/reset/a::srv::dds_::B_/h")));
     }
 
     #[test]
