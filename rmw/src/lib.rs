@@ -26,23 +26,23 @@ mod waiting;
 mod writing;
 
 pub use domain::callbacks::interface::Callback;
-pub use domain::context::{Context, ContextOptions, Discovery};
+pub use domain::context::{Context, ContextOptions};
 pub use domain::graph;
-pub use domain::matching::type_mismatch::{describe_process, FindType};
+pub use domain::matching::{describe_process, FindType};
+pub use domain::place::Discovery;
 #[doc(hidden)]
 pub use domain::wakeup::adaptive_spin::sleep_at_once;
 pub use entities::client::Client;
 pub use entities::events::status::{EventKind, LivelinessStatus, MatchedStatus, Status, Totals};
 pub use entities::events::Event;
 pub use entities::extensions::attachments::read_endpoint_note;
-pub use entities::extensions::failure_report::FailureReport;
 pub use entities::extensions::stream::Stream;
 pub use entities::extensions::stream_reader::StreamReader;
 pub use entities::extensions::stream_writer::StreamWriter;
 pub use entities::extensions::subscription_bounds::SubscriptionBounds;
 pub use entities::extensions::work_queue::WorkQueue;
 pub use entities::guard_condition::GuardCondition;
-pub use entities::node::Node;
+pub use entities::node::{FailureReport, Node};
 pub use entities::publisher::Publisher;
 pub use entities::service::Service;
 pub use entities::subscription::{ReservedGid, Subscription, SubscriptionOptions};
@@ -68,19 +68,17 @@ pub use values::action_names;
 pub use values::config::ignored;
 pub use values::error::{Error, ErrorKind, Result};
 pub use values::machine;
-pub use values::messages::attachment::{Attachment, AttachmentSink, Audience, AudienceMember};
-pub use values::messages::loanable::check_loanable;
-pub use values::messages::loanable::SharedBytes;
-pub use values::messages::message::{MessageInfo, Outgoing, ServiceInfo, Sink, Stamp, TypeInfo};
-pub use values::options::bounds::{LagBounds, WhenBehind};
-pub use values::options::journal::JournalOptions;
+pub use values::messages::{
+    check_loanable, Attachment, AttachmentSink, Audience, AudienceMember, MessageInfo, Outgoing, ServiceInfo,
+    SharedBytes, Sink, Stamp, TypeInfo,
+};
+pub use values::options::{JournalOptions, LagBounds, WhenBehind};
 pub use values::plugin_label::Label;
 pub use waiting::active::Wanted;
 pub use waiting::anchor::{outdate_caches, Anchor};
 pub use waiting::cache::{CachedWait, WaitCache};
 pub use waiting::entries::WaitCounts;
-pub use waiting::interrupt_mode::InterruptMode;
-pub use waiting::orphaned::is_interrupted;
+pub use waiting::interrupt_mode::{is_interrupted, InterruptMode};
 pub use waiting::wait::{wait, wait_in};
 pub use waiting::waitable::Waitable;
 pub use writing::data_writer::flow::{Offered, StreamState};

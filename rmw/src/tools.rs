@@ -12,11 +12,12 @@
 //! The crate `shoal-client` builds the recorder's taps, the lock-step player and the observers on these.
 
 // Observing
-pub use crate::domain::matching::rules::{ignores_own_context, is_lossless, kept, remote_identity};
-pub use crate::domain::matching::type_mismatch::{advice_on_changed_type, changed_fields, TypeUser};
+pub use crate::domain::matching::{
+    advice_on_changed_type, changed_fields, ignores_own_context, is_lossless, kept, remote_identity, TypeUser,
+};
 pub use crate::domain::memory::peer_mappings::{PeerMemory, Peers};
 pub use crate::domain::neighbours;
-pub use crate::domain::notes::file::read_note;
+pub use crate::domain::notes::read_note;
 pub use crate::domain::place::{domain_id, Place};
 pub use crate::values::clock::wall_at;
 pub use crate::values::config::file::{configured_journals, configured_qos};
@@ -26,16 +27,16 @@ pub use crate::values::config::text::{full_name as toml_name, toml_error, toml_t
 // Tapping
 pub use crate::domain::extensions::keys::{installed_keys, MAX_KEYS};
 pub use crate::journal::stored::{JournalFile, JournalMessage, JournalTopic};
+pub use crate::reading::data_reader::extensions::Origin;
 pub use crate::reading::data_reader::setup::TapScope;
-pub use crate::reading::data_reader::tapped::Origin;
-pub use crate::values::options::start::Start;
+pub use crate::values::options::Start;
 
 // Representing remote endpoints
 pub use crate::domain::extensions::work_queue::open as open_work_queue;
 pub use crate::entities::extensions::relay::{AsProxy, Relay};
 pub use crate::reading::data_reader::relay::{LostHistory, Peeked, PublisherProgress, Replaced};
-pub use crate::values::messages::relayed::Relayed;
-pub use crate::values::options::demand::Demand;
+pub use crate::values::messages::Relayed;
+pub use crate::values::options::Demand;
 
 // Lock-step runs
 pub use crate::domain::lock_step::gate::StepState;

@@ -26,10 +26,10 @@ BUILT_ELSEWHERE: dict[tuple[str, str], list[tuple[str, str]]] = {
     ],
     ("rmw/src/domain/losses.rs", '"{}", line('): [("rmw/src/domain/losses.rs", "match cause")],
     ("rmw/src/domain/losses.rs", '"{line}"'): [
-        ("rmw/src/writing/warnings.rs", "impl Warnings"),
+        ("rmw/src/writing/kept_samples.rs", "impl Warnings"),
         ("rmw/src/reading/data_reader/rejoining.rs", "fn warn_of_short_history"),
     ],
-    ("rmw/src/domain/matching/rules.rs", '"{warning}"'): [("rmw/src/domain/matching/rules.rs", "Some(format!(")],
+    ("rmw/src/domain/matching.rs", '"{warning}"'): [("rmw/src/domain/matching.rs", "Some(format!(")],
     ("rmw/src/domain/neighbours/localhost.rs", '"{}: {HOW_TO_ISOLATE}"'): [
         ("rmw/src/domain/neighbours/localhost.rs", "fn warning"),
     ],

@@ -1,14 +1,17 @@
 //! Contexts: a context is one membership of one domain. A domain is the set of processes that share a `ROS_DOMAIN_ID`,
-//! and its *registry* is the shared file that lists their contexts, nodes and endpoints, each in a *slot*.
+//! and its registry is the shared file that lists their contexts, nodes and endpoints, each in a slot.
+//!
+//! [`Context::new`] is in `waiting/notify/notifier.rs`, because it also creates the notifier, which is in a higher
+//! layer.
 
-use std::hash::{BuildHasher, Hasher};
+use std::collections::HashMap;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use shoal_registry::{ClaimError, JoinOptions, Kind, Qos, Registration, Registry, SlotId, Unread};
+use shoal_registry::{ClaimError, Gid, JoinOptions, Kind, Qos, Registration, Registry, SlotId, Unread, COUNTER_COUNT};
 use shoal_shm::arena::{Arena, Cache};
 use shoal_shm::futex::Deadline;
-use shoal_shm::segment::Space;
+use shoal_shm::segment::{DomainDir, Space};
 use shoal_shm::sync::{AtomicBool, AtomicU32, AtomicU64, Mutex, MutexGuard, Ordering};
 use shoal_shm::wait::Revision;
 
@@ -21,27 +24,16 @@ use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::memory::pinned::{Limit, PinnedMemory};
 use crate::domain::memory::reclaim::{RoomSearch, SearchState};
 use crate::domain::neighbours::{localhost, other_shm, Advertisement};
-use crate::domain::place::{is_chosen_mount_point, Place};
+use crate::domain::notes;
+use crate::domain::place::{domain_name, domain_of_journals, is_chosen_mount_point, private_prefix, Discovery, Place};
 use crate::domain::read_ahead::ReadAhead;
 use crate::domain::wakeup::adaptive_spin;
 use crate::journal::folder::Home;
 use crate::journal::stored::JournalTopic;
 use crate::values::config::file::Config;
 use crate::values::error::{Error, Result};
-use crate::values::weak_list::WeakList;
-
-/// Which other contexts a context can discover (`ROS_AUTOMATIC_DISCOVERY_RANGE`).
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Discovery {
-    /// No other context.
-    Off,
-    /// All contexts on this host.
-    Localhost,
-    /// Like [`Localhost`](Self::Localhost): this middleware does not leave the host.
-    Subnet,
-    /// The same as for [`Localhost`](Self::Localhost).
-    SystemDefault,
-}
+use crate::values::lists::WeakList;
+use crate::values::options::Demand;
 
 /// How to create a [`Context`].
 #[derive(Clone, Debug)]
@@ -328,6 +320,43 @@ impl Context {
         &self.registry
     }
 
+    /// The directory of the domain.
+    pub fn dir(&self) -> &DomainDir {
+        self.registry().dir()
+    }
+
+    /// Writes or replaces a note. `name` must consist of letters.
+    ///
+    /// # Errors
+    /// An I/O error, usually because shared memory is full.
+    pub fn write_note(&self, name: &str, bytes: &[u8]) -> std::io::Result<()> {
+        self.dir().replace(&notes::file(self.id(), name), bytes)
+    }
+
+    /// Which samples each subscription of the domain wants (its *demand*), by GID. The graph's change counter moves
+    /// whenever a demand changes.
+    pub fn demands(&self) -> HashMap<Gid, Demand> {
+        notes::read_demands(self.dir())
+    }
+
+    /// Adds to the domain's counter `index`, wrapping around, and returns the new value.
+    ///
+    /// # Errors
+    /// There is no such counter, or the context was shut down or belongs to a parent process.
+    pub fn tick(self: &Arc<Self>, index: usize, inc: u64) -> Result<u64> {
+        self.check()?;
+        self.registry().counters().tick(index, inc).ok_or_else(|| no_counter(index))
+    }
+
+    /// Sets the domain's counter `index`, and returns the value before.
+    ///
+    /// # Errors
+    /// The same as for [`tick`](Self::tick).
+    pub fn tock(self: &Arc<Self>, index: usize, value: u64) -> Result<u64> {
+        self.check()?;
+        self.registry().counters().tock(index, value).ok_or_else(|| no_counter(index))
+    }
+
     /// Creates the block cache through which one endpoint allocates this context's shared memory.
     pub(crate) fn new_cache(&self) -> Cache {
         Cache::new(self.arena.clone())
@@ -496,26 +525,6 @@ impl Drop for Context {
     }
 }
 
-/// The prefix of the names of private domains, which have one context because discovery is off.
-fn private_prefix(domain_id: usize) -> String {
-    format!("{domain_id}.off-")
-}
-
-/// The name of the domain's journal directory. A context with discovery off shares its journals with earlier contexts
-/// that had discovery off.
-fn domain_of_journals(domain_id: usize, discovery: Discovery) -> String {
-    match discovery {
-        Discovery::Off => format!("{domain_id}.off"),
-        Discovery::Localhost | Discovery::Subnet | Discovery::SystemDefault => domain_id.to_string(),
-    }
-}
-
-fn domain_name(domain_id: usize, discovery: Discovery) -> String {
-    match discovery {
-        Discovery::Off => {
-            let random = std::collections::hash_map::RandomState::new().build_hasher().finish();
-            format!("{}{random:016x}", private_prefix(domain_id))
-        }
-        Discovery::Localhost | Discovery::Subnet | Discovery::SystemDefault => domain_id.to_string(),
-    }
+fn no_counter(index: usize) -> Error {
+    Error::InvalidArgument(format!("there is no counter {index}; a domain has {COUNTER_COUNT}, from 0"))
 }

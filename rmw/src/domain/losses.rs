@@ -10,15 +10,15 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use shoal_message::cdr::DecodeError;
-pub(crate) use shoal_registry::LossCause;
 use shoal_registry::{Kind, Registry, SlotId};
-use shoal_shm::background;
-use shoal_shm::background::is_real_time;
+use shoal_shm::background::{self, is_real_time};
 use shoal_shm::segment::DomainDir;
 use shoal_shm::sync::{AtomicU64, Mutex, Ordering};
 
 use crate::values::clock::mono_ns;
-use crate::values::weak_list::WeakList;
+use crate::values::lists::WeakList;
+
+pub(crate) use shoal_registry::LossCause;
 
 /// The time between two lines about further losses of one endpoint, in nanoseconds.
 const PAUSE: u64 = 60_000_000_000;

@@ -1,5 +1,6 @@
-//! Where the shared files are, and who may use them.
+//! Where the shared files of a domain are, what its directory is called, and who may use it.
 
+use std::hash::{BuildHasher, Hasher};
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
@@ -95,6 +96,43 @@ fn access_from_environment() -> Result<Access> {
         _ => Err(Error::InvalidArgument(format!(
             "SHOAL_GROUP='{group}' is not a group of this machine; give a name or number that `getent group` lists"
         ))),
+    }
+}
+
+/// Which other contexts a context can discover (`ROS_AUTOMATIC_DISCOVERY_RANGE`).
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Discovery {
+    /// No other context.
+    Off,
+    /// All contexts on this host.
+    Localhost,
+    /// Like [`Localhost`](Self::Localhost): this middleware does not leave the host.
+    Subnet,
+    /// The same as for [`Localhost`](Self::Localhost).
+    SystemDefault,
+}
+
+/// The prefix of the names of private domains, which have one context because discovery is off.
+pub(super) fn private_prefix(domain_id: usize) -> String {
+    format!("{domain_id}.off-")
+}
+
+/// The name of the domain's journal directory. A context with discovery off shares its journals with earlier contexts
+/// that had discovery off.
+pub(super) fn domain_of_journals(domain_id: usize, discovery: Discovery) -> String {
+    match discovery {
+        Discovery::Off => format!("{domain_id}.off"),
+        Discovery::Localhost | Discovery::Subnet | Discovery::SystemDefault => domain_id.to_string(),
+    }
+}
+
+pub(super) fn domain_name(domain_id: usize, discovery: Discovery) -> String {
+    match discovery {
+        Discovery::Off => {
+            let random = std::collections::hash_map::RandomState::new().build_hasher().finish();
+            format!("{}{random:016x}", private_prefix(domain_id))
+        }
+        Discovery::Localhost | Discovery::Subnet | Discovery::SystemDefault => domain_id.to_string(),
     }
 }
 

@@ -11,12 +11,12 @@ use crate::domain::callbacks::interface::{Callback, CallbackKind};
 use crate::domain::callbacks::on_send::CallsBack;
 use crate::domain::callbacks::user_callback::Watch;
 use crate::domain::context::Context;
-use crate::domain::matching::rules::{requested_is_met, warn_of_mismatch, Channel};
+use crate::domain::matching::{requested_is_met, warn_of_mismatch, Channel};
 use crate::entities::endpoint::{enter, unread_per_peer, Entry};
 use crate::entities::node::Node;
 use crate::reading::response_reader::{Inbox, ResponseReader};
 use crate::values::error::Result;
-use crate::values::messages::message::{Outgoing, ServiceInfo, Sink, TypeInfo};
+use crate::values::messages::{Outgoing, ServiceInfo, Sink, TypeInfo};
 use crate::writing::data_writer::DataWriter;
 use crate::writing::readers::WriterInfo;
 

@@ -5,10 +5,10 @@ use std::sync::Arc;
 
 use shoal_registry::{match_key, History, Kind, Qos, Registration, SlotId, TopicHash, SERVICE_DEPTH};
 
-use crate::domain::matching::rules::Channel;
+use crate::domain::matching::Channel;
 use crate::entities::node::Node;
 use crate::values::error::{Error, Result};
-use crate::values::messages::message::TypeInfo;
+use crate::values::messages::TypeInfo;
 
 /// Longest topic or service name in bytes (`RMW_TOPIC_MAX_NAME_LENGTH`).
 const TOPIC_NAME_MAX: usize = 247;

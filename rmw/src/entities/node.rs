@@ -1,12 +1,12 @@
-//! Nodes: names in the graph, and the graph's guard condition.
+//! Nodes: names in the graph, the graph's guard condition, and how a process that fails reports its nodes as dead.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use shoal_registry::{Registration, SlotId, FLAG_PASSIVE, FLAG_REMOTE};
+use shoal_registry::{JoinOptions, Registration, Registry, SlotId, FLAG_PASSIVE, FLAG_REMOTE};
 
 use crate::domain::context::Context;
-use crate::domain::matching::rules::{remote_flags, FLAG_FORWARDED};
+use crate::domain::matching::{remote_flags, FLAG_FORWARDED};
 use crate::domain::neighbours::localhost::FLAG_LOCALHOST;
 use crate::entities::guard_condition::GuardCondition;
 use crate::values::error::{Error, Result};
@@ -147,6 +147,44 @@ impl Drop for Node {
         if self.context.is_intact() {
             self.context.registry().slots().withdraw(self.slot);
             self.context.collect_drained();
+        }
+    }
+}
+
+/// A report names the first nodes of its process. Some processes keep creating nodes with new names.
+const MAX_REPORTED_NODES: usize = 256;
+
+/// What a process needs to report its failure to a domain, even after it has left that domain.
+pub struct FailureReport {
+    domain: JoinOptions,
+    /// The name and the namespace of each node.
+    nodes: BTreeSet<(String, String)>,
+}
+
+impl FailureReport {
+    /// A report without nodes, for the domain of this context.
+    pub fn new(context: &Context) -> FailureReport {
+        FailureReport { domain: context.join_options().clone(), nodes: BTreeSet::new() }
+    }
+
+    /// Whether the report is for the domain of this context.
+    pub fn is_for(&self, context: &Context) -> bool {
+        let other = context.join_options();
+        self.domain.root == other.root && self.domain.domain == other.domain
+    }
+
+    /// Notes a node that the process has created.
+    pub fn add_node(&mut self, name: &str, namespace: &str) {
+        if self.nodes.len() < MAX_REPORTED_NODES {
+            self.nodes.insert((name.to_owned(), namespace.to_owned()));
+        }
+    }
+
+    /// Makes the nodes count as dead. Waits for no other process, and does nothing if the domain is empty.
+    pub fn send(&self) {
+        let Some(registry) = Registry::try_join(&self.domain) else { return };
+        for (name, namespace) in &self.nodes {
+            registry.report_failed_node(name, namespace);
         }
     }
 }

@@ -11,14 +11,14 @@ use crate::domain::callbacks::interface::{Callback, CallbackKind};
 use crate::domain::callbacks::on_send::CallsBack;
 use crate::domain::callbacks::user_callback::Watch;
 use crate::domain::context::Context;
-use crate::domain::matching::rules::warn_of_mismatch;
+use crate::domain::matching::warn_of_mismatch;
 use crate::entities::endpoint::{enter, unread_per_peer, Entry};
 use crate::entities::node::Node;
 use crate::reading::data_reader::setup::ReaderSetup;
 use crate::reading::data_reader::DataReader;
 use crate::values::error::Result;
-use crate::values::messages::message::{Outgoing, ServiceInfo, Sink, TypeInfo};
-use crate::values::options::start::Start;
+use crate::values::messages::{Outgoing, ServiceInfo, Sink, TypeInfo};
+use crate::values::options::Start;
 use crate::writing::responses::Responses;
 
 /// Answers the requests of one service.

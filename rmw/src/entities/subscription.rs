@@ -2,31 +2,27 @@
 
 use std::sync::Arc;
 
+use shoal_message::filter::SampleFilter;
 use shoal_registry::{gid, ArrayUse, Gid, Kind, Qos, Registry, Reliability, FLAG_PASSIVE};
 use shoal_shm::doorbell::DoorbellId;
 
 use crate::domain::callbacks::interface::{Callback, CallbackKind};
 use crate::domain::callbacks::user_callback::Watch;
 use crate::domain::context::Context;
-use crate::domain::matching::rules::FLAG_IGNORE_LOCAL;
+use crate::domain::matching::FLAG_IGNORE_LOCAL;
 use crate::entities::endpoint::{enter_as, Entry};
-use crate::entities::events::callbacks::EventCallbacks;
 use crate::entities::events::status::EventKind;
-use crate::entities::events::{Event, Events};
+use crate::entities::events::{Event, EventCallbacks, Events};
 use crate::entities::node::Node;
-use crate::reading::data_reader::extensions::callbacks::BackgroundFilter;
-use crate::reading::data_reader::extensions::streams::ReaderStreams;
+use crate::reading::data_reader::callbacks::BackgroundFilter;
 use crate::reading::data_reader::fate::Fates;
 use crate::reading::data_reader::setup::{ReaderSetup, TapScope};
 use crate::reading::data_reader::take::Taken;
 use crate::reading::data_reader::DataReader;
 use crate::reading::loan::{Copier, Holder, Loan, SubscriptionLoans};
 use crate::values::error::{Error, Result};
-use crate::values::messages::loanable::Loanable;
-use crate::values::messages::loanable::SharedBytes;
-use crate::values::messages::message::{BufferSink, MessageInfo, Sink, TypeInfo};
-use crate::values::options::start::Start;
-use shoal_message::filter::SampleFilter;
+use crate::values::messages::{BufferSink, Loanable, MessageInfo, SharedBytes, Sink, TypeInfo};
+use crate::values::options::Start;
 
 /// The options of a subscription beyond its QoS profile.
 #[derive(Clone, Debug, Default)]
@@ -150,7 +146,7 @@ impl Subscription {
             context.registry().slots().publish(entered.slot);
         }
         if limits.is_some_and(|limits| limits.sheds) {
-            ReaderStreams(&data_reader).record();
+            data_reader.record_streams();
         }
         let subscription = Arc::new(Self {
             on_new: Watch::new(context, entered.slot, CallbackKind::Messages),

@@ -8,13 +8,12 @@
 //! `outdated` (journals of an earlier type), `idle` (journals without a publisher), `writer`, `take_over` (which journal
 //! a publisher continues), `cursor` (reading by number), `stored` (reading by path).
 
+mod cleanup;
 pub(crate) mod cursor;
 mod file;
 pub(crate) mod folder;
 pub(crate) mod format;
-mod idle;
 mod moment;
-mod outdated;
 pub(crate) mod stored;
 mod take_over;
 #[cfg(test)]

@@ -9,7 +9,7 @@ use crate::journal::file::FileReader;
 use crate::journal::folder::{Folder, Home};
 use crate::journal::format::TopicInfo;
 use crate::values::config::file::Config;
-use crate::values::messages::message::TypeInfo;
+use crate::values::messages::TypeInfo;
 
 /// The topic whose messages a journal keeps.
 #[derive(Clone, Debug, PartialEq, Eq)]

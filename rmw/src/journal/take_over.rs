@@ -7,12 +7,12 @@ use std::sync::Arc;
 
 use shoal_shm::lock::LockFile;
 
+use crate::journal::cleanup;
 use crate::journal::folder::{FileId, Folder, Home};
 use crate::journal::format::{TopicInfo, Unusable};
-use crate::journal::idle;
 use crate::journal::writer::Writer;
 use crate::values::error::{Error, Result};
-use crate::values::options::journal::JournalOptions;
+use crate::values::options::JournalOptions;
 
 /// How often to retry when other publishers take over journals of the topic at the same time.
 const ATTEMPTS: usize = 1000;
@@ -33,7 +33,7 @@ impl Writer {
     pub(crate) fn open(options: &JournalOptions, home: &Home, source: &TopicInfo) -> Result<Writer> {
         let options = options.checked()?;
         let folder = Folder::open_or_create(&options.folder, home, &source.topic)?;
-        idle::remove_expired(&folder, options.age_ns());
+        cleanup::remove_expired(&folder, options.age_ns());
         let path = folder.dir.path().to_owned();
         take_over(&Arc::new(folder), &options, source).map_err(|error| {
             let (topic, path) = (&source.topic, path.display());

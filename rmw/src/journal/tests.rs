@@ -17,7 +17,7 @@ use super::folder::{Folder, Home};
 use super::format::{Head, TopicInfo};
 use super::moment::Moment;
 use super::writer::Writer;
-use crate::values::options::journal::JournalOptions;
+use crate::values::options::JournalOptions;
 
 /// A folder for journals, which does not exist at first.
 struct Disk(PathBuf, #[allow(dead_code, reason = "removes the folder on drop")] TempDir);

@@ -11,12 +11,11 @@ use std::sync::Arc;
 use nix::sys::uio::pwritev;
 use shoal_shm::lock::LockFile;
 
+use crate::journal::cleanup::{self, Outdated};
 use crate::journal::folder::{FileId, Folder};
 use crate::journal::format::{Head, Header, TopicInfo, GRID, HEAD};
-use crate::journal::idle;
 use crate::journal::moment::Moment;
-use crate::journal::outdated::Outdated;
-use crate::values::options::journal::JournalOptions;
+use crate::values::options::JournalOptions;
 
 /// A file gets at most 1/`FILES` of the journal's size and age limits, so that only a part of the journal is removed at
 /// a time.
@@ -147,7 +146,7 @@ impl Writer {
         let Current { place, end, made, .. } = std::mem::replace(&mut self.current, next);
         self.old.push_back(Old { place, bytes: end, made });
         self.old_bytes += end;
-        idle::remove_expired(&self.folder, self.options.age_ns());
+        cleanup::remove_expired(&self.folder, self.options.age_ns());
         Ok(())
     }
 

@@ -10,10 +10,8 @@
 //! lock, `state` has what the lock protects, and `extensions` has the calls of the extensions.
 
 pub(crate) mod arrivals;
-mod attachments;
 pub(crate) mod bounds;
-mod counting;
-mod credit;
+pub(crate) mod callbacks;
 mod discovery;
 pub(crate) mod extensions;
 pub(crate) mod fate;
@@ -24,7 +22,6 @@ mod key_index;
 mod keyed;
 mod loans;
 mod orphaned_journals;
-mod read_ahead;
 mod rejoining;
 pub(crate) mod relay;
 mod relayed;
@@ -35,14 +32,13 @@ pub(crate) mod sources;
 mod state;
 pub(crate) mod streams;
 pub(crate) mod take;
-pub(crate) mod tapped;
 #[cfg(test)]
 mod tests;
-pub(crate) mod unread_samples;
 pub(crate) mod work;
 
 use std::sync::Arc;
 
+use shoal_message::filter::SampleFilter;
 use shoal_registry::{Qos, Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::futex::Deadline;
@@ -52,23 +48,20 @@ use shoal_shm::unread;
 use crate::domain::context::Context;
 use crate::domain::endpoint_lock::EndpointLock;
 use crate::domain::losses::Losses;
-use crate::domain::matching::rules::{is_lossless, Channel};
+use crate::domain::matching::{is_lossless, Channel};
 use crate::domain::memory::closed_writers::WriterMemory;
 use crate::domain::wakeup::unread_marks::SWEEP_PERIOD;
 use crate::reading::loan::Holder;
 use crate::values::error::Result;
-use crate::values::messages::attachment::AttachmentSink;
-use crate::values::messages::message::{BufferSink, Sink};
-use crate::values::options::bounds::Limits;
+use crate::values::messages::{AttachmentSink, BufferSink, Sink};
+use crate::values::options::Limits;
 use arrivals::Arrivals;
 use fate::Fates;
 use samples::ReadResult;
-use setup::ReaderSetup;
-use shoal_message::filter::SampleFilter;
+use setup::{ReaderSetup, UnreadSamples};
 use sources::{Overflow, Sources};
 use state::{invalid, ReaderState, TakeMode};
 use take::{Location, SampleQueue, Taken};
-use unread_samples::UnreadSamples;
 use work::Work;
 
 /// A reader of the data writers of one topic. Clones are the same reader, which leaves the graph with the last clone.
@@ -145,7 +138,7 @@ impl DataReader {
     ) -> Result<Option<Taken>> {
         self.take_with(&mut |mut location| {
             if let Location::Source(samples, sources, source, sequence) = &mut location {
-                let taken = attachments::read(samples, sources, source, *sequence, sink)?;
+                let taken = loans::read_attachment(samples, sources, source, *sequence, sink)?;
                 if taken.is_some() {
                     return Ok(taken);
                 }

@@ -12,15 +12,14 @@ use shoal_shm::unread;
 use crate::domain::callbacks::interface::{after_refusal, ArrivalCount, ArrivalTotal, Countable, SOON};
 use crate::domain::context::Context;
 use crate::domain::losses::{LossCause, Losses};
-use crate::domain::matching::rules::Channel;
+use crate::domain::matching::Channel;
 use crate::domain::memory::peer_mappings::PeerViews;
 use crate::domain::wakeup::unread_marks::class_bit;
 use crate::reading::data_reader::sources::bits;
 use crate::reading::hazard::LazyHazard;
 use crate::values::clock::wall_at;
 use crate::values::error::{Error, Result};
-use crate::values::messages::message::{Incoming, ServiceInfo, Sink};
-use crate::values::messages::related::Related;
+use crate::values::messages::{Incoming, Related, ServiceInfo, Sink};
 
 /// A client's reader of responses. The user's threads share it with the thread that calls callbacks.
 pub(crate) struct Inbox {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::anchor::AnchorRef;
-use super::others::OtherContexts;
+use super::items::OtherContexts;
 use super::waitable::{Item, Waitable};
 use crate::entities::client::Client;
 use crate::entities::events::status::EventKind;

@@ -10,7 +10,7 @@ use super::anchor::AnchorRef;
 use super::waitable::Waitable;
 use crate::entities::events::PeersSeen;
 use crate::entities::guard_condition::GuardCondition;
-use crate::reading::data_reader::unread_samples::UnreadSamples;
+use crate::reading::data_reader::setup::UnreadSamples;
 
 /// How many entries a wait has. The *position* of an entry counts through the three kinds, in this order.
 #[derive(Clone, Copy, Default, PartialEq, Eq)]

@@ -45,3 +45,9 @@ impl InterruptMode {
         self == InterruptMode::UntilResumed || TOLD.get() != interruption
     }
 }
+
+/// Whether the process is interrupted, for waits that do not sleep on a futex word of a context, such as those for a
+/// file.
+pub fn is_interrupted() -> bool {
+    InterruptMode::UntilResumed.is_interrupted()
+}

@@ -1,10 +1,12 @@
 //! What a wait needs of its list of items.
 
+use std::sync::Arc;
+
+use shoal_registry::Registry;
 use shoal_shm::doorbell::DoorbellId;
 
 use crate::domain::context::Context;
 use crate::waiting::busy_loop::Progress;
-use crate::waiting::others::OtherContexts;
 use crate::waiting::waitable::{Item, Waitable};
 
 /// The items of a wait. A wait asks the *active* items, and the list watches the *skipped* ones.
@@ -78,5 +80,29 @@ impl<'a> Items for AllActive<'a> {
 
     fn with_others(&mut self) -> (&[Waitable<'a>], &mut OtherContexts) {
         (self.items, &mut self.others)
+    }
+}
+
+/// The other contexts to which items of a wait belong. The wait sleeps at a doorbell of each.
+#[derive(Default)]
+pub(super) struct OtherContexts {
+    /// Their doorbells can end the wait, too.
+    pub(super) registries: Vec<Arc<Registry>>,
+    /// Keeps the contexts of guard conditions from ending while the thread is parked there.
+    pub(super) homes: Vec<Arc<Context>>,
+}
+
+impl OtherContexts {
+    pub(super) fn clear(&mut self) {
+        self.registries.clear();
+        self.homes.clear();
+    }
+
+    #[inline]
+    pub(super) fn add(&mut self, registry: &Arc<Registry>, own: &Context) {
+        let is_it = |known| Arc::ptr_eq(known, registry);
+        if !is_it(own.registry()) && !self.registries.iter().any(is_it) {
+            self.registries.push(registry.clone());
+        }
     }
 }

@@ -7,7 +7,7 @@
 //! So one of the two sees the other. Nothing is consumed before the wait ends, and only what is reported is consumed.
 
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use shoal_shm::futex::Deadline;
 use shoal_shm::timeline::Step;
@@ -17,13 +17,14 @@ use crate::domain::context::Context;
 use crate::domain::lock_step::gate::Gate;
 use crate::domain::wakeup::adaptive_spin::{self, SlowWait};
 use crate::values::error::{Error, Result};
-use crate::waiting::busy_loop;
 use crate::waiting::interrupt_mode::InterruptMode;
-use crate::waiting::items::{AllActive, Items};
-use crate::waiting::lock_step;
-use crate::waiting::others::OtherContexts;
-use crate::waiting::sleeper::Sleeper;
+use crate::waiting::items::{AllActive, Items, OtherContexts};
+use crate::waiting::sleeper::{Sleeper, LAST_TRIGGER};
 use crate::waiting::waitable::{collect_ready, Item, Waitable};
+use crate::waiting::{busy_loop, lock_step};
+
+/// How often the wait polls the guard conditions.
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
 
 /// Waits until an item is ready or the time is over. `ready[i]` says whether `items[i]` is.
 ///
@@ -224,5 +225,32 @@ fn sweep(items: &[impl Item]) {
         if std::mem::replace(&mut swept, Arc::as_ptr(registry)) != Arc::as_ptr(registry) {
             registry.sweep();
         }
+    }
+}
+
+/// Like [`wait_in`], for when every context of the caller was finalized. Only guard conditions of
+/// the user can still be set. There is no futex word of a context to sleep on, so this function polls the conditions. A
+/// wait without a timeout ends soon, as every wait does after a shutdown.
+#[cold]
+pub(super) fn wait_without_context(
+    mode: InterruptMode,
+    items: &[impl Item],
+    ready: &mut [bool],
+    timeout: Option<Duration>,
+) -> Outcome {
+    let end = Instant::now().checked_add(timeout.unwrap_or(LAST_TRIGGER));
+    loop {
+        if mode.is_interrupted() {
+            ready.fill(false);
+            return Outcome::Interrupted;
+        }
+        if let Some(outcome) = collect_ready(mode, items, ready) {
+            return outcome;
+        }
+        let left = end.map_or(POLL_INTERVAL, |end| end.saturating_duration_since(Instant::now()));
+        if items.is_empty() || left.is_zero() {
+            return if timeout.is_none() && !items.is_empty() { Outcome::Ready } else { Outcome::TimedOut };
+        }
+        std::thread::sleep(left.min(POLL_INTERVAL));
     }
 }

@@ -12,7 +12,7 @@ use crate::entities::extensions::relay::Relay;
 use crate::entities::guard_condition::GuardCondition;
 use crate::entities::service::Service;
 use crate::entities::subscription::Subscription;
-use crate::reading::data_reader::extensions::streams::ReaderStreams;
+use crate::reading::data_reader::DataReader;
 use crate::waiting::interrupt_mode::InterruptMode;
 
 /// An item that a wait can wait for.
@@ -119,7 +119,7 @@ impl<'a> Waitable<'a> {
 
     pub(super) fn watch_streams(&self) {
         if let Waitable::Subscription(subscription) = self {
-            ReaderStreams(subscription.data_reader()).watch();
+            subscription.data_reader().watch_streams();
         }
     }
 
@@ -152,14 +152,14 @@ impl<'a> Waitable<'a> {
     }
 }
 
-/// The streams of a subscription, if the user watches for their ends.
-fn streams_of(subscription: &Subscription) -> Option<ReaderStreams<'_>> {
-    Some(ReaderStreams(subscription.data_reader())).filter(ReaderStreams::are_watched)
+/// The data reader of a subscription, if the user watches for the ends of its streams.
+fn streams_of(subscription: &Subscription) -> Option<&DataReader> {
+    Some(subscription.data_reader()).filter(|reader| reader.watches_streams())
 }
 
 /// Checks a subscription for a caller that handles streams: the result is samples, a stream event, or nothing.
 #[cold]
-fn report_stream(subscription: &Subscription, streams: ReaderStreams<'_>) -> Report {
+fn report_stream(subscription: &Subscription, streams: &DataReader) -> Report {
     // Ask for samples first. Then the check below also finds the end of a day (a publisher's session) that comes before
     // these samples.
     let has_data = subscription.has_data();

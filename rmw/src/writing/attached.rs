@@ -1,13 +1,11 @@
-//! A sample with an [attachment](crate::values::messages::attachment) on its way into a ring.
+//! A sample with an [attachment](crate::Attachment) on its way into a ring.
 
 use std::cell::Cell;
 
 use shoal_registry::SampleKind;
 
 use crate::values::error::{Error, Result};
-use crate::values::messages::attachment::AttachmentHeader;
-use crate::values::messages::message::{Encapsulation, Outgoing, Stamp};
-use crate::values::messages::related::Related;
+use crate::values::messages::{AttachmentHeader, Encapsulation, Outgoing, Related, Stamp};
 use crate::writing::budget::RingMemory;
 use crate::writing::sample::{no_memory, Prepared, Sample, Scratch};
 

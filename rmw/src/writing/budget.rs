@@ -21,10 +21,9 @@ use crate::domain::memory::shares::{self, MIN_QUEUE_BYTES, STEP};
 use crate::values::clock::mono_ns;
 use crate::values::error;
 use crate::writing::allowance::{Allowance, Growth};
-use crate::writing::kept_samples::KeptSamples;
+use crate::writing::kept_samples::{KeptSamples, Warnings};
 use crate::writing::readers::{Readers, WriterInfo};
 use crate::writing::sample::{Prepared, Scratch};
-use crate::writing::warnings::Warnings;
 
 /// A data writer does not wait for its readers while it uses at most this many bytes, however small its share is,
 /// unless it has reached its [`ceiling`].

@@ -1,11 +1,8 @@
 //! The data writer: the writing half of a publisher or a client. It writes samples into its ring buffer, and notifies
 //! the matched readers. A large sample is stored outside the ring, in a *chunk*.
 
-mod attachments;
+mod extensions;
 pub(crate) mod flow;
-mod items;
-mod journaled;
-mod keyed;
 mod loans;
 mod mode;
 pub(crate) mod progress;
@@ -24,11 +21,11 @@ use shoal_shm::ring::Writer;
 
 use crate::domain::context::Context;
 use crate::domain::endpoint_lock::{EndpointLock, Invalidate};
-use crate::domain::matching::rules::{kept, Channel};
+use crate::domain::matching::{kept, Channel};
 use crate::domain::memory::closed_writers::WriterMemory;
 use crate::domain::wakeup::adaptive_spin;
 use crate::values::error::{Error, Result};
-use crate::values::messages::message::{Outgoing, Stamp};
+use crate::values::messages::{Outgoing, Stamp};
 use crate::writing::attached::Attached;
 use crate::writing::back_pressure::{in_flight, BackPressure};
 use crate::writing::budget::{Budget, RingMemory};

@@ -8,9 +8,9 @@ use shoal_shm::arena::Cache;
 use shoal_shm::ring::Writer;
 
 use crate::domain::context::Context;
+use crate::domain::losses::make_larger;
 use crate::values::clock::mono_ns;
 use crate::writing::readers::{Readers, WriterInfo};
-use crate::writing::warnings::Warnings;
 
 /// The samples in a data writer's ring, borrowed from its [`RingMemory`](super::budget::RingMemory).
 pub(super) struct KeptSamples<'a> {
@@ -116,5 +116,47 @@ pub(crate) fn count_drop_of_oldest(registry: &Registry, sender: SlotId, writer: 
     let is_evicted = writer.chunks().next().flatten().is_some_and(|block| cache.is_evicted(block));
     if let Some(record) = registry.graph().record(sender).filter(|_| !is_evicted) {
         record.dropped();
+    }
+}
+
+/// The warnings that a publisher has logged about messages that it drops for lack of memory. It logs each of them once.
+#[derive(Default)]
+pub(super) struct Warnings {
+    of_history: bool,
+    of_backlog: bool,
+}
+
+impl Warnings {
+    #[cold]
+    fn drops_history(&mut self, context: &Context, publisher: SlotId, depth: u32) {
+        if !self.of_history {
+            self.of_history = true;
+            let what = format!(
+                "drops the oldest of its {depth} latched messages, because shared memory is short. Subscriptions that \
+                 join later count them as lost. Use a smaller depth"
+            );
+            warn(context, publisher, &what);
+        }
+    }
+
+    #[cold]
+    fn drops_backlog(&mut self, context: &Context, publisher: SlotId, count: usize, bytes: u64) {
+        if !self.of_backlog {
+            self.of_backlog = true;
+            let what = format!(
+                "keeps {count} messages ({} MiB) for a subscription that has asked for all of them and is behind. It \
+                 now drops the oldest. Find that subscription with `shoal why`",
+                bytes.div_ceil(1 << 20)
+            );
+            warn(context, publisher, &what);
+        }
+    }
+}
+
+fn warn(context: &Context, publisher: SlotId, what: &str) {
+    let registry = context.registry();
+    if let Some(own) = registry.graph().detail(publisher) {
+        let line = format!("a publisher of {} {what}, or {}", own.name, make_larger(registry.dir()));
+        context.loss_log().warn_later(line);
     }
 }

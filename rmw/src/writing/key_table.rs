@@ -22,7 +22,7 @@ use shoal_shm::sync::AtomicU64;
 use crate::domain::context::Context;
 use crate::domain::extensions::keys::{Drops, DROPS_ENTRY, MAX_KEYS};
 use crate::domain::memory::shares;
-use crate::values::messages::message::Encapsulation;
+use crate::values::messages::Encapsulation;
 use crate::writing::allowance::{Allowance, Growth};
 
 /// The bytes before the body of a copy, which hold its sequence number.

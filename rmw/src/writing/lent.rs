@@ -5,7 +5,7 @@ use std::ptr::NonNull;
 use shoal_shm::ring::Reservation;
 
 use crate::values::error::Error;
-use crate::values::messages::loanable::not_on_loan;
+use crate::values::messages::not_on_loan;
 
 /// One loan of a publisher's memory. After the loan has ended, another thread may borrow the same memory. That is a
 /// different loan, with a different number.

@@ -15,15 +15,12 @@ use shoal_shm::unread::{self, Recheck};
 
 use crate::domain::callbacks::on_send::names_to_ring;
 use crate::domain::context::Context;
-use crate::domain::matching::rules::{
-    are_both_remote, is_lossless, kept, requested_is_met, Channel, FLAG_IGNORE_LOCAL,
-};
+use crate::domain::matching::{are_both_remote, is_lossless, kept, requested_is_met, Channel, FLAG_IGNORE_LOCAL};
 use crate::domain::memory::peer_mappings::PeerViews;
 use crate::domain::wakeup::unread_marks::{arrived_key, class_bit, is_drained, released_key};
-use crate::values::messages::attachment::AudienceMember;
-use crate::values::spare_capacity::leave_room;
-use crate::writing::claim::Claim;
-use crate::writing::expected::{ExpectedReaders, Identity};
+use crate::values::lists::leave_room;
+use crate::values::messages::AudienceMember;
+use crate::writing::claim::{Claim, ExpectedReaders, Identity};
 
 /// A data writer as its readers see it.
 pub(crate) struct WriterInfo {

@@ -12,10 +12,9 @@ use crate::journal::format::Head;
 use crate::journal::writer::{Undo, Writer as Journal};
 use crate::values::clock::{mono_ns, wall_at};
 use crate::values::error::{Error, Result};
-use crate::values::messages::message::{
-    check_length, write_exactly, Encapsulation, Outgoing, Stamp, CDR_LITTLE_ENDIAN,
+use crate::values::messages::{
+    check_length, write_exactly, Encapsulation, Outgoing, Related, Stamp, CDR_LITTLE_ENDIAN,
 };
-use crate::values::messages::related::Related;
 
 /// The size of a ring's slots in bytes, for types whose size varies. Short strings and poses fit.
 const DEFAULT_STRIDE: usize = 256;

@@ -11,9 +11,9 @@ use shoal_registry::{match_key, Kind, TopicHash, TypeHash};
 use shoal_shm::ring::SlotMeta;
 
 use crate::domain::context::Context;
-use crate::domain::notes::file::read_note;
+use crate::domain::notes::read_note;
 use crate::values::error::{Error, Result};
-use crate::values::messages::message::TypeInfo;
+use crate::values::messages::TypeInfo;
 
 /// The most keys for which a publisher keeps samples. A table has at most 65,536 entries, and the first is for the
 /// count of dropped samples.

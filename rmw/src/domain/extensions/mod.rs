@@ -5,7 +5,6 @@
 //! - `keys`: what the processes agree on about topics with keys
 //! - `counters`: counters that the whole domain shares
 
-mod counters;
 pub(crate) mod journal_notice;
 pub(crate) mod keys;
 pub(crate) mod work_queue;

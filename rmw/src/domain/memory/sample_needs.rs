@@ -11,7 +11,7 @@ use shoal_shm::offer::{Route, Sample};
 use shoal_shm::ring;
 
 use crate::domain::extensions::work_queue;
-use crate::domain::matching::rules::{self, is_lossless};
+use crate::domain::matching::{self, is_lossless};
 use crate::domain::memory::peer_mappings::Peers;
 use crate::domain::wakeup::unread_marks::{class_bit, is_drained, released_key, wants_unread};
 use crate::values::clock::{mono_ns, FOLLOWER_PATIENCE};
@@ -141,7 +141,7 @@ impl<'a> SampleNeeds<'a> {
             let facts = ReaderFacts::of(requested, unread);
             // What a filter has yet to see is expendable beyond the depth.
             kept = kept.with(Rank::Expendable, unread.min(facts.depth.into()));
-            let depth = rules::kept(requested.history(), requested.depth());
+            let depth = matching::kept(requested.history(), requested.depth());
             kept = kept.and(retention(&writer, &facts.in_shortage(depth, len, self.total_bytes)));
         });
         // A remote reader whose process has ended is expected back, unless the publisher has ended too.
@@ -174,7 +174,7 @@ impl<'a> SampleNeeds<'a> {
             .registry
             .shortage()
             .history_limit(sender.slot)
-            .unwrap_or(rules::kept(sender.qos.history, sender.qos.depth));
+            .unwrap_or(matching::kept(sender.qos.history, sender.qos.depth));
         Some(WriterFacts {
             kind,
             history: if is_latched { history } else { 0 },

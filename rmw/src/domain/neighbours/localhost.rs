@@ -4,7 +4,7 @@
 use shoal_registry::{Detail, Kind, Registry, TopicHash, FLAG_REMOTE};
 use shoal_shm::segment::DomainDir;
 
-use crate::domain::notes::file::read_note;
+use crate::domain::notes::read_note;
 
 /// The name of a Zenoh bridge's own node. `ros2 node list` hides names that begin with `_`.
 pub const ZENOH_NODE: &str = "_shoal_bridge";

@@ -16,7 +16,7 @@ use shoal_shm::wait::Scheduling;
 
 use crate::domain::wakeup::adaptive_spin::may_poll;
 use crate::values::clock::mono_ns;
-use crate::values::weak_list::WeakList;
+use crate::values::lists::WeakList;
 use subscriber::Subscriber;
 
 /// The subscriptions of one context that read ahead.

@@ -4,7 +4,7 @@
 use shoal_registry::Qos;
 use shoal_shm::sync::Mutex;
 
-use super::count::Count;
+use super::status::Count;
 use crate::reading::data_reader::arrivals::Arrivals;
 use crate::reading::data_reader::DataReader;
 use crate::values::clock::mono_ns;

@@ -10,8 +10,7 @@
 use shoal_registry::{HotCell, Liveliness, Qos};
 use shoal_shm::sync::Mutex;
 
-use super::count::Count;
-use super::status::LivelinessStatus;
+use super::status::{Count, LivelinessStatus};
 use crate::values::clock::mono_ns;
 
 /// The lease of a publisher that must assert its liveliness itself. The lease is in ns, and `u64::MAX` if it never

@@ -7,34 +7,30 @@
 //! - Events about time are computed from the clock. A waiting thread sleeps no longer than until the next moment at
 //!   which one of them could happen.
 
-pub(crate) mod callbacks;
-mod count;
 mod deadline;
-mod endpoint;
 mod liveliness;
 mod peers;
 pub(crate) mod status;
 
 use std::sync::Arc;
 
-use shoal_registry::{Kind, Registry};
+use shoal_registry::{Kind, Registry, SlotId};
 use shoal_shm::doorbell::DoorbellId;
 use shoal_shm::sync::Mutex;
 use shoal_shm::wait::IdleStamp;
 
 use crate::domain::callbacks::interface::{ArrivalCount, Callback, CallbackKind, Countable};
+use crate::domain::callbacks::user_callback::Watch;
 use crate::domain::context::Context;
 use crate::reading::data_reader::DataReader;
 use crate::values::error::{Error, Result};
 use crate::writing::data_writer::DataWriter;
-use callbacks::EventCallbacks;
-use count::Count;
 use deadline::{OfferedDeadline, RequestedDeadline};
-use endpoint::Endpoint;
-pub(crate) use endpoint::PeersSeen;
 use liveliness::Assertions;
-use peers::PeerEvents;
-use status::{EventKind, Status};
+use peers::{Endpoint, PeerEvents};
+use status::{Count, EventKind, Status};
+
+pub(crate) use peers::PeersSeen;
 
 /// One kind of event of one endpoint. All values for the same endpoint and kind share one status, so taking one resets
 /// the others.
@@ -321,5 +317,35 @@ impl Countable for Counted {
 
     fn needs_sweeps(&self) -> bool {
         self.events.needs_sweeps(self.kind)
+    }
+}
+
+/// The callbacks that were ever set for the events of one endpoint. An endpoint drops this value before it releases its
+/// slot in the registry.
+#[derive(Default)]
+pub(crate) struct EventCallbacks(Mutex<Vec<(EventKind, Arc<Watch>)>>);
+
+impl EventCallbacks {
+    /// Whether the callback for this kind has not been called yet for all events. `happened` returns the total number
+    /// of events.
+    fn owe(&self, kind: EventKind, happened: impl FnOnce() -> u64) -> bool {
+        let watch = self.0.lock().iter().find(|(known, _)| *known == kind).map(|(_, watch)| watch.clone());
+        watch.is_some_and(|watch| watch.owes(happened()))
+    }
+
+    /// Whether another thread is running one of these callbacks.
+    pub(crate) fn are_called(&self) -> bool {
+        self.0.lock().iter().any(|(_, watch)| watch.is_called())
+    }
+
+    /// The registration of the callback for this kind of event. The first call creates it.
+    fn place(&self, context: &Arc<Context>, slot: SlotId, kind: EventKind, about: CallbackKind) -> Arc<Watch> {
+        let mut places = self.0.lock();
+        if let Some((_, watch)) = places.iter().find(|(known, _)| *known == kind) {
+            return watch.clone();
+        }
+        let watch = Arc::new(Watch::new(context, slot, about));
+        places.push((kind, watch.clone()));
+        watch
     }
 }

@@ -1,4 +1,4 @@
-//! The kinds of events, and their statuses.
+//! The kinds of events, their statuses, and the counter behind a status.
 
 use shoal_registry::PolicyKind;
 
@@ -68,4 +68,31 @@ pub enum Status {
     Liveliness(LivelinessStatus),
     /// For all other events, which are only counted.
     Counted(Totals),
+}
+
+/// A count that only grows, and how much of it the user has taken.
+#[derive(Clone, Copy, Debug, Default)]
+pub(super) struct Count {
+    total: u64,
+    taken: u64,
+}
+
+impl Count {
+    pub(super) fn add(&mut self, n: u64) {
+        self.total = self.total.saturating_add(n);
+    }
+
+    pub(super) fn raise_to(&mut self, total: u64) {
+        self.total = self.total.max(total);
+    }
+
+    /// The total, and how much of it was taken.
+    pub(super) fn counts(&self) -> (u64, u64) {
+        (self.total, self.taken)
+    }
+
+    pub(super) fn take(&mut self) -> Totals {
+        let change = self.total - std::mem::replace(&mut self.taken, self.total);
+        Totals { total: self.total, change }
+    }
 }

@@ -1,4 +1,4 @@
-//! Samples with [attachments](crate::values::messages::attachment), and the notes in which endpoints agree on them. The
+//! Samples with [attachments](crate::Attachment), and the notes in which endpoints agree on them. The
 //! plugin sends the descriptors of buffers on devices in this way.
 
 use std::cell::Cell;
@@ -8,13 +8,12 @@ use shoal_registry::Gid;
 use shoal_shm::segment::DomainDir;
 
 use crate::domain::context::Context;
-use crate::domain::notes::file::{file, read_note};
+use crate::domain::notes::{file, read_note};
 use crate::entities::publisher::Publisher;
 use crate::entities::subscription::Subscription;
 use crate::reading::loan::Holder;
 use crate::values::error::Result;
-use crate::values::messages::attachment::{AttachmentSink, Audience};
-use crate::values::messages::message::{MessageInfo, Outgoing};
+use crate::values::messages::{AttachmentSink, Audience, MessageInfo, Outgoing};
 use crate::writing::attached::Attached;
 
 impl Publisher {

@@ -5,7 +5,6 @@
 //! what ROS has.
 
 pub(crate) mod attachments;
-pub(crate) mod failure_report;
 pub(crate) mod relay;
 pub(crate) mod stream;
 pub(crate) mod stream_reader;

@@ -16,7 +16,7 @@ use crate::reading::data_reader::setup::ReaderSetup;
 use crate::reading::data_reader::DataReader;
 use crate::values::clock::mono_ns;
 use crate::values::error::Result;
-use crate::values::messages::message::TypeInfo;
+use crate::values::messages::TypeInfo;
 
 /// Represents a subscription on another computer. Publishers see an ordinary subscription.
 ///

@@ -7,7 +7,7 @@ use crate::domain::callbacks::on_send::CallsBack;
 use crate::entities::guard_condition::GuardCondition;
 use crate::entities::publisher::Publisher;
 use crate::values::error::{Error, Result};
-use crate::values::messages::message::{Encapsulation, Outgoing, CDR_LITTLE_ENDIAN};
+use crate::values::messages::{Encapsulation, Outgoing, CDR_LITTLE_ENDIAN};
 use crate::writing::data_writer::flow::{Offered, StreamState};
 
 /// The size of a CDR length field in bytes.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use crate::domain::callbacks::interface::Callback;
 use crate::entities::subscription::Subscription;
-use crate::reading::data_reader::extensions::streams::{ReaderStreams, StreamEventCounter};
+use crate::reading::data_reader::extensions::StreamEventCounter;
 use crate::reading::data_reader::streams::StreamEvent;
 use crate::values::error::Result;
 
@@ -23,7 +23,7 @@ impl StreamReader<'_> {
     /// From now on the ends of streams are recorded. That includes publishers that have already finished and still
     /// exist, and all publishers that finish or die later. The first [`take_event`](Self::take_event) does this, too.
     pub fn watch(&self) {
-        ReaderStreams(self.0.data_reader()).watch();
+        self.0.data_reader().watch_streams();
     }
 
     /// Takes the oldest event of a stream: what happened to the stream of one publisher, or to all publishers of the
@@ -32,7 +32,7 @@ impl StreamReader<'_> {
     /// # Errors
     /// The context was shut down or belongs to a parent process.
     pub fn take_event(&self) -> Result<Option<StreamEvent>> {
-        ReaderStreams(self.0.data_reader()).take_stream_event()
+        self.0.data_reader().take_stream_event()
     }
 
     /// Sets the callback for events of streams, or clears it (`None`). The callback works like that of
@@ -55,7 +55,7 @@ impl StreamReader<'_> {
     /// The subscription is not reliable and KEEP_ALL, or [shares work](crate::WorkQueue::share); the context was shut
     /// down or belongs to a parent process.
     pub fn hold_credit(&self) -> Result<()> {
-        ReaderStreams(self.0.data_reader()).hold_credit()
+        self.0.data_reader().hold_credit()
     }
 
     /// Returns the credit of the `count` oldest samples that were taken and not yet consumed, of all publishers
@@ -65,6 +65,6 @@ impl StreamReader<'_> {
     /// Fewer samples were taken, or the subscription does not [hold credit](Self::hold_credit): nothing was given back
     /// then. The context was shut down or belongs to a parent process.
     pub fn consumed(&self, count: u64) -> Result<()> {
-        ReaderStreams(self.0.data_reader()).consumed(count)
+        self.0.data_reader().consumed(count)
     }
 }

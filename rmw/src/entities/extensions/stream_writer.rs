@@ -8,7 +8,7 @@ use crate::domain::callbacks::on_send::CallsBack;
 use crate::domain::context::ContextPublisher;
 use crate::entities::publisher::Publisher;
 use crate::values::error::Result;
-use crate::values::options::journal::JournalOptions;
+use crate::values::options::JournalOptions;
 use crate::writing::data_writer::progress::ReaderLag;
 
 /// A publisher's *stream*: all samples that the publisher sends, from the first one until it finishes the stream. A

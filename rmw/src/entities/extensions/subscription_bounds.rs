@@ -3,12 +3,12 @@
 
 use shoal_registry::Gid;
 
-use crate::domain::matching::rules::kept;
+use crate::domain::matching::kept;
 use crate::entities::subscription::Subscription;
 use crate::reading::data_reader::bounds::SourceLag;
-use crate::reading::data_reader::extensions::bounds::ReaderBounds;
+use crate::reading::data_reader::DataReader;
 use crate::values::error::{Error, Result};
-use crate::values::options::bounds::LagBounds;
+use crate::values::options::LagBounds;
 
 /// How far a subscription is behind its publishers, and how far it may be.
 #[derive(Clone, Copy)]
@@ -28,7 +28,7 @@ impl SubscriptionBounds<'_> {
     /// A bound is out of range. The context was shut down or belongs to a parent process.
     pub fn set(&self, bounds: LagBounds) -> Result<()> {
         let qos = self.0.qos();
-        ReaderBounds(self.0.data_reader()).set_limits(bounds.limits(kept(qos.history, qos.depth))?)
+        self.0.data_reader().set_limits(bounds.limits(kept(qos.history, qos.depth))?)
     }
 
     /// How far the subscription is behind each publisher that it reads.
@@ -36,7 +36,7 @@ impl SubscriptionBounds<'_> {
     /// # Errors
     /// The context was shut down or belongs to a parent process.
     pub fn lag(&self) -> Result<Vec<SourceLag>> {
-        ReaderBounds(self.0.data_reader()).lag()
+        self.0.data_reader().lag()
     }
 
     /// The publisher's sequence number when the subscription joined. Samples up to there come from history, as far as
@@ -46,7 +46,7 @@ impl SubscriptionBounds<'_> {
     /// # Errors
     /// No matching publisher with this GID is there. The context was shut down or belongs to a parent process.
     pub fn join_bound(&self, publisher: &Gid) -> Result<u64> {
-        ReaderBounds(self.0.data_reader()).join_bound(publisher)?.ok_or_else(unknown)
+        self.0.data_reader().join_bound(publisher)?.ok_or_else(unknown)
     }
 
     /// Joins a publisher again, at any time or after the subscription was [shed](crate::Outcome::Shed) (disconnected
@@ -58,7 +58,7 @@ impl SubscriptionBounds<'_> {
     /// # Errors
     /// As [`join_bound`](Self::join_bound).
     pub fn rejoin(&self, publisher: &Gid) -> Result<u64> {
-        ReaderBounds(self.0.data_reader()).rejoin(publisher)?.ok_or_else(unknown)
+        self.0.data_reader().rejoin(publisher)?.ok_or_else(unknown)
     }
 
     /// Makes each of these subscriptions join its publishers again. For all publishers of one process (context) that
@@ -69,7 +69,7 @@ impl SubscriptionBounds<'_> {
     /// A process published so fast that no such instant was found: then nothing has changed. A context was shut down or
     /// belongs to a parent process.
     pub fn join_many(subscriptions: &[&Subscription]) -> Result<()> {
-        ReaderBounds::join_many(subscriptions.iter().map(|subscription| subscription.data_reader()).collect())
+        DataReader::join_many(subscriptions.iter().map(|subscription| subscription.data_reader()).collect())
     }
 }
 

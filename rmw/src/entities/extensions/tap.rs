@@ -7,12 +7,11 @@ use shoal_registry::{Kind, Qos, SlotId, TypeHash, FOLLOWERS};
 use crate::entities::endpoint::{enter, Entry};
 use crate::entities::node::Node;
 use crate::entities::subscription::{Subscription, SubscriptionOptions};
-use crate::reading::data_reader::extensions::tap::TappedReader;
+use crate::reading::data_reader::extensions::Origin;
 use crate::reading::data_reader::setup::TapScope;
-use crate::reading::data_reader::tapped::Origin;
 use crate::values::error::Result;
-use crate::values::messages::message::{MessageInfo, TypeInfo};
-use crate::values::options::start::Start;
+use crate::values::messages::{MessageInfo, TypeInfo};
+use crate::values::options::Start;
 
 impl Node {
     /// Claims the hidden slot of a [follower](shoal_registry::follower_slot). The caller has to withdraw it.
@@ -53,11 +52,11 @@ impl Subscription {
             sample.append_to(out);
             Ok(())
         })?;
-        Ok(taken.map(|taken| (self.info(&taken), TappedReader(reader).origin(&taken))))
+        Ok(taken.map(|taken| (self.info(&taken), reader.origin(&taken))))
     }
 
     /// How many messages the subscription has not got, whether or not QoS allows that.
     pub fn skipped(&self) -> u64 {
-        TappedReader(self.data_reader()).skipped()
+        self.data_reader().skipped()
     }
 }

@@ -1,10 +1,9 @@
 //! Work queues, as their consumers see them: each item goes to one consumer, which acknowledges it.
 
 use crate::entities::subscription::Subscription;
-use crate::reading::data_reader::extensions::work::Consumer;
 use crate::reading::data_reader::work::{ClaimEnd, WorkItem};
 use crate::values::error::Result;
-use crate::values::messages::message::{MessageInfo, Sink};
+use crate::values::messages::{MessageInfo, Sink};
 
 /// The work queues of a subscription's topic. Publishers create the queues
 /// ([`StreamWriter::make_queue`](crate::StreamWriter::make_queue)).
@@ -30,7 +29,7 @@ impl WorkQueue<'_> {
     /// The subscription is not reliable and KEEP_ALL, has a filter, or holds credit; the context was shut down or
     /// belongs to a parent process.
     pub fn share(&self) -> Result<()> {
-        Consumer(self.0.data_reader()).share_work()
+        self.0.data_reader().share_work()
     }
 
     /// Claims the oldest item that is free; `Ok(None)`: there is none. The item belongs to the subscription until it is
@@ -43,7 +42,7 @@ impl WorkQueue<'_> {
     /// [`Error::DamagedQueue`](crate::Error::DamagedQueue), once for each damaged queue, whose items cannot be claimed
     /// any more.
     pub fn claim(&self, sink: Sink<'_>) -> Result<Option<(MessageInfo, WorkItem)>> {
-        Ok(Consumer(self.0.data_reader()).claim(sink)?.map(|(taken, item)| (self.0.info(&taken), item)))
+        Ok(self.0.data_reader().claim(sink)?.map(|(taken, item)| (self.0.info(&taken), item)))
     }
 
     /// Acknowledges an item, so that no consumer gets it again. False: the claim was lost before this, and another
@@ -52,7 +51,7 @@ impl WorkQueue<'_> {
     /// # Errors
     /// The context was shut down or belongs to a parent process.
     pub fn acknowledge(&self, item: &WorkItem) -> Result<bool> {
-        Consumer(self.0.data_reader()).end_claim(item, ClaimEnd::Acknowledge)
+        self.0.data_reader().end_claim(item, ClaimEnd::Acknowledge)
     }
 
     /// Gives an item back, so that any consumer can claim it. Returns false if the claim was lost before this call.
@@ -60,6 +59,6 @@ impl WorkQueue<'_> {
     /// # Errors
     /// As for [`acknowledge`](Self::acknowledge).
     pub fn give_back(&self, item: &WorkItem) -> Result<bool> {
-        Consumer(self.0.data_reader()).end_claim(item, ClaimEnd::GiveBack)
+        self.0.data_reader().end_claim(item, ClaimEnd::GiveBack)
     }
 }

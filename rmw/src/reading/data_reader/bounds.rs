@@ -22,7 +22,7 @@ use super::samples::Samples;
 use super::sources::{Overflow, SendTime, Source, SourceId, SourceStatus, Sources};
 use super::streams::{StreamEvent, Streams};
 use crate::values::clock::mono_ns;
-use crate::values::options::bounds::Limits;
+use crate::values::options::Limits;
 
 /// How far a subscription is behind one of its publishers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,8 +11,8 @@ use super::samples::Samples;
 use super::setup::ReaderSetup;
 use super::sources::{Source, SourceId, SourceStatus, Sources, ALL_CLASSES};
 use super::streams::Streams;
-use crate::domain::matching::rules::{are_both_remote, kept, offer_is_enough, FLAG_FORWARDED};
-use crate::values::options::start::Start;
+use crate::domain::matching::{are_both_remote, kept, offer_is_enough, FLAG_FORWARDED};
+use crate::values::options::Start;
 
 /// With this many sources, a scan of all classes costs more than a scan of at most [`FEW_CLASSES`].
 const MANY_SOURCES: usize = 64;

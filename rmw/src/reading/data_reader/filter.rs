@@ -26,7 +26,7 @@ use super::take::{Location, ReadOne, SampleQueue, Taken};
 use super::{bounds, keyed};
 use crate::values::clock::mono_ns;
 use crate::values::error::Result;
-use crate::values::messages::attachment::AttachmentHeader;
+use crate::values::messages::AttachmentHeader;
 use passed::{Passed, PassedQueue};
 
 /// The depth that a filtered reader shows to its peers. Publishers of older releases keep no more than this.

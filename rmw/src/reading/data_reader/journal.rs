@@ -17,9 +17,8 @@ use crate::domain::extensions::journal_notice::{is_shortage, Notice};
 use crate::journal::cursor::Cursor;
 use crate::journal::folder::Folder;
 use crate::values::error::{Error, Result};
-use crate::values::messages::message::Incoming;
-use crate::values::messages::related::Related;
-use crate::values::options::start::Start;
+use crate::values::messages::{Incoming, Related};
+use crate::values::options::Start;
 
 /// The journals that a reader has found.
 #[derive(Default)]

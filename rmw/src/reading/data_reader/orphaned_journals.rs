@@ -15,7 +15,7 @@ use super::take::SampleQueue;
 use crate::domain::extensions::journal_notice::is_shortage;
 use crate::journal::folder::{FileId, Folder};
 use crate::values::error::{Error, Result};
-use crate::values::options::start::Start;
+use crate::values::options::Start;
 
 /// How often, and with which pause, the reader checks a journal that is locked by a publisher it does not know yet.
 const TRIES: usize = 50;

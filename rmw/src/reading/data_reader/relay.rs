@@ -14,7 +14,7 @@ use super::DataReader;
 use crate::domain::wakeup::unread_marks::class_bit;
 use crate::values::clock::mono_ns;
 use crate::values::error::Result;
-use crate::values::messages::related::Related;
+use crate::values::messages::Related;
 
 /// How often a peek searches for the oldest sample while a fast publisher overwrites that sample.
 const SEARCHES: usize = 4;

@@ -16,9 +16,8 @@ use super::remote_losses::Step;
 use super::samples::Samples;
 use super::setup::ReaderSetup;
 use super::sources::{Source, Sources};
-use crate::values::messages::related::Related;
-use crate::values::messages::relayed::Relayed;
-use crate::values::options::start::Start;
+use crate::values::messages::{Related, Relayed};
+use crate::values::options::Start;
 
 /// How many remote publishers a reader remembers. It forgets first the publisher that has been silent longest.
 const ORIGINS: usize = 256;

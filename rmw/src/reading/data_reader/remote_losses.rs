@@ -4,7 +4,7 @@
 use shoal_registry::Record;
 
 use super::setup::ReaderSetup;
-use crate::values::options::start::Start;
+use crate::values::options::Start;
 
 /// Which losses of one proxy a reader has counted, or need not count.
 #[derive(Clone, Copy, Default)]

@@ -9,14 +9,13 @@ use shoal_shm::ring::{self, InlineBuf, ReadError, SlotMeta};
 use super::fate::LossCause;
 use super::journal::Journals;
 use super::key_index::{self, KeyIndex, Stored};
-use super::read_ahead::read_long;
 use super::sources::{JournalLink, SendTime, Source, SourceId, Sources};
 use crate::domain::memory::peer_mappings::{AllViews, LoanViews};
+use crate::domain::read_ahead::subscriber::Subscriber;
+use crate::domain::wakeup::adaptive_spin::may_poll;
 use crate::reading::hazard::{hazard, LazyHazard};
 use crate::values::error::Result;
-use crate::values::messages::attachment::AttachmentHeader;
-use crate::values::messages::message::{BufferSink, Incoming, Sink};
-use crate::values::messages::related::Related;
+use crate::values::messages::{AttachmentHeader, BufferSink, Incoming, Related, Sink};
 
 /// The result of reading a sample into the user's message. An outer error: this process cannot map the sample, which
 /// stays unread. `None`: the sample is gone. An inner error comes from the user's sink, and the sample is used up.
@@ -305,4 +304,28 @@ pub(super) fn is_wanted_sample(sources: &Sources, source: &Source, meta: &SlotMe
 #[inline]
 fn is_registered(sources: &Sources, source: &Source) -> bool {
     source.slot.as_ref().is_some_and(|slot| sources.registry.slot_words().is_registered(slot))
+}
+
+/// Passes a long sample to the sink, with the subscription's buffer if it may read ahead.
+#[cold]
+fn read_long(
+    sources: &Sources,
+    source: &Source,
+    sequence: u64,
+    message: Incoming<'_>,
+    sink: BufferSink<'_>,
+) -> Result<()> {
+    // A filter may reject the next message.
+    let publisher = source.id.slot().filter(|_| !sources.own_cell().qos().has_filter() && may_poll());
+    let Some(publisher) = publisher else { return sink(message, None) };
+    let (setup, context) = (&sources.setup, &sources.setup.context);
+    let subscriber = setup.read_ahead.get_or_init(|| {
+        let subscriber = Subscriber::new(setup.slot, context.peers().clone());
+        context.read_ahead().add(&subscriber);
+        subscriber
+    });
+    let result =
+        subscriber.take(&sources.registry, (publisher, source.in_ring(sequence)), |buffer| sink(message, buffer));
+    context.read_ahead().expire_at(subscriber.free_if_idle());
+    result
 }

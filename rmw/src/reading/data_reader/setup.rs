@@ -2,17 +2,19 @@
 
 use std::sync::{Arc, OnceLock};
 
-use shoal_registry::{Durability, HotCell, HotQos, Kind, Qos, Reliability, SlotId};
+use shoal_registry::{Durability, HotCell, HotQos, Kind, KnownCell, Qos, Registry, Reliability, SlotId, TopicHash};
+use shoal_shm::lock::ForkSafe;
+use shoal_shm::ring;
 use shoal_shm::sync::{AtomicBool, CachedFlags, Ordering};
+use shoal_shm::unread::Watermarks;
 
-use super::unread_samples::UnreadSamples;
 use crate::domain::callbacks::interface::ArrivalTotal;
 use crate::domain::context::Context;
 use crate::domain::losses::{LossCause, Losses};
-use crate::domain::matching::rules::{kept, Channel};
+use crate::domain::matching::{kept, Channel};
 use crate::domain::read_ahead::subscriber::Subscriber;
 use crate::values::clock::mono_ns;
-use crate::values::options::start::Start;
+use crate::values::options::Start;
 
 /// The settings and flags of a data reader.
 pub(crate) struct ReaderSetup {
@@ -168,5 +170,38 @@ impl ReaderSetup {
     /// Whether the reader wants the history of a writer that has no depth, such as the proxy of a DDS writer.
     pub(super) fn has_unknown_history(&self, offered: HotQos) -> bool {
         self.wants_history(offered) && kept(offered.history(), offered.depth()) == 0
+    }
+}
+
+/// The watermarks that a reader shares with waits, which find unread samples without the reader's lock. A wait may keep
+/// them after the reader and its context have ended.
+#[repr(C)]
+pub(crate) struct UnreadSamples {
+    topic: TopicHash,
+    pub(super) watermarks: Watermarks,
+}
+
+impl UnreadSamples {
+    fn new(topic: TopicHash) -> Self {
+        Self { topic, watermarks: Watermarks::default() }
+    }
+
+    /// Call this when the reader ends. If a cache still has the watermarks, the end of a later reader frees them, because
+    /// the cache's thread may be a real-time thread.
+    pub(super) fn end(self: &Arc<Self>) {
+        static ENDED: ForkSafe<Vec<Arc<UnreadSamples>>> = ForkSafe::new(Vec::new());
+        self.watermarks.hide();
+        if Arc::strong_count(self) > 1 {
+            let mut ended = ENDED.lock();
+            ended.retain(|other| Arc::strong_count(other) > 1);
+            ended.push(self.clone());
+        }
+    }
+
+    /// Whether a take would surely find a sample of the marked `classes`. If not, ask the reader.
+    #[inline(always)]
+    pub(crate) fn surely_exist(&self, registry: &Registry, classes: u64) -> bool {
+        let head = |slot| ring::newest(registry.slot_words().cell(KnownCell::new(slot)).head());
+        self.watermarks.has_sample(classes, registry.graph().writers_generation(self.topic), head)
     }
 }

@@ -6,18 +6,19 @@ use shoal_message::filter::SampleFilter;
 use shoal_registry::KEEP_ALL_DEPTH;
 use shoal_shm::sync::Ordering;
 
-use super::arrivals::Arrivals;
+use super::arrivals::{self, Arrivals};
 use super::filter::{self, Filtered};
 use super::hooks::Hooks;
 use super::samples::ReadResult;
 use super::take::{Location, ReadOne, SampleQueue, Taken};
 use super::work::Work;
-use super::{bounds, counting, rejoining};
+use super::{bounds, rejoining};
 use crate::domain::callbacks::interface::{wake_thread, ArrivalCount, QueueDepth};
 use crate::domain::context::Context;
 use crate::domain::endpoint_lock::{EndpointLock, Invalidate};
+use crate::domain::notes::write_demand;
 use crate::values::error::{Error, Result};
-use crate::values::options::demand::Demand;
+use crate::values::options::Demand;
 
 /// What a data reader keeps under its lock.
 pub(super) struct ReaderState {
@@ -206,8 +207,9 @@ impl ReaderState {
     /// Tells network bridges which samples the reader wants. `None`: all samples.
     pub(super) fn set_demand(&mut self, demand: Option<Demand>) {
         let setup = &self.queue.sources.setup;
-        if std::mem::replace(&mut self.has_demand, demand.is_some()) || demand.is_some() {
-            setup.context.set_demand(setup.slot, demand.as_ref());
+        let had_demand = std::mem::replace(&mut self.has_demand, demand.is_some());
+        if (had_demand || demand.is_some()) && setup.context.is_usable() {
+            write_demand(setup.context.registry(), setup.slot, demand.as_ref());
         }
     }
 
@@ -217,7 +219,7 @@ impl ReaderState {
             return;
         }
         if matches!(self.take_mode, TakeMode::Direct) {
-            counting::count(&mut self.queue.sources);
+            arrivals::count(&mut self.queue.sources);
         }
         wake_thread(&self.queue.sources.registry);
     }
@@ -242,8 +244,8 @@ impl ReaderState {
             TakeMode::Direct => {
                 queue.counter.is_incomplete = false;
                 queue.poll();
-                counting::count(&mut queue.sources);
-                let available = counting::available(&queue.sources, &mut queue.samples);
+                arrivals::count(&mut queue.sources);
+                let available = arrivals::available(&queue.sources, &mut queue.samples);
                 if available == 0 {
                     // No take follows that would clear the marks.
                     queue.prune();

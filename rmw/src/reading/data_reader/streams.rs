@@ -1,8 +1,9 @@
-//! Events of streams: the reader records that a stream has ended or broken, or that a day has ended, once it has read
-//! the samples before that event. [`StreamWriter`](crate::StreamWriter) explains streams and days.
+//! The reader's side of streams: their events, and the credit that the user holds.
+//! [`StreamWriter`](crate::StreamWriter) explains streams and days.
 //!
-//! Nothing is recorded until the user asks. From then on the registry keeps the slot of a data writer that has ended
-//! until this reader has seen the end, as it does for unread samples.
+//! The reader records that a stream has ended or broken, or that a day has ended, once it has read the samples before
+//! that event. Nothing is recorded until the user asks. From then on the registry keeps the slot of a data writer that
+//! has ended until this reader has seen the end, as it does for unread samples.
 
 use std::collections::{HashMap, VecDeque};
 
@@ -12,6 +13,7 @@ use shoal_shm::wait::Outcome;
 use super::setup::ReaderSetup;
 use super::sources::{Source, SourceId, Sources};
 use crate::domain::callbacks::interface::ArrivalCount;
+use crate::values::error::{Error, Result};
 
 /// What happened to a stream. The user gets the event after the samples that were sent before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -183,4 +185,54 @@ impl Streams {
 
 fn ending_of(registry: &Registry, source: &Source) -> Option<Ending> {
     registry.endings().ending(source.id.slot()?, source.context_id)
+}
+
+/// The samples that were taken and not consumed yet, oldest first. For flow control, publishers count them as unread
+/// until the user reports them as consumed.
+#[derive(Default)]
+pub(super) struct HeldCredit {
+    runs: VecDeque<Run>,
+    count: u64,
+}
+
+/// Successive samples of one publisher.
+struct Run {
+    source: SourceId,
+    first: u64,
+    last: u64,
+}
+
+impl HeldCredit {
+    /// Holds the credit of a sample that the user has just taken.
+    #[cold]
+    #[inline(never)]
+    pub(super) fn hold(&mut self, sources: &mut Sources, index: usize, sequence: u64) {
+        sources.add_held(index, sequence);
+        self.count += 1;
+        let source = sources[index].id;
+        match self.runs.back_mut() {
+            Some(run) if run.source == source && run.last + 1 == sequence => run.last = sequence,
+            _ => self.runs.push_back(Run { source, first: sequence, last: sequence }),
+        }
+    }
+
+    /// Returns the credit of the `count` oldest samples to their publishers.
+    pub(super) fn release(&mut self, sources: &mut Sources, mut count: u64) -> Result<()> {
+        let held = self.count;
+        self.count = held.checked_sub(count).ok_or_else(|| {
+            Error::InvalidArgument(format!("{count} samples consumed, but only {held} were taken and not yet consumed"))
+        })?;
+        while let Some(run) = self.runs.front_mut().filter(|_| count > 0) {
+            let (source, released) = (run.source, count.min(run.last - run.first + 1));
+            count -= released;
+            run.first += released;
+            if run.first > run.last {
+                self.runs.pop_front();
+            }
+            if let Some(index) = sources.find(source) {
+                sources.release_held(index, self.runs.iter().find(|run| run.source == source).map(|run| run.first));
+            }
+        }
+        Ok(())
+    }
 }

@@ -12,21 +12,19 @@ use shoal_shm::ring::SlotMeta;
 use shoal_shm::sync::Ordering;
 use shoal_shm::unread;
 
+use super::arrivals::{self, ArrivalCounter};
 use super::bounds::{self, BoundsCheck};
-use super::counting::{self, ArrivalCounter};
-use super::credit::HeldCredit;
 use super::discovery::Scan;
 use super::fate::{Fate, LossCause};
 use super::hooks::Hooks;
 use super::relayed::RelayedSeen;
 use super::samples::{ReadResult, Samples};
 use super::sources::{bits, JournalLink, Overflow, SendTime, Source, SourceId, Sources, Unread};
-use super::streams::Streams;
+use super::streams::{HeldCredit, Streams};
 use super::{journal, keyed};
 use crate::values::clock::{mono_ns, wall_at};
 use crate::values::error::{Error, Result};
-use crate::values::messages::message::Incoming;
-use crate::values::messages::related::Related;
+use crate::values::messages::{Incoming, Related};
 
 /// A take gives up after this many unreadable samples, plus as many as the reader keeps of one source.
 const EXTRA_TRIES: u64 = 64;
@@ -199,7 +197,7 @@ impl SampleQueue {
     #[inline(always)]
     pub(super) fn poll_and_count(&mut self) {
         if self.poll() && self.counter.is_on {
-            counting::count(&mut self.sources);
+            arrivals::count(&mut self.sources);
         }
     }
 

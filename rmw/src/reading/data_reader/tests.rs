@@ -1,7 +1,7 @@
 use std::sync::atomic::AtomicUsize;
 use std::time::Instant;
 
-use shoal_registry::{match_key, Durability, History, HotCell, Kind};
+use shoal_registry::{match_key, Durability, History, HotCell, Kind, TypeHash};
 use shoal_shm::sync::Ordering;
 use shoal_test_support::{domain_root, patience, TempDir};
 
@@ -14,12 +14,11 @@ use crate::entities::node::Node;
 use crate::entities::publisher::Publisher;
 use crate::entities::service::Service;
 use crate::entities::subscription::{Subscription, SubscriptionOptions};
-use crate::values::messages::message::{Encapsulation, Outgoing, TypeInfo, CDR_LITTLE_ENDIAN};
-use crate::values::options::journal::JournalOptions;
+use crate::values::messages::{Encapsulation, Outgoing, TypeInfo, CDR_LITTLE_ENDIAN};
+use crate::values::options::JournalOptions;
 use crate::writing::data_writer::DataWriter;
 use crate::writing::readers::WriterInfo;
 use crate::{ContextOptions, Discovery};
-use shoal_registry::TypeHash;
 
 /// A node in a domain of its own.
 fn node() -> Arc<Node> {

@@ -16,7 +16,7 @@ use super::sources::{Source, SourceId, Sources};
 use super::take::{SampleQueue, Taken};
 use crate::domain::extensions::work_queue::open;
 use crate::values::error::{Error, Result};
-use crate::values::messages::message::Sink;
+use crate::values::messages::Sink;
 
 /// How many items one call may try to claim without success before it returns nothing.
 const TRIES: usize = 64;

@@ -28,8 +28,7 @@ use toml::Spanned;
 use super::qos::QosOverride;
 use super::text::{is_name_of_topic, line_at, toml_error, toml_text, word, NAME_RULE};
 use crate::values::error::{Error, Result};
-use crate::values::options::bounds::{LagBounds, WhenBehind};
-use crate::values::options::journal::JournalOptions;
+use crate::values::options::{JournalOptions, LagBounds, WhenBehind};
 
 /// The settings from the file.
 #[derive(Debug, Default)]

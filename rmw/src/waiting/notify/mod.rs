@@ -61,6 +61,6 @@
 mod agenda;
 mod callbacks;
 mod lock_step;
-pub(super) mod notifier;
+mod notifier;
 mod state;
 mod thread;

@@ -10,11 +10,27 @@ use shoal_shm::sync::{AtomicBool, AtomicU32, Mutex, MutexGuard};
 
 use super::state::{Busy, Due, State};
 use crate::domain::callbacks::interface::Key;
+use crate::domain::context::{Context, ContextOptions};
 use crate::domain::lock_step::gate::Gate;
 use crate::domain::read_ahead::ReadAhead;
+use crate::values::error::Result;
+
+impl Context {
+    /// Joins a domain.
+    ///
+    /// # Errors
+    /// Security is enforced, or the domain cannot be joined (another user's, another layout version, no memory), or
+    /// the file that `SHOAL_CONFIG` names is wrong.
+    pub fn new(options: ContextOptions) -> Result<Arc<Self>> {
+        let notifier = Notifier::new();
+        let gate = notifier.gate.clone();
+        let read_ahead = notifier.read_ahead.clone();
+        Self::join(options, notifier, gate, read_ahead)
+    }
+}
 
 /// The callbacks of one context.
-pub(crate) struct Notifier {
+pub(super) struct Notifier {
     pub(super) state: Mutex<State>,
     /// [`State::is_muted`].
     pub(super) is_muted: Arc<AtomicBool>,
@@ -22,8 +38,8 @@ pub(crate) struct Notifier {
     pub(super) moved: Condvar,
     /// Where the context's threads wait for their turn in a lock-step run, in which one thread of the domain works at a
     /// time.
-    pub(crate) gate: Arc<Gate>,
-    pub(crate) read_ahead: Arc<ReadAhead>,
+    pub(super) gate: Arc<Gate>,
+    pub(super) read_ahead: Arc<ReadAhead>,
 }
 
 /// A condition variable that works with the priority-inheritance mutex of `Notifier::state`. Notifying takes no lock.
@@ -47,7 +63,7 @@ impl Condvar {
 }
 
 impl Notifier {
-    pub(crate) fn new() -> Arc<Self> {
+    fn new() -> Arc<Self> {
         let state = State::default();
         let is_muted = state.is_muted.clone();
         Arc::new(Self {

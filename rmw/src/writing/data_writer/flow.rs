@@ -13,7 +13,7 @@ use shoal_shm::credit;
 use super::mode::{Flow, Mode};
 use super::{Content, DataWriter, WriterState};
 use crate::values::error::{Error, Result};
-use crate::values::messages::message::Outgoing;
+use crate::values::messages::Outgoing;
 
 /// The result of an attempt to send one chunk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,8 +9,7 @@ use shoal_shm::ring::ChunkRef;
 use super::{Content, DataWriter, WriterState};
 use crate::domain::memory::shares;
 use crate::values::error::{Error, Result};
-use crate::values::messages::loanable::{not_on_loan, SharedBytes};
-use crate::values::messages::message::Stamp;
+use crate::values::messages::{not_on_loan, SharedBytes, Stamp};
 use crate::writing::lent::Lent;
 use crate::writing::sample::{no_memory, not_mapped};
 
@@ -64,7 +63,7 @@ impl DataWriter {
     /// Sends the message on loan at this address without copying it. This ends the loan even when it fails.
     /// `stamped` is called as [`Outgoing::stamped`] is.
     ///
-    /// [`Outgoing::stamped`]: crate::values::messages::message::Outgoing::stamped
+    /// [`Outgoing::stamped`]: crate::values::messages::Outgoing::stamped
     pub(crate) fn send_loan(&self, at: *const u8, size: usize, stamped: &dyn Fn(Stamp)) -> Result<u64> {
         let state = &mut *self.context.lock_to_run(&self.state).inspect_err(|_| {
             if let Ok(lent) = self.loan_at(at) {

@@ -9,7 +9,7 @@ use crate::reading::data_reader::fate::Fate;
 use crate::reading::data_reader::keyed;
 use crate::reading::data_reader::samples::Samples;
 use crate::reading::data_reader::sources::{SourceId, Sources};
-use crate::values::messages::message::Incoming;
+use crate::values::messages::Incoming;
 
 /// A queue with this many bytes of copies leaves further samples with their publishers.
 const MAX_COPIED_BYTES: usize = 256 << 20;

@@ -9,7 +9,7 @@ use shoal_shm::sync::AtomicU64;
 
 use super::classes::ALL_CLASSES;
 use super::source::{Source, SourceId};
-use crate::domain::matching::rules::Channel;
+use crate::domain::matching::Channel;
 use crate::reading::data_reader::setup::ReaderSetup;
 use crate::values::clock::mono_ns;
 

@@ -5,7 +5,7 @@ use std::ops::Range;
 use shoal_registry::{History, Kind, KEEP_ALL_DEPTH};
 
 use super::source::Source;
-use crate::domain::matching::rules::is_lossless;
+use crate::domain::matching::is_lossless;
 use crate::reading::data_reader::fate::{Fate, LossCause};
 use crate::reading::data_reader::setup::ReaderSetup;
 

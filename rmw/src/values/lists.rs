@@ -1,9 +1,10 @@
-//! A list that does not keep its elements alive.
+//! Helpers for lists that a publish, take or wait must use without allocating.
 
 use std::sync::{Arc, Weak};
 
 use shoal_shm::sync::Mutex;
 
+/// A list that does not keep its elements alive.
 pub(crate) struct WeakList<T: ?Sized>(Mutex<Vec<Weak<T>>>);
 
 impl<T: ?Sized> Default for WeakList<T> {
@@ -36,5 +37,18 @@ impl<T: ?Sized> WeakList<T> {
 
     pub(crate) fn alive(&self) -> Vec<Arc<T>> {
         self.0.lock().iter().filter_map(Weak::upgrade).collect()
+    }
+}
+
+/// How many peers may appear after a list was allocated, before the list has to grow again.
+const MORE_PEERS: usize = 8;
+
+/// Reserves spare capacity in two lists that are used alternately. Call this after filling `list`. If `list` has grown
+/// or is new, both lists get room for [`MORE_PEERS`] more entries. `other` is emptied.
+pub(crate) fn leave_room<T>(list: &mut Vec<T>, other: &mut Vec<T>) {
+    other.clear();
+    if list.capacity() != other.capacity() || list.capacity() == 0 {
+        list.reserve_exact(MORE_PEERS);
+        other.reserve_exact(list.capacity());
     }
 }

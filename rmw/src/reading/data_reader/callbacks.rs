@@ -2,11 +2,11 @@
 
 use std::sync::{Arc, Weak};
 
+use super::state::{ReaderState, TakeMode};
+use super::take::SampleQueue;
+use super::{arrivals, DataReader};
 use crate::domain::callbacks::interface::{after_refusal, ArrivalCount, Countable, QueueDepth, SOON};
 use crate::domain::endpoint_lock::EndpointLock;
-use crate::reading::data_reader::state::{ReaderState, TakeMode};
-use crate::reading::data_reader::take::SampleQueue;
-use crate::reading::data_reader::{counting, DataReader};
 
 impl DataReader {
     /// When a count may find new samples without a wake-up, in ns of CLOCK_MONOTONIC.
@@ -26,7 +26,7 @@ impl Countable for DataReader {
         let state = &mut *self.state.lock_to_run();
         let ArrivalCount { arrived, available } = state.count_arrivals(self.context());
         let SampleQueue { sources, samples, .. } = &mut state.queue;
-        counting::add_send_times(sources, samples, available.min(arrived.saturating_sub(reported)), times);
+        arrivals::add_send_times(sources, samples, available.min(arrived.saturating_sub(reported)), times);
         arrived
     }
 

@@ -1,10 +1,34 @@
-//! Bounds: how far a subscription may be behind, and what happens beyond that.
+//! What a publisher or subscription can ask for beyond its QoS profile: where to start reading, how far to lag, which
+//! samples to get from other computers, and a journal.
 
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use shoal_registry::KEEP_ALL_DEPTH;
+use shoal_message::filter::Portable;
+use shoal_registry::{Durability, Qos, KEEP_ALL_DEPTH};
 
 use crate::values::error::{Error, Result};
+
+/// Where a subscription starts to read the publishers that exist when it joins.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Start {
+    /// Start with the next message.
+    Now,
+    /// Start with the history of each TRANSIENT_LOCAL publisher.
+    Latched,
+    /// Start with the oldest message that each publisher still has, even if the publisher is VOLATILE.
+    Oldest,
+}
+
+impl Start {
+    /// The starting point that the durability of a QoS profile asks for.
+    pub(crate) fn of(qos: &Qos) -> Start {
+        match qos.durability {
+            Durability::Volatile => Start::Now,
+            Durability::TransientLocal => Start::Latched,
+        }
+    }
+}
 
 /// What happens to a subscription that is further behind a publisher than its bounds allow.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -70,6 +94,53 @@ impl LagBounds {
 
 fn wrong(what: String) -> Error {
     Error::InvalidArgument(format!("a subscription cannot have a bound of {what}"))
+}
+
+/// Which samples a subscription wants, if it does not want every sample. Bridges forward the demand to other computers.
+#[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, serde::Deserialize)]
+pub enum Demand {
+    /// The samples that pass this filter.
+    Filter(Portable),
+    /// The subscription's share of the items of work queues, which give each sample to only one subscription.
+    Work,
+}
+
+/// Where a publisher keeps its messages on disk, and how many.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct JournalOptions {
+    /// The journal's folder, which is created if it is missing. Subscriptions must be able to read the folder by the
+    /// same path.
+    pub folder: PathBuf,
+    /// The most bytes that are kept. `None`: no bound. The newest message is always kept.
+    pub bytes: Option<u64>,
+    /// How long messages are kept. `None`: no bound.
+    pub age: Option<Duration>,
+    /// Whether publishing returns only after the message is flushed to disk, so that a power cut loses nothing.
+    pub sync: bool,
+}
+
+impl JournalOptions {
+    /// Validates the options, and returns them with an absolute path.
+    pub(crate) fn checked(&self) -> Result<JournalOptions> {
+        let wrong = |what: &str| Err(Error::InvalidArgument(format!("a journal cannot have {what}")));
+        if self.folder == Path::new("") {
+            return wrong("an empty name for its folder; give a path");
+        }
+        if self.bytes == Some(0) {
+            return wrong("a bound of 0 bytes; give at least 1, or no bound");
+        }
+        if self.age == Some(Duration::ZERO) {
+            return wrong("a bound of 0 on the age; give at least a nanosecond, or no bound");
+        }
+        let folder = std::path::absolute(&self.folder)
+            .map_err(|error| Error::InvalidArgument(format!("the folder {}: {error}", self.folder.display())))?;
+        Ok(JournalOptions { folder, ..self.clone() })
+    }
+
+    /// The bound on the age in nanoseconds; 0: none.
+    pub(crate) fn age_ns(&self) -> u64 {
+        self.age.map_or(0, |age| u64::try_from(age.as_nanos()).unwrap_or(u64::MAX))
+    }
 }
 
 #[cfg(test)]

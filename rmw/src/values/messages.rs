@@ -1,0 +1,354 @@
+//! Messages on their way into and out of shared memory, and what comes with them.
+//!
+//! A publish gets its message through [`Outgoing`], and a take passes it to a [`Sink`]. Besides its message, a sample
+//! has one word in its slot ([`Related`]) for its number in a journal, its origin on another computer, its request, or
+//! its [`Attachment`].
+
+pub(crate) use shoal_message::{Encapsulation, Incoming, CDR_LITTLE_ENDIAN};
+
+use std::any::Any;
+use std::sync::Arc;
+
+use shoal_message::cdr::{ArrayBuffer, Progress};
+use shoal_registry::{Gid, TypeHash};
+use shoal_shm::ring::SlotMeta;
+
+use crate::values::error::{Error, Result};
+
+/// The message or service type of an endpoint. The graph shows only its name and hash.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct TypeInfo {
+    /// For example `std_msgs/msg/String`.
+    pub name: String,
+    /// The hash of REP 2011.
+    pub hash: TypeHash,
+    /// Size of the CDR body in bytes, if it is the same for all messages of the type.
+    pub fixed_size: Option<usize>,
+    /// Size of the message in memory, if its bytes are its CDR body.
+    pub loanable_size: Option<usize>,
+}
+
+/// A message that is being sent. Its endpoint is locked meanwhile, so no method may use the endpoint.
+pub trait Outgoing {
+    /// Bytes of the CDR body, without the encapsulation header.
+    ///
+    /// # Errors
+    /// The message cannot be serialized (a bound exceeded, say).
+    fn size(&self) -> Result<usize>;
+    /// The encapsulation header that describes the body.
+    fn encapsulation(&self) -> Encapsulation;
+    /// Writes the body into `out`, which has [`size`](Self::size) bytes. Returns how many were written.
+    ///
+    /// # Errors
+    /// The same as for [`size`](Self::size).
+    fn write(&self, out: &mut [u8]) -> Result<usize>;
+    /// Like [`write`](Self::write). If the message has a long array, an implementation may report its progress, so that
+    /// subscriptions read ahead.
+    ///
+    /// # Errors
+    /// The same as for [`size`](Self::size).
+    fn write_reporting(&self, out: &mut [u8], _progress: &mut dyn Progress) -> Result<usize> {
+        self.write(out)
+    }
+    /// Returns the [`size`](Self::size), and writes the body to the start of `out` if it fits. An implementation may do
+    /// both in one pass.
+    ///
+    /// # Errors
+    /// The same as for [`size`](Self::size).
+    fn write_if_it_fits(&self, out: &mut [u8]) -> Result<usize> {
+        let size = self.size()?;
+        if let Some(room) = out.get_mut(..size) {
+            write_exactly(self, room)?;
+        }
+        Ok(size)
+    }
+    /// Called after the message is written, and before any reader can find it.
+    fn stamped(&self, _stamp: Stamp) {}
+    /// The origin of the message, if its publisher only relays it. `None` if the publisher is the origin.
+    fn relayed(&self) -> Option<Relayed> {
+        None
+    }
+
+    /// How old a [relayed](Self::relayed) message is already. It counts as sent so long ago, so that its lifespan ends in
+    /// time, and volatile subscriptions that have joined since skip it.
+    fn age(&self) -> std::time::Duration {
+        std::time::Duration::ZERO
+    }
+}
+
+/// Writes a body into `out`, which has the size that the message has announced.
+#[inline(always)]
+pub(crate) fn write_exactly(message: &(impl Outgoing + ?Sized), out: &mut [u8]) -> Result<()> {
+    check_length(message.write(out)?, out.len())
+}
+
+#[inline(always)]
+pub(crate) fn check_length(written: usize, announced: usize) -> Result<()> {
+    if written != announced {
+        return Err(has_changed(written, announced));
+    }
+    Ok(())
+}
+
+#[cold]
+fn has_changed(written: usize, announced: usize) -> Error {
+    Error::Other(format!("the message changed while it was serialized: {written} bytes written, {announced} announced"))
+}
+
+/// Identifies a sample among all samples of its endpoint.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Stamp {
+    /// The sample's sequence number at its endpoint, from 1.
+    pub sequence: u64,
+    /// When the sample is published, in wall-clock nanoseconds since 1970.
+    pub source_timestamp: i64,
+}
+
+/// Receives a message that is taken. If it fails, the sample is used up all the same.
+///
+/// A sink cannot keep the message after it has returned:
+/// ```compile_fail,E0521
+/// fn keep(subscription: &shoal_rmw::Subscription) {
+///     let mut kept = None;
+///     let _ = subscription.take(&mut |message| Ok(kept = Some(message)));
+/// }
+/// ```
+pub type Sink<'a> = &'a mut dyn FnMut(Incoming<'_>) -> Result<()>;
+
+/// Like a [`Sink`] that deserializes. For a long message it may get a buffer with what was read ahead.
+pub type BufferSink<'a> = &'a mut dyn FnMut(Incoming<'_>, Option<&mut ArrayBuffer>) -> Result<()>;
+
+/// The origin and metadata of a taken message.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct MessageInfo {
+    /// When the message was published, in wall-clock nanoseconds since 1970.
+    pub source_timestamp: i64,
+    /// The earliest time at which this subscription could have taken the message, in nanoseconds since 1970. The time
+    /// uses the setting of the wall clock at the take.
+    pub received_timestamp: i64,
+    /// The message's sequence number at its publisher, from 1.
+    pub publication_sequence: u64,
+    /// The message's sequence number at the subscription, from 1.
+    pub reception_sequence: u64,
+    /// The GID of the publisher.
+    pub gid: Gid,
+    /// Whether the publisher belongs to the same context as the subscription.
+    pub from_this_context: bool,
+}
+
+/// The origin and metadata of a taken request or response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ServiceInfo {
+    /// When the request or response was sent, in wall-clock nanoseconds since 1970.
+    pub source_timestamp: i64,
+    /// The earliest time at which the request or response could have been taken, in nanoseconds since 1970. The time
+    /// uses the setting of the wall clock at the take.
+    pub received_timestamp: i64,
+    /// The GID of the client that sent the request.
+    pub client: Gid,
+    /// The client's number for the request.
+    pub sequence: i64,
+}
+
+/// The bytes of a message in shared memory, and a value that keeps them mapped.
+#[derive(Clone)]
+pub struct SharedBytes {
+    /// Where the message is.
+    pub bytes: *const [u8],
+    /// Dropping this may unmap the bytes.
+    pub mapping: Arc<dyn Any>,
+}
+
+/// The error of a caller that sends or returns a message that it does not have on loan.
+pub(crate) fn not_on_loan(at: *const u8, whose: &str) -> Error {
+    Error::Other(format!(
+        "the message at {at:p} is not on loan from this {whose}: it comes from elsewhere, or was given back already"
+    ))
+}
+
+/// Refuses types whose messages cannot be loaned.
+///
+/// # Errors
+/// [`Error::Unsupported`], with the reason.
+pub fn check_loanable(ty: &TypeInfo) -> Result<()> {
+    Loanable::of(ty).size().map(drop)
+}
+
+/// Whether messages of a type can be loaned, and how long they are. Their memory layout must equal their CDR body.
+pub(crate) struct Loanable {
+    size: Option<usize>,
+    type_name: String,
+}
+
+impl Loanable {
+    pub(crate) fn of(ty: &TypeInfo) -> Self {
+        Self { size: ty.loanable_size, type_name: ty.name.clone() }
+    }
+
+    /// The size of a loaned message in bytes.
+    ///
+    /// # Errors
+    /// The type cannot be loaned.
+    pub(crate) fn size(&self) -> Result<usize> {
+        self.size.ok_or_else(|| {
+            Error::Unsupported(format!(
+                "a message can be loaned only if it lies in memory as it is sent, which those of '{}' do not (they have a \
+                 string, a sequence, or padding after the last field); publish and take copies",
+                self.type_name
+            ))
+        })
+    }
+}
+
+/// What a sample carries in the word [`SlotMeta::related`] of its slot.
+#[derive(Clone, Copy)]
+pub(crate) enum Related {
+    Nothing,
+    /// The sample's number in its publisher's journal, from 1.
+    JournalNumber(u64),
+    /// The sample came from another computer.
+    Relayed(Relayed),
+    /// The sample is a response, and answers the request with this number.
+    Request(i64),
+    /// The sample has an attachment. Only [`AttachmentHeader::of`] decodes that.
+    Attachment(AttachmentHeader),
+}
+
+const RELAYED: u64 = 1 << 63;
+const HISTORY: u64 = 1 << 62;
+
+impl Related {
+    #[inline(always)]
+    pub(crate) fn word(self) -> u64 {
+        match self {
+            Self::Nothing => 0,
+            Self::JournalNumber(number) => number,
+            Self::Relayed(Relayed { origin, sequence, is_history, .. }) => {
+                RELAYED | if is_history { HISTORY } else { 0 } | u64::from(origin & ORIGIN) << 32 | u64::from(sequence)
+            }
+            Self::Request(sequence) => sequence as u64,
+            Self::Attachment(header) => header.word(),
+        }
+    }
+
+    /// Decodes the word of a sample that a publisher or a client has sent.
+    #[inline]
+    pub(crate) fn of_sample(meta: &SlotMeta) -> Self {
+        match meta.related {
+            0 => Self::Nothing,
+            number @ 1..RELAYED => Self::JournalNumber(number),
+            word => Self::Relayed(Relayed {
+                origin: (word >> 32) as u32 & ORIGIN,
+                sequence: word as u32,
+                is_history: word & HISTORY != 0,
+                source_timestamp: meta.source_timestamp,
+            }),
+        }
+    }
+
+    /// Decodes the word of a response: the number of its request.
+    pub(crate) fn request_of(response: &SlotMeta) -> i64 {
+        response.related as i64
+    }
+}
+
+/// The bits of an [origin](Relayed::origin) that count.
+const ORIGIN: u32 = (1 << 30) - 1;
+
+/// Says that a publisher only passes a message on, and from whom. A subscription takes each message of an original
+/// publisher once, even if a second publisher passes it on again.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Relayed {
+    /// Tells the original publishers of a topic apart. The lower 30 bits count.
+    pub origin: u32,
+    /// The original publisher's number for the message. It grows, and wraps around.
+    pub sequence: u32,
+    /// Only subscriptions that ask for history get the message.
+    pub is_history: bool,
+    /// When the original publisher sent it, in nanoseconds since 1970.
+    pub source_timestamp: i64,
+}
+
+impl Relayed {
+    /// Marks an early copy of a message that reliable subscriptions get later, after a lost one. Only the best-effort
+    /// subscriptions take it that have got a message of this origin before.
+    ///
+    /// The copy looks like the history of another origin, so the volatile subscriptions of older releases skip it.
+    #[must_use]
+    pub fn ahead(self) -> Self {
+        Self { origin: !self.origin & ORIGIN, is_history: true, ..self }
+    }
+
+    /// The message of which this would be the [early copy](Self::ahead).
+    pub(crate) fn original(self) -> Option<Self> {
+        self.is_history.then_some(Self { origin: !self.origin & ORIGIN, is_history: false, ..self })
+    }
+}
+
+const AFTER_MESSAGE: u32 = 1 << 31;
+const ALONE: u32 = 1 << 30;
+
+/// Describes the attachment of a sample: bytes after its message, or instead of its message, for the readers that ask
+/// for them.
+///
+/// The word [`SlotMeta::related`] announces an attachment. Its values make every other reader do the right thing, also
+/// a reader of an older release:
+/// - With a message, the word looks like that of a relayed sample, which readers ignore unless the publisher is a
+///   bridge. The attachment is beyond the size in the slot, so they get exactly the message.
+/// - Without a message, the word looks like a number in a journal that does not exist. They count the sample as lost.
+#[derive(Clone, Copy)]
+pub(crate) struct AttachmentHeader {
+    pub(crate) len: u32,
+    pub(crate) has_message: bool,
+}
+
+impl AttachmentHeader {
+    pub(crate) fn word(self) -> u64 {
+        u64::from(if self.has_message { AFTER_MESSAGE } else { ALONE }) << 32 | u64::from(self.len)
+    }
+
+    /// Decodes the word of a sample whose publisher is no bridge.
+    pub(crate) fn of(meta: &SlotMeta) -> Option<Self> {
+        let kind = (meta.related >> 32) as u32;
+        let header = Self { len: meta.related as u32, has_message: kind == AFTER_MESSAGE };
+        matches!(kind, AFTER_MESSAGE | ALONE).then_some(header)
+    }
+}
+
+/// The attachment of a sample that is being taken.
+pub struct Attachment<'a> {
+    /// The publisher of the sample.
+    pub publisher: Gid,
+    /// A copy of the attachment.
+    pub bytes: Vec<u8>,
+    /// The sample also has its message.
+    pub has_message: bool,
+    /// Returns how many samples the publisher has sent since, or `u64::MAX` if its ring is gone. When the publisher has
+    /// sent a sample that this count leaves out, it sees all that the caller has stored before the call.
+    pub newer: &'a dyn Fn() -> u64,
+}
+
+/// Receives an attachment. Returns true if the sample is taken with that, and false to get the sample's message.
+pub type AttachmentSink<'a> = &'a mut dyn FnMut(Attachment<'_>) -> Result<bool>;
+
+/// The readers of a publisher at one moment.
+pub struct Audience {
+    /// Changes when a reader joins, leaves, or replaces its note.
+    pub generation: u64,
+    /// The matched readers.
+    pub members: Vec<AudienceMember>,
+    /// The publisher keeps samples for readers that may join later.
+    pub expects_more: bool,
+    /// The publisher has no journal, keys, stream or work queue, so its samples can have attachments.
+    pub allows_attachments: bool,
+}
+
+/// A reader of a publisher.
+pub struct AudienceMember {
+    /// The reader's GID.
+    pub gid: Gid,
+    /// The reader's depth. `None`: the reader wants every sample.
+    pub depth: Option<u32>,
+    /// The reader may have unread samples of the publisher.
+    pub has_unread: bool,
+}
